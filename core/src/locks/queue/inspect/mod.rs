@@ -30,6 +30,7 @@ use crate::op::Retry;
 use crate::path::{ZnodePath, name_of};
 use crate::runtime::compute;
 use crate::session::{Entry, Fault, Link, Refusal};
+use crate::util::sort::sorted;
 use look::Look;
 pub(crate) use summary::Summary;
 use warnings::warnings;
@@ -144,11 +145,10 @@ async fn read_all(
         let session = context.session(retry).await?;
         let Ok(link) = session.link().await else { continue };
         let read = async {
-            let mut names = match depth {
+            let names = sorted(match depth {
                 Depth::Queue => vec![name_of(path.as_str()).to_owned()],
                 Depth::Queues => children(&link, path.as_str()).await?,
-            };
-            names.sort_unstable();
+            });
             let directory = |name: &String| match depth {
                 Depth::Queue => path.as_str().to_owned(),
                 Depth::Queues => path.child(name),
