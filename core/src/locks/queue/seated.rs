@@ -67,10 +67,11 @@ impl LockAttempt {
         }
         loop {
             let watched = tokio::select! {
+                // First, so that a watch that is set already goes to the guard.
                 biased;
+                watched = Box::pin(self.watch_own(session, own, watches)) => Ok(watched),
                 // A lost connection, or thousands of others, may delay the watch. The lock does not wait for that.
                 news = &mut *told => Err(news),
-                watched = Box::pin(self.watch_own(session, own, watches)) => Ok(watched),
             };
             let ended = match watched {
                 Err(news) => {

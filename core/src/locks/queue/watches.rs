@@ -6,10 +6,12 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::future::{OptionFuture, join3};
+use tokio::sync::oneshot;
 
 use super::blocker::identity;
 use super::gap::Gap;
 use crate::locks::seats::{News, Told};
+use crate::runtime::spawn;
 use crate::session::{Fault, Link, REVOCATIONS, Refusal, Watch, WatchEvent};
 
 /// The contenders that a waiting attempt watches.
@@ -112,9 +114,16 @@ impl Watches {
         Ok(identity)
     }
 
-    /// Watches the own node alone.
-    pub(super) async fn watch_own(&mut self, link: &Link, own: &str) -> Result<(), Fault> {
-        let (data, watch) = link.watch(own).await?;
+    /// Watches the own node alone. If the caller stops waiting, the watch stays until the node is deleted: to remove it would take
+    /// another request.
+    pub(super) async fn watch_own(&mut self, link: &Arc<Link>, own: &str) -> Result<(), Fault> {
+        let (link, own, (sender, answer)) = (link.clone(), own.to_owned(), oneshot::channel());
+        spawn(async move {
+            if let Err(Ok((_, mut unwanted))) = sender.send(link.watch(&own).await) {
+                unwanted.wait().await;
+            }
+        });
+        let (data, watch) = answer.await.unwrap_or(Err(Fault::Unknown))?;
         self.own = Some(watch);
         self.revoke_requested |= REVOCATIONS.contains(&&*data);
         self.has_waited = true;
