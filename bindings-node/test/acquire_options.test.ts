@@ -6,11 +6,13 @@ import {
   type AcquireOptions,
   AcquireTimeoutError,
   type Client,
+  connect,
   type Guard,
   InvalidArgumentError,
   LockLostError,
 } from 'zkcoord'
 
+import { Kit } from '../../tests/kit/node/testkit.mjs'
 import { aborted, eventually, scenario } from './support.js'
 
 interface Lock {
@@ -96,4 +98,25 @@ scenario('limits that are not valid are refused', async ({ client, children }) =
   }
   guard.check()
   assert.deepEqual(await children('/lock'), [])
+})
+
+scenario('tasks that take turns send few requests, also with maxHold', async ({ client, zookeeper, chroot }) => {
+  await client()
+  const kit = new Kit()
+  try {
+    const proxy = await kit.proxy(zookeeper.hosts)
+    await using own = await connect(proxy.address + chroot)
+    const mutex = own.mutex('/lock')
+    const costOfATurn = async (options?: AcquireOptions) => {
+      await proxy.clearFrames()
+      await Promise.all(Array.from({ length: 40 }, () => mutex.run(() => {}, options)))
+      return (await proxy.frames()).filter(({ direction }) => direction === 'request').length / 40
+    }
+    // A waiter that needs its position sends four. On a busy machine, once is enough.
+    for (const options of [undefined, { maxHold: 60_000 }]) {
+      await eventually(async () => (await costOfATurn(options)) < 3, 'a turn costs fewer than three requests')
+    }
+  } finally {
+    await kit.close()
+  }
 })

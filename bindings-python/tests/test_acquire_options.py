@@ -8,6 +8,7 @@ import pytest
 import zkcoord
 from conftest import TIMEOUT, Background, Sandbox, eventually
 from zkcoord import Client, aio
+from zkcoord_testkit import Kit
 
 LOCKS: dict[str, Callable[[Any], Any]] = {
     "mutex": lambda client: client.mutex("/lock"),
@@ -125,3 +126,22 @@ def test_functions_and_options_that_do_not_fit_are_refused(client: Client) -> No
     ):
         with pytest.raises(zkcoord.InvalidArgument, match=message):
             client.mutex("/lock").acquire(**options)
+
+
+def test_threads_that_take_turns_without_options_send_few_requests(kit: Kit, sandbox: Sandbox) -> None:
+    server = sandbox.zookeeper.host(0)
+    with kit.proxy(server) as proxy, zkcoord.connect(sandbox.hosts.replace(server, proxy.address)) as client:
+        mutex = client.mutex("/lock")
+
+        def take_turns() -> None:
+            for _ in range(10):
+                mutex.acquire().release()
+
+        def cost_of_a_turn() -> float:
+            proxy.clear_frames()
+            for thread in [Background(take_turns) for _ in range(8)]:
+                thread.finish()
+            return sum(frame.direction == "request" for frame in proxy.frames()) / 80
+
+        # A waiter that needs its position sends more than four. On a busy machine, once is enough.
+        assert eventually(lambda: cost_of_a_turn() < 3), cost_of_a_turn()

@@ -77,8 +77,8 @@ impl Op<Guard> {
     }
 }
 
-/// Acquires a lock or permits within the operation's deadline. `make` gets whether the attempt may try again. The
-/// times of the wait and of the hold go into `meters`.
+/// Acquires a lock or permits within the operation's deadline. `make` gets whether the attempt may try again, and the
+/// options if they concern the queue. The times of the wait and of the hold go into `meters`.
 pub(crate) fn acquire<A: Attempt>(
     context: &Arc<Context>,
     meters: &Arc<Meters>,
@@ -87,7 +87,7 @@ pub(crate) fn acquire<A: Attempt>(
     let meters = meters.clone();
     let given = context.clone();
     Op::with_options(context.runtime(), move |deadline, options| {
-        let attempt = make(deadline.retry(), options.clone());
+        let attempt = make(deadline.retry(), options.clone().filter(|options| options.needs_position()));
         run_acquire(attempt, given, deadline, options, meters)
     })
 }

@@ -137,6 +137,12 @@ impl OneAcquire {
         self.options.max_hold
     }
 
+    /// Returns whether the call must learn its position in the queue. Other calls wait behind those of their own client without a look
+    /// at the queue, which takes far fewer requests.
+    pub(crate) fn needs_position(&self) -> bool {
+        self.options.max_waiters.is_some() || self.options.on_queued.is_some()
+    }
+
     /// Notes that `waiters` others wait for `subject`, like `lock /a`, before this call.
     ///
     /// # Errors

@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, machine, start_waiting};
-use zkcoord::{Client, Error, Guard, Mutex, Op};
+use zkcoord::{AcquireOptions, Client, Error, Guard, Mutex, Op};
 use zkcoord_testkit::{self as kit, eventually};
 
 /// The code of the request that removes watches.
@@ -310,12 +310,67 @@ fn cost_of_turns(proxy: &kit::Proxy, threads: &[&Mutex], turns: usize) -> f64 {
             });
         }
     });
-    let frames = proxy.frames();
-    let removed =
-        frames.iter().filter(|frame| frame.is_request(kit::Op::Any) && frame.code == REMOVE_WATCHES);
-    assert_eq!(removed.count(), 0, "the deletion of a node ends its watch");
-    frames.iter().filter(|frame| frame.is_request(kit::Op::Any)).count() as f64
+    assert_no_watch_removed(proxy);
+    proxy.frames().iter().filter(|frame| frame.is_request(kit::Op::Any)).count() as f64
         / (turns * threads.len()) as f64
+}
+
+fn assert_no_watch_removed(proxy: &kit::Proxy) {
+    let is_removal = |frame: &kit::Frame| frame.is_request(kit::Op::Any) && frame.code == REMOVE_WATCHES;
+    assert!(!proxy.frames().iter().any(is_removal), "the deletion of a node ends its watch");
+}
+
+#[test]
+fn a_waiter_that_gets_the_lock_while_it_sets_its_watch_does_not_remove_it() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    for _ in 0..4 {
+        let holder = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
+        // Released at once, so that the guard sets no watch of its own.
+        client.mutex("/lock").acquire().on_done(drop);
+        sandbox.await_children("/lock", 2);
+        // Answered behind the waiter's create, so the waiter has its seat by then.
+        client.counter("/other").get().wait().unwrap();
+        proxy.hold_replies(true);
+        proxy.clear_frames();
+        drop(holder);
+        // On a busy machine, the waiter has set its watch before the release.
+        let is_watching =
+            |frames: &[kit::Frame]| frames.iter().any(|frame| frame.is_request(kit::Op::GetData));
+        let _in_time = proxy.wait_for(Duration::from_millis(400), is_watching);
+        proxy.hold_replies(false);
+        sandbox.await_children("/lock", 0);
+        assert_no_watch_removed(&proxy);
+    }
+}
+
+/// Python and Node pass options with every call.
+#[test]
+fn options_that_do_not_ask_for_the_position_cost_no_requests() {
+    const CALLS: usize = 40;
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    let (mutex, semaphore) = (client.mutex("/lock"), client.semaphore("/permits", 4));
+    let locks: [&dyn Fn() -> Op<Guard>; 2] = [&|| mutex.acquire(), &|| semaphore.acquire(1)];
+    for (acquire, limit) in locks.into_iter().zip([3, 4]) {
+        for options in [AcquireOptions::new(), AcquireOptions::new().max_hold(TIMEOUT)] {
+            let requests = || {
+                proxy.clear_frames();
+                let (sender, served) = mpsc::channel();
+                for sender in vec![sender; CALLS] {
+                    acquire()
+                        .options(options.clone())
+                        .on_done(move |guard| drop(sender.send(guard.map(drop))));
+                }
+                (0..CALLS).for_each(|_| served.recv_timeout(TIMEOUT).unwrap().unwrap());
+                proxy.frames().iter().filter(|frame| frame.is_request(kit::Op::Any)).count()
+            };
+            // On a busy machine, once is enough.
+            assert!(eventually(TIMEOUT, || requests() < limit * CALLS), "{options:?}: {}", requests());
+        }
+    }
 }
 
 #[test]

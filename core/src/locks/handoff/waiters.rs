@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use crate::error::{Error, Result};
 use crate::locks::guard::Guard;
 use crate::locks::owner::role::Requester;
-use crate::op::{Answer, CallOptions, Deadline};
+use crate::op::{Answer, CallOptions, Deadline, OneAcquire};
 use crate::stats::Meters;
 
 /// A pending acquire in a local queue.
@@ -48,6 +48,11 @@ impl Waiter {
         )
     }
 
+    /// Returns its options if they concern the queue.
+    fn queue_options(&self) -> Option<&OneAcquire> {
+        self.options.as_deref().filter(|options| options.needs_position())
+    }
+
     /// Returns whether the caller has dropped its operation.
     pub(super) fn is_cancelled(&self) -> bool {
         self.answer.is_closed()
@@ -78,7 +83,7 @@ pub(super) struct Waiters {
     next_timeout: Option<Instant>,
     /// The number of waiters at which cancelled ones are removed.
     prune_at: usize,
-    /// `true` if a waiter may have options.
+    /// `true` if a waiter may have options that concern the queue.
     any_options: bool,
 }
 
@@ -116,7 +121,7 @@ impl Waiters {
             |deadline: &Instant| self.next_timeout.is_none_or(|next_timeout| *deadline < next_timeout);
         let first = waiter.deadline.filter(is_first);
         self.next_timeout = first.or(self.next_timeout);
-        self.any_options |= waiter.options.is_some();
+        self.any_options |= waiter.queue_options().is_some();
         self.waiting.push_back(waiter);
         first.is_some()
     }
@@ -130,7 +135,7 @@ impl Waiters {
     /// # Errors
     /// `TIMEOUT` if these are too many.
     pub(super) fn check(&self, waiter: &Waiter, ahead: usize, lock: &str) -> Result<()> {
-        let Some(options) = &waiter.options else { return Ok(()) };
+        let Some(options) = waiter.queue_options() else { return Ok(()) };
         let waiting = self.waiting.iter().filter(|waiter| !waiter.is_cancelled());
         options.queue(ahead + waiting.count(), lock)
     }
@@ -142,9 +147,9 @@ impl Waiters {
         if std::mem::take(&mut self.any_options) {
             self.remove_cancelled();
             for waiter in self.take_all() {
-                match waiter.options.as_ref().map_or(Ok(()), |options| options.queue(ahead, lock)) {
+                match waiter.queue_options().map_or(Ok(()), |options| options.queue(ahead, lock)) {
                     Ok(()) => {
-                        self.any_options |= waiter.options.is_some();
+                        self.any_options |= waiter.queue_options().is_some();
                         self.waiting.push_back(waiter);
                         ahead += 1;
                     }
