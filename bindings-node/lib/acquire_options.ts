@@ -29,7 +29,8 @@ export interface AcquireOptions extends CallOptions {
 
 /** @internal */
 export interface CheckedAcquireOptions extends CheckedCallOptions {
-  native: NativeOptions
+  /** Missing if there are none, which saves the addon reading them. */
+  native: NativeOptions | undefined
   onQueued: ((position: number) => void) | undefined
 }
 
@@ -42,14 +43,14 @@ export function acquireOptions<T extends AcquireOptions>(
   given: T | undefined,
   ...more: (keyof T & string)[]
 ): CheckedAcquireOptions {
-  const call = callOptions(given, 'maxHold', 'maxWaiters', 'onQueued', ...more)
+  const { timeout, signal } = callOptions(given, 'maxHold', 'maxWaiters', 'onQueued', ...more)
   const { maxWaiters, onQueued } = given ?? {}
   const maxHold = check.milliseconds('maxHold', given?.maxHold, 'more than 0')
-  const native = {
-    ...(maxHold !== undefined && { maxHold }),
-    ...(maxWaiters !== undefined && { maxWaiters: check.int32('maxWaiters', maxWaiters, 0) }),
-  }
-  return { ...call, native, onQueued: onQueued === undefined ? undefined : check.callable('onQueued', onQueued) }
+  let native: NativeOptions | undefined
+  if (maxHold !== undefined) native = { maxHold }
+  if (maxWaiters !== undefined) native = { ...native, maxWaiters: check.int32('maxWaiters', maxWaiters, 0) }
+  if (onQueued !== undefined) check.callable('onQueued', onQueued)
+  return { timeout, signal, native, onQueued }
 }
 
 /**
@@ -58,9 +59,10 @@ export function acquireOptions<T extends AcquireOptions>(
  * @internal
  */
 export function waitForGuard(
-  { native, onQueued, ...call }: CheckedAcquireOptions,
-  start: (timeout: number | undefined, options: NativeOptions) => Pending<NativeGuard>,
+  call: CheckedAcquireOptions,
+  start: (timeout: number | undefined, options: NativeOptions | undefined) => Pending<NativeGuard>,
 ): Promise<Guard> {
+  const { native, onQueued } = call
   if (!onQueued) return acquireGuard(call, (timeout) => start(timeout, native))
   // An exception of the callback is uncaught, and does not stop other events.
   const listener = listen((position) => queueMicrotask(() => onQueued(Number(position))))

@@ -53,11 +53,19 @@ export class Guard {
    * await fetch(url, { method: 'PUT', body, signal: guard.signal })
    * ```
    */
-  readonly signal: AbortSignal
+  declare readonly signal: AbortSignal
 
   readonly #native: NativeGuard
-  readonly #listeners: GuardListeners
   readonly #hold: Hold
+  #listeners: GuardListeners | undefined
+
+  /** A property of each guard, so that a copy such as `{ ...guard }` has it too. */
+  static readonly #signal = {
+    enumerable: true,
+    get(this: Guard): AbortSignal {
+      return this.#listen().loss.signal
+    },
+  }
 
   /** @internal */
   constructor(native: NativeGuard) {
@@ -66,13 +74,22 @@ export class Guard {
     this.#native = native
     this.token = native.token
     this.node = native.node
-    this.#listeners = { loss: new AbortController(), revoke: [] }
-    this.signal = this.#listeners.loss.signal
-    guards.set(this.signal, this)
-    this.#hold = { node: this.node, isLost: false, listener: 0 }
-    this.#hold.listener = listen(toListeners(this.#hold, new WeakRef(this.#listeners)))
+    Object.defineProperty(this, 'signal', Guard.#signal)
+    this.#hold = { node: this.node, loss: '', listeners: undefined, listener: 0 }
+    this.#hold.listener = listen(toListeners(this.#hold))
     unwrap(native.onLost(this.#hold.listener))
     forgotten.register(this, this.#hold, this)
+  }
+
+  /** Returns the listeners, and makes them at the first call: a signal is slow to make, and most short holds never read it. */
+  #listen(): GuardListeners {
+    if (this.#listeners) return this.#listeners
+    const loss = new AbortController()
+    if (this.#hold.loss) loss.abort(new LockLostError(this.#hold.loss))
+    guards.set(loss.signal, this)
+    this.#listeners = { loss, revoke: [] }
+    this.#hold.listeners = new WeakRef(this.#listeners)
+    return this.#listeners
   }
 
   /**
@@ -156,7 +173,7 @@ export class Guard {
    * ```
    */
   onRevoke(listener: () => void): void {
-    this.#listeners.revoke.push(check.callable('listener', listener))
+    this.#listen().revoke.push(check.callable('listener', listener))
     unwrap(this.#native.onRevoke(this.#hold.listener))
   }
 
@@ -232,8 +249,8 @@ export class Guard {
    */
   async release(options?: CallOptions): Promise<void> {
     const { timeout, signal } = callbackOptions(options)
-    this.unwatch()
     const pending = this.#native.release(timeout)
+    this.unwatch()
     await settle(() => pending, signal)
   }
 
@@ -275,7 +292,9 @@ interface GuardListeners {
 /** The facts about a guard that remain when it is garbage collected. */
 interface Hold {
   node: string
-  isLost: boolean
+  /** The message of the loss; empty if there was none. */
+  loss: string
+  listeners: WeakRef<GuardListeners> | undefined
   /** The number under which the guard's events arrive. */
   listener: number
 }
@@ -284,14 +303,14 @@ interface Hold {
  * Passes the events of a guard on: the message of a loss, or an empty text for a request to release the lock. A function of its own,
  * so that it cannot refer to the guard.
  */
-function toListeners(hold: Hold, listeners: WeakRef<GuardListeners>): (text: string) => void {
+function toListeners(hold: Hold): (text: string) => void {
   return (loss) => {
     if (loss) {
-      hold.isLost = true
+      hold.loss = loss
       unlisten(hold.listener)
-      listeners.deref()?.loss.abort(new LockLostError(loss))
+      hold.listeners?.deref()?.loss.abort(new LockLostError(loss))
     } else {
-      const listener = listeners.deref()?.revoke.shift()
+      const listener = hold.listeners?.deref()?.revoke.shift()
       // An exception of the listener is uncaught, and does not stop other events.
       if (listener) queueMicrotask(listener)
     }
@@ -305,9 +324,9 @@ function writeOptions(options: WriteOptions | undefined) {
 }
 
 /** Warns of guards that are garbage collected while they hold their lock. The addon releases the lock. */
-const forgotten = new FinalizationRegistry<Hold>(({ node, isLost, listener }) => {
+const forgotten = new FinalizationRegistry<Hold>(({ node, loss, listener }) => {
   unlisten(listener)
-  if (isLost) return
+  if (loss) return
   const message =
     `The guard of the lock ${node} was garbage collected before it was released, so its lock was released. ` +
     'Call its release() method, or declare it with `await using`.'

@@ -122,7 +122,7 @@ export class LockManager {
       ? await acquireGuard(wait, (timeout) => side.tryAcquire(timeout))
       : await waitForGuard(wait, (timeout, given) => side.acquire(timeout, undefined, given))
     if (!guard) return await (callback as (lock: null) => T)(null)
-    if (ifAvailable && wait.native.maxHold !== undefined) guard.maxHold(wait.native.maxHold)
+    if (ifAvailable && wait.native?.maxHold !== undefined) guard.maxHold(wait.native.maxHold)
     const lock = { name, mode, token: guard.token, signal: guard.signal }
     bindToThread(lock)
     return await runHolding(guard, async () => await (callback as (lock: Lock) => T)(Object.freeze(lock)))

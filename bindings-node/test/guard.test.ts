@@ -184,3 +184,13 @@ scenario('closing the client loses its locks, and release still works', async ({
   await (await other.mutex('/lock').acquire({ timeout: 5_000 })).release()
   await eventually(async () => (await children('/lock')).length === 0, 'the queue is empty')
 })
+
+scenario('a signal that is first read after the loss has aborted, and a copy has it too', async ({ client }) => {
+  const mutex = (await client()).mutex('/lock')
+  const lost = await mutex.acquire({ maxHold: 1 })
+  await using next = await mutex.acquire()
+  await lost.release()
+  assert(lost.signal.reason instanceof LockLostError, String(lost.signal.reason))
+  assert.equal({ ...next }.signal, next.signal)
+  assert.equal(next.signal.aborted, false)
+})
