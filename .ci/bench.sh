@@ -6,11 +6,12 @@
 #     .ci/bench.sh profile ...         see "Profiling" in benches/README.md
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source .ci/jars.sh
 
 out=.build/bench
 jars=/usr/share/java
-export BENCH_CLASSES=$PWD/$out/classes BENCH_PYTHON=$PWD/.build/venv/bin/python BENCH_C=$PWD/$out/zkcoord_peer
-mkdir -p "$BENCH_CLASSES"
+export BENCH_PYTHON=$PWD/.build/venv/bin/python BENCH_C=$PWD/$out/zkcoord_peer
+mkdir -p "$out/classes"
 
 cargo build --quiet --release --package zkcoord-bench
 program=$(realpath "${CARGO_TARGET_DIR:-target}/release/zkcoord-bench")
@@ -26,16 +27,18 @@ if [[ $# = 0 || " $*" =~ " "(overhead|languages|others) ]]; then
     NODE_BUILD=--release .ci/node.sh build
     # The C library as it is installed.
     make install PREFIX="$PWD/$out/c" 2>"$out/c.log" || { cat "$out/c.log" >&2 && exit 1; }
-    gcc -std=c11 -O2 -I"$out/c/include" benches/peers/zkcoord_peer.c -o "$BENCH_C" -L"$out/c/lib" -lzkcoord \
+    gcc -std=c11 -O2 -pthread -I"$out/c/include" benches/peers/zkcoord_peer.c -o "$BENCH_C" -L"$out/c/lib" -lzkcoord \
         -Wl,-rpath,"$PWD/$out/c/lib"
 fi
-javac -Xlint:-options -d "$BENCH_CLASSES" benches/peers/CuratorPeer.java \
-    -cp "$jars/curator-recipes.jar:$jars/curator-framework.jar:$jars/curator-client.jar:$jars/zookeeper.jar"
+# The newest Curator that `make matrix` tests with, and its ZooKeeper client.
+fetch_jars 3.9.4
+export BENCH_CLASSPATH="$PWD/$out/classes:$cache/3.9.4/*:$jars/slf4j-api.jar:$jars/slf4j-nop.jar"
+javac -nowarn -d "$out/classes" -cp "$BENCH_CLASSPATH" benches/peers/CuratorPeer.java
 
 # Prints the versions of the libraries and programs that take part in every part.
 versions() {
     basename "$jars"/zookeeper-[0-9]*.jar .jar
-    basename "$jars"/curator-recipes-[0-9]*.jar .jar
+    basename "$cache"/3.9.4/curator-recipes-[0-9]*.jar .jar
     "$BENCH_PYTHON" -c 'import kazoo, platform; print(f"kazoo {kazoo.__version__}\nPython {platform.python_version()}")'
     java -version 2>&1 | head -n 1
     echo "Node $(node --version)"

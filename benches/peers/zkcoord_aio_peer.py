@@ -1,4 +1,4 @@
-"""zkcoord's asyncio classes as a contestant, for a crew of one."""
+"""zkcoord's asyncio classes as a contestant."""
 
 import asyncio
 import sys
@@ -29,9 +29,9 @@ async def main() -> None:
     async with aio.connect(sys.argv[1]) as client:
         print("ready", flush=True)
         while line := await asyncio.to_thread(sys.stdin.readline):
-            _, verb, _, seconds, path = line.split()
+            _, verb, crew, seconds, path = line.split()
             start = time.perf_counter()
-            done = [await laps(client, verb, float(seconds), path)]
+            done = await asyncio.gather(*(laps(client, verb, float(seconds), path) for _ in range(int(crew))))
             print(score(done, time.perf_counter() - start), flush=True)
 
 

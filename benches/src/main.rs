@@ -2,7 +2,7 @@
 //!
 //! - `workload.rs`, `goal.rs`: the workloads, their contestants and their goals
 //! - `part.rs`, `delay.rs`: the parts of the published results, their servers, and the network before these
-//! - `race.rs`, `program.rs`: the contestants' processes, and the slices
+//! - `race.rs`, `program.rs`, `usage.rs`: the contestants' processes, the slices, and what these use
 //! - `report.rs`: medians, ratios, the table and the files
 //! - `memory.rs`, `permits.rs`: the parts that do not measure speed
 //! - `contestant/`: the contestants written in Rust, each in its own process; the others are in `peers/`
@@ -19,6 +19,7 @@ mod permits;
 mod program;
 mod race;
 mod report;
+mod usage;
 mod workload;
 
 use std::process::ExitCode;

@@ -29,7 +29,7 @@ enum Measures {
 /// The servers of a run, and the network between them and the contestants.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Servers {
-    nodes: usize,
+    pub(crate) nodes: usize,
     /// ZooKeeper's `forceSync`: a write is on the disk before it is answered.
     force_sync: bool,
     /// The time that the network adds to each request and its answer together.

@@ -9,24 +9,6 @@ use std::time::Duration;
 use crate::Result;
 use crate::job::{Job, Score};
 
-const JARS: &str = "/usr/share/java";
-
-/// The jars of the Curator contestant.
-const CLASS_PATH: [&str; 12] = [
-    "curator-recipes",
-    "curator-framework",
-    "curator-client",
-    "zookeeper",
-    "zookeeper-jute",
-    "netty-handler",
-    "netty-transport",
-    "netty-common",
-    "netty-buffer",
-    "guava",
-    "slf4j-api",
-    "slf4j-nop",
-];
-
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The time that a contestant may take after a slice to finish the operations it has begun. 10,000 waiters of several processes
@@ -107,10 +89,8 @@ impl Program {
             Program::Ours => in_rust("ours"),
             Program::Crate | Program::Limit => in_rust("bare"),
             Program::Curator => {
-                let jars = CLASS_PATH.map(|jar| format!("{JARS}/{jar}.jar")).join(":");
-                let classes = setting("BENCH_CLASSES", ".build/bench/classes");
                 let mut command = Command::new("java");
-                command.args(["-cp", &format!("{classes}:{jars}"), "CuratorPeer"]);
+                command.args(["-cp", &setting("BENCH_CLASSPATH", ".build/bench/classes"), "CuratorPeer"]);
                 Ok(command)
             }
             Program::Kazoo => Ok(in_python("kazoo_peer.py")),
@@ -156,6 +136,10 @@ impl Contestant {
             Ok(line) if line == "ready" => Ok(contestant),
             other => Err(format!("{program:?} did not become ready: {other:?}").into()),
         }
+    }
+
+    pub(crate) fn pid(&self) -> u32 {
+        self.process.id()
     }
 
     /// Begins a job.

@@ -1,8 +1,6 @@
 //! Runs all contestants on the same servers, slice after slice.
 
 use std::collections::HashMap;
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -14,6 +12,7 @@ use crate::job::{Job, Score};
 use crate::part::{NEAR, Servers};
 use crate::program::{Contestant, PROGRAMS, Program};
 use crate::report::{Report, Slice};
+use crate::usage::Usage;
 use crate::workload::{Entry, Kind, Workload};
 
 /// The processes of each program, as many as any workload needs.
@@ -28,6 +27,7 @@ pub(crate) fn run(title: &str, servers: Servers, workloads: &[&'static Workload]
     let observer = Observer::connect(&zookeeper.host(0))?;
     workloads.iter().try_for_each(|workload| prepare(&observer, workload))?;
     let server = servers.chosen(&zookeeper)?;
+    let server_pids: Vec<_> = (0..servers.nodes).filter_map(|node| zookeeper.pid(node)).collect();
     let mut contestants = start(&servers.address(&server)?, workloads)?;
     warm(&observer, &mut contestants, warm_up)?;
 
@@ -39,11 +39,13 @@ pub(crate) fn run(title: &str, servers: Servers, workloads: &[&'static Workload]
             // Another contestant begins in each round, because the slice before leaves the server some work.
             let (later, first) = workload.entries.split_at(round % workload.entries.len());
             for entry in first.iter().chain(later) {
-                let before = requests(&server)?;
+                let clients = contestants.get(&entry.program).into_iter().flatten();
+                let clients: Vec<_> = clients.take(workload.processes).map(Contestant::pid).collect();
+                let before = Usage::read(&server, &clients, &server_pids)?;
                 let outcome = slice_of(&mut contestants, workload, entry, slice);
                 let outcome = outcome.map_err(|error| error.to_string());
-                let requests = requests(&server)? - before;
-                report.add(Slice { workload, entry, round, outcome, requests });
+                let usage = Usage::read(&server, &clients, &server_pids)?.since(before);
+                report.add(Slice { workload, entry, round, outcome, usage });
             }
         }
     }
@@ -122,27 +124,26 @@ fn processes(workload: &Workload, program: Program) -> usize {
     if program == Program::Limit { 1 } else { workload.processes }
 }
 
-/// Gives Java's compiler the time that it needs.
+/// Gives the compilers of Java and Node the time that they need, that of the server too.
 fn warm(observer: &Observer, contestants: &mut Contestants, time: Duration) -> Result<()> {
     observer.create_all("/bench/warm/lock")?;
-    let Some(curator) = contestants.get_mut(&Program::Curator).filter(|curator| !curator.is_empty()) else {
-        return Ok(());
-    };
-    for verb in ["lock", "add"] {
-        let job = Job { verb: verb.into(), crew: 4, time: time / 2, path: format!("/bench/warm/{verb}") };
-        run_together(curator, &job)?;
+    let both = ["lock", "add"].as_slice();
+    let compiled = [
+        (Program::Curator, both),
+        (Program::Node, both),
+        (Program::Recipe, &["lock"]),
+        (Program::Redlock, &["lock"]),
+    ];
+    for (program, verbs) in compiled {
+        let Some(processes) = contestants.get_mut(&program).filter(|processes| !processes.is_empty()) else {
+            continue;
+        };
+        for &verb in verbs {
+            let job = Job { verb: verb.into(), crew: 4, time: time / 2, path: format!("/bench/warm/{verb}") };
+            run_together(processes, &job)?;
+        }
     }
     Ok(())
-}
-
-/// Returns the number of requests that the server has received since its start.
-fn requests(server: &str) -> Result<u64> {
-    let mut connection = TcpStream::connect(server)?;
-    connection.write_all(b"srvr")?;
-    let mut answer = String::new();
-    connection.read_to_string(&mut answer)?;
-    let received = answer.lines().find_map(|line| line.strip_prefix("Received: "));
-    Ok(received.ok_or("the server does not count its requests")?.parse()?)
 }
 
 fn slice_of(

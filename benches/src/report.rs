@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::Result;
 use crate::goal::Goal;
 use crate::job::Score;
+use crate::usage::Usage;
 use crate::workload::{Entry, OURS, Workload};
 
 /// The outcome of one slice. Round 0 is the warm-up.
@@ -17,8 +18,7 @@ pub(crate) struct Slice {
     pub(crate) entry: &'static Entry,
     pub(crate) round: usize,
     pub(crate) outcome: std::result::Result<Score, String>,
-    /// The requests that the server received meanwhile.
-    pub(crate) requests: u64,
+    pub(crate) usage: Usage,
 }
 
 #[derive(Debug, Default)]
@@ -37,6 +37,10 @@ struct Row {
     most: f64,
     /// The requests that the server received for each operation.
     requests: f64,
+    /// The processor time of the contestant for each operation, in microseconds.
+    client: f64,
+    /// The same of the servers.
+    server: f64,
     /// Our rate divided by this entry's.
     ours: f64,
 }
@@ -103,8 +107,8 @@ impl Report {
             let (ops, split) = ("ops/s", "fewest/most");
             writeln!(
                 text,
-                "  {:21} {ops:>11} {:>10} {:>10} {split:>15} {:>10} {:>10}",
-                "", "p50 ms", "p99 ms", "requests", "ours / it"
+                "  {:21} {ops:>11} {:>10} {:>10} {split:>15} {:>10} {:>10} {:>10} {:>10}",
+                "", "p50 ms", "p99 ms", "requests", "client us", "server us", "ours / it"
             )?;
             for entry in workload.entries {
                 match self.row(workload, entry.label) {
@@ -123,9 +127,10 @@ impl Report {
     /// Returns the medians of a workload and its goals, for the published results.
     fn medians(&self, workload: &Workload) -> Value {
         let row = |entry: &Entry| match self.row(workload, entry.label) {
-            Ok(Row { rate, p50, p99, fewest, most, requests, ours }) => json!({
+            Ok(Row { rate, p50, p99, fewest, most, requests, client, server, ours }) => json!({
                 "label": entry.label, "ops_per_s": rounded(rate), "p50_ms": rounded(p50 / 1e3), "p99_ms": rounded(p99 / 1e3),
                 "fewest": fewest, "most": most, "requests_per_op": rounded(requests), "ours_by_it": rounded(ours),
+                "client_us": rounded(client), "server_us": rounded(server),
             }),
             Err(reason) => json!({ "label": entry.label, "failure": reason }),
         };
@@ -178,6 +183,12 @@ impl Report {
             return Err(failure.cloned().unwrap_or_else(|| "-".into()));
         }
         let of = |value: fn(&Score) -> f64| median(scores().map(value).collect());
+        // Over all slices, because Linux counts too coarsely for a single one.
+        let ops: u64 = scores().map(|score| score.ops).sum();
+        let time_of = |time: fn(Usage) -> Duration| {
+            let done = counted().filter(|slice| slice.outcome.is_ok());
+            done.map(|slice| time(slice.usage)).sum::<Duration>().as_secs_f64() * 1e6 / ops as f64
+        };
         Ok(Row {
             rate: of(Score::rate),
             p50: of(|score| score.p50),
@@ -186,9 +197,13 @@ impl Report {
             most: of(|score| score.most as f64),
             requests: median(
                 counted()
-                    .filter_map(|slice| Some(slice.requests as f64 / slice.outcome.as_ref().ok()?.ops as f64))
+                    .filter_map(|slice| {
+                        Some(slice.usage.requests as f64 / slice.outcome.as_ref().ok()?.ops as f64)
+                    })
                     .collect(),
             ),
+            client: time_of(|usage| usage.clients),
+            server: time_of(|usage| usage.servers),
             ours: workload
                 .entries
                 .first()
@@ -212,7 +227,7 @@ impl Report {
         let mut text = format!("# zkcoord {}\n", origin());
         text +=
             "workload\tcontestant\tround\tops\tseconds\tops_per_s\tp50_us\tp99_us\tfewest\tmost\trequests\n";
-        for Slice { workload, entry, round, outcome, requests } in &self.slices {
+        for Slice { workload, entry, round, outcome, usage: Usage { requests, .. } } in &self.slices {
             write!(text, "{}\t{}\t{round}\t", workload.name, entry.label)?;
             match outcome {
                 Ok(score) => {
@@ -239,9 +254,10 @@ impl Slice {
 
 impl std::fmt::Display for Row {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Row { rate, p50, p99, fewest, most, requests, ours } = self;
+        let Row { rate, p50, p99, fewest, most, requests, client, server, ours } = self;
         let (p50, p99, split) = (p50 / 1e3, p99 / 1e3, format!("{fewest:.0}/{most:.0}"));
-        write!(f, "{rate:>11.0} {p50:>10.3} {p99:>10.3} {split:>15} {requests:>10.2} {ours:>10.2}")
+        write!(f, "{rate:>11.0} {p50:>10.3} {p99:>10.3} {split:>15} {requests:>10.2}")?;
+        write!(f, " {client:>10.1} {server:>10.1} {ours:>10.2}")
     }
 }
 
@@ -299,7 +315,9 @@ mod tests {
             let ops = rounds[round];
             let outcome = Ok(Score { ops, seconds: 1.0, p50: 1.0, p99: 2.0, fewest: 1, most: 1 });
             let entry = workload.entries.iter().find(|entry| entry.label == *label).unwrap();
-            report.add(Slice { workload, entry, round, outcome, requests: 4 * ops });
+            let usage =
+                Usage { requests: 4 * ops, clients: Duration::from_micros(7 * ops), ..Usage::default() };
+            report.add(Slice { workload, entry, round, outcome, usage });
         }
         report
     }
@@ -310,6 +328,7 @@ mod tests {
         let report = report(&[("zkcoord", [1, 200, 20, 330]), ("Curator", [100, 100, 10, 110])]);
         let row = report.row(&WORKLOADS[0], "Curator").unwrap();
         assert_eq!((row.rate, row.ours, row.requests), (100.0, 2.0, 4.0));
+        assert_eq!((rounded(row.client), row.server), (7.0, 0.0));
     }
 
     #[test]

@@ -114,9 +114,21 @@ const CONTENDERS: &[Entry] = &[
     kazoo("lock"),
     own_crate("crate-lock"),
     variant(SERIAL, Program::Limit, "write"),
+    limit("hand-overs"),
+    variant("limit, threads", Program::Limit, "turns"),
 ];
 
 const ADDERS: &[Entry] = &[ours("add"), curator("add"), kazoo("add"), limit("writes")];
+
+/// A mutex of zkcoord in all its languages.
+const LANGUAGES: &[Entry] = &[
+    ours("lock"),
+    variant("zkcoord, task", Program::Ours, "lock-tasks"),
+    variant("zkcoord, Python", Program::Python, "lock"),
+    variant("zkcoord, asyncio", Program::Asyncio, "lock"),
+    variant("zkcoord, Node", Program::Node, "lock"),
+    variant("zkcoord, C", Program::C, "lock"),
+];
 
 /// Locks of other libraries and stores, in the languages for which these are made.
 const OTHERS: &[Entry] = &[
@@ -236,6 +248,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
             own_crate("crate-locks"),
             variant("pipelined", Program::Limit, "cycles"),
             limit("bursts"),
+            variant("limit, names", Program::Limit, "named-bursts"),
         ],
     },
     Workload {
@@ -301,14 +314,16 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         kind: Kind::Lock,
         crew: 1,
         processes: 1,
-        entries: &[
-            ours("lock"),
-            variant("zkcoord, task", Program::Ours, "lock-tasks"),
-            variant("zkcoord, Python", Program::Python, "lock"),
-            variant("zkcoord, asyncio", Program::Asyncio, "lock"),
-            variant("zkcoord, Node", Program::Node, "lock"),
-            variant("zkcoord, C", Program::C, "lock"),
-        ],
+        entries: LANGUAGES,
+    },
+    Workload {
+        name: "overhead-lock-8",
+        title: "8 threads or tasks, one mutex",
+        goals: &[],
+        kind: Kind::Lock,
+        crew: 8,
+        processes: 1,
+        entries: LANGUAGES,
     },
     Workload {
         name: "overhead-add",

@@ -1,14 +1,18 @@
 //! The crate `zookeeper-client` without zkcoord: the limits, which are in `limits.rs`, and the crate's own lock.
 //!
-//! Everything runs on one thread, the connection too, so that nothing is paid for switching threads.
+//! Everything runs on one thread, the connection too, so that nothing is paid for switching threads. Only
+//! [`take_turns`] measures what that costs.
 
 use std::future::{Future, poll_fn};
 use std::pin::pin;
+use std::sync::Mutex;
+use std::sync::mpsc::channel;
+use std::time::Instant;
 
 use tokio::runtime::Runtime;
 use zookeeper_client as zk;
 
-use super::limits::{self, OPEN};
+use super::limits::{self, BARE, NAMED, OPEN, Places};
 use super::{Contestant, SEMAPHORE_PERMITS};
 use crate::Result;
 use crate::job::{Job, Score};
@@ -20,6 +24,7 @@ const BURST: usize = 250;
 pub(crate) struct Bare {
     client: zk::Client,
     runtime: Runtime,
+    hosts: String,
 }
 
 impl Bare {
@@ -27,12 +32,15 @@ impl Bare {
         // The worker thread runs all operations, and keeps the session alive between jobs. The blocking thread only waits.
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let client = runtime.block_on(on_tokio(zk::Client::connect(hosts)))?;
-        Ok(Bare { client, runtime })
+        Ok(Bare { client, runtime, hosts: hosts.into() })
     }
 }
 
 impl Contestant for Bare {
     fn run(&mut self, job: &Job) -> Result<Score> {
+        if job.verb == "turns" {
+            return take_turns(&self.hosts, job);
+        }
         let client = || self.client.clone();
         let path = || job.path.clone();
         let own = |number| format!("{}/{number}", job.path);
@@ -50,15 +58,21 @@ impl Contestant for Bare {
                     laps::tasks(job, 1, |_, laps| limits::write(client(), path(), crew(laps))).await
                 }
                 "add" => laps::tasks(job, 1, |_, laps| limits::add(client(), path(), job.crew, laps)).await,
-                "bursts" => {
+                "hand-overs" => {
+                    laps::tasks(job, 1, |_, laps| limits::hand_overs(client(), path(), job.crew, laps)).await
+                }
+                "bursts" | "named-bursts" => {
+                    let contender = if job.verb == "bursts" { BARE } else { NAMED };
                     let burst = job.crew.min(BURST);
                     let paths = |n| (n * burst..(n + 1) * burst).map(own).collect();
-                    laps::tasks(job, job.crew / burst, |n, laps| limits::bursts(client(), paths(n), laps))
-                        .await
+                    laps::tasks(job, job.crew / burst, |n, laps| {
+                        limits::bursts(client(), paths(n), contender, laps)
+                    })
+                    .await
                 }
                 "burst" => {
                     let paths = || vec![path(); job.crew];
-                    laps::tasks(job, 1, |_, laps| limits::bursts(client(), paths(), laps)).await
+                    laps::tasks(job, 1, |_, laps| limits::bursts(client(), paths(), BARE, laps)).await
                 }
                 "semaphore" => {
                     let permits = |laps| limits::permits(client(), path(), SEMAPHORE_PERMITS, laps);
@@ -74,6 +88,33 @@ impl Contestant for Bare {
             }
         })
     }
+}
+
+/// Lets threads hold a mutex in turn, with a single switch between two threads for each hand-over: the holder runs the connection
+/// itself, and then wakes the next thread.
+fn take_turns(hosts: &str, job: &Job) -> Result<Score> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let client = runtime.block_on(on_tokio(zk::Client::connect(hosts)))?;
+    let places = runtime.block_on(Places::take(client, &job.path, job.crew))?;
+    let (mut senders, receivers): (Vec<_>, Vec<_>) = (0..job.crew).map(|_| channel()).unzip();
+    senders[0].send(places).map_err(|_| "no first thread")?;
+    senders.rotate_left(1);
+    let ring = Mutex::new(receivers.into_iter().zip(senders));
+    laps::threads(job, |_, mut laps| {
+        let (turn, next) = ring.lock().ok().and_then(|mut ring| ring.next()).ok_or("no place in the ring")?;
+        let mut waits_since = Instant::now();
+        // The first thread that ends drops its sender, and so ends the next one.
+        for mut places in turn {
+            if laps.start().is_none() {
+                runtime.block_on(places.leave())?;
+                break;
+            }
+            runtime.block_on(places.hand_over())?;
+            next.send(places).map_err(|_| "the next thread has failed")?;
+            laps.end(std::mem::replace(&mut waits_since, Instant::now()));
+        }
+        Ok(laps)
+    })
 }
 
 /// Runs lock cycles of the crate's own lock, in Curator's layout.

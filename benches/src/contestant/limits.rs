@@ -1,6 +1,8 @@
 //! The limits: the least requests with which a recipe can work, if nothing fails. They do without names of contenders,
 //! deadlines, detection of loss and retries.
 
+use std::collections::VecDeque;
+
 use futures_util::future::{join, try_join3};
 use zookeeper_client as zk;
 
@@ -11,6 +13,15 @@ pub(super) const OPEN: zk::Acls<'static> = zk::Acls::anyone_all();
 
 const EPHEMERAL: zk::CreateOptions<'static> = zk::CreateMode::EphemeralSequential.with_acls(OPEN);
 const PERSISTENT: zk::CreateOptions<'static> = zk::CreateMode::Persistent.with_acls(OPEN);
+
+/// The beginning of the name of a contender's node, and its data.
+#[derive(Clone, Copy)]
+pub(super) struct Contender(&'static str, &'static [u8]);
+
+pub(super) const BARE: Contender = Contender("bare-lock-", b"bare");
+
+/// As long as in Curator's layout, where the uuid lets a client find its node after a lost reply.
+pub(super) const NAMED: Contender = Contender("_c_7d1f0a52-93be-4c68-a0f4-5e2b8c61d937-lock-", b"web-2:4711");
 
 /// Runs lock cycles of two round trips: create and list together, then delete.
 pub(super) async fn cycle(client: zk::Client, directory: String, mut laps: Laps) -> Result<Laps> {
@@ -54,15 +65,19 @@ pub(super) async fn write(client: zk::Client, path: String, mut laps: Laps) -> R
 
 /// Runs lock cycles of many directories at once: all creates in one multi, all listings in one multi-read after it, then
 /// all deletes in one multi. A directory that is named many times, for many readers of one lock, is listed once.
-pub(super) async fn bursts(client: zk::Client, directories: Vec<String>, laps: Laps) -> Result<Laps> {
-    let prefixes: Vec<String> =
-        directories.iter().map(|directory| format!("{directory}/bare-lock-")).collect();
+pub(super) async fn bursts(
+    client: zk::Client,
+    directories: Vec<String>,
+    Contender(name, data): Contender,
+    laps: Laps,
+) -> Result<Laps> {
+    let prefixes: Vec<String> = directories.iter().map(|directory| format!("{directory}/{name}")).collect();
     let mut laps = laps.ops_per_lap(directories.len());
     let mut listed = directories;
     listed.dedup();
     while let Some(start) = laps.start() {
         let mut creates = client.new_multi_writer();
-        prefixes.iter().try_for_each(|prefix| creates.add_create(prefix, b"bare", &EPHEMERAL))?;
+        prefixes.iter().try_for_each(|prefix| creates.add_create(prefix, data, &EPHEMERAL))?;
         let mut listings = client.new_multi_reader();
         listed.iter().try_for_each(|directory| listings.add_get_children(directory))?;
         let (created, children) = join(creates.commit(), listings.commit()).await;
@@ -97,6 +112,55 @@ pub(super) async fn queue(client: zk::Client, directory: String, mut laps: Laps)
     Ok(laps)
 }
 
+/// The places of one client's threads in the queue of a mutex. The first one holds it.
+pub(super) struct Places {
+    client: zk::Client,
+    prefix: String,
+    nodes: VecDeque<String>,
+}
+
+impl Places {
+    /// Queues so many times, which must be twice at least.
+    pub(super) async fn take(client: zk::Client, directory: &str, count: usize) -> Result<Places> {
+        let prefix = format!("{directory}/{}", NAMED.0);
+        let nodes = exchange(&client, &[], &prefix, count).await?.into();
+        Ok(Places { client, prefix, nodes })
+    }
+
+    /// Hands the mutex over by one multi, which deletes the holder's node, checks that the next one exists, and queues again. Its
+    /// write reports the fencing token, which a create in a multi does not on this server (ZOOKEEPER-4026).
+    pub(super) async fn hand_over(&mut self) -> Result<()> {
+        let holder = self.nodes.pop_front().ok_or("no holder")?;
+        let mut multi = self.client.new_multi_writer();
+        multi.add_set_data(&holder, b"", None)?;
+        multi.add_delete(&holder, None)?;
+        multi.add_check_version(self.nodes.front().ok_or("no waiter")?, 0)?;
+        multi.add_create(&self.prefix, NAMED.1, &EPHEMERAL)?;
+        self.nodes.extend(multi.commit().await?.into_iter().filter_map(created));
+        Ok(())
+    }
+
+    pub(super) async fn leave(mut self) -> Result<()> {
+        exchange(&self.client, self.nodes.make_contiguous(), "", 0).await.map(drop)
+    }
+}
+
+/// Hands a mutex over from one place of this client to the next, without any thread that would hold it.
+pub(super) async fn hand_overs(
+    client: zk::Client,
+    directory: String,
+    crew: usize,
+    mut laps: Laps,
+) -> Result<Laps> {
+    let mut places = Places::take(client, &directory, crew).await?;
+    while let Some(start) = laps.start() {
+        places.hand_over().await?;
+        laps.end(start);
+    }
+    places.leave().await?;
+    Ok(laps)
+}
+
 /// Acquires and releases all permits of a semaphore at once, in Curator's layout. One multi exchanges places at the gate for
 /// leases, which are listed, and the next one exchanges these for new places.
 pub(super) async fn permits(client: zk::Client, directory: String, count: usize, laps: Laps) -> Result<Laps> {
@@ -124,11 +188,14 @@ async fn exchange(client: &zk::Client, old: &[String], prefix: &str, count: usiz
     let mut multi = client.new_multi_writer();
     old.iter().try_for_each(|path| multi.add_delete(path, None))?;
     (0..count).try_for_each(|_| multi.add_create(prefix, b"bare", &EPHEMERAL))?;
-    let created = |result| match result {
+    Ok(multi.commit().await?.into_iter().filter_map(created).collect())
+}
+
+fn created(result: zk::MultiWriteResult) -> Option<String> {
+    match result {
         zk::MultiWriteResult::Create { path, .. } => Some(path),
         _ => None,
-    };
-    Ok(multi.commit().await?.into_iter().filter_map(created).collect())
+    }
 }
 
 /// Adds to a counter that others change too. Each write counts for `crew` threads, and is refused if another came first. The new
