@@ -7,7 +7,9 @@
 //!    several threads that borrow it at once, one runs the tasks, and tokio passes that on when it is done.
 //! 2. The own thread looks from time to time whether the runtime is in use, and takes it back after two looks at which it was not. Until
 //!    then nobody runs the tasks, which delays an event that no thread waits for by two milliseconds at most.
-//! 3. A wait that takes longer than [`LONGEST_LOAN`] returns the runtime and goes on without it, because the look costs a little.
+//! 3. If the runtime is in use without a break for [`MAX_LOOKS`] looks, the own thread sleeps until the last borrower wakes it. While
+//!    threads of several processes contend for a lock, the looks would take nearly a tenth of their processor time.
+//! 4. A wait that takes longer than [`LONGEST_LOAN`] returns the runtime and goes on without it, because it has little to gain.
 
 use std::cell::Cell;
 use std::future::{Future, poll_fn};
@@ -31,6 +33,9 @@ const MOMENT: Duration = Duration::from_millis(1);
 /// The time between two looks of the runtime's own thread.
 const LOOK_EVERY: Duration = Duration::from_millis(1);
 
+/// See step 3. A thread that is alone waits for a near server less long, and so has nobody to wake.
+const MAX_LOOKS: usize = 3;
+
 const LONGEST_LOAN: Duration = Duration::from_millis(20);
 
 thread_local! {
@@ -47,6 +52,8 @@ pub(super) struct Lending {
     /// Set from the moment when the own thread is told to let go until it takes the runtime back.
     is_lent: AtomicBool,
     borrowers: AtomicUsize,
+    /// The number of looks that were begun since the last borrower left.
+    looks: AtomicUsize,
 }
 
 impl Lending {
@@ -60,12 +67,19 @@ impl Lending {
         }
     }
 
-    /// Step 2.
+    /// Steps 2 and 3.
     fn wait_until_unused(&self) {
-        let mut looks = 0;
-        while looks < 2 {
-            thread::park_timeout(LOOK_EVERY);
-            looks = if self.borrowers.load(Ordering::SeqCst) == 0 { looks + 1 } else { 0 };
+        let is_used = || self.borrowers.load(Ordering::SeqCst) > 0;
+        self.looks.store(0, Ordering::SeqCst);
+        let mut unused = 0;
+        while unused < 2 {
+            // Counted first, so that the borrowers that are found here see the count when they leave.
+            if self.looks.fetch_add(1, Ordering::SeqCst) >= MAX_LOOKS && is_used() {
+                thread::park();
+            } else {
+                thread::park_timeout(LOOK_EVERY);
+            }
+            unused = if is_used() { 0 } else { unused + 1 };
         }
     }
 
@@ -125,22 +139,20 @@ impl Drop for WaitsWithTokio {
 /// The runtime in the hands of a thread that waits. No callback that runs there meanwhile may wait.
 struct Loan<'a> {
     lending: &'a Lending,
-    started: Instant,
     _forbidden: WaitingForbidden,
 }
 
 impl Loan<'_> {
     fn new(lending: &Lending) -> Loan<'_> {
         lending.borrowers.fetch_add(1, Ordering::SeqCst);
-        Loan { lending, started: Instant::now(), _forbidden: WaitingForbidden::new() }
+        Loan { lending, _forbidden: WaitingForbidden::new() }
     }
 }
 
 impl Drop for Loan<'_> {
     fn drop(&mut self) {
-        self.lending.borrowers.fetch_sub(1, Ordering::SeqCst);
-        // Step 3. The own thread must not sleep on while this one waits.
-        if self.started.elapsed() >= LONGEST_LOAN {
+        let is_last = self.lending.borrowers.fetch_sub(1, Ordering::SeqCst) == 1;
+        if is_last && self.lending.looks.swap(0, Ordering::SeqCst) > MAX_LOOKS {
             self.lending.own_thread.get().inspect(|own| own.unpark());
         }
     }
@@ -150,7 +162,7 @@ impl Drop for Loan<'_> {
 mod tests {
     use std::future::Future;
     use std::pin::Pin;
-    use std::sync::mpsc;
+    use std::sync::{Arc, mpsc};
 
     use super::*;
     use crate::runtime::{Runtime, callback};
@@ -192,6 +204,24 @@ mod tests {
             let runner = receiver.recv_timeout(Duration::from_secs(20)).unwrap();
             assert_ne!(runner, own_name());
         }
+    }
+
+    #[test]
+    fn the_own_thread_sleeps_during_a_long_use_and_is_woken_at_its_end() {
+        let lending = Arc::new(Lending::default());
+        let (first, second) = (Loan::new(&lending), Loan::new(&lending));
+        let (own, (sender, ended)) = (lending.clone(), mpsc::channel());
+        thread::spawn(move || {
+            own.own_thread.get_or_init(thread::current);
+            own.wait_until_unused();
+            sender.send(())
+        });
+        for loan in [first, second] {
+            assert!(ended.recv_timeout(50 * LOOK_EVERY).is_err());
+            assert!(lending.looks.load(Ordering::SeqCst) <= 2 * MAX_LOOKS);
+            drop(loan);
+        }
+        ended.recv_timeout(Duration::from_secs(20)).unwrap();
     }
 
     #[test]
