@@ -87,6 +87,8 @@ pub(super) struct GroupCommit {
     arrived: Notify,
     /// Set if the server has answered the last write within [`NEAR`].
     is_near: AtomicBool,
+    /// Set while writes that are combined already wait for [`MAX_REQUESTS`] others.
+    has_backlog: AtomicBool,
     callers: Callers,
 }
 
@@ -198,12 +200,13 @@ impl GroupCommit {
         taken
     }
 
-    /// Takes a create in this directory that is held back.
+    /// Takes a create in this directory that is held back, unless it may overtake one that is not sent yet.
     pub(super) fn take_patient(&self, directory: &str) -> Option<Member> {
-        let patient = &mut self.waiting.lock().patient;
-        let fits =
-            |(_, create): &(Instant, Member)| create.directory() == Some(directory) && !create.is_unwanted();
-        patient.iter().position(fits).map(|index| patient.remove(index).1)
+        let mut waiting = self.waiting.lock();
+        let fits = |create: &Member| create.directory() == Some(directory) && !create.is_unwanted();
+        let index = waiting.patient.iter().position(|(_, create)| fits(create))?;
+        let overtakes = self.has_backlog.load(Ordering::Relaxed) || waiting.writes.iter().any(fits);
+        (!overtakes).then(|| waiting.patient.remove(index).1)
     }
 
     /// Sends a create without further delay.
@@ -343,6 +346,7 @@ impl<'a> Sender<'a> {
             let Some(group) = self.writes.pop_front() else { break };
             self.send(group.len(), Vec::new(), write(self.link.clone(), group)).await;
         }
+        self.link.group_commit().has_backlog.store(!self.writes.is_empty(), Ordering::Relaxed);
         if !self.writes.is_empty() {
             return;
         }

@@ -437,3 +437,25 @@ fn a_place_that_is_requested_with_a_lost_hand_over_is_taken_once() {
         assert!(together, "{lost}");
     }
 }
+
+#[test]
+fn a_place_that_is_requested_with_a_hand_over_overtakes_no_earlier_call() {
+    let sandbox = Sandbox::new();
+    let mutex = sandbox.client().mutex("/lock");
+    let holder = mutex.acquire().timeout(TIMEOUT).wait().unwrap();
+    let (sender, served) = mpsc::channel();
+    let same = mutex.clone();
+    // This runs on the runtime, so nothing is sent between the calls and the release. Only the last call may be held back.
+    mutex.acquire().on_done(move |guard| {
+        for (call, max_waiters) in [Some(10), Some(10), None].into_iter().enumerate() {
+            let (sender, options) = (sender.clone(), AcquireOptions::new().max_waiters(max_waiters));
+            same.acquire().options(options).on_done(move |_guard| _ = sender.send(call));
+        }
+        drop(guard);
+    });
+    sandbox.await_children("/lock", 2);
+    mutex.acquire().on_done(drop);
+    sandbox.await_children("/lock", 3);
+    holder.release().wait().unwrap();
+    assert_eq!([(); 3].map(|()| served.recv_timeout(TIMEOUT).unwrap()), [0, 1, 2]);
+}
