@@ -140,7 +140,9 @@ fn warm(observer: &Observer, contestants: &mut Contestants, time: Duration) -> R
         };
         for &verb in verbs {
             let job = Job { verb: verb.into(), crew: 4, time: time / 2, path: format!("/bench/warm/{verb}") };
-            run_together(processes, &job)?;
+            if let Err(error) = run_together(processes, &job) {
+                eprintln!("bench: {program:?} did not warm up: {error}");
+            }
         }
     }
     Ok(())

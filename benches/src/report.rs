@@ -39,7 +39,7 @@ struct Row {
     requests: f64,
     /// The processor time of the contestant for each operation, in microseconds.
     client: f64,
-    /// The same of the servers.
+    /// The same of the servers; not a number for another store.
     server: f64,
     /// Our rate divided by this entry's.
     ours: f64,
@@ -183,6 +183,7 @@ impl Report {
             return Err(failure.cloned().unwrap_or_else(|| "-".into()));
         }
         let of = |value: fn(&Score) -> f64| median(scores().map(value).collect());
+        let is_of_zookeeper = counted().all(|slice| !slice.entry.program.is_optional());
         // Over all slices, because Linux counts too coarsely for a single one.
         let ops: u64 = scores().map(|score| score.ops).sum();
         let time_of = |time: fn(Usage) -> Duration| {
@@ -203,7 +204,7 @@ impl Report {
                     .collect(),
             ),
             client: time_of(|usage| usage.clients),
-            server: time_of(|usage| usage.servers),
+            server: if is_of_zookeeper { time_of(|usage| usage.servers) } else { f64::NAN },
             ours: workload
                 .entries
                 .first()
