@@ -187,7 +187,8 @@ scenario('closing the client loses its locks, and release still works', async ({
 
 scenario('a signal that is first read after the loss has aborted, and a copy has it too', async ({ client }) => {
   const mutex = (await client()).mutex('/lock')
-  const lost = await mutex.acquire({ maxHold: 1 })
+  const lost = await mutex.acquire()
+  lost.maxHold(1)
   await using next = await mutex.acquire()
   await lost.release()
   assert(lost.signal.reason instanceof LockLostError, String(lost.signal.reason))
