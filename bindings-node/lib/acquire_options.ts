@@ -21,7 +21,7 @@ export interface AcquireOptions extends CallOptions {
   maxWaiters?: number | undefined
   /**
    * Called with the position in the queue if the call has to wait, and again when another position is known; `1` is the next in
-   * line. It costs no request, so a call that has many before it does not learn of each step. Not called any more when the call has
+   * line. It does not poll, so a call that has many before it does not learn of each step. Not called any more when the call has
    * settled.
    */
   onQueued?: ((position: number) => void) | undefined

@@ -28,7 +28,7 @@ public:
 
     /**
      * Sets a callback for the position in the queue, where 1 is the next in line. It is called when the call has to wait, and
-     * again when it learns of another position, which costs no request. It may still be called when the lock is acquired. Throws
+     * again when it learns of another position, without polling. It may still be called when the lock is acquired. Throws
      * Status::invalid_argument for an empty function. zkcoord/async.hpp says what a callback may do.
      */
     AcquireOptions &on_queued(std::function<void(std::int64_t)> callback) {

@@ -68,7 +68,7 @@ impl AcquireOptions {
     }
 
     /// Calls `callback` with the position in the queue when the call has to wait, and again when it learns of another position. 1 is
-    /// the next in line. It costs no request: a waiter that has many before it does not learn of each step.
+    /// the next in line. It does not poll: a waiter that has many before it does not learn of each step.
     ///
     /// The callback runs on the callback thread, perhaps when the lock is acquired already. It must not make waiting calls.
     ///

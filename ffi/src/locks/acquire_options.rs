@@ -50,7 +50,7 @@ exported! {
 
 exported! {
     /// Sets a callback for the position in the queue. `fn` is called when the call has to wait, and again when it learns of
-    /// another position. That costs no request: a call that has many before it does not learn of each step. `fn` may
+    /// another position. It does not poll: a call that has many before it does not learn of each step. `fn` may
     /// still be called when the lock is acquired. See "Callbacks" above for `destroy`, which is called when the options are
     /// freed and no call uses them any more.
     fn zkcoord_acquire_options_set_on_queued(
