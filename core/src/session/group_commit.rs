@@ -97,12 +97,24 @@ struct Waiting {
     writes: Vec<Member>,
     /// The creates that are held back, and since when.
     patient: Vec<(Instant, Member)>,
+    /// Set while the sender waits for the end of a patience. Later ones end later, so it need not be woken for them.
+    has_timer: bool,
     listings: Vec<(String, Reply<Names>)>,
     /// Set when the link has ended and nothing is sent any more.
     closed: bool,
 }
 
 impl Waiting {
+    fn len(&self) -> usize {
+        self.writes.len() + self.listings.len()
+    }
+
+    /// Returns since when the oldest create is held back, for which the sender sets its timer.
+    fn set_timer(&mut self) -> Option<Instant> {
+        self.has_timer = !self.patient.is_empty();
+        self.patient.first().map(|(since, _)| *since)
+    }
+
     /// Ends the patience of the creates in this directory, so that nobody overtakes them.
     fn hurry(&mut self, directory: &str) {
         let hurried = |(_, create): &mut (Instant, Member)| create.directory() == Some(directory);
@@ -157,7 +169,9 @@ impl GroupCommit {
         // A request that is not added is dropped, and its caller sees that the reply channel is closed.
         if !waiting.closed {
             add(&mut waiting);
-            self.arrived.notify_one();
+            if !waiting.has_timer || waiting.len() > 0 {
+                self.arrived.notify_one();
+            }
         }
     }
 
@@ -177,13 +191,12 @@ impl GroupCommit {
     /// Returns whether no request waits, not even one that is held back.
     pub(super) fn is_empty(&self) -> bool {
         let waiting = self.waiting.lock();
-        waiting.writes.is_empty() && waiting.listings.is_empty() && waiting.patient.is_empty()
+        waiting.len() == 0 && waiting.patient.is_empty()
     }
 
     /// Returns the number of requests that wait, without those that are held back.
     fn len(&self) -> usize {
-        let waiting = self.waiting.lock();
-        waiting.writes.len() + waiting.listings.len()
+        self.waiting.lock().len()
     }
 
     /// Returns the requests that are to go out now.
@@ -195,7 +208,7 @@ impl GroupCommit {
         let writes = Vec::with_capacity(waiting.writes.len().min(MAX_ROOM));
         let listings = Vec::with_capacity(waiting.listings.len().min(MAX_ROOM));
         let mut taken =
-            std::mem::replace(&mut *waiting, Waiting { writes, patient, listings, closed: false });
+            std::mem::replace(&mut *waiting, Waiting { writes, patient, listings, ..Waiting::default() });
         taken.writes.extend(taken.patient.drain(..).map(|(_, create)| create));
         taken
     }
@@ -216,7 +229,7 @@ impl GroupCommit {
 
     /// Waits until a create was held back for long enough. Does not return if there is none now.
     async fn end_of_patience(&self) {
-        let since = self.waiting.lock().patient.first().map(|(since, _)| *since);
+        let since = self.waiting.lock().set_timer();
         match since {
             Some(since) => tokio::time::sleep_until(since + PATIENCE).await,
             None => std::future::pending().await,
