@@ -287,9 +287,8 @@ impl Contender {
 
 /// Returns the contenders among the names of a directory's children, ordered by number.
 fn contenders_among(names: &[String]) -> Vec<ContenderName<'_>> {
-    let mut parsed: Vec<_> = names.iter().filter_map(|name| ContenderName::parse(name)).collect();
-    parsed.sort_unstable_by_key(|contender| (contender.sequence, contender.name));
-    parsed
+    let keys = names.iter().filter_map(|name| Some((ContenderName::parse(name)?.sequence, name.as_str())));
+    sorted(keys.collect()).into_iter().filter_map(|(_, name)| ContenderName::parse(name)).collect()
 }
 
 /// Returns for each of the contenders, which are ordered by number, whether it holds the lock: no other contender ahead excludes
