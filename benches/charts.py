@@ -18,11 +18,13 @@ ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs/performance.md"
 IMAGES = ROOT / "docs/images"
 # The rates that a server grants to a client without any recipe, see benches/README.md.
-LIMITS = ("limit", "limit, drop", "pipelined", "serial write")
+LIMITS = ("limit", "limit, drop", "limit, threads", "limit, names", "pipelined", "serial write")
 # The parts for which the goals were set.
 WITH_GOALS = ("locks", "counters", "languages", "10ms", "scale", "memory")
 # The workloads in which many threads of one process, or of several, want the same thing.
 SHARED = ("lock-8", "lock-32", "lock-4x4", "semaphore-16", "add-16", "add-4x4")
+# The workloads for which the page shows where the time goes.
+EXPLAINED = ("lock-8", "lock-4x4", "locks-1000", "readers-8", "add-4x4")
 # In pixels: the width of a chart, the height of a bar with its distance to the next, the space below a panel, and the
 # average width of a letter in a wide font.
 WIDTH, ROW, GAP, LETTER = 880, 20, 18, 7.5
@@ -199,6 +201,25 @@ def table(part: Result, key: str, decimals: int) -> str:
     return "\n".join(lines)
 
 
+def times(parts: dict[str, Result]) -> str:
+    """Returns a table of the time and the processor time of an operation, of zkcoord and of the limits."""
+    lines = ["| workload | contestant | time | client | server | requests |", "| --- |" + " --- |" * 5]
+    for workload in (w for name in ("locks", "counters") for w in parts[name]["workloads"]):
+        rows = [row for row in measured(workload) if kind(row["label"]) != "other"]
+        for number, row in enumerate(rows if workload["name"] in EXPLAINED else []):
+            figures = (
+                f"{time:,.0f}" for time in (1e6 / row["ops_per_s"], row["client_us"], row["server_us"])
+            )
+            cells = [
+                "" if number else workload["title"],
+                row["label"],
+                *figures,
+                f"{row['requests_per_op']:.2f}",
+            ]
+            lines.append(f"| {' | '.join(cells)} |")
+    return "\n".join(lines)
+
+
 def origins(parts: dict[str, Result]) -> str:
     """Returns a table of when and on which commit each part was measured, and the machine and its software."""
     lines = [
@@ -214,9 +235,10 @@ def origins(parts: dict[str, Result]) -> str:
 def page(text: str, parts: dict[str, Result]) -> str:
     """Returns the page with its tables filled in, each between a line `<!-- NAME -->` and `<!-- end -->`."""
     tables = {"origins": origins(parts), "goals": goals(parts), "memory": table(parts["memory"], "bytes", 0)}
+    tables["times"] = times(parts)
     speeds = {name: part for name, part in parts.items() if name not in ("memory", "permits")}
     tables |= {name: table(part, "ops_per_s", 0) for name, part in speeds.items()}
-    tables |= {f"{name}-requests": table(parts[name], "requests_per_op", 2) for name in ("locks", "counters")}
+    tables |= {f"{name}-requests": table(parts[name], "requests_per_op", 2) for name in speeds}
     found = re.compile(r"<!-- (\S+) -->\n.*?<!-- end -->", re.DOTALL)
     return found.sub(lambda table: f"<!-- {table[1]} -->\n{tables[table[1]]}\n<!-- end -->", text)
 
