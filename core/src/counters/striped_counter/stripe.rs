@@ -113,17 +113,18 @@ impl Adder {
         stripe: &Stripe,
         data: &[u8],
     ) -> Result<WriteOutcome> {
-        let indeterminate = || {
+        let indeterminate = |found: &str| {
             let name = self.name();
             let message = format!(
                 "{name}: the reply to a write was lost, and this client's part of the sum was merged, was deleted or \
-                 cannot be read; the write may or may not be in the sum"
+                 cannot be read; the write may or may not be in the sum ({found})"
             );
             Error::new(ErrorCode::Indeterminate, message)
         };
         let unchanged = CounterFormat::I64.encode(stripe.value);
         loop {
-            let session = context.session(Retry::UntilDone).await.map_err(|_| indeterminate())?;
+            let session =
+                context.session(Retry::UntilDone).await.map_err(|error| indeterminate(error.message()))?;
             let Ok(link) = session.fenced_link().await else { continue };
             let path = stripe.path.as_str();
             let fence = [Write::Set { path, data: &unchanged, version: Some(stripe.version) }];
@@ -143,7 +144,13 @@ impl Adder {
                 Ok(entry) if entry.data == unchanged && cannot_come(&entry) => {
                     return Ok(WriteOutcome::NotApplied(entry.version));
                 }
-                _ => return Err(indeterminate()),
+                Ok(Entry { version, .. }) => {
+                    let known = stripe.version;
+                    return Err(indeterminate(&format!(
+                        "{path} has version {version}, and had {known} before"
+                    )));
+                }
+                Err(fault) => return Err(indeterminate(fault.into_error(path).message())),
             }
         }
     }
