@@ -36,6 +36,7 @@ mod reentrant_mutex;
 mod revocation;
 mod rw_lock;
 mod scenarios;
+mod seat_costs;
 mod seats;
 mod semaphore;
 mod semaphore_together;

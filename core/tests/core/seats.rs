@@ -5,15 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, machine, start_waiting};
-use zkcoord::{AcquireOptions, Client, Error, Guard, Mutex, Op};
+use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, start_waiting};
+use zkcoord::{AcquireOptions, Client, Error, Guard, Op};
 use zkcoord_testkit::{self as kit, eventually};
 
-/// The code of the request that removes watches.
-const REMOVE_WATCHES: i32 = 18;
-
 /// Returns the holder of `/lock` and `count` tasks of the same client that wait for it, each behind the one before.
-fn queue(sandbox: &Sandbox, client: &Client, count: usize) -> (Guard, Vec<Op<Guard>>) {
+pub(crate) fn queue(sandbox: &Sandbox, client: &Client, count: usize) -> (Guard, Vec<Op<Guard>>) {
     let mutex = client.mutex("/lock");
     let holder = mutex.acquire().timeout(TIMEOUT).wait().unwrap();
     let waiters = (0..count).flat_map(|number| {
@@ -29,29 +26,6 @@ fn queue(sandbox: &Sandbox, client: &Client, count: usize) -> (Guard, Vec<Op<Gua
 fn assert_only_holder(sandbox: &Sandbox, guard: &Guard) {
     let nodes: Vec<_> = sandbox.children("/lock").iter().map(|name| format!("/lock/{name}")).collect();
     assert_eq!(nodes, [guard.node()]);
-}
-
-#[test]
-fn a_cycle_beside_other_tasks_of_the_client_costs_two_requests() {
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
-    client.mutex("/lock").acquire().wait().unwrap().release().wait().unwrap();
-    let sent_by_four = || {
-        proxy.clear_frames();
-        let (holder, mut waiters) = queue(&sandbox, &client, 3);
-        holder.release().wait().unwrap();
-        for waiter in &mut waiters {
-            granted(waiter).release().wait().unwrap();
-        }
-        let frames = proxy.frames();
-        use kit::Op::{Create, Delete, GetChildren, GetData, Multi};
-        [Create, Multi, Delete, GetChildren, GetData]
-            .map(|op| frames.iter().filter(|frame| frame.is_request(op)).count())
-    };
-    // The holder lists the directory, and so does the next one, which might have been the first. On a busy machine some waiters look at
-    // the queue for themselves. Then once is enough.
-    assert!(eventually(TIMEOUT, || sent_by_four() == [4, 3, 1, 2, 0]), "{:?}", sent_by_four());
 }
 
 #[test]
@@ -297,110 +271,6 @@ fn a_waiter_that_has_come_closer_notices_the_deletion_of_its_node() {
     sandbox.await_children("/lock", 80);
 }
 
-/// Lets each thread acquire the lock `turns` times without a pause, and returns the number of requests for each time that the lock was
-/// acquired. The requests are those of the clients behind the proxy.
-fn cost_of_turns(proxy: &kit::Proxy, threads: &[&Mutex], turns: usize) -> f64 {
-    proxy.clear_frames();
-    std::thread::scope(|scope| {
-        for mutex in threads {
-            scope.spawn(|| {
-                for _ in 0..turns {
-                    mutex.acquire().timeout(TIMEOUT).wait().unwrap().release().wait().unwrap();
-                }
-            });
-        }
-    });
-    assert_no_watch_removed(proxy);
-    proxy.frames().iter().filter(|frame| frame.is_request(kit::Op::Any)).count() as f64
-        / (turns * threads.len()) as f64
-}
-
-fn assert_no_watch_removed(proxy: &kit::Proxy) {
-    let is_removal = |frame: &kit::Frame| frame.is_request(kit::Op::Any) && frame.code == REMOVE_WATCHES;
-    assert!(!proxy.frames().iter().any(is_removal), "the deletion of a node ends its watch");
-}
-
-#[test]
-fn a_waiter_that_gets_the_lock_while_it_sets_its_watch_does_not_remove_it() {
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
-    for _ in 0..4 {
-        let holder = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
-        // Released at once, so that the guard sets no watch of its own.
-        client.mutex("/lock").acquire().on_done(drop);
-        sandbox.await_children("/lock", 2);
-        // Answered behind the waiter's create, so the waiter has its seat by then.
-        client.counter("/other").get().wait().unwrap();
-        proxy.hold_replies(true);
-        proxy.clear_frames();
-        drop(holder);
-        // On a busy machine, the waiter has set its watch before the release.
-        let is_watching =
-            |frames: &[kit::Frame]| frames.iter().any(|frame| frame.is_request(kit::Op::GetData));
-        let _in_time = proxy.wait_for(Duration::from_millis(400), is_watching);
-        proxy.hold_replies(false);
-        sandbox.await_children("/lock", 0);
-        assert_no_watch_removed(&proxy);
-    }
-}
-
-/// Python and Node pass options with every call.
-#[test]
-fn options_that_do_not_ask_for_the_position_cost_no_requests() {
-    const CALLS: usize = 40;
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
-    let (mutex, semaphore) = (client.mutex("/lock"), client.semaphore("/permits", 4));
-    let locks: [&dyn Fn() -> Op<Guard>; 2] = [&|| mutex.acquire(), &|| semaphore.acquire(1)];
-    for (acquire, limit) in locks.into_iter().zip([3, 4]) {
-        for options in [AcquireOptions::new(), AcquireOptions::new().max_hold(TIMEOUT)] {
-            let requests = || {
-                proxy.clear_frames();
-                let (sender, served) = mpsc::channel();
-                for sender in vec![sender; CALLS] {
-                    acquire()
-                        .options(options.clone())
-                        .on_done(move |guard| drop(sender.send(guard.map(drop))));
-                }
-                (0..CALLS).for_each(|_| served.recv_timeout(TIMEOUT).unwrap().unwrap());
-                proxy.frames().iter().filter(|frame| frame.is_request(kit::Op::Any)).count()
-            };
-            // On a busy machine, once is enough.
-            assert!(eventually(TIMEOUT, || requests() < limit * CALLS), "{options:?}: {}", requests());
-        }
-    }
-}
-
-#[test]
-fn threads_that_take_turns_cost_one_request_each_time() {
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    let mutex = sandbox.client_through(&proxy).mutex("/lock");
-    mutex.acquire().wait().unwrap().release().wait().unwrap();
-    // With a request for each release and each place in the queue there are twice as many. On a busy machine, once is enough.
-    let costs: Vec<_> =
-        (0..8).map(|_| cost_of_turns(&proxy, &[&mutex; 8], 25)).take_while(|cost| *cost > 1.5).collect();
-    assert!(costs.len() < 8, "{costs:?}");
-    assert!(sandbox.children("/lock").is_empty());
-}
-
-#[test]
-fn threads_of_several_clients_get_the_lock_in_a_row_for_fewer_requests() {
-    let _quiet = machine::quiet();
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    let mutexes: Vec<_> = (0..4).map(|_| sandbox.client_through(&proxy).mutex("/lock")).collect();
-    let threads: Vec<_> = mutexes.iter().cycle().take(16).collect();
-    mutexes[0].acquire().wait().unwrap().release().wait().unwrap();
-    // Without that it is six requests. In some rounds, the nodes of the clients do not come to be in a row.
-    let costs: Vec<_> =
-        (0..8).map(|_| cost_of_turns(&proxy, &threads, 100)).take_while(|cost| *cost > 4.25).collect();
-    assert!(costs.len() < 8, "{costs:.2?}");
-    assert!(sandbox.children("/lock").is_empty());
-}
-
 /// The new place is requested with the hand-over, and either may be lost.
 #[test]
 fn a_place_that_is_requested_with_a_lost_hand_over_is_taken_once() {
@@ -424,7 +294,8 @@ fn a_place_that_is_requested_with_a_lost_hand_over_is_taken_once() {
             assert_eq!(sandbox.children("/lock").len(), 2, "{lost}");
             second.release().timeout(TIMEOUT).wait().unwrap();
             let third = granted(&mut last);
-            assert!(third.token() > second.token());
+            let stat = sandbox.observer.exists(&sandbox.path(third.node())).unwrap().unwrap();
+            assert!(third.token() == stat.czxid as u64 && third.token() > second.token());
             assert_only_holder(&sandbox, &third);
             third.release().timeout(TIMEOUT).wait().unwrap();
             assert!(rule.is_none_or(|rule| rule.fired() == 1));
