@@ -1,10 +1,9 @@
 //! One request of the [group commit](super::group_commit) that writes.
 //!
 //! All members of a `multi` share one transaction, and with it the `czxid` that is the fencing token. A `multi` therefore has
-//! at most one create per directory, so that no two holders of a lock share a token, or those of several readers. Servers
-//! before 3.7.2 and 3.8.2 do not report the `czxid` of a create in a `multi` (ZOOKEEPER-4026). So a `multi` that creates nodes
-//! also creates, writes and deletes a probe node, which is therefore never visible. The `mzxid` of its write is the number of
-//! the transaction.
+//! at most one create per directory, so that no two holders of a lock share a token, or those of several readers. If
+//! the server does not report that number (`tokens.rs`), the `multi` also creates, writes and deletes a probe node, which is therefore
+//! never visible.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -130,12 +129,12 @@ pub(super) async fn write(link: Arc<Link>, mut group: Group) -> Rest {
     if group.members.len() == 1 && !group.members[0].needs_probe(&link) {
         return write_alone(&link, &mut group).await;
     }
-    let probe = ZxidProbe::for_group(&group.members);
+    let probe = ZxidProbe::for_group(&link, &group.members);
     let outcome = link.multi(&probe.writes(&group)).await;
     match outcome {
         Ok(mut written) => {
             written.drain(..group.containers.len().min(written.len()));
-            probe.answer(group.members, written);
+            probe.answer(&link, group.members, written);
             Rest::default()
         }
         Err(fault) => match (fault.fault, fault.member) {
@@ -212,7 +211,7 @@ fn halves(mut members: Vec<Member>) -> Vec<Group> {
 /// The node whose write reports the transaction number of a group that creates any node.
 struct ZxidProbe {
     path: String,
-    /// The index of the member that the probe's own writes follow. `None` if the group creates no node.
+    /// The index of the member that the probe's own writes follow. `None` if the group needs no probe.
     behind: Option<usize>,
 }
 
@@ -220,10 +219,10 @@ impl ZxidProbe {
     /// The number of the probe's own writes.
     const WRITES: usize = 3;
 
-    fn for_group(members: &[Member]) -> ZxidProbe {
+    fn for_group(link: &Link, members: &[Member]) -> ZxidProbe {
         let mut creates = members.iter().enumerate();
         let first = creates.find_map(|(index, member)| Some((index, member.directory()?)));
-        match first {
+        match first.filter(|_| link.tokens.need_witness()) {
             // It follows the first create, because a client that may create that node may create the probe beside it.
             Some((index, directory)) => ZxidProbe {
                 path: format!("{directory}/_zkcoord-{}", Uuid::new_v4().simple()),
@@ -257,22 +256,11 @@ impl ZxidProbe {
     }
 
     /// Answers the members of a group that was applied.
-    fn answer(&self, members: Vec<Member>, mut written: Vec<Written>) {
+    fn answer(&self, link: &Link, members: Vec<Member>, mut written: Vec<Written>) {
         let own = self.behind.map_or(0..0, |behind| behind + 1..behind + 1 + ZxidProbe::WRITES);
-        let own: Vec<_> = written.splice(own, []).collect();
-        let zxid = own.into_iter().find_map(|written| match written {
-            Written::Set { mzxid, .. } => Some(mzxid),
-            _ => None,
-        });
+        let zxid = written.drain(own).find_map(|written| written.mzxid());
         for (member, written) in members.into_iter().zip(written) {
-            match (member, written, zxid) {
-                (create @ Member::Create { .. }, Written::Created { path }, Some(czxid)) => {
-                    create.answer_created(path, czxid);
-                }
-                (Member::Delete { reply, .. }, ..) => drop(reply.send(Ok(()))),
-                // The answer does not match the request, so the caller has to look for its node.
-                (member, ..) => member.fail(Fault::Unknown),
-            }
+            member.answer(link, written, zxid);
         }
     }
 }
@@ -286,12 +274,13 @@ impl Group {
         self.containers.len() + self.members.len()
     }
 
-    /// Takes out a create that was held back, if it needs no probe alone. A probe takes a sequence number, and then two nodes of a client
+    /// Takes out a create that was held back, if it needs a probe in the group and none alone. A probe takes a sequence number, and then two nodes of a client
     /// are not side by side in their queue (`locks/seats.rs`).
     pub(super) fn take_patient_create(&mut self, link: &Link) -> Option<Group> {
         let is_patient =
             |member: &Member| matches!(member, Member::Create { grouping: Grouping::Patient, .. });
-        let index = self.members.iter().position(is_patient).filter(|_| link.has_containers())?;
+        let saves_probe = link.tokens.need_witness() && link.has_containers();
+        let index = self.members.iter().position(is_patient).filter(|_| saves_probe)?;
         Some(Group::of(vec![self.members.remove(index)]))
     }
 
@@ -369,10 +358,16 @@ impl Member {
         None
     }
 
-    /// Answers a create.
-    pub(super) fn answer_created(self, path: String, czxid: i64) {
-        if let Member::Create { reply, .. } = self {
-            drop(reply.send(Ok(Created { path, czxid })));
+    /// Answers a member of a `multi` that was applied. `witnessed` is the number of the transaction, if a write in it has reported that.
+    pub(super) fn answer(self, link: &Link, written: Written, witnessed: Option<i64>) {
+        match (self, written) {
+            (Member::Create { reply, .. }, Written::Created { path, czxid }) => {
+                let created = link.tokens.of(czxid, witnessed).map(|czxid| Created { path, czxid });
+                drop(reply.send(created.ok_or(Fault::Unknown)));
+            }
+            (Member::Delete { reply, .. }, _) => drop(reply.send(Ok(()))),
+            // The answer does not match the request, so the caller has to look for its node.
+            (create, _) => create.fail(Fault::Unknown),
         }
     }
 

@@ -5,7 +5,6 @@
 //! hand-over: one transaction instead of two. The same is done if the lock will soon return to another thread of the client
 //! (`locks/seats.rs`).
 
-use super::fault::Fault;
 use super::link::Link;
 use super::request::{MultiFault, Write, Written};
 
@@ -17,27 +16,24 @@ impl Link {
         let check = Write::CheckUnwritten { path: next };
         if let Some(create) = self.group_commit().take_patient(directory_of(node)) {
             create.note_sent();
-            // The result of a write reports the number of the transaction, which is the `czxid` of the new node. That of a create may be
-            // wrong (`group_write.rs`).
-            let report = Write::Set { path: node, data: b"", version: None };
-            match self.multi(&[report, delete.clone(), check.clone(), create.write()]).await.as_deref() {
-                Ok([Written::Set { mzxid, .. }, .., Written::Created { path }]) => {
-                    create.answer_created(path.clone(), *mzxid);
-                    return Ok(());
-                }
-                // The answer does not match the request.
-                Ok(_) => {
-                    create.fail(Fault::Unknown);
+            let witness = Write::Set { path: node, data: b"", version: None };
+            let writes = [witness, delete.clone(), check.clone(), create.write()];
+            let skipped = usize::from(!self.tokens.need_witness());
+            match self.multi(&writes[skipped..]).await {
+                Ok(mut written) => {
+                    let witnessed = written.first().and_then(Written::mzxid);
+                    create.answer(self, written.pop().unwrap_or(Written::Other), witnessed);
                     return Ok(());
                 }
                 Err(fault) => {
-                    match fault.refusal() {
+                    let refused = fault.refusal().map(|(_, member)| member + skipped);
+                    match refused {
                         Some(_) => self.group_commit().put_back(create),
                         None => create.fail(fault.fault.clone()),
                     }
-                    // Otherwise it was the create that was refused, or the write.
-                    if !matches!(fault.refusal(), Some((_, 0 | 3))) {
-                        return Err(fault.clone());
+                    // Otherwise it was the witness that was refused, or the create.
+                    if !matches!(refused, Some(0 | 3)) {
+                        return Err(fault);
                     }
                 }
             }

@@ -24,6 +24,7 @@ use super::lease::Lease;
 use super::multi_read::MultiRead;
 use super::options::ClientOptions;
 use super::throttling::Throttling;
+use super::tokens::Tokens;
 use super::traffic::{CHECKS_PER_TIMEOUT, Checks, Flow, Traffic};
 use super::unlistable::FailedListings;
 use crate::runtime::{Task, guarded, spawn};
@@ -54,6 +55,7 @@ pub(crate) struct Link {
     pub(super) traffic: Traffic,
     pub(super) throttling: Throttling,
     pub(super) multi_read: MultiRead,
+    pub(super) tokens: Tokens,
     pub(super) failed_listings: FailedListings,
     pub(super) group_commit: GroupCommit,
     /// Set once the server has answered a fence; see [`Link::fence`].
@@ -85,6 +87,7 @@ impl Link {
             traffic: Traffic::default(),
             throttling: Throttling::default(),
             multi_read: MultiRead::new(client.session_id().0, options.multi_read_refused.clone()),
+            tokens: Tokens::default(),
             failed_listings: options.failed_listings.clone(),
             group_commit: GroupCommit::default(),
             fenced: OnceCell::new(),

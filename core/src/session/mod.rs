@@ -59,6 +59,7 @@ mod spawner;
 mod supervisor;
 mod throttling;
 mod tls;
+mod tokens;
 mod traffic;
 mod unlistable;
 

@@ -198,9 +198,11 @@ impl Write<'_> {
 /// The result of one member of a multi that was applied.
 #[derive(Clone, Debug)]
 pub(crate) enum Written {
-    /// A node was created. Its Stat is left out, because before 3.7.2 and 3.8.2 it is invalid in a multi (ZOOKEEPER-4026).
+    /// A node was created.
     Created {
         path: String,
+        /// Invalid before 3.7.2 and 3.8.2, like the rest of the Stat: see `tokens.rs`.
+        czxid: i64,
     },
     Set {
         version: i32,
@@ -213,10 +215,20 @@ pub(crate) enum Written {
     Other,
 }
 
+impl Written {
+    /// Returns the number of the transaction, if this is the outcome of a [`Write::Set`].
+    pub(super) fn mzxid(&self) -> Option<i64> {
+        match self {
+            Written::Set { mzxid, .. } => Some(*mzxid),
+            Written::Created { .. } | Written::Other => None,
+        }
+    }
+}
+
 impl From<zk::MultiWriteResult> for Written {
     fn from(result: zk::MultiWriteResult) -> Written {
         match result {
-            zk::MultiWriteResult::Create { path, .. } => Written::Created { path },
+            zk::MultiWriteResult::Create { path, stat } => Written::Created { path, czxid: stat.czxid },
             zk::MultiWriteResult::SetData { stat } => {
                 let children = Children::from(&stat);
                 let zk::Stat { version, czxid, mzxid, mtime, .. } = stat;

@@ -235,9 +235,22 @@ impl ZooKeeper {
     /// Returns a node's `Mode` (leader, follower, standalone), or `None` while it does not serve clients.
     #[must_use]
     pub fn mode(&self, node: usize) -> Option<String> {
+        self.status(node, "Mode: ")
+    }
+
+    /// Returns the three numbers of a node's version, or `None` while it does not serve clients.
+    #[must_use]
+    pub fn version(&self, node: usize) -> Option<[u32; 3]> {
+        let version = self.status(node, "Zookeeper version: ")?;
+        let mut numbers = version.split(|c: char| !c.is_ascii_digit()).map(|number| number.parse().ok());
+        Some([numbers.next()??, numbers.next()??, numbers.next()??])
+    }
+
+    /// Returns the rest of the line of a node's answer to `srvr` that begins with `label`.
+    fn status(&self, node: usize, label: &str) -> Option<String> {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, *self.ports.get(node)?));
         let answer = four_letter_word(address, "srvr").ok()?;
-        answer.lines().find_map(|line| line.strip_prefix("Mode: ")).map(String::from)
+        answer.lines().find_map(|line| line.strip_prefix(label)).map(String::from)
     }
 
     /// Returns whether these nodes listen on their ports for TLS, if they have any.

@@ -127,7 +127,7 @@ impl PermitAttempt {
         let fault = match link.multi(&writes).await {
             Ok(written) => {
                 let nodes = written.into_iter().filter_map(|written| match written {
-                    Written::Created { path } => Some(path),
+                    Written::Created { path, .. } => Some(path),
                     _ => None,
                 });
                 let permits = self.transaction.take().and_then(|transaction| transaction.grant(nodes));
