@@ -7,7 +7,7 @@ use std::any::{Any, TypeId};
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -42,6 +42,8 @@ pub(crate) struct Context {
     clock: ServerClock,
     created: BootInstant,
     uuids: Uuids,
+    /// The reference that all handles share: the client, its clones, and the recipes made from them.
+    handles: Mutex<Weak<ProcessBound<Arc<Context>>>>,
     /// One slot for each kind of state. There are few, so a linear search is fast, and reads take no lock.
     slots: ArcSwap<Vec<(TypeId, Slot)>>,
     /// Taken when the close begins.
@@ -56,9 +58,23 @@ impl Context {
             clock: ServerClock::default(),
             created: BootInstant::now(),
             uuids: Uuids::default(),
+            handles: Mutex::default(),
             slots: ArcSwap::default(),
             close_hooks: Mutex::new(Some(Vec::new())),
         }
+    }
+
+    /// Returns the context for a new handle.
+    pub(crate) fn for_handle(self: Arc<Context>) -> SharedContext {
+        let mut handles = self.handles.lock();
+        let shared = handles.upgrade().unwrap_or_else(|| Arc::new(ProcessBound::new(self.clone())));
+        *handles = Arc::downgrade(&shared);
+        shared
+    }
+
+    /// Returns whether the program has a handle of the client. Guards and tasks in the background do not count.
+    pub(crate) fn has_handles(&self) -> bool {
+        self.handles.lock().strong_count() > 0
     }
 
     /// Returns this client's state of the type `T`, made at the first call.

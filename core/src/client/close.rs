@@ -51,7 +51,7 @@ impl WeakClient {
     /// # }
     /// ```
     pub fn upgrade(&self) -> Option<Client> {
-        Some(Client { context: Arc::new(ProcessBound::new(self.context()?)) })
+        Some(Client { context: self.context()?.for_handle() })
     }
 
     /// Returns whether there may be something to close.

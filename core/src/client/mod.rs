@@ -36,7 +36,7 @@ use crate::objects::{self, Depth, ObjectInfo};
 use crate::once::Once;
 use crate::op::Op;
 use crate::path::ZnodePath;
-use crate::runtime::{ProcessBound, Runtime, Subscription};
+use crate::runtime::{Runtime, Subscription};
 use crate::session::{State, Supervisor};
 
 pub use access::Access;
@@ -71,7 +71,7 @@ impl Client {
     pub(crate) fn new(runtime: Runtime, supervisor: Arc<Supervisor>) -> Client {
         let context = Arc::new(Context::new(runtime, supervisor));
         shutdown::register(WeakClient::new(&context));
-        Client { context: Arc::new(ProcessBound::new(context)) }
+        Client { context: context.for_handle() }
     }
 
     /// Connects to `hosts` with default options. `hosts` names the servers and an optional chroot, as in

@@ -105,3 +105,23 @@ fn adds_dropped_while_no_server_answers_are_discarded_in_the_end() {
         "a client that is cut off cannot leave its stripe"
     );
 }
+
+#[test]
+fn adds_through_an_upgraded_client_are_kept_while_the_original_is_in_use() {
+    let sandbox = Sandbox::new();
+    let (proxy, client, striped) = one_added(&sandbox);
+    let dropped = sandbox.client_through(&proxy);
+    proxy.refuse(true);
+    client.downgrade().unwrap().upgrade().unwrap().striped_counter("/hits").add(10).unwrap();
+    // The adds of a client that is out of use begin later, and show when those would have been discarded.
+    assert_eq!(striped.flush().timeout(SESSION / 4).wait().unwrap_err().code(), ErrorCode::Timeout);
+    let (sender, states) = std::sync::mpsc::channel();
+    let _subscription = dropped.on_state(move |state| _ = sender.send(state)).unwrap();
+    dropped.striped_counter("/other").add(1).unwrap();
+    drop(dropped);
+    while states.recv_timeout(TIMEOUT).unwrap() != zkcoord::State::Closed {}
+    proxy.refuse(false);
+    striped.add(100).unwrap();
+    flush(&striped);
+    assert_eq!(sum_of(&client), 111);
+}

@@ -1,7 +1,7 @@
 //! The amounts that one client has added and not written yet, and the task that writes them.
 
 use std::future;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -10,11 +10,11 @@ use tokio::time::sleep;
 
 use super::stripe::Stripe;
 use super::sum::Snapshot;
-use crate::context::{Context, SharedContext};
+use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Answer;
 use crate::path::ZnodePath;
-use crate::runtime::{ProcessBound, Task, restarted};
+use crate::runtime::{Task, restarted};
 
 /// The time after which a failed write is tried again.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -102,9 +102,8 @@ impl Adder {
     /// Adds `n`, to be written within the interval.
     ///
     /// # Errors
-    /// `OVERFLOW` if the stripe could not hold the sum, so that no write fails for that; `CLOSED`, `FORKED`.
-    pub(super) fn add(self: &Arc<Self>, client: &SharedContext, n: i64, within: Duration) -> Result<()> {
-        let context = client.get()?;
+    /// `OVERFLOW` if the stripe could not hold the sum, so that no write fails for that; `CLOSED`.
+    pub(super) fn add(self: &Arc<Self>, context: &Arc<Context>, n: i64, within: Duration) -> Result<()> {
         let mut pending = self.pending.lock();
         if pending.closed {
             return Err(Error::closed());
@@ -124,13 +123,13 @@ impl Adder {
             self.make_due(&mut pending, due);
         } else if pending.unwritten != 0 {
             (pending.running, pending.due) = (true, due);
-            let (adder, running, client) = (self.clone(), context.clone(), Arc::downgrade(client));
+            let (adder, running) = (self.clone(), context.clone());
             let mut is_restart = false;
             let run = move || -> Task {
                 if std::mem::replace(&mut is_restart, true) {
                     adder.note_panic();
                 }
-                Box::pin(adder.clone().run(running.clone(), client.clone()))
+                Box::pin(adder.clone().run(running.clone()))
             };
             let _detached = context.spawn(restarted(Box::new(run)));
         }
@@ -226,7 +225,7 @@ impl Adder {
     }
 
     /// Runs the task: makes one write after another until nothing is waiting. The task keeps the client open.
-    async fn run(self: Arc<Self>, context: Arc<Context>, client: Weak<ProcessBound<Arc<Context>>>) {
+    async fn run(self: Arc<Self>, context: Arc<Context>) {
         loop {
             let mut batch = match self.next() {
                 Next::Write(batch) => batch,
@@ -247,7 +246,7 @@ impl Adder {
             };
             let outcome = tokio::select! {
                 outcome = self.write(&context, &mut batch) => outcome,
-                () = wait_until_abandoned(&context, &client) => Err(Error::closed()),
+                () = wait_until_abandoned(&context) => Err(Error::closed()),
             };
             self.complete(batch, outcome);
         }
@@ -316,13 +315,13 @@ impl Adder {
 }
 
 /// Waits until the client has had no handles for at least one session timeout.
-async fn wait_until_abandoned(context: &Context, client: &Weak<ProcessBound<Arc<Context>>>) {
+async fn wait_until_abandoned(context: &Context) {
     let mut unused = false;
     loop {
         sleep(context.options().session_timeout).await;
-        if unused {
+        let was_unused = std::mem::replace(&mut unused, !context.has_handles());
+        if was_unused && unused {
             return;
         }
-        unused = client.strong_count() == 0;
     }
 }

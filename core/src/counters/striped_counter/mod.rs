@@ -154,7 +154,8 @@ impl StripedCounter {
     /// # Ok(()) }
     /// ```
     pub fn add(&self, n: i64) -> Result<()> {
-        self.parts()?.1.add(&self.handle.context, n, self.flush_interval)
+        let (context, adder) = self.parts()?;
+        adder.add(&context, n, self.flush_interval)
     }
 
     /// Writes everything that this client has added so far, and waits for the server's acknowledgement. One round trip, or none if
