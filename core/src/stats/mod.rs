@@ -38,13 +38,24 @@ struct Recorded {
     timeouts: u64,
 }
 
-/// One duration.
+/// One duration, in half the room of a `Duration`: a handle keeps [`WINDOW`] of them. It is the nanoseconds, and below them a bit that is set
+/// if it was given up after this time, so that it would have been longer.
 #[derive(Clone, Copy, Debug)]
-enum Sample {
-    /// It ended after this time.
-    Ended(Duration),
-    /// It was given up after this time, so it would have been longer.
-    GivenUp(Duration),
+struct Sample(u64);
+
+impl Sample {
+    fn new(time: Duration, is_given_up: bool) -> Sample {
+        let nanoseconds = time.as_nanos().min((u64::MAX >> 1).into()) as u64;
+        Sample(nanoseconds << 1 | u64::from(is_given_up))
+    }
+
+    fn time(self) -> Duration {
+        Duration::from_nanos(self.0 >> 1)
+    }
+
+    fn is_given_up(self) -> bool {
+        self.0 & 1 == 1
+    }
 }
 
 impl Default for Recorded {
@@ -67,7 +78,7 @@ impl Recorder {
     pub(crate) fn success(&self, took: Duration) {
         let mut seen = self.0.lock();
         let seen = seen.get_or_insert_default();
-        seen.record(Sample::Ended(took));
+        seen.record(Sample::new(took, false));
         seen.count += 1;
     }
 
@@ -75,7 +86,7 @@ impl Recorder {
     pub(crate) fn timeout(&self, budget: Duration) {
         let mut seen = self.0.lock();
         let seen = seen.get_or_insert_default();
-        seen.record(Sample::GivenUp(budget));
+        seen.record(Sample::new(budget, true));
         seen.timeouts += 1;
     }
 
@@ -84,9 +95,9 @@ impl Recorder {
         let (count, timeouts) = (seen.count, seen.timeouts);
         let (mut times, mut given_up) = (Vec::new(), Vec::new());
         for sample in seen.latest {
-            match sample {
-                Sample::Ended(time) => times.push(time),
-                Sample::GivenUp(time) => given_up.push(time.as_secs_f64()),
+            match sample.is_given_up() {
+                false => times.push(sample.time()),
+                true => given_up.push(sample.time().as_secs_f64()),
             }
         }
         let times: Vec<f64> = sorted(times).iter().map(Duration::as_secs_f64).collect();
