@@ -66,9 +66,14 @@ impl From<&zkcoord::Argument> for Argument {
 fn message(error: &Error) -> String {
     let name = error.argument().map_or("", |argument| argument.name());
     match error.message().strip_prefix(name) {
-        Some(rest) => camel_case(name) + rest,
+        Some(rest) => camel_case(name) + &with_js_option(rest),
         None => error.message().to_owned(),
     }
+}
+
+/// Returns the text, with the option that the reason for a loss ends in as it is called in JavaScript.
+pub(crate) fn with_js_option(text: &str) -> String {
+    text.strip_suffix(" than max_hold").map_or_else(|| text.to_owned(), |rest| format!("{rest} than maxHold"))
 }
 
 fn camel_case(name: &str) -> String {

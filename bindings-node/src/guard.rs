@@ -6,7 +6,7 @@ use std::sync::Arc;
 use napi::bindgen_prelude::{Env, Uint8Array};
 use napi_derive::napi;
 
-use crate::error::Outcome;
+use crate::error::{Outcome, with_js_option};
 use crate::event::Listener;
 use crate::promise::{Pending, milliseconds};
 
@@ -102,7 +102,7 @@ impl Guard {
     #[napi(catch_unwind, ts_return_type = "Outcome<void>")]
     pub fn on_lost(&self, env: &Env, listener: u32) -> napi::Result<Outcome<()>> {
         let (listener, node) = (Listener::new(env, listener)?, self.0.node().to_owned());
-        let notify = move |loss| _ = listener.notify(format!("lock {node}: {loss}"));
+        let notify = move |loss| _ = listener.notify(with_js_option(&format!("lock {node}: {loss}")));
         Ok(Outcome(self.0.on_lost(notify)))
     }
 

@@ -165,8 +165,9 @@ impl OneAcquire {
     pub(crate) fn check(&self, waiters: usize, subject: &str) -> Result<()> {
         match self.options.max_waiters {
             Some(max) if waiters > max => {
-                let message =
-                    format!("did not wait for {subject}: {waiters} wait already, and at most {max} may");
+                let message = format!(
+                    "did not wait for {subject}: the number of waiters is {waiters}, and the call allows at most {max}"
+                );
                 Err(Error::new(ErrorCode::Timeout, message))
             }
             _ => Ok(()),

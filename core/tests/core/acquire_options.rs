@@ -43,7 +43,10 @@ fn a_long_queue_is_refused_at_once_and_a_short_one_tells_the_position() {
             let options = AcquireOptions::new().max_waiters(0);
             let refused = acquire(client).options(options).timeout(TIMEOUT).wait().unwrap_err();
             assert_eq!(refused.code(), ErrorCode::Timeout);
-            assert!(refused.to_string().contains("1 wait already, and at most 0 may"), "{refused}");
+            assert!(
+                refused.to_string().contains("the number of waiters is 1, and the call allows at most 0"),
+                "{refused}"
+            );
             assert_eq!(sandbox.children(directory).len(), nodes, "{directory}");
 
             let (options, positions) = reporting(1);
