@@ -151,7 +151,7 @@ impl Incoming<'_> {
 
     /// Reads the results of a multi: one for each member, or an error for each, one of which is not 0.
     fn written(&mut self, parts: usize, body: &mut Fields<'_>) -> Option<()> {
-        let (mut failures, mut has_failed) = (0, false);
+        let (mut failures, mut has_failed, created_before) = (0, false, self.answers.last_created);
         for _ in 0..parts {
             let part = self.requests.next_part()?;
             let code = member(body)?;
@@ -165,10 +165,13 @@ impl Incoming<'_> {
                     code::CREATE | code::CREATE2,
                 ) => {
                     let path = body.text()?;
-                    // Its zxids are not set by servers before 3.7.2 and 3.8.2 (ZOOKEEPER-4026).
-                    if code == code::CREATE2 {
-                        body.take(STAT_LENGTH)?;
+                    let czxid =
+                        if code == code::CREATE2 { Fields(body.take(STAT_LENGTH)?).long()? } else { 0 };
+                    // It is a fencing token, unless it is not set, as before 3.7.2 and 3.8.2 (ZOOKEEPER-4026).
+                    if (1..=created_before).contains(&czxid) {
+                        return None;
                     }
+                    self.answers.last_created = self.answers.last_created.max(czxid);
                     self.requests.answers_path(part, path).then_some(())?;
                 }
                 (code::SET_DATA, code::SET_DATA) => {

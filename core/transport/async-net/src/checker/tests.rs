@@ -87,6 +87,20 @@ fn a_create_answers_with_its_own_path_and_a_rising_zxid() {
 }
 
 #[test]
+fn the_creates_of_a_multi_answer_with_a_rising_zxid_or_with_none() {
+    let header = |code: i32, done: bool| [&int(code)[..], &[u8::from(done)], &int(0)].concat();
+    // Without the length, the number and the operation.
+    let member = [header(code::CREATE2, false), create(0, "/a", 0).split_off(12)].concat();
+    let mut checker = connected();
+    for (xid, czxid, accepted) in [(1, 5, true), (2, -1, true), (3, 6, true), (4, 6, false)] {
+        checker.sent(&frame(&[&int(xid), &int(code::MULTI), &member, &member, &header(-1, true)])).unwrap();
+        let created = [header(code::CREATE2, false), text("/a"), stat(czxid)].concat();
+        let answer = answer(xid, 0, &[&created, &created, &header(-1, true)]);
+        assert_eq!(checker.received(&answer).is_ok(), accepted, "czxid {czxid}");
+    }
+}
+
+#[test]
 fn requests_and_answers_may_arrive_in_any_pieces() {
     let answers = [answer(1, 0, &[&names(&["b", "c"])]), answer(2, 0, &[&text("x"), &stat(1)])].concat();
     for size in 1..answers.len() {
