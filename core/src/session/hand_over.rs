@@ -26,12 +26,12 @@ impl Link {
                     return Ok(());
                 }
                 Err(fault) => {
-                    let refused = fault.refusal().map(|(_, member)| member + skipped);
+                    let refused = fault.refusal().map(|_| fault.member.map_or(0, |member| member + skipped));
                     match refused {
                         Some(_) => self.group_commit().put_back(create),
                         None => create.fail(fault.fault.clone()),
                     }
-                    // Otherwise it was the witness that was refused, or the create.
+                    // Otherwise it was the witness that was refused, the create, or the request as a whole.
                     if !matches!(refused, Some(0 | 3)) {
                         return Err(fault);
                     }
