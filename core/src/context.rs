@@ -42,8 +42,9 @@ pub(crate) struct Context {
     clock: ServerClock,
     created: BootInstant,
     uuids: Uuids,
-    /// The reference that all handles share: the client, its clones, and the recipes made from them.
-    handles: Mutex<Weak<ProcessBound<Arc<Context>>>>,
+    /// The reference that all handles share: the client, its clones, and the recipes made from them. With it, the number of times
+    /// that it was handed out.
+    handles: Mutex<(Weak<ProcessBound<Arc<Context>>>, u64)>,
     /// One slot for each kind of state. There are few, so a linear search is fast, and reads take no lock.
     slots: ArcSwap<Vec<(TypeId, Slot)>>,
     /// Taken when the close begins.
@@ -67,14 +68,16 @@ impl Context {
     /// Returns the context for a new handle.
     pub(crate) fn for_handle(self: Arc<Context>) -> SharedContext {
         let mut handles = self.handles.lock();
-        let shared = handles.upgrade().unwrap_or_else(|| Arc::new(ProcessBound::new(self.clone())));
-        *handles = Arc::downgrade(&shared);
+        let shared = handles.0.upgrade().unwrap_or_else(|| Arc::new(ProcessBound::new(self.clone())));
+        *handles = (Arc::downgrade(&shared), handles.1 + 1);
         shared
     }
 
-    /// Returns whether the program has a handle of the client. Guards and tasks in the background do not count.
-    pub(crate) fn has_handles(&self) -> bool {
-        self.handles.lock().strong_count() > 0
+    /// Returns `None` while the program has a handle of the client, and otherwise a number that stays the same until it has had one again.
+    /// Guards and tasks in the background are no handles.
+    pub(crate) fn disuse(&self) -> Option<u64> {
+        let handles = self.handles.lock();
+        (handles.0.strong_count() == 0).then_some(handles.1)
     }
 
     /// Returns this client's state of the type `T`, made at the first call.

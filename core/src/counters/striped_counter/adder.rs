@@ -316,12 +316,13 @@ impl Adder {
 
 /// Waits until the client has had no handles for at least one session timeout.
 async fn wait_until_abandoned(context: &Context) {
-    let mut unused = false;
+    let mut before = None;
     loop {
         sleep(context.options().session_timeout).await;
-        let was_unused = std::mem::replace(&mut unused, !context.has_handles());
-        if was_unused && unused {
+        let disuse = context.disuse();
+        if disuse.is_some() && disuse == before {
             return;
         }
+        before = disuse;
     }
 }
