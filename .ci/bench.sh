@@ -30,9 +30,10 @@ if [[ $# = 0 || " $*" =~ " "(overhead|languages|others) ]]; then
     gcc -std=c11 -O2 -pthread -I"$out/c/include" benches/peers/zkcoord_peer.c -o "$BENCH_C" -L"$out/c/lib" -lzkcoord \
         -Wl,-rpath,"$PWD/$out/c/lib"
 fi
-# The newest Curator that `make matrix` tests with, and its ZooKeeper client.
+# The newest Curator that `make matrix` tests with, and its ZooKeeper, whose server is that of the part `newest`.
 fetch_jars 3.9.4
-export BENCH_CLASSPATH="$PWD/$out/classes:$cache/3.9.4/*:$jars/slf4j-api.jar:$jars/slf4j-nop.jar"
+newest="$cache/3.9.4/*:$jars/slf4j-api.jar:$jars/slf4j-nop.jar"
+export BENCH_CLASSPATH="$PWD/$out/classes:$newest"
 javac -nowarn -d "$out/classes" -cp "$BENCH_CLASSPATH" benches/peers/CuratorPeer.java
 
 # Prints the versions of the libraries and programs that take part in every part.
@@ -62,8 +63,11 @@ if [ ${#parts[@]} = 0 ]; then
     exit
 fi
 for part in "${parts[@]}"; do
-    with=()
-    [ "$part" != others ] || with=(benches/peers/stores.sh)
+    case $part in
+    others) with=(benches/peers/stores.sh) ;;
+    newest) with=(env ZOOKEEPER_CLASSPATH="$newest" BENCH_VERSIONS="zookeeper-3.9.4, ${BENCH_VERSIONS#*, }") ;;
+    *) with=() ;;
+    esac
     run "$part" "${with[@]}" "$program" part "$part"
     cp "$BENCH_OUT.json" "benches/results/$part.json"
 done

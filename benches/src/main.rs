@@ -3,7 +3,7 @@
 //! - `workload.rs`, `goal.rs`: the workloads, their contestants and their goals
 //! - `part.rs`, `delay.rs`: the parts of the published results, their servers, and the network before these
 //! - `race.rs`, `program.rs`, `usage.rs`: the contestants' processes, the slices, and what these use
-//! - `report.rs`: medians, ratios, the table and the files
+//! - `report.rs`, `median.rs`: medians, ratios, the table and the files
 //! - `memory.rs`, `permits.rs`: the parts that do not measure speed
 //! - `contestant/`: the contestants written in Rust, each in its own process; the others are in `peers/`
 //! - `job.rs`, `laps.rs`: the jobs of a contestant and its scores
@@ -13,6 +13,7 @@ mod delay;
 mod goal;
 mod job;
 mod laps;
+mod median;
 mod memory;
 mod part;
 mod permits;

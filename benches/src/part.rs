@@ -1,4 +1,4 @@
-//! The parts of the published results. Each runs on servers of its own, and takes less than four minutes.
+//! The parts of the published results. Each runs on servers of its own, and takes some minutes.
 
 use std::time::Duration;
 
@@ -61,6 +61,8 @@ pub(crate) const PARTS: &[Part] = &[
     speed("10ms", "10 ms round trip", far(10_000), FAR),
     speed("three-nodes", "Three servers", Servers { nodes: 3, ..NEAR }, SOME),
     speed("no-fsync", "One server with forceSync=no", NO_FSYNC, SOME),
+    // `.ci/bench.sh` names its jars.
+    speed("newest", "ZooKeeper 3.9.4", NEAR, &["lock-8", "lock-4x4", "locks", "readers"]),
     Part { name: "memory", title: "Memory", measures: Measures::Memory },
     Part { name: "permits", title: "Permits over time", measures: Measures::Permits },
 ];

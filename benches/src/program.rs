@@ -25,6 +25,8 @@ pub(crate) enum Program {
     Asyncio,
     /// zkcoord through its Node package.
     Node,
+    /// The native addon of that package, without its classes.
+    Addon,
     /// zkcoord through its C library, as it is installed.
     C,
     Curator,
@@ -43,11 +45,12 @@ pub(crate) enum Program {
     Limit,
 }
 
-pub(crate) const PROGRAMS: [Program; 13] = [
+pub(crate) const PROGRAMS: [Program; 14] = [
     Program::Ours,
     Program::Python,
     Program::Asyncio,
     Program::Node,
+    Program::Addon,
     Program::C,
     Program::Curator,
     Program::Kazoo,
@@ -99,6 +102,7 @@ impl Program {
             Program::Redis => Ok(in_python("redis_peer.py")),
             Program::Etcd => Ok(in_python("etcd_peer.py")),
             Program::Node => Ok(in_node("zkcoord_peer.mjs")),
+            Program::Addon => Ok(in_node("addon_peer.mjs")),
             Program::C => Ok(Command::new(setting("BENCH_C", ".build/bench/zkcoord_peer"))),
             Program::Recipe => Ok(in_node("recipe_peer.mjs")),
             Program::Redlock => Ok(in_node("redlock_peer.mjs")),

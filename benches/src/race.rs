@@ -127,20 +127,25 @@ fn processes(workload: &Workload, program: Program) -> usize {
 /// Gives the compilers of Java and Node the time that they need, that of the server too.
 fn warm(observer: &Observer, contestants: &mut Contestants, time: Duration) -> Result<()> {
     observer.create_all("/bench/warm/lock")?;
-    let both = ["lock", "add"].as_slice();
-    let compiled = [
+    let both = [("lock", 4), ("add", 4)].as_slice();
+    let jobs = [
+        // For the server, whose code for the requests of a free mutex and of a hand-over would otherwise be compiled during the rounds.
+        (Program::Ours, [("lock", 1), ("lock", 4), ("lock", 1), ("lock", 4), ("add", 1)].as_slice()),
         (Program::Curator, both),
         (Program::Node, both),
-        (Program::Recipe, &["lock"]),
-        (Program::Redlock, &["lock"]),
+        (Program::Addon, &both[..1]),
+        (Program::Recipe, &both[..1]),
+        (Program::Redlock, &both[..1]),
     ];
-    for (program, verbs) in compiled {
+    for (program, jobs) in jobs {
         let Some(processes) = contestants.get_mut(&program).filter(|processes| !processes.is_empty()) else {
             continue;
         };
-        for &verb in verbs {
-            let job = Job { verb: verb.into(), crew: 4, time: time / 2, path: format!("/bench/warm/{verb}") };
-            if let Err(error) = run_together(processes, &job) {
+        // Several processes would contend, and send other requests.
+        let count = if program == Program::Ours { 1 } else { processes.len() };
+        for &(verb, crew) in jobs {
+            let job = Job { verb: verb.into(), crew, time: time / 2, path: format!("/bench/warm/{verb}") };
+            if let Err(error) = run_together(&mut processes[..count], &job) {
                 eprintln!("bench: {program:?} did not warm up: {error}");
             }
         }

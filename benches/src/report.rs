@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::Result;
 use crate::goal::Goal;
 use crate::job::Score;
+use crate::median::{interval, median};
 use crate::usage::Usage;
 use crate::workload::{Entry, OURS, Workload};
 
@@ -98,7 +99,11 @@ impl Report {
         for workload in workloads {
             writeln!(text, "\n{} [{}]", workload.title, workload.name)?;
             for goal in workload.goals {
-                write!(text, "  goal: {goal}; measured: {:.2}", self.measured(workload, goal))?;
+                let rounds = self.measured(workload, goal);
+                write!(text, "  goal: {goal}; measured: {:.2}", median(rounds.clone()))?;
+                if let Some([low, high]) = interval(rounds) {
+                    write!(text, " ({low:.2} to {high:.2})")?;
+                }
                 match self.possible(workload, goal) {
                     Some(possible) => writeln!(text, "; possible: {possible:.2}")?,
                     None => writeln!(text)?,
@@ -135,9 +140,11 @@ impl Report {
             Err(reason) => json!({ "label": entry.label, "failure": reason }),
         };
         let goal = |goal: &Goal| {
-            let measured = rounded(self.measured(workload, goal));
-            let possible = self.possible(workload, goal).map(rounded);
-            json!({ "goal": goal.to_string(), "at_least": goal.at_least(), "measured": measured, "possible": possible })
+            let rounds = self.measured(workload, goal);
+            json!({
+                "goal": goal.to_string(), "at_least": goal.at_least(), "measured": rounded(median(rounds.clone())),
+                "interval": interval(rounds).map(|ends| ends.map(rounded)), "possible": self.possible(workload, goal).map(rounded),
+            })
         };
         json!({
             "name": workload.name,
@@ -147,12 +154,18 @@ impl Report {
         })
     }
 
-    fn measured(&self, workload: &Workload, goal: &Goal) -> f64 {
+    /// Returns what each round reached of a goal.
+    fn measured(&self, workload: &Workload, goal: &Goal) -> Vec<f64> {
+        let each = |label, value: fn(&Score) -> f64| {
+            (1..=self.rounds())
+                .filter_map(|round| self.score((workload.name, label), round).map(value))
+                .collect()
+        };
         match goal {
-            Goal::Times(label, _, other) => self.quotient((workload.name, label), (workload.name, other)),
-            Goal::Scale(label, _, other) => self.quotient((workload.name, label), (other, label)),
-            Goal::Rate(label, _) => self.row(workload, label).map_or(f64::NAN, |row| row.rate),
-            Goal::Share(label, _) => self.row(workload, label).map_or(f64::NAN, |row| row.fewest / row.most),
+            Goal::Times(label, _, other) => self.quotients((workload.name, label), (workload.name, other)),
+            Goal::Scale(label, _, other) => self.quotients((workload.name, label), (other, label)),
+            Goal::Rate(label, _) => each(label, Score::rate),
+            Goal::Share(label, _) => each(label, |score| score.fewest as f64 / score.most as f64),
         }
     }
 
@@ -215,13 +228,17 @@ impl Report {
     /// Divides two rates, each of which is that of a workload and a contestant. This is the median of the rounds' quotients, because slices that are close in
     /// time compare best.
     fn quotient(&self, ours: (&str, &str), other: (&str, &str)) -> f64 {
-        let rate = |names, round| {
-            let slice = self.slices.iter().find(|slice| slice.round == round && slice.is_of(names))?;
-            slice.outcome.as_ref().ok().map(Score::rate)
-        };
-        median(
-            (1..=self.rounds()).filter_map(|round| Some(rate(ours, round)? / rate(other, round)?)).collect(),
-        )
+        median(self.quotients(ours, other))
+    }
+
+    fn quotients(&self, ours: (&str, &str), other: (&str, &str)) -> Vec<f64> {
+        let quotient = |round| Some(self.score(ours, round)?.rate() / self.score(other, round)?.rate());
+        (1..=self.rounds()).filter_map(quotient).collect()
+    }
+
+    /// Returns the score of a workload and a contestant in one round, unless it failed.
+    fn score(&self, names: (&str, &str), round: usize) -> Option<&Score> {
+        self.slices.iter().find(|slice| slice.round == round && slice.is_of(names))?.outcome.as_ref().ok()
     }
 
     fn slices_as_tsv(&self) -> Result<String> {
@@ -289,15 +306,6 @@ fn variable(name: &str) -> String {
 /// Rounds to three digits after the point, more than the measurements repeat.
 pub(crate) fn rounded(value: f64) -> f64 {
     (value * 1e3).round() / 1e3
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_unstable_by(f64::total_cmp);
-    match values.len() {
-        0 => f64::NAN,
-        n if n % 2 == 1 => values[n / 2],
-        n => f64::midpoint(values[n / 2 - 1], values[n / 2]),
-    }
 }
 
 #[cfg(test)]

@@ -128,6 +128,7 @@ const LANGUAGES: &[Entry] = &[
     variant("zkcoord, asyncio", Program::Asyncio, "lock"),
     variant("zkcoord, Node", Program::Node, "lock"),
     variant("zkcoord, C", Program::C, "lock"),
+    variant("Node, addon", Program::Addon, "lock"),
 ];
 
 /// Locks of other libraries and stores, in the languages for which these are made.

@@ -117,6 +117,8 @@ pub(super) struct Places {
     client: zk::Client,
     prefix: String,
     nodes: VecDeque<String>,
+    /// Set once the server has reported the `czxid` of a create in a multi, which it does from 3.7.2 and 3.8.2 (ZOOKEEPER-4026).
+    knows_tokens: bool,
 }
 
 impl Places {
@@ -124,19 +126,25 @@ impl Places {
     pub(super) async fn take(client: zk::Client, directory: &str, count: usize) -> Result<Places> {
         let prefix = format!("{directory}/{}", NAMED.0);
         let nodes = exchange(&client, &[], &prefix, count).await?.into();
-        Ok(Places { client, prefix, nodes })
+        Ok(Places { client, prefix, nodes, knows_tokens: false })
     }
 
-    /// Hands the mutex over by one multi, which deletes the holder's node, checks that the next one exists, and queues again. Its
-    /// write reports the fencing token, which a create in a multi does not on this server (ZOOKEEPER-4026).
+    /// Hands the mutex over by one multi, which deletes the holder's node, checks that the next one exists, and queues again. If
+    /// the create does not report the fencing token, a write does.
     pub(super) async fn hand_over(&mut self) -> Result<()> {
         let holder = self.nodes.pop_front().ok_or("no holder")?;
         let mut multi = self.client.new_multi_writer();
-        multi.add_set_data(&holder, b"", None)?;
+        if !self.knows_tokens {
+            multi.add_set_data(&holder, b"", None)?;
+        }
         multi.add_delete(&holder, None)?;
         multi.add_check_version(self.nodes.front().ok_or("no waiter")?, 0)?;
         multi.add_create(&self.prefix, NAMED.1, &EPHEMERAL)?;
-        self.nodes.extend(multi.commit().await?.into_iter().filter_map(created));
+        let Some(zk::MultiWriteResult::Create { path, stat }) = multi.commit().await?.pop() else {
+            return Err("no new place".into());
+        };
+        self.knows_tokens = stat.czxid > 0;
+        self.nodes.push_back(path);
         Ok(())
     }
 
