@@ -165,19 +165,20 @@ def charts(parts: dict[str, Result]) -> dict[str, str]:
     }
 
 
-def goals(parts: dict[str, Result]) -> str:
-    """Returns a table of the goals, those that are missed first."""
+def goals(parts: list[Result]) -> str:
+    """Returns a table of the goals of these parts, those that are missed first."""
     met: list[str] = []
     missed: list[str] = []
-    for part in (parts[name] for name in WITH_GOALS):
+    for part in parts:
         for workload in part["workloads"]:
             for goal in workload["goals"]:
                 value = goal["measured"] or 0
                 is_met = value >= goal["at_least"] if "at_least" in goal else value <= goal["at_most"]
-                figures = " | ".join(figure(goal.get(key)) for key in ("measured", "possible"))
+                interval = " to ".join(figure(end) for end in goal.get("interval") or [])
+                figures = f"{figure(goal['measured'])} | {interval} | {figure(goal.get('possible'))}"
                 line = f"| {part['title']}: {workload['title']} | {goal['goal']} | {figures} |"
                 (met if is_met else missed).append(f"{line} {'yes' if is_met else '**no**'} |")
-    head = ["| workload | goal | measured | possible | met |", "| --- | --- | --- | --- | --- |"]
+    head = ["| workload | goal | measured | 95 % interval | possible | met |", "| --- |" + " --- |" * 5]
     return "\n".join([*head, *missed, *met])
 
 
@@ -234,8 +235,8 @@ def origins(parts: dict[str, Result]) -> str:
 
 def page(text: str, parts: dict[str, Result]) -> str:
     """Returns the page with its tables filled in, each between a line `<!-- NAME -->` and `<!-- end -->`."""
-    tables = {"origins": origins(parts), "goals": goals(parts), "memory": table(parts["memory"], "bytes", 0)}
-    tables["times"] = times(parts)
+    tables = {"origins": origins(parts), "times": times(parts), "memory": table(parts["memory"], "bytes", 0)}
+    tables |= {"goals": goals([parts[name] for name in WITH_GOALS]), "newest-goals": goals([parts["newest"]])}
     speeds = {name: part for name, part in parts.items() if name not in ("memory", "permits")}
     tables |= {name: table(part, "ops_per_s", 0) for name, part in speeds.items()}
     tables |= {f"{name}-requests": table(parts[name], "requests_per_op", 2) for name in speeds}
