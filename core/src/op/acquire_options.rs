@@ -166,7 +166,7 @@ impl OneAcquire {
         match self.options.max_waiters {
             Some(max) if waiters > max => {
                 let message = format!(
-                    "did not wait for {subject}: the number of waiters is {waiters}, and the call allows at most {max}"
+                    "did not wait for {subject}: the number of waiters is {waiters}, and at most {max} may be ahead of this call"
                 );
                 Err(Error::new(ErrorCode::Timeout, message))
             }

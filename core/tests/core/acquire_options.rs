@@ -44,7 +44,7 @@ fn a_long_queue_is_refused_at_once_and_a_short_one_tells_the_position() {
             let refused = acquire(client).options(options).timeout(TIMEOUT).wait().unwrap_err();
             assert_eq!(refused.code(), ErrorCode::Timeout);
             assert!(
-                refused.to_string().contains("the number of waiters is 1, and the call allows at most 0"),
+                refused.to_string().contains("the number of waiters is 1, and at most 0 may"),
                 "{refused}"
             );
             assert_eq!(sandbox.children(directory).len(), nodes, "{directory}");
