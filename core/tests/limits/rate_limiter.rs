@@ -146,6 +146,23 @@ fn a_busy_client_sends_few_requests() {
     assert!(writes <= 400, "{writes}");
 }
 
+/// With a small burst, the usual slot is shorter than a round trip. Permits in such slots would be reserved, and never granted.
+#[test]
+fn the_first_permits_of_a_distant_client_are_not_lost() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    proxy.delay(Duration::from_millis(25));
+    let writes_for_first_permit = |path: &str| {
+        assert!(take(&client.rate_limiter(path, 100, SECOND).burst(10), 1));
+        sandbox.observer.data(&sandbox.path(path)).unwrap().unwrap().1.version
+    };
+    // On a busy machine an answer may still come too late. Then once is enough.
+    let versions: Vec<_> =
+        (0..5).map(|number| writes_for_first_permit(&format!("/limit-{number}"))).collect();
+    assert!(versions.contains(&0), "{versions:?}");
+}
+
 #[test]
 fn invalid_arguments_are_reported_with_their_values() {
     let client = Sandbox::new().client();

@@ -6,6 +6,12 @@ use super::configuration::Offer;
 use super::reservations::Reservations;
 use crate::session::Moment;
 
+/// The longest delay of an answer that slots allow for. A longer one is an outage.
+const MAX_DELAY: Duration = Duration::from_millis(250);
+
+/// The time that slots allow for timers and threads that run late, besides two round trips.
+const TIMER_SLACK: Duration = Duration::from_millis(4);
+
 /// Permits that one client may use between two moments, in microseconds since 1970 on the leader's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Slot {
@@ -20,6 +26,11 @@ pub(super) struct Slot {
 }
 
 impl Slot {
+    /// Returns the length of the shortest slot that a client can use if its answers take `round_trip`.
+    pub(super) fn shortest(round_trip: Duration) -> Duration {
+        round_trip.min(MAX_DELAY) * 2 + TIMER_SLACK
+    }
+
     /// Returns a slot for permits that were granted without a server: the node has none of that time.
     pub(super) fn without_server(permits: u64) -> Slot {
         Slot { from: 0, start: 0, until: 0, permits }

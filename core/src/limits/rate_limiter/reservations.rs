@@ -1,5 +1,7 @@
 //! The state of a limiter's node: until when the permits reserved last may be used, and the reservation of more.
 
+use std::time::Duration;
+
 use super::configuration::{Configuration, Offer};
 use super::limit::{Limit, SLOTS_PER_WINDOW};
 use super::request::{Request, Slot, Usage, micros};
@@ -144,6 +146,10 @@ impl Reservations {
     pub(super) fn reserve(&mut self, limit: &Limit, request: &Request, now: Moment) -> (Vec<Slot>, Vec<u64>) {
         let (mut slots, mut refused) = (Vec::new(), Vec::new());
         let mut quota = request.quota;
+        // A client that has had no answer from this limiter asks for the usual length, which may be too short for it. The leader's time
+        // is uncertain by at least a round trip, so that tells its distance.
+        let uncertainty = Duration::from_micros(now.latest.abs_diff(now.earliest));
+        let length = request.slot_length.max(micros(Slot::shortest(uncertainty)));
         for demand in &request.demands {
             // After a change of the limit a demand may be too large for ever.
             let from = if demand.permits > limit.burst { i64::MAX } else { self.free_from(demand.permits) };
@@ -157,7 +163,7 @@ impl Reservations {
                     None => return (slots, refused),
                 }
             }
-            push(&mut slots, self.reserve_slot(limit, demand.permits, from, now, request.slot_length));
+            push(&mut slots, self.reserve_slot(limit, demand.permits, from, now, length));
         }
         let turn = turn(limit, request, self.free_from(1).saturating_sub(now.latest));
         let mut prefetched = 0;
@@ -177,7 +183,7 @@ impl Reservations {
             if permits == 0 {
                 return (slots, refused);
             }
-            push(&mut slots, self.reserve_slot(limit, permits, from, now, request.slot_length));
+            push(&mut slots, self.reserve_slot(limit, permits, from, now, length));
             prefetched += permits;
         }
     }

@@ -19,7 +19,7 @@ use super::configuration::Offer;
 use super::limit::{Limit, MAX_PERMITS};
 use super::permit_cache::PermitCache;
 use super::prefetch::Prefetch;
-use super::request::{Request, Reservation, WaitLimit, micros};
+use super::request::{Request, Reservation, Slot, WaitLimit, micros};
 use super::reservations::Reservations;
 use crate::error::{Error, ErrorCode, Result};
 use crate::session::Moment;
@@ -30,12 +30,6 @@ const KNOWN_STATE_VALIDITY: Duration = Duration::from_secs(1);
 
 /// The longest time for which permits are reserved before a caller asks for them.
 const MAX_HORIZON: Duration = Duration::from_secs(1);
-
-/// The longest delay of an answer that slots allow for. A longer one is an outage.
-const MAX_DELAY: Duration = Duration::from_millis(250);
-
-/// The time that slots allow for timers and threads that run late, besides two round trips.
-const TIMER_SLACK: Duration = Duration::from_millis(4);
 
 #[derive(Debug)]
 struct Waiter {
@@ -238,7 +232,7 @@ impl Scheduler {
                 self.refuse(|waiter| refused.binary_search(&waiter.ticket).is_ok(), &mut verdicts);
                 let horizon = horizon(&self.limit);
                 self.lookahead = fastrand::i64(horizon / 2..=horizon);
-                let needed = instant.saturating_duration_since(decided).min(MAX_DELAY) * 2 + TIMER_SLACK;
+                let needed = Slot::shortest(instant.saturating_duration_since(decided));
                 self.slot_length = (self.slot_length * 31 / 32).max(self.limit.slot_length()).max(needed);
             }
             // The permits are lost, if any were reserved.
