@@ -29,6 +29,11 @@ public class Certificates {
     }
 
     public static void main(String[] arguments) throws Exception {
+        // ZooKeeper 3.9 opens its stores again for each connection. With the default of 10,000 iterations that takes so long that a few
+        // clients which are refused keep the server from answering anybody.
+        for (String purpose : new String[] {"keyPbe", "certPbe", "mac"}) {
+            System.setProperty("keystore.pkcs12." + purpose + "IterationCount", "1");
+        }
         new Certificates(Path.of(arguments[0])).create();
     }
 
