@@ -112,7 +112,8 @@ impl Link {
         let reads: Vec<_> = paths.iter().map(|path| Read::Children(path)).collect();
         let one_by_one = || join_all(paths.iter().map(|path| self.children(path)));
         // One directory that cannot be listed would fail them all.
-        if paths.iter().any(|path| self.failed_listings.failures(path) > 0) {
+        let has_failed = paths.iter().any(|path| self.failed_listings.failures(path) > 0);
+        if has_failed || !self.multi_read.is_worth(paths.len()) {
             return one_by_one().await;
         }
         match self.read_all(&reads).await {
@@ -136,12 +137,15 @@ impl Link {
             [path] => return Ok(vec![self.get(path).await]),
             _ => {}
         }
-        let reads: Vec<_> = paths.iter().map(|path| Read::Data(path)).collect();
-        match self.read_all(&reads).await {
-            Ok(found) => Ok(found.into_iter().map(|found| found?.entry()).collect()),
-            Err(Fault::Refused(_)) => Ok(join_all(paths.iter().map(|path| self.get(path))).await),
-            Err(fault) => Err(fault),
+        if self.multi_read.is_worth(paths.len()) {
+            let reads: Vec<_> = paths.iter().map(|path| Read::Data(path)).collect();
+            match self.read_all(&reads).await {
+                Ok(found) => return Ok(found.into_iter().map(|found| found?.entry()).collect()),
+                Err(Fault::Refused(_)) => {}
+                Err(fault) => return Err(fault),
+            }
         }
+        Ok(join_all(paths.iter().map(|path| self.get(path))).await)
     }
 
     /// Returns which of several nodes are missing.

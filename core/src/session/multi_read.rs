@@ -10,10 +10,13 @@
 //!    counts as a refusal.
 //! 4. A refusal is remembered for the session, whose later links send no multi-read. The other answer is remembered for the
 //!    link only, because the next link may lead to an older server.
+//! 5. The first multi-read costs time, and on an older server the connection, with every try that is under way. So reads that work
+//!    [without it](MultiRead::is_worth) go out one by one until they add up to [`MAX_FORGONE`]. A program that takes one lock and ends
+//!    never asks.
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -21,6 +24,9 @@ use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 /// The number of connections in succession that have to end at a multi-read before it counts as refused.
 const MAX_CLOSED: u8 = 3;
+
+/// The number of reads that go out one by one, although they could share a request, before a link tries a multi-read.
+const MAX_FORGONE: usize = 12;
 
 /// The session whose servers refused a multi-read, if any did. The links of a client share it.
 #[derive(Clone, Debug, Default)]
@@ -43,6 +49,8 @@ pub(super) struct MultiRead {
     refused_in: RefusedIn,
     /// True if this link ended at its first multi-read.
     closed: AtomicBool,
+    /// The number of reads that could have shared a request while the answer was not known.
+    forgone: AtomicUsize,
 }
 
 /// A request's turn, held while the request is under way.
@@ -66,12 +74,18 @@ impl MultiRead {
         if refused_in.0.session_id.load(Ordering::Relaxed) == session_id {
             let _was_empty = works.set(false);
         }
-        MultiRead { works, turns: RwLock::new(()), session_id, refused_in, closed: AtomicBool::new(false) }
+        let (closed, forgone) = Default::default();
+        MultiRead { works, turns: RwLock::new(()), session_id, refused_in, closed, forgone }
     }
 
     /// Returns whether the server answers multi-reads, or `None` if that is not known yet.
     pub(super) fn works(&self) -> Option<bool> {
         self.works.get().copied()
+    }
+
+    /// Returns whether to send so many reads as a multi-read, if they could also go out one by one (step 5).
+    pub(super) fn is_worth(&self, reads: usize) -> bool {
+        self.works().unwrap_or_else(|| self.forgone.fetch_add(reads, Ordering::Relaxed) + reads > MAX_FORGONE)
     }
 
     /// Stores that the server answered a multi-read.

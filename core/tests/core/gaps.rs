@@ -79,6 +79,8 @@ fn a_hand_over_in_a_long_queue_lists_nothing() {
     // One request finds all that are neither watched nor the client's own.
     for (others, reads) in [(1, 0), (2, 0), (3, 1), (8, 1)] {
         let queue = Queue::new();
+        // From now on the client knows that the server has multi-reads.
+        queue.client.striped_counter("/sum").sum().timeout(TIMEOUT).wait().unwrap();
         let holder = queue.acquire();
         queue.join(1..others + 1);
         let mut waiter = queue.wait_behind(others + 1);

@@ -2,7 +2,7 @@
 //! refuses them as an older one does: ahead of earlier requests, and with the end of the connection.
 
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::support::{SESSION, Sandbox, TIMEOUT, all_at_once, fresh_root};
 use zkcoord::{Client, ErrorCode, log};
@@ -67,6 +67,23 @@ fn without_multi_reads_directories_are_listed_one_by_one() {
         lock_many(&client);
     }
     assert_eq!(requests(&proxy, code::MULTI_READ), 2);
+}
+
+/// A program that tries once and ends would otherwise fail every time.
+#[test]
+fn without_multi_reads_the_first_tries_of_a_client_are_answered() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    proxy.hide_operation(code::MULTI_READ);
+    let semaphore = || sandbox.client_through(&proxy).semaphore("/semaphore", 2);
+    let locks = || sandbox.client_through(&proxy).multi_mutex(["/a/lock", "/b/lock"]);
+    let _permits = semaphore().try_acquire(2).wait().unwrap().unwrap();
+    assert!(semaphore().try_acquire(1).wait().unwrap().is_none());
+    let error = semaphore().acquire(1).timeout(Duration::ZERO).wait().unwrap_err();
+    assert_eq!(error.code(), ErrorCode::Timeout, "{error}");
+    let _locks = locks().try_acquire().wait().unwrap().unwrap();
+    assert!(locks().try_acquire().wait().unwrap().is_none());
+    assert_eq!(requests(&proxy, code::MULTI_READ), 0);
 }
 
 #[test]
