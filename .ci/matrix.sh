@@ -31,14 +31,22 @@ skipped_everywhere=(sequence::)
 skipped_in_3_5=(striped_counter no_forged_answer a_thousand_locks_cost_few_requests with_multi_reads_only_the_first throttled_requests
     a_create_confirmed_only_after_the_session_has_moved a_create_that_is_put_off
     fresh_names_cost_a_few fresh_names_do_not_hold no_read_at_a_leader_that_was_replaced
-    the_first_try_on_a_new_path of_a_crowd_that_tries of_twenty_threads_that_try_one)
+    the_first_try_on_a_new_path of_a_crowd_that_tries of_twenty_threads_that_try_one
+    locks_do_not_outlive_their_process all_kinds_of_objects one_request_reads_many_nodes a_hand_over_in_a_long_queue
+    threads_of_several_clients_get)
 skipped_in_3_6=(throttled_requests a_create_that_is_put_off)
 # Tests of the requests that are sent: without create2, a lock's create goes out as a multi, which uses two sequence numbers,
 # and `access` says that there are no containers. server_versions:: has proxies of its own, and the limit of connections counts
 # those of the proxy. A create without the permission to delete is refused there, because it needs a probe node.
 skipped_in_keeper=(server_versions:: access::everything_is_allowed access::refused_permissions access::nodes_that_may_be_created
     the_server_deletes_the_directories
-    an_acquire_sends_create_and_list the_error_names_the_limit_of_connections lookups_and_verdicts_send)
+    an_acquire_sends_create_and_list the_error_names_the_limit_of_connections lookups_and_verdicts_send
+    a_counter_that_was_a_parent a_permit_that_is_deleted_before_its_holder)
+# With two numbers for each create, no two nodes of a client are side by side, which these tests are about (`locks/seats.rs`).
+skipped_in_keeper+=(a_waiter_behind_its_own_client_watches a_long_queue_needs_few_watches waiters_of_long_standing
+    a_waiter_whose_node_cannot_be_checked a_cycle_beside_other_tasks options_that_do_not_ask_for_the_position
+    threads_that_take_turns_cost threads_of_several_clients_get callers_of_one_client_get_their_permits
+    permits_for_another_caller_arrive)
 # Peers and several servers are not behind the proxy, or need what Keeper lacks.
 suites_of_keeper=(core limits)
 
@@ -108,10 +116,12 @@ program() {
 }
 
 run_python() {
-    local version=$1 log=$logs/$1-python.log file
+    local version=$1 log=$logs/$1-python.log file skip=()
+    # It starts a server through `zkcoord.testing`, which does not find the classes in the jar of 3.5.9: they have been renamed there.
+    [ "$version" != 3.5.9 ] || skip=(-k "not without_a_server_the_caller_chooses")
     for file in "${python_tests[@]}"; do
         log=$logs/$version-python-$(basename "$file" .py).log
-        (cd bindings-python && timeout "$limit_s" ../.build/venv/bin/pytest --quiet "$file") >"$log" 2>&1 || true
+        (cd bindings-python && timeout "$limit_s" ../.build/venv/bin/pytest --quiet "${skip[@]}" "$file") >"$log" 2>&1 || true
         local ok bad left
         ok=$(grep -oE '[0-9]+ passed' "$log" | tail -n 1 | cut -d ' ' -f 1) || true
         bad=$({ grep -oE '[0-9]+ (failed|error)' "$log" || true; } | awk '{ n += $1 } END { print n + 0 }')
