@@ -16,9 +16,22 @@ if [ -n "${CI:-}" ]; then
     export CARGO_INCREMENTAL=0
 fi
 
+# In a process group of its own, so that its compilers end with this script.
+set -m
+"${limit[@]}" .ci/build-ahead.sh </dev/null >$logs/build-ahead.log 2>&1 &
+builder=$!
+set +m
+trap '[ -z "$builder" ] || kill -- "-$builder" 2>/dev/null' EXIT
+
 for suite in "${suites[@]}"; do
     echo "==> $suite"
     started=$SECONDS
+    if [ "$suite" = libzkcoord ]; then
+        echo "--- waiting for the optimized builds, see $logs/build-ahead.log"
+        # After a failure the suites build for themselves, and report it.
+        if wait "$builder"; then export WHEEL_IS_BUILT=yes; fi
+        builder=
+    fi
     "${limit[@]}" .ci/"$suite".sh 2>&1 | tee "$logs/$suite.log"
     status=${PIPESTATUS[0]}
     line=$(grep -E "^$suite: [0-9]+ passed, [0-9]+ failed$" "$logs/$suite.log" | tail -n 1)

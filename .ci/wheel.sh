@@ -4,6 +4,7 @@
 #
 #     .ci/wheel.sh                              does all of that; the last line counts what passed
 #     .ci/wheel.sh build [MATURIN_ARGUMENT]...  only builds, into dist/
+#     WHEEL_IS_BUILT=yes .ci/wheel.sh           uses what is in dist/
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -61,7 +62,7 @@ if [ "${1:-}" = build ]; then
     build "${@:2}"
     exit
 fi
-build >$log 2>&1 || {
+[ "${WHEEL_IS_BUILT:-}" = yes ] || build >$log 2>&1 || {
     cat $log
     exit 1
 }
