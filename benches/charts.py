@@ -18,13 +18,13 @@ ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs/performance.md"
 IMAGES = ROOT / "docs/images"
 # The rates that a server grants to a client without any recipe, see benches/README.md.
-LIMITS = ("limit", "limit, drop", "limit, threads", "limit, names", "pipelined", "serial write")
+LIMITS = ("limit", "limit, drop", "limit, threads", "limit, names", "limit, record", "pipelined", "serial write")
 # The parts for which the goals were set.
 WITH_GOALS = ("locks", "counters", "languages", "10ms", "scale", "memory")
 # The workloads in which many threads of one process, or of several, want the same thing.
 SHARED = ("lock-8", "lock-32", "lock-4x4", "semaphore-16", "add-16", "add-4x4")
 # The workloads for which the page shows where the time goes.
-EXPLAINED = ("lock-8", "lock-4x4", "locks-1000", "readers-8", "add-4x4")
+EXPLAINED = ("lock-8", "lock-4x4", "locks-16", "locks-1000", "readers-8", "add-4x4")
 # In pixels: the width of a chart, the height of a bar with its distance to the next, the space below a panel, and the
 # average width of a letter in a wide font.
 WIDTH, ROW, GAP, LETTER = 880, 20, 18, 7.5
@@ -227,9 +227,10 @@ def origins(parts: dict[str, Result]) -> str:
         f"- {text}"
         for text in dict.fromkeys(part[key] for key in ("machine", "versions") for part in parts.values())
     ]
-    lines += ["", "| part | measured | rounds | commit |", "| --- | --- | --- | --- |"]
+    lines += ["", "| part | measured | rounds | withheld | commit |", "| --- |" + " --- |" * 4]
     for name, part in parts.items():
-        lines.append(f"| `{name}` | {part['date']} | {part['rounds']} | {part['commit']} |")
+        stolen = f"{part['stolen'] * 100:.0f} %" if "stolen" in part else ""
+        lines.append(f"| `{name}` | {part['date']} | {part['rounds']} | {stolen} | {part['commit']} |")
     return "\n".join(lines)
 
 

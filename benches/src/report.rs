@@ -81,6 +81,7 @@ impl Report {
         std::fs::write(format!("{out}.tsv"), self.slices_as_tsv()?)?;
         let result = json!({
             "rounds": self.rounds(),
+            "stolen": rounded(self.stolen()),
             "round_trip_ms": round_trip.as_secs_f64() * 1e3,
             "workloads": workloads.iter().map(|workload| self.medians(workload)).collect::<Vec<_>>(),
         });
@@ -96,6 +97,7 @@ impl Report {
             text,
             "Medians of the rounds of one run on one server. Only ratios within one run are meaningful."
         )?;
+        writeln!(text, "The host withheld {:.0} % of the processors' time.", self.stolen() * 100.0)?;
         for workload in workloads {
             writeln!(text, "\n{} [{}]", workload.title, workload.name)?;
             for goal in workload.goals {
@@ -179,6 +181,13 @@ impl Report {
             Goal::Rate(OURS, _) => Some(self.row(workload, limit).map_or(f64::NAN, |row| row.rate)),
             _ => None,
         }
+    }
+
+    /// Returns the share of the processors' time that the host withheld from this machine during the counted slices.
+    fn stolen(&self) -> f64 {
+        let counted = || self.slices.iter().filter(|slice| slice.round > 0).map(|slice| slice.usage);
+        let stolen: Duration = counted().map(|usage| usage.stolen).sum();
+        stolen.div_duration_f64(counted().map(|usage| usage.machine).sum())
     }
 
     /// Returns the number of counted rounds.

@@ -233,6 +233,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
             own_crate("crate-locks"),
             variant("pipelined", Program::Limit, "cycles"),
             limit("bursts"),
+            variant("limit, names", Program::Limit, "named-bursts"),
         ],
     },
     Workload {
@@ -292,6 +293,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
             kazoo("add"),
             variant(SERIAL, Program::Limit, "writes"),
             shared_limit("add"),
+            variant("limit, record", Program::Crate, "add-once"),
         ],
     },
     Workload {

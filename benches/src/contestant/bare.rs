@@ -57,7 +57,11 @@ impl Contestant for Bare {
                     let crew = |laps: Laps| laps.ops_per_lap(job.crew);
                     laps::tasks(job, 1, |_, laps| limits::write(client(), path(), crew(laps))).await
                 }
-                "add" => laps::tasks(job, 1, |_, laps| limits::add(client(), path(), job.crew, laps)).await,
+                "add" | "add-once" => {
+                    let record = || (job.verb == "add-once").then(|| own(std::process::id() as usize));
+                    laps::tasks(job, 1, |_, laps| limits::add(client(), path(), record(), job.crew, laps))
+                        .await
+                }
                 "hand-overs" => {
                     laps::tasks(job, 1, |_, laps| limits::hand_overs(client(), path(), job.crew, laps)).await
                 }

@@ -207,19 +207,38 @@ fn created(result: zk::MultiWriteResult) -> Option<String> {
 }
 
 /// Adds to a counter that others change too. Each write counts for `crew` threads, and is refused if another came first. The new
-/// value is read in the same round trip.
-pub(super) async fn add(client: zk::Client, path: String, crew: usize, laps: Laps) -> Result<Laps> {
-    create_counter(&client, &path).await?;
+/// value is read in the same round trip. With a `record`, that node is written in the same transaction: without one, nobody can tell
+/// whether a write whose reply was lost has counted.
+pub(super) async fn add(
+    client: zk::Client,
+    path: String,
+    record: Option<String>,
+    crew: usize,
+    laps: Laps,
+) -> Result<Laps> {
+    for node in std::iter::once(&path).chain(&record) {
+        create_counter(&client, node).await?;
+    }
     let mut laps = laps.ops_per_lap(crew);
     let (mut data, mut stat) = client.get_data(&path).await?;
     while let Some(start) = laps.start() {
         loop {
-            let sum = i64::from_be_bytes(data.as_slice().try_into()?) + crew as i64;
-            let write = client.set_data(&path, &sum.to_be_bytes(), Some(stat.version));
-            let (written, read) = join(write, client.get_data(&path)).await;
+            let sum = (i64::from_be_bytes(data.as_slice().try_into()?) + crew as i64).to_be_bytes();
+            let write = async {
+                let version = Some(stat.version);
+                let Some(record) = &record else {
+                    return client.set_data(&path, &sum, version).await.map(drop);
+                };
+                let mut multi = client.new_multi_writer();
+                multi.add_set_data(&path, &sum, version)?;
+                multi.add_set_data(record, &sum, None)?;
+                multi.commit().await.map(drop).map_err(zk::Error::from)
+            };
+            // The read is sent behind the write.
+            let (written, read) = join(write, async { client.get_data(&path).await }).await;
             (data, stat) = read?;
             match written {
-                Ok(_) => break,
+                Ok(()) => break,
                 Err(zk::Error::BadVersion) => {}
                 Err(error) => return Err(error.into()),
             }
