@@ -6,7 +6,8 @@
 //! 1. A client whose write was refused tries again at once. While others write too, the node was already read behind the refused write.
 //! 2. A client with a recently refused write yields after each successful one: it reads the node once or twice, chosen at
 //!    random, before it writes again. Reads take about as long as the other clients need for their writes, return the result of
-//!    those writes, and let the client's own batch grow.
+//!    those writes, and let the client's own batch grow. A server nearby answers reads much faster than writes. So a client whose writes
+//!    are refused again and again [rests](Fairness::rest) there, and then reads once: the server has fewer writes to refuse.
 //! 3. After [`UNCONTENDED_AFTER`] successful writes in a row, a client yields only once in that many writes, to notice new
 //!    competitors.
 //! 4. A client yields only if it would otherwise write again within one round trip. After a longer pause the others have already
@@ -32,6 +33,19 @@ use crate::session::{BootInstant, Children};
 
 /// The number of successful writes in a row after which no other client is assumed to write.
 const UNCONTENDED_AFTER: u64 = 64;
+
+/// A client rests until this many writes have succeeded since one was refused twice. So all clients of a crowd rest alike. With a rest
+/// that followed each client's own refusals, some wrote twice as often as others.
+const RESTS: u8 = 16;
+
+/// The longest rest, in round trips. With it, 4 processes of 4 threads add about 5 % more, with a third fewer requests.
+const MAX_REST: u32 = 2;
+
+/// A client whose writes take longer does not rest. It may be far away, and then its reads last long enough.
+const NEAR: Duration = Duration::from_millis(4);
+
+/// The time by which a timer may be late.
+const TIMER_GRAIN: Duration = Duration::from_millis(1);
 
 /// A client asks for a turn when each of the others may have written this many times since it lost...
 const LOST_TURNS: u32 = 4;
@@ -90,6 +104,8 @@ pub(super) struct Fairness {
     successes_in_a_row: u64,
     /// The number of writes that were refused lately. Each success halves it.
     refused: u32,
+    /// The number of successful writes after which the client will still rest.
+    rests: u8,
     /// Set if another client had written when this one last began to.
     expects_change: bool,
     last_success: Option<BootInstant>,
@@ -119,6 +135,7 @@ impl Default for Fairness {
         Fairness {
             successes_in_a_row: UNCONTENDED_AFTER,
             refused: 0,
+            rests: 0,
             expects_change: false,
             last_success: None,
             round_trip: Duration::ZERO,
@@ -136,11 +153,15 @@ impl Fairness {
         let now = BootInstant::now();
         self.successes_in_a_row += 1;
         self.refused /= 2;
+        self.rests = self.rests.saturating_sub(1);
         (self.last_success, self.round_trip, self.lost) = (Some(now), sent.until(now), None);
     }
 
     /// Records that a write, sent at `sent`, was refused because another client wrote first.
     pub(super) fn write_refused(&mut self, sent: BootInstant) {
+        if self.successes_in_a_row == 0 {
+            self.rests = RESTS;
+        }
         self.successes_in_a_row = 0;
         self.refused = (self.refused + 1).min(MAX_REFUSED);
         self.expects_change = true;
@@ -179,6 +200,14 @@ impl Fairness {
         let at_once = self.last_success.is_some_and(|at| at.until(BootInstant::now()) < self.round_trip);
         let yields = self.is_contended() || self.successes_in_a_row.is_multiple_of(UNCONTENDED_AFTER);
         if at_once && yields { fastrand::usize(1..=2) } else { 0 }
+    }
+
+    /// Returns for how long to sleep if this client yields: a round trip for each of the others but one, who keeps the server busy.
+    pub(super) fn rest(&self) -> Duration {
+        if self.rests == 0 || self.round_trip > NEAR {
+            return Duration::ZERO;
+        }
+        (self.round_trip * self.clients().saturating_sub(2).min(MAX_REST)).saturating_sub(TIMER_GRAIN)
     }
 
     /// Returns whether the node has probably changed since it was seen last.
@@ -275,6 +304,24 @@ mod tests {
         }
         succeed(&mut fairness);
         assert!(!fairness.is_contended());
+    }
+
+    #[test]
+    fn only_a_near_client_in_a_crowd_rests_and_only_for_a_while() {
+        let rests = |clients, refusals, round_trip_ms| {
+            let mut fairness = Fairness::default();
+            fairness.see(seen(clients, 0));
+            (0..refusals).for_each(|_| fairness.write_refused(a_minute_ago()));
+            let rests = (0..100).map(|_| {
+                succeed(&mut fairness);
+                fairness.round_trip = Duration::from_millis(round_trip_ms);
+                fairness.rest().as_millis()
+            });
+            rests.filter(|rest| *rest > 0).collect::<Vec<_>>()
+        };
+        assert_eq!(rests(3, 2, 3), [2; 15]);
+        assert_eq!(rests(50, 2, 3), [5; 15]);
+        assert_eq!([rests(2, 9, 3), rests(50, 1, 3), rests(50, 9, 5)].concat(), []);
     }
 
     #[test]

@@ -138,9 +138,14 @@ impl dyn AnyLedger {
     /// Lets other clients write first if it is their turn: see `fairness.rs`.
     async fn yield_to_others(&self, context: &Context, memory: &mut Memory) {
         let pause = memory.fairness.pause_before_write();
+        let rest = memory.fairness.rest();
         let reads = match memory.fairness.reads_before_write() {
             _ if !pause.is_zero() => 0,
             0 if self.about().is_patient && memory.fairness.expects_change() => 1,
+            1.. if !self.about().is_patient && !rest.is_zero() => {
+                tokio::time::sleep(rest).await;
+                1
+            }
             reads => reads,
         };
         let Ok(session) = context.connected_now() else { return };
