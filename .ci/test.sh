@@ -47,7 +47,7 @@ done
 if [ ${#broken[@]} -gt 0 ]; then
     echo
     echo "==> what failed"
-    grep -hE -C 4 '^test .* FAILED$|panicked at|^FAILED|^not ok|✖|: exit code|, [1-9][0-9]* failed' "${broken[@]}" | head -n 200
+    grep -hE -C 4 '^test .* FAILED$|panicked at|^unformatted:|^FAILED|^not ok|✖|: exit code|, [1-9][0-9]* failed' "${broken[@]}" | head -n 200
 fi
 
 echo

@@ -18,7 +18,15 @@ ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs/performance.md"
 IMAGES = ROOT / "docs/images"
 # The rates that a server grants to a client without any recipe, see benches/README.md.
-LIMITS = ("limit", "limit, drop", "limit, threads", "limit, names", "limit, record", "pipelined", "serial write")
+LIMITS = (
+    "limit",
+    "limit, drop",
+    "limit, threads",
+    "limit, names",
+    "limit, record",
+    "pipelined",
+    "serial write",
+)
 # The parts for which the goals were set.
 WITH_GOALS = ("locks", "counters", "languages", "10ms", "scale", "memory")
 # The workloads in which many threads of one process, or of several, want the same thing.
