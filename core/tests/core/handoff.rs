@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, machine, start_waiting};
 use zkcoord::{Client, ErrorCode, Loss};
-use zkcoord_testkit::{Op as Request, Proxy, eventually, shared};
+use zkcoord_testkit::{Op as Request, Proxy, shared};
 
 /// The number of requests, except the requests that keep the session alive.
 pub(super) fn requests(proxy: &Proxy) -> usize {
@@ -225,10 +225,8 @@ fn acquires_dropped_at_any_time_leave_nothing() {
             });
         }
     });
-    // The create of the last dropped acquire may still be under way, so an empty directory does not prove that all have ended.
-    let mutex = client.mutex("/lock").handoff(3);
-    assert!(eventually(TIMEOUT, || mutex.try_acquire().timeout(TIMEOUT).wait().unwrap().is_some()));
     sandbox.await_children("/lock", 0);
+    assert!(client.mutex("/lock").handoff(3).try_acquire().timeout(TIMEOUT).wait().unwrap().is_some());
 }
 
 #[test]
