@@ -38,6 +38,7 @@ skipped_in_3_6=(throttled_requests a_create_that_is_put_off)
 # Tests of the requests that are sent: without create2, a lock's create goes out as a multi, which uses two sequence numbers,
 # and `access` says that there are no containers. server_versions:: has proxies of its own, and the limit of connections counts
 # those of the proxy. A create without the permission to delete is refused there, because it needs a probe node.
+# One test waits for a container to go, and one takes the first multi for that of the permits.
 skipped_in_keeper=(server_versions:: access::everything_is_allowed access::refused_permissions access::nodes_that_may_be_created
     the_server_deletes_the_directories
     an_acquire_sends_create_and_list the_error_names_the_limit_of_connections lookups_and_verdicts_send
