@@ -68,7 +68,7 @@ pub(crate) struct Row {
     /// The seat that was taken last.
     last: Mutex<Weak<Seat>>,
     /// The node by which this client held the lock last, once it is known to be deleted.
-    passed: Mutex<String>,
+    passed: Mutex<Option<Arc<str>>>,
     /// The number of the node by which this client held the lock last.
     held: AtomicI32,
     /// `true` if another attempt of this client got the lock at the last release, or will soon.
@@ -158,7 +158,7 @@ impl Row {
 
     /// Returns whether `node` is the one by which this client held the lock last, and is deleted.
     pub(crate) fn has_passed(&self, node: &str) -> bool {
-        *self.passed.lock() == node
+        self.passed.lock().as_deref() == Some(node)
     }
 
     /// Step 1. Takes the seat of `node`, which has this number. Returns the wait to be told, if there is one.
@@ -277,8 +277,8 @@ impl Seat {
     }
 
     /// Notes that `node`, by which this client held the lock, is deleted.
-    pub(crate) fn note_passed(&self, node: &str) {
-        node.clone_into(&mut self.row.passed.lock());
+    pub(crate) fn note_passed(&self, node: &Arc<str>) {
+        *self.row.passed.lock() = Some(node.clone());
     }
 
     /// Does steps 2, 3 and 5 for `node`, the node of this seat, which held the lock until now. Returns whether it is deleted.

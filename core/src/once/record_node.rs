@@ -77,7 +77,7 @@ impl RecordNode {
     /// `LOCK_LOST` if the mutex is lost, and nothing was written; `NOT_AUTHORIZED`, `QUOTA`.
     pub(super) async fn write(&mut self, data: Vec<u8>) -> Result<Option<i64>> {
         const LOCK: usize = 0;
-        let (session, lock) = (self.lock.held_node().session().clone(), self.lock.held_node().path().clone());
+        let (session, lock) = (self.lock.held_node().session().clone(), self.lock.held_node().node().clone());
         let mut is_lost = false;
         // After a reported loss the mutex's node may exist for a moment, so nothing is sent then.
         while let Ok(link) = session.link().await

@@ -43,7 +43,7 @@ pub(crate) trait Tenant: fmt::Debug + Send + Sync {
     fn session(&self) -> &Arc<Session>;
 
     /// Returns the path of the node.
-    fn node(&self) -> &str;
+    fn node(&self) -> &Arc<str>;
 
     /// Returns how long the node has been held.
     fn age(&self) -> Duration;
@@ -72,7 +72,7 @@ pub(crate) trait Tenant: fmt::Debug + Send + Sync {
 pub(crate) struct LeaseKeeper {
     held: Mutex<HashMap<usize, Arc<dyn Tenant>>>,
     /// The nodes released last, except those whose place in the queue another node may have taken.
-    released: Mutex<VecDeque<String>>,
+    released: Mutex<VecDeque<Arc<str>>>,
     waiting: AtomicUsize,
     /// Wakes the keeper when it is no longer idle.
     wake: Notify,
@@ -110,12 +110,12 @@ impl LeaseKeeper {
         if released.len() == MAX_RELEASED {
             released.pop_front();
         }
-        released.push_back(tenant.node().to_owned());
+        released.push_back(tenant.node().clone());
     }
 
     /// Returns whether `node` was held and released a short while ago.
     pub(crate) fn was_held(&self, node: &str) -> bool {
-        self.released.lock().iter().rev().any(|released| released == node)
+        self.released.lock().iter().rev().any(|released| &**released == node)
     }
 
     /// Renews the lease of a session until the returned guard is dropped. A waiter needs this: its lock may be granted by an
@@ -292,7 +292,7 @@ async fn set_watch(tenant: &dyn Tenant) -> Option<Result<Watch, WatchEvent>> {
         }
         Err(fault) => {
             tracing::warn!(
-                node = tenant.node(),
+                node = &**tenant.node(),
                 ?fault,
                 "cannot watch the node of a held lock; its deletion would go unnoticed"
             );

@@ -90,7 +90,7 @@ impl Guard {
         let first = state.holds.first().map(|hold| hold.held_node());
         Guard {
             token: first.map_or(0, |held_node| held_node.token()),
-            node: first.map_or_else(Arc::default, |held_node| held_node.path().clone()),
+            node: first.map_or_else(Arc::default, |held_node| held_node.node().clone()),
             state: ProcessBound::new(state),
         }
     }
@@ -154,7 +154,7 @@ impl Guard {
     /// ```
     pub fn tokens(&self) -> Result<Vec<(String, u64)>> {
         let held_nodes = self.state.get()?.holds.iter().map(|hold| hold.held_node());
-        Ok(held_nodes.map(|held_node| (held_node.node().to_owned(), held_node.token())).collect())
+        Ok(held_nodes.map(|held_node| (held_node.node().to_string(), held_node.token())).collect())
     }
 
     /// Returns the path of the lock's node, below the client's chroot; of the first one if there are several.

@@ -89,12 +89,12 @@ pub(crate) fn delete(context: &Context, held_nodes: Vec<Arc<HeldNode>>) -> Optio
     }
     let (sender, answer) = oneshot::channel();
     context.spawn(async move {
-        let deletions = held_nodes.iter().map(|held_node| held_node.delete());
-        let outcomes = join_all(deletions).await;
-        let refused = held_nodes.iter().zip(outcomes).find_map(|(held_node, outcome)| {
-            Some(outcome.err()?.into_error(&format!("deleting {}", held_node.node())))
-        });
-        drop(sender.send(refused.map_or(Ok(()), Err)));
+        let outcome = match &held_nodes[..] {
+            // Most guards have one node. To join its deletion with no others would take four allocations.
+            [only] => only.delete().await,
+            all => join_all(all.iter().map(|held_node| held_node.delete())).await.into_iter().collect(),
+        };
+        drop(sender.send(outcome));
     });
     Some(answer)
 }

@@ -11,8 +11,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
+use crate::error::Result;
 use crate::locks::seats::Seat;
-use crate::session::{Fault, Loss, Session, Tenant};
+use crate::session::{Loss, Session, Tenant};
 
 use hold::{AllReported, Hold};
 
@@ -95,7 +96,7 @@ impl HeldNode {
     }
 
     /// Deletes the node after its release, and returns when it is gone.
-    pub(crate) async fn delete(&self) -> Result<(), Fault> {
+    pub(crate) async fn delete(&self) -> Result<()> {
         let seat = self.seat.get();
         let is_deleted = match seat {
             Some(seat) => seat.pass_on(&self.session, &self.node).await,
@@ -104,7 +105,8 @@ impl HeldNode {
         if !is_deleted {
             // The nodes of one guard are deleted together.
             let is_only = self.companions.get().is_none();
-            self.session.delete_held(&self.node, is_only).await?;
+            let deleted = self.session.delete_held(&self.node, is_only).await;
+            deleted.map_err(|fault| fault.into_error(&format!("deleting {}", self.node)))?;
         }
         seat.inspect(|seat| seat.note_passed(&self.node));
         Ok(())
@@ -114,11 +116,6 @@ impl HeldNode {
         let hold = Arc::new(Hold::new(self.clone()));
         holds.push(Arc::downgrade(&hold));
         hold
-    }
-
-    /// Returns the path of the node, to be shared.
-    pub(crate) fn path(&self) -> &Arc<str> {
-        &self.node
     }
 
     pub(crate) fn token(&self) -> u64 {
@@ -265,7 +262,7 @@ impl Tenant for HeldNode {
         &self.session
     }
 
-    fn node(&self) -> &str {
+    fn node(&self) -> &Arc<str> {
         &self.node
     }
 
