@@ -23,6 +23,7 @@ LIMITS = (
     "limit, drop",
     "limit, threads",
     "limit, names",
+    "limit, tasks",
     "limit, record",
     "pipelined",
     "serial write",

@@ -251,6 +251,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
             variant("pipelined", Program::Limit, "cycles"),
             limit("bursts"),
             variant("limit, names", Program::Limit, "named-bursts"),
+            variant("limit, tasks", Program::Limit, "batches"),
         ],
     },
     Workload {

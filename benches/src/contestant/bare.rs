@@ -1,7 +1,7 @@
 //! The crate `zookeeper-client` without zkcoord: the limits, which are in `limits.rs`, and the crate's own lock.
 //!
 //! Everything runs on one thread, the connection too, so that nothing is paid for switching threads. Only
-//! [`take_turns`] measures what that costs.
+//! [`take_turns`] and `batches.rs` measure what that costs.
 
 use std::future::{Future, poll_fn};
 use std::pin::pin;
@@ -12,14 +12,11 @@ use std::time::Instant;
 use tokio::runtime::Runtime;
 use zookeeper_client as zk;
 
-use super::limits::{self, BARE, NAMED, OPEN, Places};
-use super::{Contestant, SEMAPHORE_PERMITS};
+use super::limits::{self, BARE, BURST, NAMED, OPEN, Places};
+use super::{Contestant, SEMAPHORE_PERMITS, batches};
 use crate::Result;
 use crate::job::{Job, Score};
 use crate::laps::{self, Laps};
-
-/// The maximum number of writes in a multi.
-const BURST: usize = 250;
 
 pub(crate) struct Bare {
     client: zk::Client,
@@ -34,12 +31,24 @@ impl Bare {
         let client = runtime.block_on(on_tokio(zk::Client::connect(hosts)))?;
         Ok(Bare { client, runtime, hosts: hosts.into() })
     }
+
+    /// Lets tasks on this thread lock their own mutexes, through the worker thread.
+    fn lock_in_batches(&self, job: &Job) -> Result<Score> {
+        let (calls, waiting) = tokio::sync::mpsc::unbounded_channel();
+        self.runtime.spawn(batches::serve(self.client.clone(), waiting));
+        let task =
+            |number, laps| batches::cycles(calls.clone(), format!("{}/{number}", job.path).into(), laps);
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        runtime.block_on(laps::tasks(job, job.crew, task))
+    }
 }
 
 impl Contestant for Bare {
     fn run(&mut self, job: &Job) -> Result<Score> {
-        if job.verb == "turns" {
-            return take_turns(&self.hosts, job);
+        match job.verb.as_str() {
+            "turns" => return take_turns(&self.hosts, job),
+            "batches" => return self.lock_in_batches(job),
+            _ => {}
         }
         let client = || self.client.clone();
         let path = || job.path.clone();

@@ -11,12 +11,15 @@ use crate::laps::Laps;
 
 pub(super) const OPEN: zk::Acls<'static> = zk::Acls::anyone_all();
 
-const EPHEMERAL: zk::CreateOptions<'static> = zk::CreateMode::EphemeralSequential.with_acls(OPEN);
+pub(super) const EPHEMERAL: zk::CreateOptions<'static> = zk::CreateMode::EphemeralSequential.with_acls(OPEN);
 const PERSISTENT: zk::CreateOptions<'static> = zk::CreateMode::Persistent.with_acls(OPEN);
+
+/// The maximum number of writes in a multi.
+pub(super) const BURST: usize = 250;
 
 /// The beginning of the name of a contender's node, and its data.
 #[derive(Clone, Copy)]
-pub(super) struct Contender(&'static str, &'static [u8]);
+pub(super) struct Contender(pub(super) &'static str, pub(super) &'static [u8]);
 
 pub(super) const BARE: Contender = Contender("bare-lock-", b"bare");
 
@@ -199,7 +202,7 @@ async fn exchange(client: &zk::Client, old: &[String], prefix: &str, count: usiz
     Ok(multi.commit().await?.into_iter().filter_map(created).collect())
 }
 
-fn created(result: zk::MultiWriteResult) -> Option<String> {
+pub(super) fn created(result: zk::MultiWriteResult) -> Option<String> {
     match result {
         zk::MultiWriteResult::Create { path, .. } => Some(path),
         _ => None,

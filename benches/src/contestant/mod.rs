@@ -1,6 +1,7 @@
 //! The contestants written in Rust. They read jobs from stdin and answer each with its score.
 
 mod bare;
+mod batches;
 mod limits;
 mod ours;
 
