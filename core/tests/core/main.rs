@@ -22,6 +22,7 @@ mod errors;
 mod exit;
 mod fenced_writes;
 mod gaps;
+mod gathering;
 mod group_commit;
 mod handoff;
 mod inspect;
