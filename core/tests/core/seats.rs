@@ -279,7 +279,10 @@ fn a_place_that_is_requested_with_a_lost_hand_over_is_taken_once() {
     let client = sandbox.client_through(&proxy);
     for lost in ["nothing", "reply", "request"] {
         let together = (0..40).any(|_| {
-            let (holder, mut waiters) = queue(&sandbox, &client, 1);
+            // A create is held back for the next hand-over only if there was one before.
+            let (earlier, mut waiters) = queue(&sandbox, &client, 2);
+            earlier.release().timeout(TIMEOUT).wait().unwrap();
+            let holder = granted(&mut waiters.remove(0));
             let rule = match lost {
                 "reply" => Some(proxy.swallow_reply(kit::Op::Multi, 1)),
                 "request" => Some(proxy.swallow_request(kit::Op::Multi, 1)),
