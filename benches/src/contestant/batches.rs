@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use futures_util::future::{OptionFuture, join};
+use futures_util::future::OptionFuture;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use zookeeper_client as zk;
 
@@ -70,10 +70,16 @@ async fn send(client: &zk::Client, batch: Vec<Call>) -> Result<()> {
             Write::Release(node) => writes.add_delete(node, None)?,
         }
     }
-    let (written, listed) = join(writes.commit(), OptionFuture::from(lists.then(|| listings.commit()))).await;
-    listed.transpose()?;
-    for ((_, reply), written) in batch.into_iter().zip(written?) {
-        drop(reply.send(created(written).unwrap_or_default()));
+    // Both are sent by these calls, before they are awaited.
+    let (written, listed) = (writes.commit(), lists.then(|| listings.commit()));
+    let mut acquired = Vec::new();
+    for ((_, reply), written) in batch.into_iter().zip(written.await?) {
+        match created(written) {
+            Some(node) => acquired.push((reply, node)),
+            None => drop(reply.send(String::new())),
+        }
     }
+    OptionFuture::from(listed).await.transpose()?;
+    acquired.into_iter().for_each(|(reply, node)| drop(reply.send(node)));
     Ok(())
 }
