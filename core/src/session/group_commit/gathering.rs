@@ -3,13 +3,14 @@
 //! They are answered together, and ask again one after the other, within a fraction of the time of a write. If the first of them went
 //! ahead, the server would work on two or three times as many requests, and all would wait longer. So:
 //!
-//! 1. The number of callers is the largest number of writes that were under way and waiting at the same time.
-//! 2. Writes are held back until each caller has one waiting, but not for longer than a [share](SHARE) of the time of a write after the
-//!    last answer, or than [`NEAR`] after the last request. If no further write comes, a timer ends the wait, up to two milliseconds late.
+//! 1. The number of callers is taken to be the largest number of writes that were under way and waiting at the same time.
+//! 2. Writes are held back until so many wait, but not for longer than [`NEAR`] after the last request, or than a [share](SHARE) of the
+//!    time of a write after the last answer, [`MAX_WAIT`] at most. If no further write comes, a timer ends the wait, up to two
+//!    milliseconds late.
 //! 3. If they did not all come in time, the next requests go out without a wait: the more often that happened, the more of them. So do
 //!    the [first](FIRST_SKIPPED) requests of a link.
-//! 4. Nothing is held back for a single caller, nor for so many that the client is busy with them while the server writes. It begins only
-//!    while the server is near, because the first caller may have to wait for a whole round trip of the others.
+//! 4. Nothing is held back if writes come one at a time, nor if they are so many that the client is busy with them while the server
+//!    writes. It begins only while the server is near, because the first caller may have to wait for a whole round trip of the others.
 
 use std::ops::RangeInclusive;
 
@@ -21,7 +22,7 @@ const CALLERS: RangeInclusive<usize> = 2..=32;
 /// The time of a write, divided by this, is the time in which the callers are to come back.
 const SHARE: u32 = 2;
 
-/// If a write takes longer, that is mostly the network, which the callers use at the same time. To wait for each other gains them nothing.
+/// See step 2. A write that takes milliseconds spends most of them in the network, which the callers use at the same time.
 const MAX_WAIT: Duration = Duration::from_micros(500);
 
 /// The time within which a near server answers a write.
@@ -30,9 +31,17 @@ pub(super) const NEAR: Duration = Duration::from_millis(2);
 /// See step 3. A program that takes a few locks and ends never waits.
 const FIRST_SKIPPED: u16 = 32;
 
-/// After a wait in vain, 2^*n* requests go out without one. *n* grows by two with each such wait, up to this, and shrinks by one with each
-/// other.
-const MAX_IN_VAIN: u8 = 10;
+/// The number of waits with success that make up for one after which the callers came a little too late.
+const COST_IF_LATE: u8 = 4;
+
+/// The same if they came much too late or not at all. Then the timer may have taken as long as several writes.
+const COST_IF_ABSENT: u8 = 16;
+
+/// The number of requests that go out without a wait doubles with so much of the cost that is not made up for.
+const COST_PER_DOUBLING: u8 = 8;
+
+/// With this cost, one of 1,024 requests waits.
+const MAX_COST: u8 = 10 * COST_PER_DOUBLING;
 
 /// Decides how long the writes of one link are held back.
 #[derive(Debug)]
@@ -41,14 +50,15 @@ pub(super) struct Gathering {
     callers: usize,
     /// The end of the wait for the next request, if there is to be one.
     until: Option<Instant>,
-    in_vain: u8,
+    /// The cost of the waits in vain that others have not made up for.
+    cost: u8,
     /// The number of requests of several callers that are still to go out without a wait.
     skipped: u16,
 }
 
 impl Gathering {
     pub(super) fn new() -> Gathering {
-        Gathering { callers: 0, until: None, in_vain: 0, skipped: FIRST_SKIPPED }
+        Gathering { callers: 0, until: None, cost: 0, skipped: FIRST_SKIPPED }
     }
 
     /// Returns until when so many `waiting` writes are held back, or `None` if they may go out now.
@@ -71,12 +81,13 @@ impl Gathering {
         }
         let goes_on = match until {
             Some(until) if writes >= callers && now < until => {
-                self.in_vain = self.in_vain.saturating_sub(1);
+                self.cost = self.cost.saturating_sub(1);
                 true
             }
-            Some(_) => {
-                self.in_vain = (self.in_vain + 2).min(MAX_IN_VAIN);
-                self.skipped = 1 << self.in_vain;
+            Some(until) => {
+                let cost = if now < until + MAX_WAIT / 2 { COST_IF_LATE } else { COST_IF_ABSENT };
+                self.cost = (self.cost + cost).min(MAX_COST);
+                self.skipped = 1 << (self.cost / COST_PER_DOUBLING);
                 false
             }
             None => {
@@ -126,9 +137,19 @@ mod tests {
 
     #[test]
     fn callers_that_come_too_late_are_waited_for_more_and_more_rarely() {
-        let rounds = [32, 37, 54, 119, 376, 1401, 2426];
-        assert_eq!(held(16, WRITE, WRITE * 2 / 3), rounds);
-        assert_eq!(held(16, 3 * WRITE, WRITE), rounds);
+        assert_eq!(held(16, WRITE, 2 * WRITE), [32, 37, 54, 119, 376, 1401, 2426]);
+        assert_eq!(held(16, WRITE, WRITE * 2 / 3).len(), 20);
+        assert_eq!(held(16, 3 * WRITE, WRITE).len(), 20);
+    }
+
+    #[test]
+    fn a_few_waits_with_success_do_not_make_up_for_a_long_one_in_vain() {
+        let mut gathering = Gathering::new();
+        let is_in_vain = |number: &usize| {
+            let is_absent = number.is_multiple_of(7);
+            round(&mut gathering, 8, WRITE, if is_absent { NEAR } else { MOMENT }) && is_absent
+        };
+        assert!((0..7000).filter(is_in_vain).count() < 20);
     }
 
     #[test]

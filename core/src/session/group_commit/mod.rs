@@ -81,6 +81,8 @@ struct Waiting {
     patient: Vec<(Instant, Member)>,
     /// Set while the sender waits for the end of a patience. Later ones end later, so it need not be woken for them.
     has_timer: bool,
+    /// Set if one of the writes is a create whose patience was ended.
+    is_hurried: bool,
     listings: Vec<(String, Reply<Names>)>,
     /// Set when the link has ended and nothing is sent any more.
     closed: bool,
@@ -100,7 +102,9 @@ impl Waiting {
     /// Ends the patience of the creates in this directory, so that nobody overtakes them.
     fn hurry(&mut self, directory: &str) {
         let hurried = |(_, create): &mut (Instant, Member)| create.directory() == Some(directory);
+        let before = self.writes.len();
         self.writes.extend(self.patient.extract_if(.., hurried).map(|(_, create)| create));
+        self.is_hurried |= self.writes.len() > before;
     }
 }
 
@@ -180,7 +184,7 @@ impl GroupCommit {
         waiting.len() == 0 && waiting.patient.is_empty()
     }
 
-    /// Returns the number of requests that wait, without those that are held back.
+    /// Returns the number of requests that wait, without the creates with patience.
     fn len(&self) -> usize {
         self.waiting.lock().len()
     }

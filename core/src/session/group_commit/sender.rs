@@ -56,15 +56,16 @@ pub(crate) async fn run(link: Arc<Link>) {
                 sender.send_next().await;
             }
             _ = &mut ended => break,
-            () = link.group_commit().end_of_patience(held_until), if sender.is_ready(0) => {
+            () = link.group_commit().end_of_patience(held_until), if held_until.is_some() || sender.is_ready(0) => {
                 sender.combine_waiting();
                 sender.send_next().await;
             }
             () = link.group_commit().arrived.notified() => {}
         }
         let waiting = link.group_commit().len();
-        held_until = sender.holds_until();
-        if waiting > 0 && held_until.is_none() && sender.is_ready(waiting) {
+        let is_ready = waiting > 0 && sender.is_ready(waiting);
+        held_until = sender.holds_until().filter(|_| is_ready);
+        if is_ready && held_until.is_none() {
             tokio::task::yield_now().await;
             sender.combine_waiting();
             sender.send_next().await;
@@ -142,13 +143,14 @@ impl<'a> Sender<'a> {
         (joins || members <= max_in_flight) && self.writes.is_empty()
     }
 
-    /// Returns until when the waiting requests are held back (step 8). They are not while a caller waits for a lock, as a create with
-    /// patience and a listing without a write show.
+    /// Returns until when the waiting requests are held back (step 8). They are not if there is a sign that a caller waits for a lock: a
+    /// create with patience, one that was hurried, or more listings than writes.
     fn holds_until(&mut self) -> Option<Instant> {
         let waiting = self.link.group_commit().waiting.lock();
         let writes = waiting.writes.len();
         let until = self.gathering.holds_until(self.under_way.writes, writes, Instant::now());
-        until.filter(|_| writes > 0 && writes >= waiting.listings.len() && waiting.patient.is_empty())
+        let any_waits = !waiting.patient.is_empty() || waiting.is_hurried || waiting.listings.len() > writes;
+        until.filter(|_| !any_waits)
     }
 
     /// Combines the waiting members into as few requests as possible.
