@@ -1,11 +1,11 @@
 //! Lets callers that lock and release again and again share each request of the [group commit](super).
 //!
-//! They are answered together, and ask again one after the other, within a fraction of the time of a write. If the first of them went
+//! They are answered together, and ask again one after the other, in less than the time of a write. If the first of them went
 //! ahead, the server would work on two or three times as many requests, and all would wait longer. So:
 //!
 //! 1. The number of callers is taken to be the largest number of writes that were under way and waiting at the same time.
-//! 2. Writes are held back until so many wait, but not for longer than [`NEAR`] after the last request, or than a [share](SHARE) of the
-//!    time of a write after the last answer, [`MAX_WAIT`] at most. If no further write comes, a timer ends the wait, up to two
+//! 2. Writes are held back until so many wait, but not for longer than [`NEAR`] after the last request, or than the time of a write
+//!    after the last answer, [`MAX_WAIT`] at most. If no further write comes, a timer ends the wait, up to two
 //!    milliseconds late.
 //! 3. If they did not all come in time, the next requests go out without a wait: the more often that happened, the more of them. So do
 //!    the [first](FIRST_SKIPPED) requests of a link.
@@ -18,9 +18,6 @@ use tokio::time::{Duration, Instant};
 
 /// The numbers of callers that are waited for. 64 tasks would gain nothing, and 200 would be a seventh slower.
 const CALLERS: RangeInclusive<usize> = 2..=32;
-
-/// The time of a write, divided by this, is the time in which the callers are to come back.
-const SHARE: u32 = 2;
 
 /// See step 2. A write that takes milliseconds spends most of them in the network, which the callers use at the same time.
 const MAX_WAIT: Duration = Duration::from_micros(500);
@@ -70,7 +67,7 @@ impl Gathering {
 
     /// Notes that all requests are answered, and how long the last write took.
     pub(super) fn note_answered(&mut self, took: Duration, now: Instant) {
-        self.until = self.until.and(Some(now + (took / SHARE).min(MAX_WAIT)));
+        self.until = self.until.and(Some(now + took.min(MAX_WAIT)));
     }
 
     /// Notes that so many writes go out, and how long the last one before them took.
@@ -105,7 +102,7 @@ impl Gathering {
 mod tests {
     use super::*;
 
-    const WRITE: Duration = Duration::from_micros(600);
+    const WRITE: Duration = Duration::from_micros(300);
     const MOMENT: Duration = Duration::from_micros(10);
 
     /// Lets the first of the callers ask again a moment after the answer, and the others so much later. Returns whether the first was held
@@ -132,14 +129,14 @@ mod tests {
 
     #[test]
     fn callers_that_come_back_in_time_are_waited_for_after_the_first_requests() {
-        assert_eq!(held(16, WRITE, WRITE / 3), (32..3000).collect::<Vec<_>>());
+        assert_eq!(held(16, WRITE, WRITE * 2 / 3), (32..3000).collect::<Vec<_>>());
     }
 
     #[test]
     fn callers_that_come_too_late_are_waited_for_more_and_more_rarely() {
-        assert_eq!(held(16, WRITE, 2 * WRITE), [32, 37, 54, 119, 376, 1401, 2426]);
-        assert_eq!(held(16, WRITE, WRITE * 2 / 3).len(), 20);
-        assert_eq!(held(16, 3 * WRITE, WRITE).len(), 20);
+        assert_eq!(held(16, WRITE, 4 * WRITE), [32, 37, 54, 119, 376, 1401, 2426]);
+        assert_eq!(held(16, WRITE, WRITE * 4 / 3).len(), 20);
+        assert_eq!(held(16, 6 * WRITE, 2 * WRITE).len(), 20);
     }
 
     #[test]
