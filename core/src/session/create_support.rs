@@ -13,7 +13,7 @@
 //!
 //! With plain creates, missing parents are persistent nodes, and the transport makes the creates of a multi plain, which
 //! zookeeper-client cannot (`transport/async-net/src/requests.rs`). The answer to a plain create has no `czxid`, so that
-//! creates of lock nodes go out with the probe that reports it (`group_commit/`).
+//! creates of lock nodes go out with the probe that reports it (`group_commit.rs`).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};

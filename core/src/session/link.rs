@@ -18,7 +18,8 @@ use zookeeper_client as zk;
 
 use super::fault::Fault;
 use super::fences::Fences;
-use super::group_commit::{self, GroupCommit};
+use super::group_commit::GroupCommit;
+use super::group_sender;
 use super::hexadecimal;
 use super::lease::Lease;
 use super::multi_read::MultiRead;
@@ -97,7 +98,7 @@ impl Link {
             client: ArcSwapOption::from_pointee(client),
         });
         link.clone().spawn(Box::pin(link.clone().supervise(client_task, states)));
-        link.clone().spawn(Box::pin(group_commit::run(link.clone())));
+        link.clone().spawn(Box::pin(group_sender::run(link.clone())));
         link
     }
 

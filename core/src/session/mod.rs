@@ -10,7 +10,7 @@
 //! | `multi_read.rs`, `create_support.rs` | operations that some servers lack |
 //! | `throttling.rs` | requests that overloaded servers put off |
 //! | `unlistable.rs` | directories with too many children |
-//! | `group_commit/`, `group_write.rs`, `pending_create.rs` | sends the requests of many tasks as few requests |
+//! | `group_commit.rs`, `group_sender.rs`, `gathering.rs`, `group_write.rs`, `pending_create.rs` | sends the requests of many tasks as few requests |
 //! | `direct.rs` | sends the requests of a caller that is alone without that |
 //! | `listing.rs` | the names of a listing, which many tasks share |
 //! | `missing_directories.rs` | creates the missing directories of such requests |
@@ -37,7 +37,9 @@ mod exchange;
 mod fault;
 mod fences;
 mod followed;
+mod gathering;
 mod group_commit;
+mod group_sender;
 mod group_write;
 mod hand_over;
 mod late_creates;

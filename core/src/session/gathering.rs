@@ -1,4 +1,4 @@
-//! Lets callers that lock and release again and again share each request of the [group commit](super).
+//! Lets callers that lock and release again and again share each request of the [group commit](super::group_commit).
 //!
 //! They are answered together, and ask again one after the other, in less than the time of a write. If the first of them went
 //! ahead, the server would work on two or three times as many requests, and all would wait longer. So:

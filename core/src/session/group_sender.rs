@@ -1,4 +1,4 @@
-//! The task that sends the requests of the [group commit](super), whose steps the comments refer to.
+//! The task that sends the requests of the [group commit](super::group_commit), whose steps the comments refer to.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::future::{Future, poll_fn};
@@ -12,11 +12,11 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::time::Instant;
 
 use super::gathering::{Gathering, NEAR};
-use super::{MAX_MEMBERS, Reply};
-use crate::session::group_write::{Group, Member, Rest, groups, write};
-use crate::session::link::Link;
-use crate::session::listing::{Listing, Names};
-use crate::session::missing_directories::find_missing;
+use super::group_commit::{MAX_MEMBERS, Reply};
+use super::group_write::{Group, Member, Rest, groups, write};
+use super::link::Link;
+use super::listing::{Listing, Names};
+use super::missing_directories::find_missing;
 
 /// The number of members under way above which new requests wait for answers.
 const MAX_IN_FLIGHT: usize = 16;
@@ -36,7 +36,7 @@ const MAX_REQUESTS: usize = 500;
 
 /// Sends the requests of a link until it ends (steps 1 and 2). Requests that still wait then are dropped unsent. Only the
 /// caller of a create can tell that from a lost reply.
-pub(crate) async fn run(link: Arc<Link>) {
+pub(super) async fn run(link: Arc<Link>) {
     let mut sender = Sender::new(&link);
     // Dropped before the requests, also after a panic: their callers then find that the link has ended.
     let _end = End(&link);

@@ -28,10 +28,7 @@
 //! 8. If a few callers ask again as soon as they are answered, their writes wait for each other (`gathering.rs`).
 //!
 //! Requests that go out again do not count as being under way in step 2: nothing new waits for them. This file keeps the requests that wait;
-//! `sender.rs` sends them, and has the limits of step 2.
-
-mod gathering;
-mod sender;
+//! `group_sender.rs` sends them, and has the limits of step 2.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -42,13 +39,11 @@ use tokio::time::{Duration, Instant};
 
 use super::direct::Callers;
 use super::fault::Fault;
+use super::gathering::NEAR;
 use super::group_write::{Grouping, Member};
 use super::link::Link;
 use super::listing::Names;
 use super::pending_create::{PendingCreate, Progress};
-use gathering::NEAR;
-
-pub(super) use sender::run;
 
 /// The longest time for which a patient create is held back: some hand-overs on a fast disk, and one on a slow one. With half of it, the
 /// threads of four processes got their common lock a tenth less often.
@@ -65,25 +60,25 @@ pub(super) type Reply<T> = oneshot::Sender<Result<T, Fault>>;
 /// The requests that wait to go out over one link.
 #[derive(Debug, Default)]
 pub(super) struct GroupCommit {
-    waiting: Mutex<Waiting>,
-    arrived: Notify,
+    pub(super) waiting: Mutex<Waiting>,
+    pub(super) arrived: Notify,
     /// The microseconds that the last write took.
     last_write: AtomicU32,
     /// Set while writes that are combined already wait for `MAX_REQUESTS` others.
-    has_backlog: AtomicBool,
+    pub(super) has_backlog: AtomicBool,
     callers: Callers,
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
-    writes: Vec<Member>,
+pub(super) struct Waiting {
+    pub(super) writes: Vec<Member>,
     /// The creates that are held back, and since when.
-    patient: Vec<(Instant, Member)>,
+    pub(super) patient: Vec<(Instant, Member)>,
     /// Set while the sender waits for the end of a patience. Later ones end later, so it need not be woken for them.
     has_timer: bool,
     /// Set if one of the writes is a create whose patience was ended.
-    is_hurried: bool,
-    listings: Vec<(String, Reply<Names>)>,
+    pub(super) is_hurried: bool,
+    pub(super) listings: Vec<(String, Reply<Names>)>,
     /// Set when the link has ended and nothing is sent any more.
     closed: bool,
 }
@@ -167,7 +162,7 @@ impl GroupCommit {
     }
 
     /// Returns how long the server took for the last write. Before the first, it counts as far away.
-    fn last_write(&self) -> Duration {
+    pub(super) fn last_write(&self) -> Duration {
         match self.last_write.load(Ordering::Relaxed) {
             0 => NEAR,
             micros => Duration::from_micros(micros.into()),
@@ -185,12 +180,12 @@ impl GroupCommit {
     }
 
     /// Returns the number of requests that wait, without the creates with patience.
-    fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.waiting.lock().len()
     }
 
     /// Returns the requests that are to go out now.
-    fn take(&self) -> Waiting {
+    pub(super) fn take(&self) -> Waiting {
         let mut waiting = self.waiting.lock();
         let due = waiting.patient.partition_point(|(since, _)| since.elapsed() >= PATIENCE);
         let patient = waiting.patient.split_off(due);
@@ -219,7 +214,7 @@ impl GroupCommit {
 
     /// Waits until a create was held back for long enough, or all writes were, which are `held_until` then. Does not return if there is
     /// none now.
-    async fn end_of_patience(&self, held_until: Option<Instant>) {
+    pub(super) async fn end_of_patience(&self, held_until: Option<Instant>) {
         let since = self.waiting.lock().set_timer();
         match held_until.or(since.map(|since| since + PATIENCE)) {
             Some(end) => tokio::time::sleep_until(end).await,
