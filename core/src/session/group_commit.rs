@@ -1,8 +1,7 @@
 //! Group commit: the writes and listings that many tasks request at the same time go out in few requests.
 //!
 //! A server answers a thousand small requests far more slowly than one request with a thousand members, because every write
-//! is a proposal, a log record and a reply of its own. So the creates, deletes and listings of lock queues go through here, except those
-//! of a caller that is alone (`direct.rs`):
+//! is a proposal, a log record and a reply of its own. So the creates, deletes and listings of lock queues go through here:
 //!
 //! 1. Requests are collected while the tasks that are ready now have their turn. A single write goes out as it is, and so does a create
 //!    that was held back (step 7). Two or more other writes go out as one `multi`, and the listings behind them as one multi-read, in which
@@ -25,21 +24,18 @@
 //! 6. A create or a listing whose caller no longer waits is left out.
 //! 7. The create of an attempt that has to wait for its lock anyway may be held back for [`PATIENCE`], to go out with a hand-over of that
 //!    lock (`hand_over.rs`), or with other creates of the same queue.
-//! 8. If a few callers ask again as soon as they are answered, their writes wait for each other (`gathering.rs`).
 //!
 //! Requests that go out again do not count as being under way in step 2: nothing new waits for them. This file keeps the requests that wait;
 //! `group_sender.rs` sends them, and has the limits of step 2.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Duration, Instant};
 
-use super::direct::Callers;
 use super::fault::Fault;
-use super::gathering::NEAR;
 use super::group_write::{Grouping, Member};
 use super::link::Link;
 use super::listing::Names;
@@ -48,6 +44,9 @@ use super::pending_create::{PendingCreate, Progress};
 /// The longest time for which a patient create is held back: some hand-overs on a fast disk, and one on a slow one. With half of it, the
 /// threads of four processes got their common lock a tenth less often.
 pub(super) const PATIENCE: Duration = Duration::from_millis(6);
+
+/// The time within which a near server answers a write.
+const NEAR: Duration = Duration::from_millis(2);
 
 /// The largest number of members of one request.
 pub(super) const MAX_MEMBERS: usize = 480;
@@ -60,24 +59,21 @@ pub(super) type Reply<T> = oneshot::Sender<Result<T, Fault>>;
 /// The requests that wait to go out over one link.
 #[derive(Debug, Default)]
 pub(super) struct GroupCommit {
-    pub(super) waiting: Mutex<Waiting>,
+    waiting: Mutex<Waiting>,
     pub(super) arrived: Notify,
-    /// The microseconds that the last write took.
-    last_write: AtomicU32,
+    /// Set if the server has answered the last write within [`NEAR`].
+    is_near: AtomicBool,
     /// Set while writes that are combined already wait for `MAX_REQUESTS` others.
     pub(super) has_backlog: AtomicBool,
-    callers: Callers,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
     pub(super) writes: Vec<Member>,
     /// The creates that are held back, and since when.
-    pub(super) patient: Vec<(Instant, Member)>,
+    patient: Vec<(Instant, Member)>,
     /// Set while the sender waits for the end of a patience. Later ones end later, so it need not be woken for them.
     has_timer: bool,
-    /// Set if one of the writes is a create whose patience was ended.
-    pub(super) is_hurried: bool,
     pub(super) listings: Vec<(String, Reply<Names>)>,
     /// Set when the link has ended and nothing is sent any more.
     closed: bool,
@@ -97,9 +93,7 @@ impl Waiting {
     /// Ends the patience of the creates in this directory, so that nobody overtakes them.
     fn hurry(&mut self, directory: &str) {
         let hurried = |(_, create): &mut (Instant, Member)| create.directory() == Some(directory);
-        let before = self.writes.len();
         self.writes.extend(self.patient.extract_if(.., hurried).map(|(_, create)| create));
-        self.is_hurried |= self.writes.len() > before;
     }
 }
 
@@ -121,7 +115,7 @@ impl GroupCommit {
                 waiting.writes.push(create);
             }
         });
-        PendingCreate::grouped(link, progress, answer)
+        PendingCreate::new(link, progress, answer)
     }
 
     pub(super) fn delete(&self, path: String) -> oneshot::Receiver<Result<(), Fault>> {
@@ -158,25 +152,12 @@ impl GroupCommit {
 
     /// Notes how long the server took for a write.
     pub(super) fn note_write(&self, took: Duration) {
-        self.last_write.store(took.as_micros().try_into().unwrap_or(u32::MAX), Ordering::Relaxed);
+        self.is_near.store(took < NEAR, Ordering::Relaxed);
     }
 
-    /// Returns how long the server took for the last write. Before the first, it counts as far away.
-    pub(super) fn last_write(&self) -> Duration {
-        match self.last_write.load(Ordering::Relaxed) {
-            0 => NEAR,
-            micros => Duration::from_micros(micros.into()),
-        }
-    }
-
-    pub(super) fn callers(&self) -> &Callers {
-        &self.callers
-    }
-
-    /// Returns whether no request waits, not even one that is held back.
-    pub(super) fn is_empty(&self) -> bool {
-        let waiting = self.waiting.lock();
-        waiting.len() == 0 && waiting.patient.is_empty()
+    /// Returns whether the server has answered the last write within [`NEAR`].
+    pub(super) fn is_near(&self) -> bool {
+        self.is_near.load(Ordering::Relaxed)
     }
 
     /// Returns the number of requests that wait, without the creates with patience.
@@ -212,12 +193,11 @@ impl GroupCommit {
         self.add(|waiting| waiting.writes.push(create));
     }
 
-    /// Waits until a create was held back for long enough, or all writes were, which are `held_until` then. Does not return if there is
-    /// none now.
-    pub(super) async fn end_of_patience(&self, held_until: Option<Instant>) {
+    /// Waits until a create was held back for long enough. Does not return if there is none now.
+    pub(super) async fn end_of_patience(&self) {
         let since = self.waiting.lock().set_timer();
-        match held_until.or(since.map(|since| since + PATIENCE)) {
-            Some(end) => tokio::time::sleep_until(end).await,
+        match since {
+            Some(since) => tokio::time::sleep_until(since + PATIENCE).await,
             None => std::future::pending().await,
         }
     }

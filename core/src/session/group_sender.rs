@@ -9,9 +9,7 @@ use std::task::Poll;
 
 use futures_util::FutureExt;
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use tokio::time::Instant;
 
-use super::gathering::{Gathering, NEAR};
 use super::group_commit::{MAX_MEMBERS, Reply};
 use super::group_write::{Group, Member, Rest, groups, write};
 use super::link::Link;
@@ -21,7 +19,7 @@ use super::missing_directories::find_missing;
 /// The number of members under way above which new requests wait for answers.
 const MAX_IN_FLIGHT: usize = 16;
 
-/// The same, if the server has answered the last write within [`NEAR`]. To wait for the next answer costs little then, and fewer requests
+/// The same, if the server is [near](super::group_commit::GroupCommit::is_near). To wait for the next answer costs little then, and fewer requests
 /// save the server and the client more: 16 tasks with locks of their own are a tenth faster.
 const MAX_IN_FLIGHT_NEAR: usize = 4;
 
@@ -42,7 +40,6 @@ pub(super) async fn run(link: Arc<Link>) {
     let _end = End(&link);
     let ended = link.ended();
     tokio::pin!(ended);
-    let mut held_until = None;
     loop {
         tokio::select! {
             // Answers come first: the end of the link may follow at once, and would drop an answer that has arrived.
@@ -56,16 +53,14 @@ pub(super) async fn run(link: Arc<Link>) {
                 sender.send_next().await;
             }
             _ = &mut ended => break,
-            () = link.group_commit().end_of_patience(held_until), if held_until.is_some() || sender.is_ready(0) => {
+            () = link.group_commit().end_of_patience(), if sender.is_ready(0) => {
                 sender.combine_waiting();
                 sender.send_next().await;
             }
             () = link.group_commit().arrived.notified() => {}
         }
         let waiting = link.group_commit().len();
-        let is_ready = waiting > 0 && sender.is_ready(waiting);
-        held_until = sender.holds_until().filter(|_| is_ready);
-        if is_ready && held_until.is_none() {
+        if waiting > 0 && sender.is_ready(waiting) {
             tokio::task::yield_now().await;
             sender.combine_waiting();
             sender.send_next().await;
@@ -89,17 +84,10 @@ impl Drop for End<'_> {
 /// rare steps are boxed.
 type GroupRequest = Pin<Box<dyn Future<Output = Answered> + Send>>;
 
-/// The numbers of members that count as being under way (step 2).
-#[derive(Clone, Copy, Default)]
-struct Counted {
-    writes: usize,
-    listings: usize,
-}
-
 /// An answered request.
 struct Answered {
-    /// Its members that counted as being under way.
-    counted: Counted,
+    /// The number of its members that counted as being under way (step 2).
+    counted: usize,
     /// The directories that it created, or tried to.
     containers: Vec<String>,
     rest: Rest,
@@ -109,8 +97,8 @@ struct Answered {
 struct Sender<'a> {
     link: &'a Arc<Link>,
     in_flight: FuturesUnordered<GroupRequest>,
-    under_way: Counted,
-    gathering: Gathering,
+    /// The number of members that count as being under way (step 2).
+    under_way: usize,
     /// The directories that requests under way create.
     containers: HashSet<String>,
     /// The creates whose directories may be missing.
@@ -125,8 +113,7 @@ impl<'a> Sender<'a> {
         Sender {
             link,
             in_flight: FuturesUnordered::new(),
-            under_way: Counted::default(),
-            gathering: Gathering::new(),
+            under_way: 0,
             containers: HashSet::new(),
             homeless: Vec::new(),
             writes: VecDeque::new(),
@@ -136,29 +123,16 @@ impl<'a> Sender<'a> {
 
     /// Returns whether so many waiting requests may go out now.
     fn is_ready(&self, waiting: usize) -> bool {
-        let members = self.under_way.writes + self.under_way.listings;
+        let members = self.under_way;
         let joins = self.in_flight.len() <= MAX_PIPELINED && members <= waiting * SHARE;
-        let is_near = self.link.group_commit().last_write() < NEAR;
+        let is_near = self.link.group_commit().is_near();
         let max_in_flight = if is_near { MAX_IN_FLIGHT_NEAR } else { MAX_IN_FLIGHT };
         (joins || members <= max_in_flight) && self.writes.is_empty()
-    }
-
-    /// Returns until when the waiting requests are held back (step 8). They are not if there is a sign that a caller waits for a lock: a
-    /// create with patience, one that was hurried, or more listings than writes.
-    fn holds_until(&mut self) -> Option<Instant> {
-        let waiting = self.link.group_commit().waiting.lock();
-        let writes = waiting.writes.len();
-        let until = self.gathering.holds_until(self.under_way.writes, writes, Instant::now());
-        let any_waits = !waiting.patient.is_empty() || waiting.is_hurried || waiting.listings.len() > writes;
-        until.filter(|_| !any_waits)
     }
 
     /// Combines the waiting members into as few requests as possible.
     fn combine_waiting(&mut self) {
         let waiting = self.link.group_commit().take();
-        self.gathering.note_sent(waiting.writes.len(), self.link.group_commit().last_write(), Instant::now());
-        let is_single = matches!((waiting.writes.len(), waiting.listings.len()), (1, 0 | 1) | (0, 1));
-        self.link.group_commit().callers().note(is_single && self.in_flight.is_empty());
         for mut group in groups(waiting.writes, HashSet::new()) {
             let alone = group.take_patient_create(self.link);
             if group.len() > 0 {
@@ -175,8 +149,7 @@ impl<'a> Sender<'a> {
     async fn send_next(&mut self) {
         while self.in_flight.len() < MAX_REQUESTS {
             let Some(group) = self.writes.pop_front() else { break };
-            let counted = Counted { writes: group.len(), listings: 0 };
-            self.send(counted, Vec::new(), write(self.link.clone(), group)).await;
+            self.send(group.len(), Vec::new(), write(self.link.clone(), group)).await;
         }
         self.link.group_commit().has_backlog.store(!self.writes.is_empty(), Ordering::Relaxed);
         if !self.writes.is_empty() {
@@ -186,25 +159,20 @@ impl<'a> Sender<'a> {
         while !listings.is_empty() {
             let rest = listings.split_off(listings.len().min(MAX_MEMBERS));
             let group = std::mem::replace(&mut listings, rest);
-            let counted = Counted { writes: 0, listings: group.len() };
-            self.send(counted, Vec::new(), list(self.link.clone(), group)).await;
+            self.send(group.len(), Vec::new(), list(self.link.clone(), group)).await;
         }
     }
 
     /// Sends what an answered request has left (steps 3 and 4).
     async fn settle(&mut self, Answered { counted, containers, mut rest }: Answered) {
-        self.under_way.writes -= counted.writes;
-        self.under_way.listings -= counted.listings;
-        if self.in_flight.is_empty() {
-            self.gathering.note_answered(self.link.group_commit().last_write(), Instant::now());
-        }
+        self.under_way -= counted;
         self.containers.retain(|path| !containers.contains(path));
         rest.missing.retain(|path| !self.containers.contains(path));
         rest.groups.extend(groups(rest.fresh, rest.missing));
         for group in rest.groups {
             let containers = group.containers.clone();
             self.containers.extend(containers.iter().cloned());
-            self.send(Counted::default(), containers, write(self.link.clone(), group)).await;
+            self.send(0, containers, write(self.link.clone(), group)).await;
         }
         self.homeless.extend(rest.homeless);
     }
@@ -213,19 +181,18 @@ impl<'a> Sender<'a> {
     async fn find_directories(&mut self) {
         if !self.homeless.is_empty() {
             let homeless = std::mem::take(&mut self.homeless);
-            self.send(Counted::default(), Vec::new(), find_missing(self.link.clone(), homeless)).await;
+            self.send(0, Vec::new(), find_missing(self.link.clone(), homeless)).await;
         }
     }
 
     /// Starts a request. Its first poll sends it, and happens here, so that requests are sent in order.
     async fn send(
         &mut self,
-        counted: Counted,
+        counted: usize,
         containers: Vec<String>,
         request: impl Future<Output = Rest> + Send + 'static,
     ) {
-        self.under_way.writes += counted.writes;
-        self.under_way.listings += counted.listings;
+        self.under_way += counted;
         let mut request: GroupRequest =
             Box::pin(request.map(move |rest| Answered { counted, containers, rest }));
         let request = match poll_fn(|cx| Poll::Ready(request.as_mut().poll(cx))).await {

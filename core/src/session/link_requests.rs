@@ -15,9 +15,10 @@ use zookeeper_client as zk;
 use super::exchange::{Exchange, Kind};
 use super::fault::{Fault, Refusal};
 use super::group_commit::MAX_MEMBERS;
-use super::group_write::MAX_BYTES;
+use super::group_write::{Grouping, MAX_BYTES};
 use super::link::Link;
 use super::listing::Names;
+use super::pending_create::PendingCreate;
 use super::request::{Created, Entry, Found, MultiFault, NodeMode, Read, Watch, Write, Written};
 use super::unlistable::is_unlistable;
 
@@ -193,6 +194,17 @@ impl Link {
             Err(_) => {}
         }
         Ok(results?.into_iter().map(Found::from_result).collect())
+    }
+
+    /// Creates an ephemeral sequential node whose path begins with `prefix`, in one request with the writes of other tasks at
+    /// this moment.
+    pub(crate) fn create_grouped(
+        self: &Arc<Link>,
+        prefix: String,
+        data: Arc<str>,
+        grouping: Grouping,
+    ) -> PendingCreate {
+        self.group_commit.create(self.clone(), prefix, data, grouping)
     }
 
     /// Deletes a node, in one request with the writes of other tasks at this moment.

@@ -10,8 +10,7 @@
 //! | `multi_read.rs`, `create_support.rs` | operations that some servers lack |
 //! | `throttling.rs` | requests that overloaded servers put off |
 //! | `unlistable.rs` | directories with too many children |
-//! | `group_commit.rs`, `group_sender.rs`, `gathering.rs`, `group_write.rs`, `pending_create.rs` | sends the requests of many tasks as few requests |
-//! | `direct.rs` | sends the requests of a caller that is alone without that |
+//! | `group_commit.rs`, `group_sender.rs`, `group_write.rs`, `pending_create.rs` | sends the requests of many tasks as few requests |
 //! | `listing.rs` | the names of a listing, which many tasks share |
 //! | `missing_directories.rs` | creates the missing directories of such requests |
 //! | `fences.rs` | fences, which the reads of one moment share |
@@ -32,12 +31,10 @@ mod connect;
 mod connect_string;
 mod create_support;
 mod diagnosis;
-mod direct;
 mod exchange;
 mod fault;
 mod fences;
 mod followed;
-mod gathering;
 mod group_commit;
 mod group_sender;
 mod group_write;

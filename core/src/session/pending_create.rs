@@ -1,12 +1,9 @@
-//! A create that was handed to the [group commit](super::group_commit), or that its caller [sends by itself](super::direct).
+//! A create that was handed to the [group commit](super::group_commit), seen from its caller.
 
 use std::fmt;
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::fault::Fault;
@@ -40,44 +37,21 @@ impl Progress {
 pub(crate) struct PendingCreate {
     link: Arc<Link>,
     progress: Arc<Progress>,
-    answer: PendingAnswer,
+    answer: oneshot::Receiver<Result<Created, Fault>>,
 }
-
-enum PendingAnswer {
-    OfGroupCommit(oneshot::Receiver<Result<Created, Fault>>),
-    /// The mutex is never locked. With it, a reference to an attempt can be sent to other threads.
-    OfServer(Mutex<Request>),
-}
-
-pub(super) type Request = Pin<Box<dyn Future<Output = Result<Created, Fault>> + Send>>;
 
 impl PendingCreate {
-    pub(super) fn grouped(
+    pub(super) fn new(
         link: Arc<Link>,
         progress: Arc<Progress>,
         answer: oneshot::Receiver<Result<Created, Fault>>,
     ) -> PendingCreate {
-        PendingCreate { link, progress, answer: PendingAnswer::OfGroupCommit(answer) }
-    }
-
-    /// Returns a create whose `request` begins when it is first waited for, and notes its progress.
-    pub(super) fn direct(link: Arc<Link>, progress: Arc<Progress>, request: Request) -> PendingCreate {
-        PendingCreate { link, progress, answer: PendingAnswer::OfServer(Mutex::new(request)) }
-    }
-
-    /// Returns whether the caller sends it by itself.
-    pub(crate) fn is_direct(&self) -> bool {
-        matches!(self.answer, PendingAnswer::OfServer(_))
+        PendingCreate { link, progress, answer }
     }
 
     /// Waits for the answer. The wait can be dropped and started again until then.
     pub(crate) async fn answer(&mut self) -> Result<Created, Fault> {
-        match &mut self.answer {
-            PendingAnswer::OfGroupCommit(answer) => {
-                answer.await.unwrap_or_else(|_| Err(self.link.unsent_fault()))
-            }
-            PendingAnswer::OfServer(request) => request.get_mut().await,
-        }
+        (&mut self.answer).await.unwrap_or_else(|_| Err(self.link.unsent_fault()))
     }
 
     /// Returns whether a server may have received the create.
@@ -92,12 +66,7 @@ impl PendingCreate {
     /// example.
     pub(crate) async fn give_up(&mut self) -> Result<Option<Created>, Fault> {
         self.progress.given_up.store(true, Ordering::Relaxed);
-        let answered = match &mut self.answer {
-            PendingAnswer::OfGroupCommit(answer) => answer.await,
-            PendingAnswer::OfServer(_) if !self.progress.was_sent() => return Ok(None),
-            PendingAnswer::OfServer(request) => Ok(request.get_mut().await),
-        };
-        match answered {
+        match (&mut self.answer).await {
             Ok(Ok(created)) => Ok(Some(created)),
             Ok(Err(Fault::Refused(_))) => Ok(None),
             Ok(Err(fault)) => Err(fault),

@@ -2,7 +2,7 @@
 //!
 //! Our transport refuses an answer with more names than [`MAX_NAMES`], or longer than 16 MiB, and the link ends. A later link would
 //! end in the same way. So after a listing whose outcome is unknown, the number of children is read before the next one. This
-//! costs a request only after a lost connection, or after a call that ended during its listing.
+//! costs a request only after a lost connection.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -38,14 +38,6 @@ impl FailedListings {
             failed.clear();
         }
         *failed.entry(directory.to_owned()).or_default() += 1;
-    }
-
-    /// Notes that nobody waits for the answer of a listing, so that its outcome will not be known either. That alone proves nothing, and
-    /// does not count again.
-    pub(super) fn abandon(&self, directory: &str) {
-        if self.failures(directory) == 0 {
-            self.add(directory);
-        }
     }
 
     /// Notes that a listing was answered.

@@ -22,7 +22,6 @@ mod errors;
 mod exit;
 mod fenced_writes;
 mod gaps;
-mod gathering;
 mod group_commit;
 mod handoff;
 mod inspect;

@@ -103,9 +103,7 @@ impl HeldNode {
             None => false,
         };
         if !is_deleted {
-            // The nodes of one guard are deleted together.
-            let is_only = self.companions.get().is_none();
-            let deleted = self.session.delete_held(&self.node, is_only).await;
+            let deleted = self.session.delete(&self.node).await;
             deleted.map_err(|fault| fault.into_error(&format!("deleting {}", self.node)))?;
         }
         seat.inspect(|seat| seat.note_passed(&self.node));

@@ -29,11 +29,10 @@ impl LockAttempt {
             };
             // Ahead of the create, so that this attempt does not wait for a lock that the client has lost.
             drop(session.delete_lost_in(&link, &self.directory));
-            let create = link.create_queued(&self.directory, &marker, identity.clone(), grouping);
-            let is_direct = create.is_direct();
+            let create = link.create_grouped(self.directory.child(&marker), identity.clone(), grouping);
             let state = NodeState::Pending { marker: marker.clone(), create: Box::new(create) };
             let node = self.own_node.insert(OwnNode { session: session.clone(), state, seat: None });
-            let listing = lists.then(|| link.children_behind(is_direct, self.directory.as_str()));
+            let listing = lists.then(|| link.children_grouped(self.directory.as_str().to_owned()));
             let (created, names) = join(node.answer(), OptionFuture::from(listing)).await;
             let created = match created {
                 Ok(created) => created,
@@ -65,7 +64,6 @@ impl LockAttempt {
                     }
                 }
             };
-            link.note_directory(&self.directory);
             let Some(names) = names else { return Ok((created, None)) };
             let view = match names {
                 Ok(names) if order::contains(&names, name_of(&created.path)) => View { names, look: None },
