@@ -111,12 +111,12 @@ impl Link {
                 ConnectFault::Unreachable(format!("zookeeper-client refused the chroot {chroot}"))
             })?;
         }
-        // ClickHouse Keeper opens a new session in place of an expired one, whose lease must not be extended then.
+        // ClickHouse Keeper opens a new session in place of an expired one, which needs a lease of its own.
         let lease = match resumed.filter(|link| link.session_id() == client.session_id().0) {
             Some(link) => link.lease().clone(),
             None => Arc::new(Lease::new(client.session_timeout(), sent)),
         };
-        lease.extend(sent);
+        lease.grant(client.session_timeout(), sent);
         Ok(Link::start(client, task.into_handle().ok_or_else(no_task)?, lease, options))
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use zookeeper_client as zk;
 
 use super::fault::{Fault, Refusal};
-use super::lease::BootInstant;
+use super::lease::{BootInstant, proves_commit};
 use super::link::Link;
 use super::multi_read::Turn;
 use super::throttling::Repeat;
@@ -17,9 +17,9 @@ use super::traffic::PendingRequest;
 /// The kinds of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// The server of this link cannot answer it without the leader.
+    /// A quorum commits it, unless a server refuses it by itself.
     Write,
-    /// The same, and nothing is written to a disk.
+    /// The leader answers it alone, and may have been replaced.
     Sync,
     /// The server of this link answers it alone, and may have lost its leader. It changes nothing, and may be made again.
     Read,
@@ -69,9 +69,9 @@ impl<'a> Exchange<'a> {
         Ok(client)
     }
 
-    /// Ends the request, which succeeded or failed with `fault`. If the leader took part in the answer, it extends the lease,
-    /// counted from the moment just before the request was sent. Returns `None` if the outcome counts, or the wait after which the request must be made again;
-    /// see `throttling.rs`.
+    /// Ends the request, which succeeded or failed with `fault`. A write that a quorum has committed extends the lease, counted
+    /// from the moment just before it was sent. Returns `None` if the outcome counts, or the wait after which the request must be
+    /// made again; see `throttling.rs`.
     pub(super) fn finish(
         &mut self,
         fault: Option<&Fault>,
@@ -84,11 +84,12 @@ impl<'a> Exchange<'a> {
             pending.answered();
         } else if fault.is_none_or(Fault::is_answer) {
             pending.answered();
-            if matches!(self.kind, Kind::Write | Kind::Sync) {
+            let is_committed = self.kind == Kind::Write && proves_commit(fault);
+            if is_committed {
                 lease.extend(sent);
             }
             let now = lease.note_answer();
-            if self.kind == Kind::Write {
+            if is_committed {
                 self.link.group_commit().note_write(sent.until(now));
             }
         }

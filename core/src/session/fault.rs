@@ -18,11 +18,7 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
-    /// Returns whether a server has decided about the request, by the nodes that it is about.
-    ///
-    /// The leader decides about writes, so a refusal with such a reason comes from there (`PrepRequestProcessor`). A follower
-    /// may give other reasons by itself: an unknown operation, an overload (`RequestThrottler`), a read-only server. And
-    /// some requests are refused without being sent.
+    /// Returns whether a server has certainly answered the request. Some requests are refused without being sent.
     pub(super) fn is_answer(&self) -> bool {
         use Refusal::{Other, TooLarge, TooManyChildren};
         matches!(self, Fault::Refused(refusal) if !matches!(refusal, Other(_) | TooLarge(_) | TooManyChildren(_)))

@@ -1,31 +1,44 @@
 //! The lease of a session: the time until which the servers must honour it, on this machine's clock.
 //!
 //! The leader ends a session once the session timeout T has passed since the last contact that it knows of. The client notes
-//! a time just before it sends a request. An answer that needed the leader proves that the session was alive after that time
-//! and that the leader is still there. A plain read proves neither: a follower that has lost its leader answers reads for
-//! `syncLimit` ticks. So only the handshake, `sync` and writes extend a lease (`link.rs`).
+//! a time t just before it sends a write. If a quorum commits that write, two things follow:
 //!
-//! A lease lasts from the noted time for T less the following:
+//! - **No other leader was elected before t.** Its quorum would share a server with ours, and a server that has promised to follow
+//!   a new leader acknowledges nothing of the old one. A leader that is elected later gives every session its whole timeout
+//!   (`SessionTrackerImpl` constructor).
+//! - **The session was alive at the leader after t** (`PrepRequestProcessor` checks that), and the reports about it that this
+//!   client's server made earlier have arrived there, because the write took the same connection behind them.
 //!
-//! 1. **The lag of a follower's reports, up to T/4.** A follower tells the leader only every half tick which sessions it
+//! So only the responses that [`proves_commit`] lists extend a lease. Everything else can come from a server without a quorum. A
+//! follower that has lost its leader answers reads for `syncLimit` ticks, and a leader that was replaced answers `sync` and
+//! handshakes for as long: 10 s with the stock settings. A follower refuses writes by itself when it is throttled or read-only,
+//! checks ACLs early (`ZooKeeperServer.authWriteRequest`) or keeps local sessions. With those it also opens a session by itself.
+//!
+//! A lease lasts from t for T less the following:
+//!
+//! 1. **The lag of the reports, up to T/4.** A follower or an observer tells the leader only every half tick which sessions it
 //!    heard from, in its answers to the leader's pings, and may die in between. T is never negotiated below two ticks, so
 //!    half a tick is at most T/4. (`Leader.lead`, `LearnerHandler`, `Learner.ping`, `ZooKeeperServer.getMinSessionTimeout`;
-//!    assumed: `minSessionTimeout` is not configured below two ticks, and all servers have the same `tickTime`.) Earlier reports
-//!    have arrived, because the answered request took the same connection to the leader behind them.
+//!    assumed: `minSessionTimeout` is not configured below two ticks, and all servers have the same `tickTime`.)
 //! 2. **The silence of the client before the request.** With a silence g between two messages, the last report may stem from
 //!    a message that is g older. While g is at most T/8 this costs nothing: if half a tick is longer than g, every report
 //!    covers a message, and the lag is at most half a tick; otherwise the two together are below 2g, so again at most T/4.
-//!    While a node is held, the lease keeper sends a `sync` after T/8 of silence, whether the last one was answered or not.
+//!    While a node is held, the lease keeper sends a heartbeat after T/8 of silence, whether the last one was answered or not.
 //!    At other times zookeeper-client pings after T/8 of silence, but not while it waits for the answer to the last ping,
 //!    which can be queued behind a slow request. So if an answer arrives after a silence of d > T/8, the requests up to the
 //!    follower's next report get a lease that is shorter by 2 (d - T/8).
 //! 3. **A reserve of T/8** for what is not exact: the T/32 by which zookeeper-client's pings may be late after a slow answer, the
-//!    time for which threads of the leader, of the follower and of this process wait for a processor, and the difference
+//!    time for which the leader's pings, and threads of the servers and of this process, are held up, and the difference
 //!    between the speeds of the clocks.
 //!
 //! So the term of a lease is 5/8 T. It assumes the longest possible tick, because a client does not know the tick. The leader
 //! rounds the end of a session up to the next multiple of the tick (`ExpiryQueue.roundToNextInterval`); that can be zero and is
 //! not counted on.
+//!
+//! An observer that follows a follower (`observerMasterPort`) reports to that one, which passes the report on with its own next
+//! one (`ObserverMaster.touch`). The two do not report in step, so the lag can be half a tick longer. With T of five ticks or more,
+//! as by default with the stock tick, it is at most 3/10 T, and the reserve covers the difference. A term that also covered
+//! T of two ticks there would be 3/8 T, and would halve the outage that every other holder survives.
 //!
 //! T is the shortest timeout that any server has granted to the session. A server that the session moves to may grant
 //! another one, if it was configured or restarted differently, and the leader counts with that from the handshake on
@@ -40,6 +53,15 @@ use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 
+use super::fault::{Fault, Refusal};
+
+/// Returns whether the outcome of a write proves that a quorum has committed it: it succeeded, or the leader refused it because of
+/// the state of a node. Such a refusal is proposed, logged and committed like a write that succeeds.
+pub(super) fn proves_commit(fault: Option<&Fault>) -> bool {
+    use Refusal::{BadVersion, NoNode, NodeExists, NotEmpty};
+    matches!(fault, None | Some(Fault::Refused(NoNode | NodeExists | NotEmpty | BadVersion)))
+}
+
 /// A point in time on a clock that also runs while the machine sleeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct BootInstant {
@@ -47,6 +69,8 @@ pub(crate) struct BootInstant {
 }
 
 impl BootInstant {
+    const BOOT: BootInstant = BootInstant { nanos: 0 };
+
     pub(crate) fn now() -> BootInstant {
         // On Linux `Instant` stops during suspend, so a laptop that wakes up would treat expired leases as valid.
         #[cfg(target_os = "linux")]
@@ -126,30 +150,32 @@ impl LeaseState {
 }
 
 impl Lease {
-    /// Makes the lease of a session that the server granted in answer to a request sent at `sent`.
+    /// Makes the lease of a session that the server granted in answer to a handshake sent at `sent`. It is not valid before
+    /// it is extended.
     pub(crate) fn new(session_timeout: Duration, sent: BootInstant) -> Lease {
         let state = LeaseState {
             granted: session_timeout,
             shortest: session_timeout,
-            sent,
+            sent: BootInstant::BOOT,
             reduction: Duration::ZERO,
-            reduced_until: BootInstant { nanos: 0 },
+            reduced_until: BootInstant::BOOT,
         };
         Lease {
-            end: AtomicU64::new(state.end_from(sent).nanos),
+            end: AtomicU64::new(0),
             last_request: AtomicU64::new(sent.nanos),
             state: Mutex::new(state),
             shortened: Notify::new(),
         }
     }
 
-    /// Notes the session timeout that a server granted in the handshake of a new connection.
-    pub(crate) fn grant(&self, session_timeout: Duration) {
+    /// Notes the session timeout that a server granted in the handshake of a new connection, which was sent at `sent`. The
+    /// leader counts with it from some time after that, or has not heard of it.
+    pub(crate) fn grant(&self, session_timeout: Duration, sent: BootInstant) {
         let mut state = self.state.lock();
         state.granted = session_timeout;
         if session_timeout < state.shortest {
             state.shortest = session_timeout;
-            self.end.store(state.end_from(state.sent).nanos, Ordering::Release);
+            self.end.fetch_min(state.end_from(sent).nanos, Ordering::AcqRel);
             self.shortened.notify_one();
         }
     }
@@ -159,7 +185,7 @@ impl Lease {
         self.shortened.notified().await;
     }
 
-    /// Extends the lease after an answer that needed the leader, to a request that was sent no earlier than `sent`.
+    /// Extends the lease after the commit of a write that was sent no earlier than `sent`.
     pub(crate) fn extend(&self, sent: BootInstant) {
         let mut state = self.state.lock();
         state.sent = state.sent.max(sent);
@@ -217,6 +243,12 @@ mod tests {
 
     const T: Duration = Duration::from_secs(8);
 
+    fn extended(session_timeout: Duration, sent: BootInstant) -> Lease {
+        let lease = Lease::new(session_timeout, sent);
+        lease.extend(sent);
+        lease
+    }
+
     fn end_of(lease: &Lease, since: BootInstant) -> Duration {
         since.until(lease.end())
     }
@@ -224,7 +256,7 @@ mod tests {
     #[test]
     fn a_lease_counts_from_the_time_of_sending_and_answers_never_shorten_it() {
         let sent = BootInstant::now();
-        let lease = Lease::new(T, sent);
+        let lease = extended(T, sent);
         assert_eq!(end_of(&lease, sent), Duration::from_secs(5));
         lease.extend(BootInstant { nanos: sent.nanos - 1 });
         assert_eq!(end_of(&lease, sent), Duration::from_secs(5));
@@ -236,11 +268,11 @@ mod tests {
     #[test]
     fn a_shorter_session_timeout_shortens_the_running_lease_and_a_longer_one_does_not_lengthen_it() {
         let sent = BootInstant::now();
-        let lease = Lease::new(T, sent);
-        lease.grant(T / 2);
-        assert_eq!(end_of(&lease, sent), Duration::from_millis(2500));
+        let lease = extended(T, sent);
+        lease.grant(T / 2, sent + Duration::from_millis(500));
+        assert_eq!(end_of(&lease, sent), Duration::from_millis(3000));
         assert_eq!(lease.session_timeout(), T / 2);
-        lease.grant(2 * T);
+        lease.grant(2 * T, sent + Duration::from_secs(1));
         lease.extend(sent + Duration::from_secs(1));
         assert_eq!(end_of(&lease, sent), Duration::from_millis(3500));
         assert_eq!(lease.session_timeout(), 2 * T);
@@ -250,7 +282,7 @@ mod tests {
     #[test]
     fn a_slow_answer_shortens_the_leases_that_follow_it_for_a_while() {
         let start = BootInstant::now();
-        let lease = Lease::new(T, start);
+        let lease = extended(T, start);
         let note = |silence, at| lease.state.lock().note_silence(silence, start + at);
         note(T / 8, T / 8);
         lease.extend(start + T / 8);
@@ -264,9 +296,26 @@ mod tests {
     }
 
     #[test]
+    fn a_handshake_gives_no_lease() {
+        let lease = Lease::new(T, BootInstant::now());
+        lease.grant(T / 2, BootInstant::now());
+        assert!(!lease.is_valid());
+    }
+
+    #[test]
+    fn no_refusal_that_a_follower_can_give_proves_a_commit() {
+        use Refusal::*;
+        for refusal in [NotAuthorized, Quota, Unimplemented, Throttled, TooLarge(1), Other(String::new())] {
+            assert!(!proves_commit(Some(&Fault::Refused(refusal.clone()))), "{refusal:?}");
+        }
+        assert!(!proves_commit(Some(&Fault::Unknown)) && !proves_commit(Some(&Fault::Gone)));
+        assert!(proves_commit(None) && proves_commit(Some(&Fault::Refused(NoNode))));
+    }
+
+    #[test]
     fn an_expired_lease_is_invalid_and_has_no_time_left() {
         let long_ago = BootInstant { nanos: 0 };
-        let lease = Lease::new(Duration::from_millis(1), long_ago);
+        let lease = extended(Duration::from_millis(1), long_ago);
         assert!(!lease.is_valid());
         assert_eq!(lease.remaining(), Duration::ZERO);
     }

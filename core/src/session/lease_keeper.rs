@@ -1,9 +1,8 @@
 //! The lease keeper renews the lease of a session while a node is held or a caller waits, and reports losses in time.
 //!
 //! Meanwhile it does the following:
-//! 1. It sends a `sync` whenever an eighth of the session timeout has passed since the last request was sent whose answer
-//!    needed the leader. zookeeper-client sends pings too, but does not report their answers, and a follower that has lost its
-//!    leader still answers them.
+//! 1. It sends a heartbeat, a write that changes nothing, whenever an eighth of the session timeout has passed since the last write
+//!    was sent that extended the lease (`lease.rs`). A client that holds nothing and waits for nothing sends none.
 //! 2. It watches every node that has been held for longer than [`WATCH_AFTER`], because another client may delete it, and much
 //!    earlier if somebody listens for its loss.
 //! 3. It declares every node lost when the lease ends or the session ends. This happens on a thread of its own
@@ -18,7 +17,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::{BootInstant, Fault, Loss, Refusal, Session, Watch, WatchEvent, hexadecimal};
+use super::{BootInstant, Fault, Link, Loss, Refusal, Session, Watch, WatchEvent, hexadecimal};
 use crate::runtime::{Runtime, restarted, spawn};
 
 /// The number of released nodes that the keeper remembers. The events of their deletion arrive within a round trip.
@@ -217,29 +216,45 @@ pub(super) async fn keep(session: Arc<Session>) {
     let lease_keeper = &session.lease_keeper;
     let gone = session.gone();
     tokio::pin!(gone);
-    let mut renewed = BootInstant::now();
+    let mut link_state = session.link_state.subscribe();
+    // The number of the link over which the last heartbeat went, and when.
+    let mut last_heartbeat: Option<(u64, BootInstant)> = None;
     loop {
         // Read every time, because a server may grant another session timeout on a reconnect.
-        let heartbeat = session.lease.shortest_timeout() / 8;
-        // Half a heartbeat, so that a `sync` leaves at most one heartbeat after the last.
-        let interval = (heartbeat / 2).clamp(Duration::from_millis(5), MAX_CHECK_INTERVAL);
+        let period = session.lease.shortest_timeout() / 8;
+        // Half a period, so that a heartbeat leaves at most one period after the last.
+        let interval = (period / 2).clamp(Duration::from_millis(5), MAX_CHECK_INTERVAL);
         let idle = lease_keeper.is_idle();
         tokio::select! {
             () = &mut gone => return,
-            () = lease_keeper.wake.notified(), if idle => {}
+            // The create of the caller that woke this task extends the lease.
+            () = lease_keeper.wake.notified(), if idle => {
+                link_state.mark_unchanged();
+                continue;
+            }
+            // After an outage little of the lease may be left, and the handshake has not extended it.
+            _ = link_state.changed(), if !idle => {}
             () = tokio::time::sleep(interval), if !idle => {}
         }
-        // A `sync` goes out even if the last one is unanswered, so that the client is never silent for longer (`lease.rs`).
-        let age = session.lease.age().min(renewed.until(BootInstant::now()));
-        if age >= heartbeat.saturating_sub(interval)
-            && let Some(link) = session.linked_now()
-        {
-            renewed = BootInstant::now();
-            spawn(async move { drop(link.sync("/").await) });
+        if let Some(link) = session.linked_now().filter(|_| !lease_keeper.is_idle()) {
+            // A heartbeat goes out even if the last one is unanswered, so that the client is never silent for longer (`lease.rs`).
+            let last = last_heartbeat.filter(|(number, _)| *number == link.number());
+            let silence = last.map_or(Duration::MAX, |(_, sent)| sent.until(BootInstant::now()));
+            if session.lease.age().min(silence) >= period.saturating_sub(interval) {
+                last_heartbeat = Some((link.number(), BootInstant::now()));
+                spawn(send_heartbeat(link));
+            }
         }
         for tenant in lease_keeper.begin_watches() {
             spawn(restarted(Box::new(move || Box::pin(watch_over(tenant.clone(), None)))));
         }
+    }
+}
+
+async fn send_heartbeat(link: Arc<Link>) {
+    // The leader refuses every write over this link if it believes that the session has moved to another server.
+    if let Err(Fault::Unknown) = link.heartbeat().await {
+        link.cut();
     }
 }
 

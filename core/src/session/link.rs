@@ -77,7 +77,6 @@ impl Link {
         static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
         // Taken before the link can be closed: the closed link has no client to take it from.
         let states = client.state_watcher();
-        lease.grant(client.session_timeout());
         let link = Arc::new(Link {
             number: NEXT_NUMBER.fetch_add(1, Ordering::Relaxed),
             session: client.session().clone(),

@@ -25,6 +25,9 @@ use super::unlistable::is_unlistable;
 /// The path that [`Link::fence`] deletes. Its parent does not exist either, so that no permission is checked.
 pub(super) const FENCE_PATH: &str = "/zkcoord-fence/none";
 
+/// The path that [`Link::heartbeat`] deletes. It is another one, so that a server's audit log tells the two apart.
+const HEARTBEAT_PATH: &str = "/zkcoord-fence/none/heartbeat";
+
 /// The size of the largest request. A server closes the connection for one that is larger than `jute.maxbuffer`, 1 MiB by
 /// default, and the client would make the same request again.
 const MAX_REQUEST: usize = (1 << 20) - 1;
@@ -283,8 +286,18 @@ impl Link {
     /// nothing changes. A [`sync`](Link::sync) proves less: a leader that was deposed while it was paused answers it from what
     /// it has.
     pub(super) async fn fence(&self) -> Result<(), Fault> {
-        match self.delete(FENCE_PATH).await {
-            Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok(()),
+        self.delete_missing(FENCE_PATH).await
+    }
+
+    /// Sends a [fence](Link::fence) whose only purpose is to extend the lease.
+    pub(super) async fn heartbeat(&self) -> Result<(), Fault> {
+        self.delete_missing(HEARTBEAT_PATH).await
+    }
+
+    async fn delete_missing(&self, path: &str) -> Result<(), Fault> {
+        match self.delete(path).await {
+            // Any other refusal may come from a follower alone.
+            Err(Fault::Refused(Refusal::NoNode)) => Ok(()),
             outcome => outcome,
         }
     }
@@ -297,8 +310,7 @@ impl Link {
     /// Waits until the leader has put through every request that was outstanding when the `sync` reached it, without a write.
     ///
     /// A leader that was deposed while it was paused answers too, until it notices. So nothing about the fate of a write or the
-    /// current content of a node follows from a `sync` ([`fence`](Link::fence) proves that), only that the leader of this
-    /// server has seen the session.
+    /// current content of a node follows from a `sync`, and it extends no lease. A [`fence`](Link::fence) proves all that.
     pub(crate) async fn sync(&self, path: &str) -> Result<(), Fault> {
         self.request(Kind::Sync, async |client: Arc<zk::Client>| client.sync(path).await).await
     }
@@ -307,6 +319,10 @@ impl Link {
     ///
     /// A request that is too large for a server is refused without being sent.
     pub(crate) async fn multi(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
+        // zookeeper-client would answer by itself, which must not count as a commit.
+        if writes.is_empty() {
+            return Ok(Vec::new());
+        }
         check_size(writes.iter().map(Write::bytes)).map_err(MultiFault::whole)?;
         let mut exchange = Exchange::new(self, Kind::Write);
         loop {

@@ -257,16 +257,16 @@ impl Session {
         self.setting_watches.acquire().await.ok()
     }
 
-    /// Waits until the leader has confirmed the session once more, so that its lease is renewed if the session lives.
+    /// Waits until a quorum has confirmed the session once more, so that its lease is renewed if the session lives.
     pub(crate) async fn confirm(&self) -> Result<(), SessionGone> {
         loop {
             let link = self.link().await?;
-            match link.sync("/").await {
+            match link.heartbeat().await {
                 Ok(()) => return Ok(()),
                 Err(Fault::Gone) => return Err(SessionGone),
                 Err(Fault::Unknown) => self.wait_reconnect(&link).await,
                 Err(Fault::Refused(refusal)) => {
-                    tracing::warn!(?refusal, "the server refused a sync");
+                    tracing::warn!(?refusal, "the server refused a heartbeat");
                     tokio::time::sleep(REFUSED_PAUSE).await;
                 }
             }

@@ -172,6 +172,6 @@ fn a_lock_cycle_sends_three_requests() {
     mutex.acquire().wait().unwrap().release().wait().unwrap();
     let sent: Vec<_> = proxy.frames().into_iter().filter(|frame| frame.is_request(Op::Any)).collect();
     let sent: Vec<_> =
-        sent.iter().filter(|frame| !frame.is_request(Op::Ping) && !frame.is_request(Op::Sync)).collect();
+        sent.iter().filter(|frame| !frame.is_request(Op::Ping) && !frame.is_request(Op::Heartbeat)).collect();
     assert_eq!(sent.len(), 3, "create, getChildren, delete: {sent:?}");
 }

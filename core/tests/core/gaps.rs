@@ -87,7 +87,8 @@ fn a_hand_over_in_a_long_queue_lists_nothing() {
         queue.join(others + 2..500);
         holder.release().wait().unwrap();
         let lists = queue.sent(Request::GetChildren);
-        let requests = || queue.sent(Request::Any) - queue.sent(Request::Ping) - queue.sent(Request::Sync);
+        let requests =
+            || queue.sent(Request::Any) - queue.sent(Request::Ping) - queue.sent(Request::Heartbeat);
         let before = requests();
         (1..=others).for_each(|number| queue.leave(number));
         let _guard = granted(&mut waiter);

@@ -11,7 +11,7 @@ use zkcoord_testkit::{Op as Request, Proxy, shared};
 
 /// The number of requests, except the requests that keep the session alive.
 pub(super) fn requests(proxy: &Proxy) -> usize {
-    let keep_alive = [Request::Ping, Request::Sync, Request::Connect];
+    let keep_alive = [Request::Ping, Request::Heartbeat, Request::Connect];
     let is_counted = |frame: &&zkcoord_testkit::Frame| {
         frame.is_request(Request::Any) && !keep_alive.iter().any(|op| frame.is_request(*op))
     };

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::task::{Context, Wake, Waker};
 use std::time::{Duration, Instant};
 
-use crate::support::{SESSION, Sandbox, TIMEOUT, expire_while_cut_off, machine};
+use crate::support::{SESSION, Sandbox, TIMEOUT, expire_while_cut_off, granted, is_waiting, machine};
 use zkcoord::{Client, Guard, Loss, Op};
 use zkcoord_testkit::{Frame, Op as Request, Proxy, ZooKeeper, eventually};
 
@@ -44,6 +44,52 @@ fn a_lease_is_renewed_while_servers_answer_and_zero_after_a_release() {
     assert!(left > Duration::ZERO && left <= longest, "{left:?}");
     guard.release().wait().unwrap();
     assert_eq!(guard.lease_remaining().unwrap(), Duration::ZERO);
+}
+
+#[test]
+fn heartbeats_go_out_only_while_a_lock_is_held_or_waited_for() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    let count = |frames: &[Frame], op| frames.iter().filter(|frame| frame.is_request(op)).count();
+    let next = |op| {
+        proxy.clear_frames();
+        assert!(proxy.wait_for(TIMEOUT, |frames| count(frames, op) >= 3), "{op:?}");
+    };
+    let assert_idle = || {
+        next(Request::Ping);
+        assert_eq!(count(&proxy.frames(), Request::Any), count(&proxy.frames(), Request::Ping));
+    };
+    assert_idle();
+    let other = sandbox.client().mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
+    let mut waiting = client.mutex("/lock").acquire();
+    assert!(is_waiting(&mut waiting));
+    next(Request::Heartbeat);
+    drop(other);
+    let guard = granted(&mut waiting);
+    next(Request::Heartbeat);
+    guard.release().timeout(TIMEOUT).wait().unwrap();
+    // A heartbeat may have left together with the release.
+    next(Request::Ping);
+    assert_idle();
+}
+
+#[test]
+fn neither_a_handshake_nor_a_sync_nor_a_read_extends_a_lease() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
+    for write in [Request::Heartbeat, Request::Delete] {
+        proxy.swallow_requests_at_random(write, 1.0, 0);
+    }
+    let session = client.session_id().unwrap();
+    assert!(eventually(TIMEOUT, || {
+        drop(client.mutex("/other").inspect().timeout(SESSION / 8).wait());
+        !guard.is_held()
+    }));
+    assert_eq!((guard.loss().unwrap(), client.session_id().unwrap()), (Some(Loss::LeaseEnded), session));
+    assert!(proxy.frames().iter().any(|frame| frame.is_reply(Request::Sync)));
 }
 
 #[test]
@@ -160,7 +206,7 @@ fn a_guard_whose_check_failed_stays_lost_when_a_late_answer_arrives() {
         let guard = client.mutex("/lock").acquire().wait().unwrap();
         proxy.clear_frames();
         proxy.hold_replies(true);
-        assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|it| it.is_request(Request::Sync))));
+        assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|it| it.is_request(Request::Heartbeat))));
         let resume_report = block_with(guard.lost().timeout(Duration::from_millis(20)));
         let resume_worker = block_worker(&client);
         proxy.hold_replies(false);
@@ -202,9 +248,10 @@ fn a_shorter_session_timeout_granted_on_a_reconnect_shortens_the_running_lease()
     assert!(guard.lease_remaining().unwrap() <= term);
     // The heartbeat follows the new timeout, too.
     proxy.clear_frames();
-    let syncs = |frames: &[Frame]| frames.iter().filter(|frame| frame.is_request(Request::Sync)).count();
+    let heartbeats =
+        |frames: &[Frame]| frames.iter().filter(|frame| frame.is_request(Request::Heartbeat)).count();
     let start = Instant::now();
-    assert!(proxy.wait_for(TIMEOUT, |frames| syncs(frames) == 4));
+    assert!(proxy.wait_for(TIMEOUT, |frames| heartbeats(frames) == 4));
     assert!(start.elapsed() < SESSION, "{:?}", start.elapsed());
     let rival = Client::builder(zookeeper.hosts()).session_timeout(SESSION).connect().wait().unwrap();
     let mut waiting = rival.mutex("/lock").acquire();

@@ -301,7 +301,7 @@ fn a_waiter_in_a_short_queue_lists_it_once() {
     sandbox.await_children("/lock", 3);
     assert!(eventually(TIMEOUT, || count(&proxy, Op::GetData) == 3), "the two ahead, and the own node");
     assert_eq!(count(&proxy, Op::GetChildren), 1);
-    let requests = || count(&proxy, Op::Any) - count(&proxy, Op::Ping) - count(&proxy, Op::Sync);
+    let requests = || count(&proxy, Op::Any) - count(&proxy, Op::Ping) - count(&proxy, Op::Heartbeat);
     let before = requests();
     first.release().wait().unwrap();
     let second = second.wait().unwrap();

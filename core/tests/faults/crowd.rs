@@ -104,7 +104,7 @@ fn a_crowd_of_waiters_recovers_from_a_cut_with_one_fence_and_keeps_its_lease() {
     assert_eq!((count("connect"), count("delete")), (1, 1), "one connection, one fence");
     assert!(count("get_children") + count("multi") <= 5, "few listings: {counts:?}");
     assert!(count("get_data") <= WATCHING + WATCHING / 4, "each node once: {counts:?}");
-    assert!(count("sync") <= 2 * waiters / 100 + 20, "{counts:?}");
+    assert!(count("sync") + count("heartbeat") <= 2 * waiters / 100 + 20, "{counts:?}");
     assert!(lowest > SESSION / 4, "{lowest:?}");
     let most = most_at_once(&proxy.frames(), Op::GetData);
     assert!(most <= 2 * MOST_AT_ONCE, "{most} reads at once");

@@ -153,10 +153,12 @@ fn random_loss_costs_no_answer_and_no_extra_load() {
     let rules: Vec<_> = (1..)
         .zip(&proxies)
         .flat_map(|(seed, proxy)| {
-            [Op::Multi, Op::Create, Op::Delete, Op::Sync, Op::GetData, Op::GetChildren].map(|op| {
-                let replies = proxy.swallow_replies_at_random(op, 0.02, seed);
-                (replies, proxy.swallow_requests_at_random(op, 0.02, seed + 100))
-            })
+            [Op::Multi, Op::Create, Op::Delete, Op::Heartbeat, Op::Sync, Op::GetData, Op::GetChildren].map(
+                |op| {
+                    let replies = proxy.swallow_replies_at_random(op, 0.02, seed);
+                    (replies, proxy.swallow_requests_at_random(op, 0.02, seed + 100))
+                },
+            )
         })
         .collect();
     let (exists, loaded) = (AtomicBool::new(false), AtomicBool::new(false));

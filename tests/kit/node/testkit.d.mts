@@ -4,6 +4,7 @@ export type Op =
   | 'connect'
   | 'create'
   | 'delete'
+  | 'heartbeat'
   | 'exists'
   | 'get_data'
   | 'set_data'

@@ -228,7 +228,8 @@ class Frame:
 
 class Proxy(_Closing):
     """A proxy; an ``op`` is ``create``, ``delete``, ``exists``, ``get_data``, ``set_data``, ``get_children``,
-    ``sync``, ``multi``, ``ping``, ``close_session``, ``connect`` or ``any`` (all but ``connect``)."""
+    ``sync``, ``multi``, ``ping``, ``heartbeat``, ``close_session``, ``connect`` or ``any`` (all but
+    ``connect``)."""
 
     def __init__(self, kit: Kit, name: str, address: str) -> None:
         self._kit = kit

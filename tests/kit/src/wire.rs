@@ -25,6 +25,8 @@ pub mod code {
     pub const MULTI_READ: i32 = 22;
     pub const CONNECT: i32 = -10;
     pub const CLOSE_SESSION: i32 = -11;
+    /// The kit's own code for a delete that only renews a lease.
+    pub const HEARTBEAT: i32 = -1000;
 }
 
 /// Error code: there is no such node.

@@ -236,7 +236,7 @@ impl LockAttempt {
                 Position::First if look.is_none() && session.is_alive() => {
                     return Ok(Some(self.grant(session, &own, watches)));
                 }
-                // The list is shared and may be older, or it took so long that the lease ran out. A `sync` renews that if the
+                // The list is shared and may be older, or it took so long that the lease ran out. A heartbeat renews that if the
                 // session lives; a list does not.
                 Position::First => {
                     view = Some(View { names: Box::pin(self.confirm(session)).await?, look: None });

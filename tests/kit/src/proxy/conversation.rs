@@ -3,6 +3,9 @@
 use super::rules::Fired;
 use crate::wire::{Decoder, code};
 
+/// The path, below its chroot, that a client of zkcoord deletes to renew its lease.
+const HEARTBEAT_PATH: &str = "/zkcoord-fence/none/heartbeat";
+
 /// The fields of a frame that the proxy uses.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Summary {
@@ -38,7 +41,10 @@ impl Conversation {
         }
         let mut request = Decoder(frame);
         let (xid, code) = (request.int()?, request.int()?);
-        Some(Summary { code, xid, path: path_of(code, request), error: 0 })
+        let path = path_of(code, request);
+        let is_heartbeat =
+            code == code::DELETE && path.as_ref().is_some_and(|path| path.ends_with(HEARTBEAT_PATH));
+        Some(Summary { code: if is_heartbeat { code::HEARTBEAT } else { code }, xid, path, error: 0 })
     }
 
     /// Records a request that is forwarded to the server.

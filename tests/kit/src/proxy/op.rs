@@ -12,8 +12,10 @@ pub enum Op {
     Connect,
     /// Any kind of create: plain, with stat, container, with time to live.
     Create,
-    /// Delete.
+    /// Delete, except heartbeats.
     Delete,
+    /// The failing delete with which zkcoord renews a lease. A timer sends it, so it does not count as a delete.
+    Heartbeat,
     /// Exists.
     Exists,
     /// Read a node's data.
@@ -36,10 +38,11 @@ pub enum Op {
     Any,
 }
 
-const NAMES: [(&str, Op); 13] = [
+const NAMES: [(&str, Op); 14] = [
     ("connect", Op::Connect),
     ("create", Op::Create),
     ("delete", Op::Delete),
+    ("heartbeat", Op::Heartbeat),
     ("exists", Op::Exists),
     ("get_data", Op::GetData),
     ("set_data", Op::SetData),
@@ -60,6 +63,7 @@ impl Op {
             Op::Connect => code == code::CONNECT,
             Op::Create => [code::CREATE, 15, 19, 21].contains(&code),
             Op::Delete => code == code::DELETE,
+            Op::Heartbeat => code == code::HEARTBEAT,
             Op::Exists => code == code::EXISTS,
             Op::GetData => code == code::GET_DATA,
             Op::SetData => code == code::SET_DATA,
