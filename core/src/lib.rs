@@ -62,8 +62,8 @@ pub use election::{Election, LeaderWatch};
 pub use error::{Argument, ArgumentKind, ArgumentValue, Error, ErrorCode, Result, TimeUnit};
 pub use limits::{Decision, LoadTurn, Lookup, MissGuard, OnUnreachable, RateLimiter, SharedLookup};
 pub use locks::{
-    Contender, Guard, Library, MultiMutex, Mutex, Queue, ReentrantMutex, RwLock, Scheme, Semaphore,
-    thread_owner, unique_owner,
+    Contender, Guard, Library, LossHandler, MultiMutex, Mutex, Queue, ReentrantMutex, RwLock, Scheme,
+    Semaphore, thread_owner, unique_owner,
 };
 pub use objects::{Depth, ObjectInfo, ObjectKind};
 pub use once::{Counted, Once, OnceRun, Turn};

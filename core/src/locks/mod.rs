@@ -23,7 +23,7 @@ pub(crate) mod rw_lock;
 pub(crate) mod seats;
 pub(crate) mod semaphore;
 
-pub use guard::Guard;
+pub use guard::{Guard, LossHandler};
 pub use multi_mutex::MultiMutex;
 pub use mutex::Mutex;
 pub use owner::{thread_owner, unique_owner};

@@ -67,7 +67,8 @@ impl PerClient for Seats {
 pub(crate) struct Row {
     /// The seat that was taken last.
     last: Mutex<Weak<Seat>>,
-    /// The node by which this client held the lock last, once it is known to be deleted.
+    /// The node by which this client held the lock last, once it is released. No contender is left ahead of it, and none can take
+    /// its place: only the node of a write lock can be succeeded, and that takes no seat.
     passed: Mutex<Option<Arc<str>>>,
     /// The number of the node by which this client held the lock last.
     held: AtomicI32,
@@ -156,7 +157,7 @@ impl Row {
         self.returns_soon.load(Ordering::Relaxed)
     }
 
-    /// Returns whether `node` is the one by which this client held the lock last, and is deleted.
+    /// Returns whether `node` is the one by which this client held the lock last, and is released.
     pub(crate) fn has_passed(&self, node: &str) -> bool {
         self.passed.lock().as_deref() == Some(node)
     }
@@ -276,13 +277,10 @@ impl Seat {
         drop(self.close());
     }
 
-    /// Notes that `node`, by which this client held the lock, is deleted.
-    pub(crate) fn note_passed(&self, node: &Arc<str>) {
-        *self.row.passed.lock() = Some(node.clone());
-    }
-
     /// Does steps 2, 3 and 5 for `node`, the node of this seat, which held the lock until now. Returns whether it is deleted.
-    pub(crate) async fn pass_on(&self, session: &Session, node: &str) -> bool {
+    pub(crate) async fn pass_on(&self, session: &Session, node: &Arc<str>) -> bool {
+        // Before the deletion, whose event may arrive ahead of its response.
+        *self.row.passed.lock() = Some(node.clone());
         let mut returns_soon = false;
         // The next attempt looks for itself as soon as its wait is dropped, which is before the deletion: that may take long.
         match (self.close(), session.linked_now()) {

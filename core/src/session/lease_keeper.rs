@@ -8,7 +8,7 @@
 //! 3. It declares every node lost when the lease ends or the session ends. This happens on a thread of its own
 //!    ([`Runtime::for_losses`]), because the lease ends also while the worker that renews it is busy.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -17,11 +17,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::{BootInstant, Fault, Link, Loss, Refusal, Session, Watch, WatchEvent, hexadecimal};
+use super::{BootInstant, Fault, Link, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent, hexadecimal};
 use crate::runtime::{Runtime, restarted, spawn};
-
-/// The number of released nodes that the keeper remembers. The events of their deletion arrive within a round trip.
-const MAX_RELEASED: usize = 64;
 
 /// The data that another client writes into a lock's node to ask for the lock. The first is written by Curator's `Revoker`,
 /// the second by the recipe in ZooKeeper's manual.
@@ -56,11 +53,11 @@ pub(crate) trait Tenant: fmt::Debug + Send + Sync {
     /// Notes that the node is being watched. Returns `false` if it was already.
     fn begin_watch(&self) -> bool;
 
-    /// Returns whether another node may take the place of this one in its queue.
-    fn may_have_successor(&self) -> bool;
+    /// Returns the handlers of the node's loss that have not returned yet.
+    fn loss_handlers(&self) -> &LossHandlers;
 
     /// Declares the node lost, unless it has been released or lost before.
-    fn lose(&self, loss: Loss);
+    fn lose(self: Arc<Self>, loss: Loss);
 
     /// Notes that another client asks for the lock.
     fn request_revoke(&self);
@@ -70,8 +67,6 @@ pub(crate) trait Tenant: fmt::Debug + Send + Sync {
 #[derive(Debug, Default)]
 pub(crate) struct LeaseKeeper {
     held: Mutex<HashMap<usize, Arc<dyn Tenant>>>,
-    /// The nodes released last, except those whose place in the queue another node may have taken.
-    released: Mutex<VecDeque<Arc<str>>>,
     waiting: AtomicUsize,
     /// Wakes the keeper when it is no longer idle.
     wake: Notify,
@@ -101,20 +96,7 @@ impl LeaseKeeper {
 
     /// Forgets a node that has been released or lost.
     pub(crate) fn remove(&self, tenant: &dyn Tenant) {
-        let Some(tenant) = self.held.lock().remove(&key(tenant)) else { return };
-        if tenant.may_have_successor() {
-            return;
-        }
-        let mut released = self.released.lock();
-        if released.len() == MAX_RELEASED {
-            released.pop_front();
-        }
-        released.push_back(tenant.node().clone());
-    }
-
-    /// Returns whether `node` was held and released a short while ago.
-    pub(crate) fn was_held(&self, node: &str) -> bool {
-        self.released.lock().iter().rev().any(|released| &**released == node)
+        self.held.lock().remove(&key(tenant));
     }
 
     /// Renews the lease of a session until the returned guard is dropped. A waiter needs this: its lock may be granted by an
@@ -150,8 +132,9 @@ impl LeaseKeeper {
     /// Declares all held nodes lost, and returns their number.
     fn lose_all(&self, loss: Loss) -> usize {
         let lost = std::mem::take(&mut *self.held.lock());
-        lost.values().for_each(|tenant| tenant.lose(loss));
-        lost.len()
+        let count = lost.len();
+        lost.into_values().for_each(|tenant| tenant.lose(loss));
+        count
     }
 
     /// Returns the nodes to be watched from now on, and notes them as watched.
@@ -279,8 +262,7 @@ pub(crate) async fn watch_over(tenant: Arc<dyn Tenant>, mut watch: Option<Watch>
         };
         watch = None;
         if event == WatchEvent::Deleted {
-            tenant.session().lease_keeper().remove(&*tenant);
-            tenant.lose(Loss::NodeDeleted);
+            tenant.clone().lose(Loss::NodeDeleted);
         }
     }
 }

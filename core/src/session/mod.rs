@@ -83,7 +83,7 @@ pub(crate) use lease_keeper::{LeaseKeeper, REVOCATIONS, Tenant, watch_over};
 pub(crate) use link::Link;
 pub(crate) use listing::{Look, Names};
 pub use loss::Loss;
-pub(crate) use lost_nodes::Reported;
+pub(crate) use lost_nodes::LossHandlers;
 pub use options::Acl;
 pub(crate) use options::ClientOptions;
 pub(crate) use pending_create::PendingCreate;

@@ -1,11 +1,11 @@
 //! Guards that are lost because their lease ended, while their session lives on: no client waits for their nodes, although
 //! the guards are kept.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
-use crate::support::{Sandbox, TIMEOUT, granted, machine};
+use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, machine};
 use zkcoord::{Client, ErrorCode, Guard, Loss, Op, State};
 use zkcoord_testkit::{Proxy, eventually, shared};
 
@@ -34,6 +34,11 @@ fn path(number: usize) -> String {
 fn connect(sandbox: &Sandbox, address: &str) -> Client {
     let hosts = format!("{address}{}", sandbox.root);
     Client::builder(hosts).session_timeout(SESSION).connect().wait().unwrap()
+}
+
+fn acquire_all(client: &Client) -> Vec<Guard> {
+    let acquire = |(number, lock): (_, &Lock)| lock.1(client, &path(number)).timeout(TIMEOUT).wait().unwrap();
+    LOCKS.iter().enumerate().map(acquire).collect()
 }
 
 /// Keeps the client from its server until the guards are lost, but not until its session ends.
@@ -113,39 +118,78 @@ fn a_reader_that_lost_its_lock_is_in_no_writers_way() {
     }
 }
 
-/// The deletion of a node waits for the callbacks of its loss. A new acquire of the same client does not.
 #[test]
 fn a_client_that_asks_again_does_not_wait_for_its_lost_node() {
     let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let (client, rival) = (connect(&sandbox, &proxy.address()), connect(&sandbox, &shared().hosts()));
-    let acquire_all = || -> Vec<Guard> {
-        let acquire =
-            |(number, lock): (_, &Lock)| lock.1(&client, &path(number)).timeout(TIMEOUT).wait().unwrap();
-        LOCKS.iter().enumerate().map(acquire).collect()
-    };
+    let client = connect(&sandbox, &proxy.address());
     // The second time, no directory is missing.
-    drop(acquire_all());
-    let guards = acquire_all();
-    let may_return = Arc::new(AtomicBool::new(false));
-    for guard in &guards {
-        keep_lost(guard, &may_return);
-    }
-    let mut others = rival.mutex(path(0)).acquire().timeout(TIMEOUT);
-    assert!(others.wait_for(Duration::from_millis(100)).is_none());
+    drop(acquire_all(&client));
+    let guards = acquire_all(&client);
     end_lease(&client, &proxy, &guards);
-    for guard in &guards {
-        guard.release().timeout(TIMEOUT).wait().unwrap();
-    }
-    assert!(sandbox.children(&path(0)).len() == 2, "the callback of the loss has not returned");
-    for (number, (_, acquire)) in LOCKS.iter().enumerate().skip(1) {
+    for (number, (_, acquire)) in LOCKS.iter().enumerate() {
         let again = acquire(&client, &path(number)).timeout(Duration::ZERO).wait();
         assert!(again.is_ok(), "{number}: {again:?}");
     }
-    assert!(others.wait_for(Duration::ZERO).is_none(), "told before it is granted to others");
-    may_return.store(true, Ordering::Relaxed);
-    assert!(others.wait_for(TIMEOUT).unwrap().unwrap().is_held());
+}
+
+#[test]
+fn no_call_of_its_own_client_deletes_a_lost_node_before_the_callback_has_returned() {
+    let sandbox = Sandbox::new();
+    // The node stays for 3/8 of this at most.
+    let builder = Client::builder(format!("{}{}", shared().hosts(), sandbox.root));
+    let client = builder.session_timeout(Duration::from_secs(60)).connect().wait().unwrap();
+    let (guards, (may_return, returns)) = (acquire_all(&client), mpsc::channel::<()>());
+    let returns = Arc::new(Mutex::new(returns));
+    let nodes: Vec<_> = guards.iter().flat_map(|guard| guard.tokens().unwrap()).collect();
+    for guard in &guards {
+        let returns = returns.clone();
+        guard.on_lost(move |_| _ = returns.lock().unwrap().recv()).unwrap();
+        guard.max_hold(Duration::ZERO).unwrap();
+        assert_eq!(guard.lost().timeout(TIMEOUT).wait().unwrap(), Loss::HeldTooLong);
+        guard.release().timeout(TIMEOUT).wait().unwrap();
+    }
+    let mut again = Vec::new();
+    for (number, (_, acquire)) in LOCKS.iter().enumerate() {
+        let tried = acquire(&client, &path(number)).timeout(Duration::ZERO).wait();
+        assert_eq!(tried.map(drop).map_err(|error| error.code()), Err(ErrorCode::Timeout), "{number}");
+        again.push(acquire(&client, &path(number)));
+        assert!(is_waiting(&mut again[number]), "{number}");
+    }
+    for (node, _) in &nodes {
+        assert!(sandbox.observer.exists(&sandbox.path(node)).unwrap().is_some(), "{node}");
+    }
+    drop(may_return);
+    assert!(again.iter_mut().map(granted).all(|guard| guard.is_held()));
+}
+
+#[test]
+fn a_write_lock_that_is_lost_while_its_downgrade_waits_for_a_connection_is_not_downgraded() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let builder = Client::builder(format!("{}{}", proxy.address(), sandbox.root));
+    let client = builder.session_timeout(Duration::from_secs(60)).connect().wait().unwrap();
+    let owned = client.rw_lock("/lock").owned_by(1);
+    let write = owned.write().acquire().timeout(TIMEOUT).wait().unwrap();
+    let (may_return, returns) = mpsc::channel::<()>();
+    write.on_lost(move |_| _ = returns.recv()).unwrap();
+    let mut writer = client.rw_lock("/lock").write().acquire();
+    assert!(is_waiting(&mut writer));
+    sandbox.await_children("/lock", 2);
+    proxy.refuse(true);
+    assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));
+    let mut reader = owned.read().acquire();
+    assert!(is_waiting(&mut reader));
+    write.max_hold(Duration::ZERO).unwrap();
+    assert_eq!(write.lost().timeout(TIMEOUT).wait().unwrap(), Loss::HeldTooLong);
+    proxy.refuse(false);
+    sandbox.await_children("/lock", 3);
+    drop(may_return);
+    let next = granted(&mut writer);
+    assert!(is_waiting(&mut reader), "it has queued behind the writer");
+    drop(next);
+    assert!(granted(&mut reader).token() > write.token());
 }
 
 #[test]
@@ -196,9 +240,7 @@ fn a_lost_guard_is_released_at_once_while_no_server_answers() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = connect(&sandbox, &proxy.address());
-    let acquire =
-        |(number, lock): (_, &Lock)| lock.1(&client, &path(number)).timeout(TIMEOUT).wait().unwrap();
-    let guards: Vec<_> = LOCKS.iter().enumerate().map(acquire).collect();
+    let guards = acquire_all(&client);
     let again = client.reentrant_mutex(path(3)).owned_by(1).acquire().timeout(TIMEOUT).wait().unwrap();
     proxy.stall(true);
     for guard in guards.iter().chain([&again]) {

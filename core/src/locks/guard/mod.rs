@@ -1,5 +1,6 @@
 //! The public guard of a held lock.
 
+mod loss_handler;
 mod release;
 mod write;
 
@@ -18,6 +19,7 @@ use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{Loss, Session, Tenant};
 use crate::stats::Meters;
 
+pub use loss_handler::LossHandler;
 pub(crate) use release::delete;
 
 /// A lock that is held, until it is released, dropped, or lost.
@@ -311,7 +313,8 @@ impl Guard {
     }
 
     /// Calls `callback` once when the lock is lost: at once if it is lost already, never if it is released. It runs on a thread
-    /// that no other callback keeps busy, also while other callbacks run. It must not make waiting calls.
+    /// that no other callback keeps busy, also while other callbacks run. It must not make waiting calls. If the lock's node
+    /// still exists, it stays until the callback has returned, for 3/8 of the session timeout at most.
     ///
     /// # Errors
     /// `FORKED` in a child of fork().
@@ -328,7 +331,12 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn on_lost(&self, callback: impl FnOnce(Loss) + Send + 'static) -> Result<()> {
-        self.on_first(callback, Hold::on_lost)
+        let handler = self.loss_handler()?;
+        let handle = move |loss| {
+            callback(loss);
+            drop(handler);
+        };
+        self.on_first(handle, Hold::on_lost)
     }
 
     /// Returns whether another client has asked for the lock, with

@@ -84,9 +84,6 @@ pub(crate) fn delete(context: &Context, held_nodes: Vec<Arc<HeldNode>>) -> Optio
     if held_nodes.is_empty() {
         return None;
     }
-    for held_node in &held_nodes {
-        held_node.session().lease_keeper().remove(&**held_node);
-    }
     let (sender, answer) = oneshot::channel();
     context.spawn(async move {
         let outcome = match &held_nodes[..] {

@@ -13,13 +13,10 @@ use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::runtime::urgent::dispatch_at_once;
 use crate::runtime::{Runtime, callback};
-use crate::session::{Loss, Reported, Tenant};
+use crate::session::{Loss, Tenant};
 use crate::stats::Meters;
 
 pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
-
-/// A list that the callbacks of one loss share until they have returned. Each node that is to be deleted then has a sender in it.
-pub(super) type AllReported = Mutex<Vec<Reported>>;
 
 /// The recipient of a lock that is handed over instead of being released at the server.
 pub(crate) trait Successor: Send + Sync {
@@ -181,23 +178,17 @@ impl Hold {
         }
         // A loss that has happened already is still reported.
         if let HoldState::Lost(loss) = state {
-            self.notify_lost(loss, None);
+            self.notify_lost(loss);
         }
         self.held_node.leave(self);
         true
     }
 
-    /// Dispatches the callbacks of a loss. Each drops a clone of `reported` when it has returned.
-    pub(crate) fn notify_lost(&self, loss: Loss, reported: Option<&Arc<AllReported>>) {
+    /// Dispatches the callbacks of a loss.
+    pub(crate) fn notify_lost(&self, loss: Loss) {
         let callbacks = std::mem::take(&mut *self.callbacks.lock());
         drop(callbacks.on_revoke);
-        for callback in callbacks.on_lost {
-            let reported = reported.cloned();
-            dispatch_at_once(move || {
-                callback(loss);
-                drop(reported);
-            });
-        }
+        callbacks.on_lost.into_iter().for_each(|callback| dispatch_at_once(move || callback(loss)));
     }
 
     pub(crate) fn notify_revoke_requested(&self) {

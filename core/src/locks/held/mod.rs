@@ -1,4 +1,12 @@
 //! A lock's node that this process holds. The session reports a loss to it; guards have holds on it (`hold.rs`).
+//!
+//! Holding a node ends in one order, whatever ends it:
+//!
+//! 1. Its state changes, once. From then on nobody can use it: no guard, downgrade, guarded write or hand-over.
+//! 2. The lease keeper forgets it.
+//! 3. A node that was released is recorded as passed on, so that the client's next attempt need not list the queue
+//!    (`locks/seats.rs`), and is deleted. A node that was lost is never recorded. Its loss is reported, and it is deleted when the
+//!    handlers of the loss have returned (`session/lost_nodes.rs`).
 
 pub(crate) mod fenced_write;
 pub(crate) mod hold;
@@ -9,13 +17,13 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::Notify;
 
 use crate::error::Result;
 use crate::locks::seats::Seat;
-use crate::session::{Loss, Session, Tenant};
+use crate::session::{Loss, LossHandlers, Session, Tenant};
 
-use hold::{AllReported, Hold};
+use hold::Hold;
 
 /// The state of a held node, or of one hold on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +47,7 @@ pub(crate) struct HeldNode {
     watched: AtomicBool,
     has_listener: AtomicBool,
     revoke_requested: AtomicBool,
-    has_successor: AtomicBool,
+    loss_handlers: LossHandlers,
     /// The other nodes of the same guard, if it has several: the loss of one is the loss of all.
     companions: OnceLock<Arc<Mutex<Vec<Weak<HeldNode>>>>>,
     /// The companion that was lost first, if this node was given up for it.
@@ -62,7 +70,7 @@ impl HeldNode {
             watched: AtomicBool::new(false),
             has_listener: AtomicBool::new(false),
             revoke_requested: AtomicBool::new(false),
-            has_successor: AtomicBool::new(false),
+            loss_handlers: LossHandlers::default(),
             companions: OnceLock::new(),
             lost_companion: OnceLock::new(),
             seat: OnceLock::new(),
@@ -95,10 +103,9 @@ impl HeldNode {
         self.seat.get()
     }
 
-    /// Deletes the node after its release, and returns when it is gone.
+    /// Deletes the node after its release (step 3), and returns when it is gone.
     pub(crate) async fn delete(&self) -> Result<()> {
-        let seat = self.seat.get();
-        let is_deleted = match seat {
+        let is_deleted = match self.seat.get() {
             Some(seat) => seat.pass_on(&self.session, &self.node).await,
             None => false,
         };
@@ -106,7 +113,6 @@ impl HeldNode {
             let deleted = self.session.delete(&self.node).await;
             deleted.map_err(|fault| fault.into_error(&format!("deleting {}", self.node)))?;
         }
-        seat.inspect(|seat| seat.note_passed(&self.node));
         Ok(())
     }
 
@@ -141,7 +147,7 @@ impl HeldNode {
 
     /// Declares the node lost if the lease of its session has ended, so that an answer that comes later does not make it held
     /// again. Returns the reason if it is lost.
-    pub(crate) fn lose_if_uncertain(&self) -> Option<Loss> {
+    pub(crate) fn lose_if_uncertain(self: &Arc<HeldNode>) -> Option<Loss> {
         if self.session.is_alive() {
             return None;
         }
@@ -152,10 +158,11 @@ impl HeldNode {
         }
     }
 
-    /// Declares the node lost for a reason that the session does not know.
-    pub(crate) fn give_up(&self, loss: Loss) {
-        self.session.lease_keeper().remove(self);
-        self.lose(loss);
+    /// Declares the node lost, and its companions, unless it has been released or lost before.
+    pub(crate) fn give_up(self: &Arc<HeldNode>, loss: Loss) {
+        let Some(companions) = self.end_with_companions(loss) else { return };
+        self.report_loss(loss, loss.leaves_node());
+        companions.iter().for_each(|companion| companion.report_loss(loss, true));
     }
 
     /// Returns a new hold. Returns `None` if the node is not held any more.
@@ -180,15 +187,17 @@ impl HeldNode {
         holds.is_empty() && self.state() == HoldState::Released
     }
 
-    /// Ends the hold of the node. Returns whether it was held until now.
+    /// Does steps 1 and 2. Returns whether the node was held until now.
     fn end(&self, new_state: HoldState) -> bool {
         let mut state = self.state.lock();
-        let was_held = *state == HoldState::Held;
-        if was_held {
-            *state = new_state;
-            self.ended.notify_waiters();
+        if *state != HoldState::Held {
+            return false;
         }
-        was_held
+        *state = new_state;
+        drop(state);
+        self.session.lease_keeper().remove(self);
+        self.ended.notify_waiters();
+        true
     }
 
     /// Ends the hold of the node, and of its companions. Returns the companions that were held until now, or `None` if this node was
@@ -200,7 +209,6 @@ impl HeldNode {
             return None;
         }
         let is_lost_now = |companion: &Arc<HeldNode>| {
-            self.session.lease_keeper().remove(&**companion);
             if companion.is_current() {
                 drop(companion.lost_companion.set(self.node.clone()));
             }
@@ -210,16 +218,14 @@ impl HeldNode {
         Some(companions.filter_map(Weak::upgrade).filter(is_lost_now).collect())
     }
 
-    /// Reports the loss. If the node may still exist, it is deleted once nobody has `reported` any more.
-    fn report_loss(&self, loss: Loss, may_exist: bool, reported: &Arc<AllReported>) {
+    /// Does step 3 for a node that was lost.
+    fn report_loss(self: &Arc<HeldNode>, loss: Loss, may_exist: bool) {
+        if may_exist {
+            self.session.delete_lost(self.clone());
+        }
         self.seat.get().inspect(|seat| seat.lose());
         let holds = self.holds();
-        holds.iter().for_each(|hold| hold.notify_lost(loss, Some(reported)));
-        if may_exist {
-            let (sender, report) = oneshot::channel();
-            reported.lock().push(sender);
-            self.session.delete_lost(&self.node, report);
-        }
+        holds.iter().for_each(|hold| hold.notify_lost(loss));
         // Nobody holds a lock that only stays with its client (`handoff/linger.rs`).
         if !holds.is_empty() {
             tracing::warn!(node = &*self.node, %loss, "lock lost");
@@ -228,11 +234,6 @@ impl HeldNode {
 
     pub(crate) fn is_revoke_requested(&self) -> bool {
         self.revoke_requested.load(Ordering::Acquire)
-    }
-
-    /// Notes that another node may take this one's position in the queue.
-    pub(crate) fn expect_successor(&self) {
-        self.has_successor.store(true, Ordering::Release);
     }
 
     /// Notes that somebody listens for the loss of the node, which then needs a watch soon.
@@ -280,16 +281,12 @@ impl Tenant for HeldNode {
         !self.watched.swap(true, Ordering::AcqRel)
     }
 
-    fn may_have_successor(&self) -> bool {
-        self.has_successor.load(Ordering::Acquire)
+    fn loss_handlers(&self) -> &LossHandlers {
+        &self.loss_handlers
     }
 
-    fn lose(&self, loss: Loss) {
-        let Some(companions) = self.end_with_companions(loss) else { return };
-        // Shared, because a guard of several nodes calls each callback only once.
-        let reported = Arc::default();
-        self.report_loss(loss, loss.leaves_node(), &reported);
-        companions.iter().for_each(|companion| companion.report_loss(loss, true, &reported));
+    fn lose(self: Arc<HeldNode>, loss: Loss) {
+        self.give_up(loss);
     }
 
     fn request_revoke(&self) {

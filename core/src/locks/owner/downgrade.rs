@@ -6,7 +6,7 @@
 //!    (CURATOR-621).
 //! 2. If the connection is lost, send a fence and repeat step 1. If the node exists by then, it is the owner's: its name contains
 //!    a uuid.
-//! 3. If the write lock's node is gone, so is its position. Queue for the read lock like any other contender.
+//! 3. If the write lock has ended or its node is gone, so is its position. Queue for the read lock like any other contender.
 //!
 //! The token is that of the write lock, as the position is: a writer that waits already has a larger token than the write lock,
 //! but the read lock's node is younger than that writer's.
@@ -48,21 +48,20 @@ impl Downgrade {
             Write::Check { path: write.node() },
             Write::Create { path: &node, data: identity.as_bytes(), mode: NodeMode::Ephemeral },
         ];
-        // Before other clients can see the new node.
-        write.expect_successor();
-        // If the write lock was released before that, attempts of this client may already take its position for free.
-        if !write.is_current() {
-            return Ok(None);
-        }
-        self.created = Some((session.clone(), marker));
         let mut link = self.link(&session, false).await?;
         while let Some(current) = link {
+            // The node of a write lock that has ended may still exist, and the wait for a link may have been long.
+            if !write.is_current() {
+                self.leave().await;
+                return Ok(None);
+            }
+            self.created = Some((session.clone(), marker.clone()));
             let Err(fault) = current.multi(&writes).await else { return Ok(Some(self.grant(write, node))) };
             match (fault.refusal(), &fault.fault) {
                 (Some((Refusal::NoNode, 0)), _) => {
                     self.leave().await;
                     // Without effect if it was just released: then it does not count as lost.
-                    write.lose(Loss::NodeDeleted);
+                    write.give_up(Loss::NodeDeleted);
                     return Ok(None);
                 }
                 (Some((Refusal::NodeExists, _)), _) => return Ok(Some(self.grant(write, node))),

@@ -57,14 +57,13 @@ impl LockAttempt {
         let is_gone = event == WatchEvent::Deleted;
         let others = match (&gap.own, &*gap.others) {
             // The last one was this client's.
-            (Some(own), []) => return is_gone && self.was_held_here(session, &path(own)),
+            (Some(own), []) => return is_gone && self.has_passed(&path(own)),
             (None, []) => return is_gone,
             (_, [_gone, others @ ..]) if is_gone => others,
             // Another client's hand-over writes to the node before it deletes it (`session/hand_over.rs`).
             (_, others) => others,
         };
-        let has_passed = |own: &str| self.seat().is_some_and(|seat| seat.row().has_passed(&path(own)));
-        if gap.own.as_ref().is_some_and(|own| !has_passed(own)) {
+        if gap.own.as_ref().is_some_and(|own| !self.has_passed(&path(own))) {
             return false;
         }
         // The server of a settled link knows of the own node, and so of all that were created before it. So a node that it does not

@@ -3,7 +3,7 @@
 //! 1. Send `create(EPHEMERAL_SEQUENTIAL)` of `<directory>/<prefix with a uuid>` and `getChildren(<directory>)` back to back.
 //!    The server answers a session's requests in order, so the list contains the new node: a free lock costs one round
 //!    trip. The uuid identifies the attempt even if the replies are lost. If this client has lost the lock before, and its node
-//!    may still exist, send the delete of that node ahead (`session/lost_nodes.rs`). If another attempt of this client waits, so
+//!    may be deleted by now, send the delete of that node ahead (`session/lost_nodes.rs`). If another attempt of this client waits, so
 //!    will this one, and there will be time for the list later.
 //! 2. If the server answers `NoNode`, create the directory and its parents, then repeat step 1. For the creates of many tasks,
 //!    group commit does this.
@@ -19,7 +19,7 @@
 //!    - The contender ahead of the predecessor is deleted. Most often the predecessor holds the lock now, so that its deletion will
 //!      be enough. A look at the few nodes that may still be ahead shows it (`gap.rs`). If it does not, list the directory and go on
 //!      at step 4. The time for this does not delay the grant.
-//!    - The predecessor is deleted. If it was the only contender ahead, or this client held the lock exclusively by it, the lock
+//!    - The predecessor is deleted. If it was the only contender ahead, or this client held the mutex by it, the lock
 //!      is acquired without another request. Otherwise list the directory and go on at step 4.
 //!    - The own node is deleted, by another program. Repeat step 1.
 //!    - The connection is lost. Send a fence, list the directory and go on at step 4. All attempts of a client share one fence
@@ -58,7 +58,7 @@ use crate::session::{Created, Fault, Grouping, Look, Names, Session, Tenant, Wat
 pub(crate) use blocker::{Blocker, NOT_CONNECTED, identity, is_connected};
 use gap::Gap;
 use inspect::{Contender, Queue};
-use node_name::{ContenderName, Kind, Scheme, are_of_one_client};
+use node_name::{Kind, Scheme, are_of_one_client};
 use order::Order;
 pub(crate) use order::first_contender;
 use own_node::OwnNode;
@@ -259,7 +259,7 @@ impl LockAttempt {
                     if let Some(on_behind) = &self.on_behind {
                         on_behind(ahead - names.derived(Order::new).holders(&names, self.kind))?;
                     }
-                    // A predecessor of this client is enough for itself: see `was_held_here`.
+                    // A predecessor of this client is enough for itself: see `has_passed`.
                     let second = second.filter(|_| !are_of_one_client(name_of(&own.path), &predecessor));
                     let path = |name: String| self.directory.child(&name).into_boxed_str();
                     let gap = match decisive {
@@ -290,10 +290,9 @@ impl LockAttempt {
         }
     }
 
-    /// Returns whether this client held the lock exclusively by `node`: then no other contender was ahead of it.
-    fn was_held_here(&self, session: &Session, node: &str) -> bool {
-        let exclusive = ContenderName::parse(name_of(node)).is_some_and(|name| name.kind() != Kind::Read);
-        exclusive && session.lease_keeper().was_held(node)
+    /// Returns whether this client held the mutex by `node` and has released it: then no contender is left ahead of that node.
+    fn has_passed(&self, node: &str) -> bool {
+        self.seat().is_some_and(|seat| seat.row().has_passed(node))
     }
 
     /// Steps 5 and 6: waits for an event. Keeps `look` until the watches are set.
@@ -322,8 +321,7 @@ impl LockAttempt {
                 (WatchedNode::Second(_), _) | (_, WatchEvent::Changed) => return Ok(Turn::Unclear),
                 (WatchedNode::Own, WatchEvent::Deleted) => return Err(Interruption::Requeue),
                 (WatchedNode::Predecessor, WatchEvent::Deleted) => {
-                    let is_first =
-                        watches.is_decisive() || self.was_held_here(session, watches.predecessor());
+                    let is_first = watches.is_decisive() || self.has_passed(watches.predecessor());
                     return Ok(if is_first { Turn::First } else { Turn::Unclear });
                 }
             }
