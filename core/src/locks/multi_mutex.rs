@@ -1,7 +1,8 @@
 //! Several mutexes acquired as one: all or none.
 //!
 //! 1. Sort the paths and remove duplicates. All clients acquire them in that order, so there is no circular wait.
-//! 2. Queue for one after another (`queue/`), all under one deadline.
+//! 2. Queue for one after another (`queue/`), all under one deadline. Those that are acquired meanwhile outlast the lease, because
+//!    no work depends on them yet. The last grant has a valid lease, which then covers all.
 //! 3. If one cannot be acquired, release those acquired before it. If one was lost while waiting for a later one, release all of
 //!    them and go on at step 2.
 
@@ -230,6 +231,7 @@ impl Attempt for MultiLockAttempt {
             .iter()
             .try_for_each(|path| owner::check(&self.context, path, Role::Mutex, self.requester))?;
         while let Some(path) = self.paths.get(self.acquired.len()) {
+            self.acquired.last().inspect(|guard| guard.set_provisional(true));
             let (context, path) = (self.context.clone(), path.clone());
             let attempt =
                 OwnedLockAttempt::new(context, path, self.scheme, Role::Mutex, self.requester, self.retry);
@@ -245,6 +247,7 @@ impl Attempt for MultiLockAttempt {
             // The attempt failed, or tries only once and the lock is taken. Then it leaves.
             return outcome;
         }
+        self.acquired.iter().for_each(|guard| guard.set_provisional(false));
         Ok(Guard::of_all(std::mem::take(&mut self.acquired)))
     }
 

@@ -7,6 +7,9 @@
 //!    earlier if somebody listens for its loss.
 //! 3. It declares every node lost when the lease ends or the session ends. This happens on a thread of its own
 //!    ([`Runtime::for_losses`]), because the lease ends also while the worker that renews it is busy.
+//!
+//! A node that a waiting call holds on its way, such as the gate of a semaphore, is [provisional](LeaseKeeper::set_provisional). No
+//! work depends on it, so it outlasts the lease: the call keeps its place as long as the session lives.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -66,7 +69,7 @@ pub(crate) trait Tenant: fmt::Debug + Send + Sync {
 /// The held nodes and the waiters of one session.
 #[derive(Debug, Default)]
 pub(crate) struct LeaseKeeper {
-    held: Mutex<HashMap<usize, Arc<dyn Tenant>>>,
+    held: Mutex<Tenants>,
     waiting: AtomicUsize,
     /// Wakes the keeper when it is no longer idle.
     wake: Notify,
@@ -75,13 +78,20 @@ pub(crate) struct LeaseKeeper {
     reports_losses: AtomicBool,
 }
 
+/// The held nodes, by their [`key`].
+#[derive(Debug, Default)]
+struct Tenants {
+    leased: HashMap<usize, Arc<dyn Tenant>>,
+    provisional: HashMap<usize, Arc<dyn Tenant>>,
+}
+
 impl LeaseKeeper {
     /// Watches over a held node until it is lost or [removed](LeaseKeeper::remove).
     pub(crate) fn hold(&self, tenant: Arc<dyn Tenant>) {
         let first = {
             let mut held = self.held.lock();
-            held.insert(key(&*tenant), tenant.clone());
-            held.len() == 1
+            held.leased.insert(key(&*tenant), tenant.clone());
+            held.leased.len() == 1
         };
         if first {
             self.wake.notify_one();
@@ -96,7 +106,20 @@ impl LeaseKeeper {
 
     /// Forgets a node that has been released or lost.
     pub(crate) fn remove(&self, tenant: &dyn Tenant) {
-        self.held.lock().remove(&key(tenant));
+        let mut held = self.held.lock();
+        if held.leased.remove(&key(tenant)).is_none() {
+            held.provisional.remove(&key(tenant));
+        }
+    }
+
+    /// Sets whether a held node outlasts the lease.
+    pub(crate) fn set_provisional(&self, tenant: &dyn Tenant, is_provisional: bool) {
+        let Tenants { leased, provisional } = &mut *self.held.lock();
+        let (from, to) = if is_provisional { (leased, provisional) } else { (provisional, leased) };
+        to.extend(from.remove_entry(&key(tenant)));
+        if !is_provisional {
+            self.held_again.notify_one();
+        }
     }
 
     /// Renews the lease of a session until the returned guard is dropped. A waiter needs this: its lock may be granted by an
@@ -122,16 +145,22 @@ impl LeaseKeeper {
     }
 
     fn is_idle(&self) -> bool {
-        !self.holds_any() && self.waiting.load(Ordering::Acquire) == 0
+        let held = self.held.lock();
+        held.leased.is_empty() && held.provisional.is_empty() && self.waiting.load(Ordering::Acquire) == 0
     }
 
-    fn holds_any(&self) -> bool {
-        !self.held.lock().is_empty()
+    fn has_leased_nodes(&self) -> bool {
+        !self.held.lock().leased.is_empty()
     }
 
-    /// Declares all held nodes lost, and returns their number.
+    /// Declares the held nodes lost that this loss concerns, and returns their number.
     fn lose_all(&self, loss: Loss) -> usize {
-        let lost = std::mem::take(&mut *self.held.lock());
+        let mut held = self.held.lock();
+        let mut lost = std::mem::take(&mut held.leased);
+        if loss != Loss::LeaseEnded {
+            lost.extend(held.provisional.drain());
+        }
+        drop(held);
         let count = lost.len();
         lost.into_values().for_each(|tenant| tenant.lose(loss));
         count
@@ -143,7 +172,8 @@ impl LeaseKeeper {
             let after = if tenant.has_listener() { WATCH_AFTER_WITH_LISTENER } else { WATCH_AFTER };
             tenant.age() >= after && tenant.begin_watch()
         };
-        self.held.lock().values().filter(needs_watch).cloned().collect()
+        let held = self.held.lock();
+        held.leased.values().chain(held.provisional.values()).filter(needs_watch).cloned().collect()
     }
 }
 
@@ -189,7 +219,7 @@ async fn report_losses(session: Arc<Session>) {
         }
         // A pause follows also if the node was released already, so that a series of short holds wakes this thread only once for
         // each pause.
-        is_idle = !is_idle && !lease_keeper.holds_any();
+        is_idle = !is_idle && !lease_keeper.has_leased_nodes();
     }
     lease_keeper.lose_all(Loss::SessionGone);
 }

@@ -165,7 +165,8 @@ fn a_waiter_acquires_after_an_outage_longer_than_its_lease() {
     proxy.stall(true);
     assert!(eventually(TIMEOUT, || !probe.is_held()), "the lease has ended");
     proxy.stall(false);
-    assert!(eventually(TIMEOUT, || sandbox.children("/sem/locks") != queued), "the waiter queues again");
+    sandbox.await_children("/probe", 0);
+    assert_eq!(sandbox.children("/sem/locks"), queued, "the waiter keeps its place");
     taken.release().wait().unwrap();
     assert!(waiting.wait_for(TIMEOUT).unwrap().unwrap().is_held());
 }

@@ -85,6 +85,18 @@ impl Guard {
         }
     }
 
+    /// Sets whether the guard only keeps the place of a call that still waits. Then it is not lost when the lease ends.
+    pub(crate) fn set_provisional(&self, is_provisional: bool) {
+        for held_node in self.holds().iter().map(|hold| hold.held_node()) {
+            held_node.session().lease_keeper().set_provisional(&**held_node, is_provisional);
+        }
+    }
+
+    /// Returns whether the nodes of a [provisional](Guard::set_provisional) guard still exist, as far as is known.
+    pub(crate) fn keeps_place(&self) -> bool {
+        self.holds().iter().all(|hold| hold.check_state().is_ok() && !hold.held_node().session().is_gone())
+    }
+
     fn of(state: GuardState) -> Guard {
         if state.holds.len() > 1 {
             HeldNode::bind(&state.holds.iter().map(|hold| hold.held_node()).collect::<Vec<_>>());

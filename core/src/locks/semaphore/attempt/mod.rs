@@ -14,7 +14,7 @@
 //!    so no other caller overtakes; a caller whose number is no longer that of the semaphore must not stay there. No permit is
 //!    held while waiting for more. A caller that leaves permits unused meanwhile marks its gate's node, for tries.
 //! 5. If the connection is lost, send a fence over the new one, then look for the uuid. If it is found, the permits are acquired;
-//!    if not, they were not created and never will be: go on at step 2. If the session or the gate is lost, go on at step 1.
+//!    if not, they were not created and never will be: go on at step 2. If the session or the gate's node is gone, go on at step 1.
 //! 6. An attempt that gives up finds out whether its `multi` was applied. It releases its own permits, the others get theirs, and the
 //!    gate is released.
 
@@ -193,7 +193,7 @@ impl PermitAttempt {
     /// Step 1, unless the gate is held already. Returns `false` if the attempt tries only once and must wait for others, or if it got
     /// its permits from the caller that held the gate before.
     async fn enter_gate(&mut self) -> Result<bool> {
-        if self.gate.as_ref().is_some_and(Guard::is_held) {
+        if self.gate.as_ref().is_some_and(Guard::keeps_place) {
             return Ok(true);
         }
         // A lost gate is dropped first: its node may still exist, and the new one would queue behind it.
@@ -208,6 +208,8 @@ impl PermitAttempt {
             },
             Retry::Never => Box::pin(self.try_gate()).await?,
         };
+        // Step 3 checks the gate at the server, so nothing rests on its lease.
+        self.gate.iter().for_each(|gate| gate.set_provisional(true));
         Ok(self.gate.is_some())
     }
 
