@@ -10,6 +10,7 @@ use crate::error::{Error, Result};
 use crate::locks::acquire;
 use crate::locks::guard::Guard;
 use crate::locks::handoff::{LocalQueue, LocalQueues, Waiter};
+use crate::locks::held::hold::HandoffOptions;
 use crate::locks::owner::acquire::OwnedLockAttempt;
 use crate::locks::owner::{
     self,
@@ -211,8 +212,9 @@ impl Mutex {
         self
     }
 
-    fn is_in_local_queue(&self) -> bool {
-        self.handoff > 0 || !self.linger.is_zero()
+    fn handoff_options(&self) -> Option<HandoffOptions> {
+        let options = HandoffOptions { max: self.handoff, linger: self.linger };
+        (options != HandoffOptions::default()).then_some(options)
     }
 
     /// Returns the lock's directory, below the client's chroot.
@@ -255,8 +257,8 @@ impl Mutex {
     pub fn acquire(&self) -> Op<Guard> {
         Op::attempt(|| {
             let (context, path) = self.parts()?;
-            if self.is_in_local_queue() {
-                return Ok(self.acquire_locally(context, path));
+            if let Some(handoff) = self.handoff_options() {
+                return Ok(self.acquire_locally(context, path, handoff));
             }
             Ok(acquire::acquire(&context.clone(), &self.meters, self.attempt(context, path)))
         })
@@ -339,7 +341,7 @@ impl Mutex {
 
     /// Joins the local queue. Starts on the caller's thread, as hand-overs do: tasks of one thread can hand the lock over without
     /// a switch to another thread.
-    fn acquire_locally(&self, context: Arc<Context>, path: ZnodePath) -> Op<Guard> {
+    fn acquire_locally(&self, context: Arc<Context>, path: ZnodePath, handoff: HandoffOptions) -> Op<Guard> {
         let local_queue = self.local_queue.get_or_init(|| {
             let local_queue = context.shared::<LocalQueues>().local_queue(&path, self.scheme);
             Arc::new(ProcessBound::new(local_queue))
@@ -353,9 +355,8 @@ impl Mutex {
                 return Ok(spawned(&runtime, acquiring));
             }
             owner::check(&context, &path, mutex.role, mutex.requester)?;
-            let (waiter, answer) =
-                Waiter::new(mutex.requester, mutex.handoff, mutex.linger, deadline, options, mutex.meters);
-            local_queue.get()?.join(&context, waiter);
+            let (waiter, answer) = Waiter::new(mutex.requester, handoff, options, mutex.meters);
+            local_queue.get()?.join(&context, waiter, deadline);
             Ok(answer)
         })
     }
@@ -365,11 +366,11 @@ impl Mutex {
         context: Arc<Context>,
         path: ZnodePath,
     ) -> impl FnOnce(Retry, CallOptions) -> OwnedLockAttempt + use<> {
-        let (scheme, role, requester, in_local_queue) =
-            (self.scheme, self.role, self.requester, self.is_in_local_queue());
+        let (scheme, role, requester, handoff) =
+            (self.scheme, self.role, self.requester, self.handoff_options());
         move |retry, options| {
             OwnedLockAttempt::new(context, path, scheme, role, requester, retry)
-                .behind_local_queue(in_local_queue)
+                .handoff(handoff)
                 .options(options)
         }
     }

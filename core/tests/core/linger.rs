@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::handoff::requests;
 use crate::support::{Sandbox, TIMEOUT, granted, is_waiting};
-use zkcoord::{Client, ErrorCode, Loss, Mutex};
+use zkcoord::{Client, ErrorCode, Guard, Loss, Mutex};
 use zkcoord_testkit::{Frame, Op as Request, Proxy, eventually, shared};
 
 /// Longer than any test.
@@ -191,4 +191,43 @@ fn an_idle_lock_is_not_granted_without_a_lease_or_a_session() {
     assert!(is_waiting(&mut ours) && theirs.is_held());
     drop(theirs);
     assert!(granted(&mut ours).token() > idle.token);
+}
+
+#[test]
+fn a_deadline_passes_behind_a_holder_that_took_the_idle_lock_with_an_earlier_one() {
+    const SHORT: Duration = Duration::from_millis(200);
+    for handoff in [0, 8] {
+        let idle = Idle::new(LONG);
+        let mutex = idle.mutex.clone().handoff(handoff);
+        let holder = mutex.acquire().timeout(SHORT).wait().unwrap();
+        let outcome = mutex.acquire().timeout(SHORT).wait_for(TIMEOUT).expect("the deadline passes");
+        assert_eq!(outcome.unwrap_err().code(), ErrorCode::Timeout);
+        assert_eq!(holder.token(), idle.token);
+    }
+}
+
+#[test]
+fn the_lock_lingers_as_the_handle_says_that_held_it_last() {
+    let takes: [fn(&Mutex) -> Guard; 2] =
+        [|mutex| mutex.acquire().wait().unwrap(), |mutex| mutex.try_acquire().wait().unwrap().unwrap()];
+    for take in takes {
+        for (linger, handoff) in [(Duration::from_millis(1), 0), (Duration::ZERO, 1)] {
+            let idle = Idle::new(LONG);
+            let guard = take(&idle.client.mutex("/lock").linger(linger).handoff(handoff));
+            assert_eq!(guard.token(), idle.token);
+            drop(guard);
+            idle.assert_released("it lingers as another handle says");
+        }
+    }
+}
+
+#[test]
+fn a_try_that_takes_the_idle_lock_hands_it_over_as_its_handle_says() {
+    let idle = Idle::new(LONG);
+    let mutex = idle.mutex.clone().handoff(1);
+    let holder = mutex.try_acquire().wait().unwrap().unwrap();
+    let mut next = mutex.acquire();
+    assert!(is_waiting(&mut next));
+    drop(holder);
+    assert_eq!(granted(&mut next).token(), idle.token);
 }

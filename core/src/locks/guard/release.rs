@@ -66,9 +66,9 @@ impl Drop for GuardState {
 /// Ends a hold. Returns its node if that is neither shared, nor handed over, nor lost: then the caller must delete it.
 fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
     let (is_first_release, held_node) = (hold.end(), hold.held_node());
-    if let Some((successor, limit)) = hold.successor() {
+    if let Some((successor, options)) = hold.successor() {
         let is_passed_on = match is_first_release {
-            true => successor.clone().hand_over(context, held_node, limit),
+            true => successor.clone().hand_over(context, held_node, options),
             // By the first release. Nobody may hold the lock at the moment, and yet it is not this guard's any more.
             false => held_node.is_current(),
         };

@@ -19,31 +19,49 @@ use crate::context::Context;
 use crate::locks::guard;
 use crate::locks::held::HeldNode;
 use crate::locks::queue::node_name::ContenderName;
+use crate::op::Deadline;
 use crate::runtime::guarded;
 use crate::session::{Loss, REVOCATIONS, Tenant, WatchEvent};
 
 /// The part of a local queue's state that is about lingering. Each node has its own.
 #[derive(Default)]
 pub(super) struct Linger {
-    /// The longest time for which the lock may be idle, as the mutex wishes that the last guard belongs to. 0 if it may not.
-    pub(super) time: Duration,
-    idle_since: Option<Instant>,
+    /// The end of the linger while the lock is idle, by the option of the handle whose guard ended last.
+    idle_until: Option<Instant>,
+    /// The time at which the task looks at that again. So a lock that is taken often does not wake the task each time.
+    next_check: Option<Instant>,
     /// Set once a task looks out for others.
     is_watched: bool,
     /// Set when the lock must not become idle any more, or not at all: others were ahead of this node, and may come again.
     pub(super) is_over: bool,
 }
 
+impl Linger {
+    pub(super) fn is_idle(&self) -> bool {
+        self.idle_until.is_some()
+    }
+}
+
 impl LocalQueue {
-    /// Step 1. Returns whether the lock stays with this client.
-    pub(super) fn keep(self: &Arc<LocalQueue>, context: &Arc<Context>, held_node: &Arc<HeldNode>) -> bool {
+    /// Step 1. Returns whether the lock stays with this client, for `time` at most.
+    pub(super) fn keep(
+        self: &Arc<LocalQueue>,
+        context: &Arc<Context>,
+        held_node: &Arc<HeldNode>,
+        time: Duration,
+    ) -> bool {
         let mut state = self.state.lock();
         let is_wanted = state.linger.is_over || state.waiters.any_waits() || held_node.is_revoke_requested();
-        if state.linger.time.is_zero() || is_wanted || !held_node.is_certain() {
+        if time.is_zero() || is_wanted || !held_node.is_certain() {
             return false;
         }
         state.client = None;
-        state.linger.idle_since = Some(Instant::now());
+        let until = Instant::now() + time;
+        state.linger.idle_until = Some(until);
+        if state.linger.next_check.is_none_or(|next_check| until < next_check) {
+            state.linger.next_check = Some(until);
+            self.became_idle.notify_one();
+        }
         if !std::mem::replace(&mut state.linger.is_watched, true) {
             let client = Arc::downgrade(context);
             let (failing, given, lost) = (self.clone(), client.clone(), held_node.clone());
@@ -57,7 +75,7 @@ impl LocalQueue {
     /// Step 2. Returns the node of the lock if it was idle. The caller must grant it or release it.
     pub(super) fn take_idle(&self) -> Option<Arc<HeldNode>> {
         let mut state = self.state.lock();
-        state.linger.idle_since.take()?;
+        state.linger.idle_until.take()?;
         state.held_node.clone()
     }
 
@@ -77,7 +95,7 @@ impl LocalQueue {
             return;
         }
         state.linger.is_over = true;
-        let was_idle = state.linger.idle_since.take().is_some();
+        let was_idle = state.linger.idle_until.take().is_some();
         drop(state);
         // The session of a client that is gone is being closed, and its nodes go with it.
         if was_idle
@@ -109,14 +127,15 @@ impl LocalQueue {
 
     async fn idle_for_too_long(&self) {
         loop {
-            let rest = {
-                let linger = &self.state.lock().linger;
-                linger.time.saturating_sub(linger.idle_since.map_or(Duration::ZERO, |since| since.elapsed()))
+            let until = {
+                let linger = &mut self.state.lock().linger;
+                linger.next_check = linger.idle_until;
+                linger.idle_until
             };
-            if rest.is_zero() {
+            if until.is_some_and(|until| until <= Instant::now()) {
                 return;
             }
-            tokio::time::sleep(rest).await;
+            until.map_or(Deadline::Never, Deadline::At).run(self.became_idle.notified()).await;
         }
     }
 }

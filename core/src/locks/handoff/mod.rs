@@ -3,7 +3,7 @@
 //!
 //! 1. A task that asks joins the local queue. The first one starts a background task that queues at the server.
 //! 2. That task queues at the server (`queue/`) for all local waiters, so a waiter that gives up does not lose the position of
-//!    the others. If no waiter is left, it leaves the server's queue.
+//!    the others. If no waiter is left, it leaves the server's queue. Each waiter has its own deadline (`timeout.rs`).
 //! 3. When the server grants the lock, the first local waiter gets it.
 //! 4. When its guard ends, the next local waiter gets the lock, without any request. All these guards share one node and one
 //!    token. The lock is not handed over if it was handed over as often as the guard's mutex allows, if another client asked
@@ -13,6 +13,7 @@
 //!    The node of a lost lock is deleted by its session, and step 2 does not wait for that.
 
 mod linger;
+mod timeout;
 mod waiters;
 
 use std::fmt;
@@ -20,21 +21,21 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Instant;
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 
 use crate::context::{Context, PerClient};
 use crate::error::{Error, Result};
 use crate::locks::acquire::{self, Attempt, limit_hold, lock_name};
 use crate::locks::guard::{self, Guard};
 use crate::locks::held::HeldNode;
-use crate::locks::held::hold::Successor;
+use crate::locks::held::hold::{HandoffOptions, Successor};
 use crate::locks::owner::Owners;
 use crate::locks::owner::role::{Requester, Role};
-use crate::locks::queue::LockAttempt;
 use crate::locks::queue::node_name::{Kind, Scheme};
+use crate::locks::queue::{Blocker, LockAttempt};
+use crate::op::Deadline;
 use crate::path::ZnodePath;
 use crate::runtime::guarded;
 use crate::session::Tenant;
@@ -42,7 +43,7 @@ use crate::util::weak_map::WeakMap;
 
 use linger::Linger;
 pub(crate) use waiters::Waiter;
-use waiters::{TimedOut, Waiters};
+use waiters::Waiters;
 
 /// The reason of a timeout while the lock is with this client's local queue.
 pub(crate) const HELD_IN_PROCESS: &str = "held by another task of this client";
@@ -63,7 +64,9 @@ impl LocalQueues {
             path: path.clone(),
             scheme,
             state: Mutex::default(),
-            earlier_timeout: Notify::new(),
+            waiter_left: Notify::new(),
+            left_server: Notify::new(),
+            became_idle: Notify::new(),
             handovers: AtomicU32::new(0),
         })
     }
@@ -74,6 +77,7 @@ impl LocalQueues {
         context: &Arc<Context>,
         path: &ZnodePath,
         scheme: Scheme,
+        handoff: HandoffOptions,
     ) -> Option<Guard> {
         let local_queue = self.0.find(&(path.clone(), scheme))?;
         let held_node = local_queue.take_idle()?;
@@ -81,7 +85,7 @@ impl LocalQueues {
             local_queue.grant_or_release(context, &held_node);
             return None;
         };
-        hold.set_successor(local_queue, 0);
+        hold.set_successor(local_queue, handoff);
         Some(Guard::new(context.clone(), hold))
     }
 
@@ -96,8 +100,12 @@ pub(crate) struct LocalQueue {
     path: ZnodePath,
     scheme: Scheme,
     state: Mutex<State>,
-    /// Notified when a waiter arrives whose deadline is before all others.
-    earlier_timeout: Notify,
+    /// Notified when a waiter has timed out.
+    waiter_left: Notify,
+    /// Notified when this client's node has left the server's queue.
+    left_server: Notify,
+    /// Notified when the lock becomes idle and its linger must be looked at sooner than planned.
+    became_idle: Notify,
     /// The number of hand-overs since the server granted the lock.
     handovers: AtomicU32,
 }
@@ -113,6 +121,8 @@ struct State {
     held_node: Option<Arc<HeldNode>>,
     /// The number of contenders at the server that wait before this client's node, once it is known. 0 while the client has the lock.
     ahead: Option<usize>,
+    /// The contender that this client's node waits for.
+    blocker: Arc<Blocker>,
     linger: Linger,
     /// The last waiters, if all had too many before them. They hear of that once this client's node is gone.
     refused: Vec<(Waiter, Error)>,
@@ -126,15 +136,24 @@ impl State {
 
 impl LocalQueue {
     /// Step 1.
-    pub(crate) fn join(self: &Arc<LocalQueue>, context: &Arc<Context>, waiter: Waiter) {
+    pub(crate) fn join(
+        self: &Arc<LocalQueue>,
+        context: &Arc<Context>,
+        mut waiter: Waiter,
+        deadline: Deadline,
+    ) {
+        let timer;
+        (timer, waiter.timer) = (deadline != Deadline::Never).then(oneshot::channel).unzip();
         let mut state = self.state.lock();
-        let checked = state.ahead.map(|ahead| state.waiters.check(&waiter, ahead, &lock_name(&self.path)));
+        // A lock that is idle is taken without a wait.
+        let ahead = state.ahead.filter(|_| !state.linger.is_idle());
+        let checked = ahead.map(|ahead| state.waiters.check(&waiter, ahead, &lock_name(&self.path)));
         if let Some(Err(error)) = checked {
             drop(state);
             return waiter.fail(error);
         }
         state.client.get_or_insert_with(|| context.clone());
-        let is_first_timeout = state.waiters.push(waiter);
+        let number = state.waiters.push(waiter);
         let had_task = std::mem::replace(&mut state.has_task, true);
         drop(state);
         if let Some(held_node) = self.take_idle() {
@@ -146,8 +165,9 @@ impl LocalQueue {
                 drop(failing.needed_by());
             };
             context.spawn(guarded(Box::pin(self.clone().run()), Box::new(on_panic)));
-        } else if is_first_timeout {
-            self.earlier_timeout.notify_one();
+        }
+        if let Some(timer) = timer.filter(|timer| !timer.is_closed()) {
+            context.spawn(self.clone().time_out(number, deadline, timer));
         }
     }
 
@@ -155,19 +175,12 @@ impl LocalQueue {
     fn grant(self: &Arc<LocalQueue>, context: &Arc<Context>, held_node: &Arc<HeldNode>) -> bool {
         while held_node.is_certain() {
             let Some(hold) = held_node.join() else { return false };
-            let waiter = {
-                let mut state = self.state.lock();
-                let waiter = state.waiters.pop();
-                if let Some(waiter) = &waiter {
-                    state.linger.time = waiter.linger;
-                }
-                waiter
-            };
+            let waiter = self.state.lock().waiters.pop();
             let Some(waiter) = waiter else {
                 hold.end();
                 return false;
             };
-            hold.set_successor(self.clone(), waiter.limit);
+            hold.set_successor(self.clone(), waiter.handoff);
             let guard = Guard::new(context.clone(), hold);
             if let Requester::Owning(owner) = waiter.requester {
                 context.shared::<Owners>().entry(&self.path, owner).record(Role::Mutex, guard.holds());
@@ -214,6 +227,7 @@ impl LocalQueue {
     fn needed_by(&self) -> Option<Arc<Context>> {
         let mut state = self.state.lock();
         (state.held_node, state.ahead, state.linger) = (None, None, Linger::default());
+        self.left_server.notify_waiters();
         state.waiters.remove_cancelled();
         state.has_task = !state.waiters.is_empty();
         if state.has_task {
@@ -231,29 +245,23 @@ impl LocalQueue {
         let local_queue = self.clone();
         let attempt = LockAttempt::new(context.clone(), self.path.clone(), self.scheme, Kind::Mutex);
         let mut attempt = attempt.on_behind(move |ahead| local_queue.stay_behind(ahead));
-        let blocker = attempt.blocker().clone();
-        let last_timed_out = {
+        self.state.lock().blocker = attempt.blocker().clone();
+        {
             let mut acquire = pin!(attempt.acquire());
             loop {
-                let timed_out = tokio::select! {
+                tokio::select! {
                     biased;
+                    () = poll_fn(|cx| self.state.lock().waiters.poll_abandoned(cx)) => break,
                     acquired = &mut acquire => match acquired {
-                        Err(_) if !self.state.lock().refused.is_empty() => break Vec::new(),
+                        Err(_) if !self.state.lock().refused.is_empty() => break,
                         acquired => return acquired,
                     },
-                    () = poll_fn(|cx| self.state.lock().waiters.poll_abandoned(cx)) => Vec::new(),
-                    timed_out = self.next_timed_out() => timed_out,
-                };
-                if self.state.lock().waiters.is_empty() {
-                    break timed_out;
+                    () = self.waiter_left.notified() => {}
                 }
-                self.fail_timed_out(timed_out, &blocker.reason(context));
             }
-        };
-        let reason = blocker.reason(context);
+        }
         // Past the limit, the rest of the cleanup goes on in the background.
         let _result = tokio::time::timeout(acquire::LEAVE_LIMIT, attempt.leave()).await;
-        self.fail_timed_out(last_timed_out, &reason);
         let refused = std::mem::take(&mut self.state.lock().refused);
         fail_refused(refused);
         Ok(None)
@@ -272,13 +280,7 @@ impl LocalQueue {
         // The first waiter has the lock now, so the others have moved up.
         let refused = self.set_ahead(&mut self.state.lock(), 0);
         fail_refused(refused);
-        let mut ended = pin!(held_node.ended());
-        loop {
-            tokio::select! {
-                _ = &mut ended => return,
-                timed_out = self.next_timed_out() => self.fail_timed_out(timed_out, HELD_IN_PROCESS),
-            }
-        }
+        held_node.ended().await;
     }
 
     /// Notes how many contenders wait at the server before this client's node. Removes the waiters that have too many before them,
@@ -312,40 +314,6 @@ impl LocalQueue {
         let waiting = self.state.lock().waiters.take_all();
         waiting.into_iter().for_each(|waiter| waiter.fail(error.clone()));
     }
-
-    fn fail_timed_out(&self, timed_out: Vec<TimedOut>, reason: &str) {
-        for TimedOut { waiter, ahead } in timed_out {
-            waiter.meters.waits.timeout(waiter.start.elapsed());
-            let reason = match ahead {
-                0 => reason.to_owned(),
-                1 => format!("{reason}, 1 waiter ahead"),
-                _ => format!("{reason}, {ahead} waiters ahead"),
-            };
-            waiter.fail(acquire::timed_out(&lock_name(&self.path), &reason));
-        }
-    }
-
-    /// Waits until the deadlines of some waiters have passed, and removes those waiters.
-    async fn next_timed_out(&self) -> Vec<TimedOut> {
-        loop {
-            let next_timeout = self.state.lock().waiters.next_timeout();
-            let next_timeout = async {
-                match next_timeout {
-                    Some(next_timeout) => tokio::time::sleep_until(next_timeout.into()).await,
-                    None => std::future::pending().await,
-                }
-            };
-            tokio::select! {
-                () = next_timeout => {
-                    let timed_out = self.state.lock().waiters.take_timed_out(Instant::now());
-                    if !timed_out.is_empty() {
-                        return timed_out;
-                    }
-                }
-                () = self.earlier_timeout.notified() => {}
-            }
-        }
-    }
 }
 
 fn fail_refused(refused: Vec<(Waiter, Error)>) {
@@ -358,18 +326,18 @@ impl Successor for LocalQueue {
         self: Arc<LocalQueue>,
         context: &Arc<Context>,
         held_node: &Arc<HeldNode>,
-        limit: u32,
+        options: HandoffOptions,
     ) -> bool {
         // Only the holder of the lock gets here, so there is no concurrent update.
         let handovers = self.handovers.load(Ordering::Relaxed);
-        let may_hand_over = handovers < limit && !held_node.is_revoke_requested();
+        let may_hand_over = handovers < options.max && !held_node.is_revoke_requested();
         if may_hand_over {
             self.handovers.store(handovers + 1, Ordering::Relaxed);
         }
         if may_hand_over && self.grant(context, held_node) {
             return true;
         }
-        self.keep(context, held_node)
+        self.keep(context, held_node, options.linger)
     }
 }
 

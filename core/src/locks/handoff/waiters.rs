@@ -3,26 +3,27 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::{self, Poll, ready};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use tokio::sync::oneshot;
 
 use crate::error::{Error, Result};
 use crate::locks::guard::Guard;
+use crate::locks::held::hold::HandoffOptions;
 use crate::locks::owner::role::Requester;
-use crate::op::{Answer, CallOptions, Deadline, OneAcquire};
+use crate::op::{Answer, CallOptions, OneAcquire};
 use crate::stats::Meters;
 
 /// A pending acquire in a local queue.
 pub(crate) struct Waiter {
     pub(super) answer: oneshot::Sender<Result<Guard>>,
     pub(super) requester: Requester,
-    /// The waiter's guard hands the lock over only if it was handed over fewer times than this.
-    pub(super) limit: u32,
-    /// The time for which its mutex may stay with this client after the guard.
-    pub(super) linger: Duration,
+    pub(super) handoff: HandoffOptions,
     pub(super) start: Instant,
-    deadline: Option<Instant>,
+    /// Its number in the order of arrival.
+    number: u64,
+    /// Dropped with the waiter, which ends the wait for its deadline.
+    pub(super) timer: Option<oneshot::Receiver<()>>,
     pub(super) options: CallOptions,
     pub(super) meters: Arc<Meters>,
 }
@@ -31,21 +32,13 @@ impl Waiter {
     /// Returns a waiter that starts now, and the receiver of its answer.
     pub(crate) fn new(
         requester: Requester,
-        limit: u32,
-        linger: Duration,
-        deadline: Deadline,
+        handoff: HandoffOptions,
         options: CallOptions,
         meters: Arc<Meters>,
     ) -> (Waiter, Answer<Guard>) {
         let (answer, receiver) = oneshot::channel();
-        let deadline = match deadline {
-            Deadline::At(instant) => Some(instant),
-            Deadline::Never | Deadline::Once => None,
-        };
-        (
-            Waiter { answer, requester, limit, linger, start: Instant::now(), deadline, options, meters },
-            receiver,
-        )
+        let start = Instant::now();
+        (Waiter { answer, requester, handoff, start, number: 0, timer: None, options, meters }, receiver)
     }
 
     /// Returns its options if they concern the queue.
@@ -61,16 +54,6 @@ impl Waiter {
     pub(super) fn fail(self, error: Error) {
         drop(self.answer.send(Err(error)));
     }
-
-    fn has_timed_out(&self, now: Instant) -> bool {
-        self.deadline.is_some_and(|deadline| deadline <= now)
-    }
-}
-
-/// A waiter whose deadline has passed, and the number of waiters before it.
-pub(super) struct TimedOut {
-    pub(super) waiter: Waiter,
-    pub(super) ahead: usize,
 }
 
 /// The number of waiters below which cancelled ones are not looked for.
@@ -79,8 +62,8 @@ const MIN_PRUNE: usize = 64;
 /// The waiters in order of arrival.
 pub(super) struct Waiters {
     waiting: VecDeque<Waiter>,
-    /// The earliest deadline of a waiter, or an earlier time.
-    next_timeout: Option<Instant>,
+    /// The number of waiters that were added so far.
+    added: u64,
     /// The number of waiters at which cancelled ones are removed.
     prune_at: usize,
     /// `true` if a waiter may have options that concern the queue.
@@ -89,7 +72,7 @@ pub(super) struct Waiters {
 
 impl Default for Waiters {
     fn default() -> Waiters {
-        Waiters { waiting: VecDeque::new(), next_timeout: None, prune_at: MIN_PRUNE, any_options: false }
+        Waiters { waiting: VecDeque::new(), added: 0, prune_at: MIN_PRUNE, any_options: false }
     }
 }
 
@@ -107,23 +90,17 @@ impl Waiters {
         self.waiting.iter().any(|waiter| !waiter.is_cancelled())
     }
 
-    pub(super) fn next_timeout(&self) -> Option<Instant> {
-        self.next_timeout
-    }
-
-    /// Adds a waiter at the end. Returns whether its deadline is before all others.
-    pub(super) fn push(&mut self, waiter: Waiter) -> bool {
+    /// Adds a waiter at the end, and returns its number.
+    pub(super) fn push(&mut self, mut waiter: Waiter) -> u64 {
         if self.waiting.len() >= self.prune_at {
             self.remove_cancelled();
             self.prune_at = MIN_PRUNE.max(2 * self.waiting.len());
         }
-        let is_first =
-            |deadline: &Instant| self.next_timeout.is_none_or(|next_timeout| *deadline < next_timeout);
-        let first = waiter.deadline.filter(is_first);
-        self.next_timeout = first.or(self.next_timeout);
+        self.added += 1;
+        waiter.number = self.added;
         self.any_options |= waiter.queue_options().is_some();
         self.waiting.push_back(waiter);
-        first.is_some()
+        self.added
     }
 
     pub(super) fn pop(&mut self) -> Option<Waiter> {
@@ -168,20 +145,11 @@ impl Waiters {
         self.waiting.retain(|waiter| !waiter.is_cancelled());
     }
 
-    /// Removes the waiters whose deadlines have passed.
-    pub(super) fn take_timed_out(&mut self, now: Instant) -> Vec<TimedOut> {
-        let all = std::mem::take(&mut self.waiting);
-        let (mut timed_out, mut ahead) = (Vec::new(), 0);
-        for waiter in all {
-            if waiter.has_timed_out(now) {
-                timed_out.push(TimedOut { waiter, ahead });
-            } else {
-                ahead += usize::from(!waiter.is_cancelled());
-                self.waiting.push_back(waiter);
-            }
-        }
-        self.next_timeout = self.waiting.iter().filter_map(|waiter| waiter.deadline).min();
-        timed_out
+    /// Removes the waiter with this number. Returns it, and how many others wait before it.
+    pub(super) fn remove(&mut self, number: u64) -> Option<(Waiter, usize)> {
+        let index = self.waiting.binary_search_by_key(&number, |waiter| waiter.number).ok()?;
+        let ahead = self.waiting.range(..index).filter(|waiter| !waiter.is_cancelled()).count();
+        Some((self.waiting.remove(index)?, ahead))
     }
 
     /// Waits until no waiter is left. To watch the first one is enough: when it is cancelled, the next becomes the first.

@@ -18,10 +18,24 @@ use crate::stats::Meters;
 
 pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
 
+/// What may become of a lock at the end of a guard, by the options of the handle that acquired it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct HandoffOptions {
+    /// The lock is handed over only if that was done fewer times in a row.
+    pub(crate) max: u32,
+    /// The time for which the lock may stay with the client if nobody waits for it.
+    pub(crate) linger: Duration,
+}
+
 /// The recipient of a lock that is handed over instead of being released at the server.
 pub(crate) trait Successor: Send + Sync {
-    /// Hands the lock over, unless that was done `limit` times already. Returns whether another task holds it now.
-    fn hand_over(self: Arc<Self>, context: &Arc<Context>, held_node: &Arc<HeldNode>, limit: u32) -> bool;
+    /// Hands the lock over or keeps it, if the options allow that. Returns whether it did.
+    fn hand_over(
+        self: Arc<Self>,
+        context: &Arc<Context>,
+        held_node: &Arc<HeldNode>,
+        options: HandoffOptions,
+    ) -> bool;
 }
 
 /// One guard's hold on a node.
@@ -34,8 +48,8 @@ pub(crate) struct Hold {
     owner: OnceLock<Arc<dyn Any + Send + Sync>>,
     /// The task that gives the lock up when it was held for too long.
     limit: Mutex<Option<AbortHandle>>,
-    /// The next holder within the process, if there may be one, and the limit of consecutive hand-overs.
-    successor: OnceLock<(Arc<dyn Successor>, u32)>,
+    /// The next holder within the process, if there may be one.
+    successor: OnceLock<(Arc<dyn Successor>, HandoffOptions)>,
 }
 
 #[derive(Default)]
@@ -92,14 +106,13 @@ impl Hold {
         before.iter().for_each(AbortHandle::abort);
     }
 
-    /// Sets the successor, which gets the lock when the hold ends, unless it was handed over `limit` times already.
-    pub(crate) fn set_successor(&self, successor: Arc<dyn Successor>, limit: u32) {
-        drop(self.successor.set((successor, limit)));
+    /// Sets the successor, which gets the lock when the hold ends, as far as the options allow.
+    pub(crate) fn set_successor(&self, successor: Arc<dyn Successor>, options: HandoffOptions) {
+        drop(self.successor.set((successor, options)));
     }
 
-    /// Returns the successor and its limit of hand-overs.
-    pub(crate) fn successor(&self) -> Option<(&Arc<dyn Successor>, u32)> {
-        self.successor.get().map(|(successor, limit)| (successor, *limit))
+    pub(crate) fn successor(&self) -> Option<(&Arc<dyn Successor>, HandoffOptions)> {
+        self.successor.get().map(|(successor, options)| (successor, *options))
     }
 
     pub(crate) fn has_ended(&self) -> bool {

@@ -21,6 +21,7 @@ use crate::error::Result;
 use crate::locks::acquire::Attempt;
 use crate::locks::guard::Guard;
 use crate::locks::handoff::{HELD_IN_PROCESS, LocalQueues};
+use crate::locks::held::hold::HandoffOptions;
 use crate::locks::owner;
 use crate::locks::queue::LockAttempt;
 use crate::locks::queue::node_name::Scheme;
@@ -34,8 +35,8 @@ pub(crate) struct OwnedLockAttempt {
     role: Role,
     requester: Requester,
     retry: Retry,
-    /// `true` if the attempt fails while tasks of this client hold the lock by hand-over, or wait for it.
-    behind_local_queue: bool,
+    /// Set if the attempt fails while tasks of this client hold the lock by hand-over, or wait for it.
+    handoff: Option<HandoffOptions>,
     scheme: Scheme,
     attempt: LockAttempt,
     /// Allocated only if needed, which is rare.
@@ -53,24 +54,13 @@ impl OwnedLockAttempt {
         retry: Retry,
     ) -> OwnedLockAttempt {
         let attempt = LockAttempt::new(context.clone(), path.clone(), scheme, role.kind()).retry(retry);
-        let (behind_local_queue, downgrade, turn) = (false, None, None);
-        OwnedLockAttempt {
-            context,
-            path,
-            role,
-            requester,
-            retry,
-            behind_local_queue,
-            scheme,
-            attempt,
-            downgrade,
-            turn,
-        }
+        let (handoff, downgrade, turn) = (None, None, None);
+        OwnedLockAttempt { context, path, role, requester, retry, handoff, scheme, attempt, downgrade, turn }
     }
 
-    /// Sets whether the attempt fails while tasks of this client hold the lock by hand-over, or wait for it (`handoff/`).
-    pub(crate) fn behind_local_queue(mut self, behind_local_queue: bool) -> OwnedLockAttempt {
-        self.behind_local_queue = behind_local_queue;
+    /// Sets the options of a mutex that uses the local queue (`handoff/`).
+    pub(crate) fn handoff(mut self, handoff: Option<HandoffOptions>) -> OwnedLockAttempt {
+        self.handoff = handoff;
         self
     }
 
@@ -81,13 +71,18 @@ impl OwnedLockAttempt {
     }
 
     fn is_behind_local_queue(&self) -> bool {
-        self.behind_local_queue && self.context.shared::<LocalQueues>().is_in_use(&self.path, self.scheme)
+        self.handoff.is_some() && self.context.shared::<LocalQueues>().is_in_use(&self.path, self.scheme)
     }
 
     /// Returns a guard of the lock if this client has kept it since the last release (`handoff/linger.rs`).
     fn take_idle(&self) -> Option<Guard> {
-        let queues = self.behind_local_queue.then(|| self.context.shared::<LocalQueues>())?;
-        let guard = queues.take_idle(&self.context, &self.path, self.scheme)?;
+        let handoff = self.handoff?;
+        let guard = self.context.shared::<LocalQueues>().take_idle(
+            &self.context,
+            &self.path,
+            self.scheme,
+            handoff,
+        )?;
         if let Requester::Owning(owner) = self.requester {
             self.context.shared::<Owners>().entry(&self.path, owner).record(self.role, guard.holds());
         }

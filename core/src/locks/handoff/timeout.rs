@@ -1,0 +1,51 @@
+//! The deadline of a waiter in a local queue.
+//!
+//! Each waiter has its own, which passes whatever the queue does meanwhile. A grant goes straight from the guard that ends to the
+//! waiter's caller, and only ends this wait.
+
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+
+use super::{HELD_IN_PROCESS, LocalQueue};
+use crate::locks::acquire::{self, LEAVE_LIMIT, lock_name};
+use crate::op::Deadline;
+
+impl LocalQueue {
+    /// Fails the waiter with this number at its deadline, unless it has left the queue by then, which closes `timer`.
+    pub(super) async fn time_out(
+        self: Arc<LocalQueue>,
+        number: u64,
+        deadline: Deadline,
+        mut timer: oneshot::Sender<()>,
+    ) {
+        if deadline.run(timer.closed()).await.is_some() {
+            return;
+        }
+        let left_server = self.left_server.notified();
+        let (waiter, ahead, reason, takes_node_along) = {
+            let mut state = self.state.lock();
+            let Some((waiter, ahead)) = state.waiters.remove(number) else { return };
+            let reason = match (&state.held_node, &state.client) {
+                (None, Some(context)) => state.blocker.reason(context),
+                _ => HELD_IN_PROCESS.to_owned(),
+            };
+            (waiter, ahead, reason, state.held_node.is_none() && !state.waiters.any_waits())
+        };
+        self.waiter_left.notify_one();
+        if waiter.is_cancelled() {
+            return;
+        }
+        waiter.meters.waits.timeout(waiter.start.elapsed());
+        if takes_node_along {
+            // Past the limit, the rest of the cleanup goes on in the background.
+            let _in_time = tokio::time::timeout(LEAVE_LIMIT, left_server).await;
+        }
+        let reason = match ahead {
+            0 => reason,
+            1 => format!("{reason}, 1 waiter ahead"),
+            _ => format!("{reason}, {ahead} waiters ahead"),
+        };
+        waiter.fail(acquire::timed_out(&lock_name(&self.path), &reason));
+    }
+}
