@@ -138,6 +138,21 @@ fn a_waiter_whose_node_cannot_be_checked_gets_the_lock() {
 }
 
 #[test]
+fn a_waiter_that_may_not_read_the_node_ahead_gets_the_lock() {
+    const ALL_BUT_READ: i32 = 0b11110;
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let holder = sandbox.client().mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
+    sandbox.observer.set_permissions(&sandbox.path(holder.node()), ALL_BUT_READ).unwrap();
+    let mut waiters = start_waiting(&sandbox.client_through(&proxy).mutex("/lock"), 1);
+    let is_refused = |frame: &kit::Frame| frame.is_reply(kit::Op::GetData) && frame.error != 0;
+    assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(is_refused)));
+    assert!(is_waiting(&mut waiters[0]));
+    holder.release().wait().unwrap();
+    assert_only_holder(&sandbox, &granted(&mut waiters[0]));
+}
+
+#[test]
 fn a_waiter_notices_the_deletion_of_its_node_while_it_waits() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();

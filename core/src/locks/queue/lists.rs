@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::{Interruption, LockAttempt, View};
-use crate::session::{Fault, Names, Refusal, Session};
+use crate::path::name_of;
+use crate::session::{Fault, Link, Names, Refusal, Session};
 
 impl LockAttempt {
     /// Lists the directory now, on a server that knows of all that this session sent over earlier connections.
@@ -30,6 +31,19 @@ impl LockAttempt {
             session.confirm().await.map_err(|_| Interruption::Requeue)?;
         }
         self.list(session).await
+    }
+
+    /// Waits until the directory changes, unless one of these nodes is gone already. For nodes that this client may not read, and
+    /// so cannot watch.
+    pub(super) async fn await_change(&self, link: &Link, nodes: [&str; 2]) -> Result<(), Fault> {
+        let (names, mut watch) = link.watch_children(self.directory.as_str()).await?;
+        let exists = |node: &str| names.iter().any(|name| name == name_of(node));
+        let must_wait = nodes.into_iter().all(exists);
+        drop(names);
+        if must_wait {
+            watch.wait().await;
+        }
+        Ok(())
     }
 
     /// Returns what a failed list means for the attempt.

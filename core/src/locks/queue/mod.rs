@@ -15,6 +15,7 @@
 //!    (`locks/seats.rs`). If that takes long, watch the own node meanwhile, unless many are ahead. If the node before goes in another
 //!    way, list the directory and go on at step 4. Behind another client's node, watch the nearest predecessor and, since there is time
 //!    now, the own node. If the predecessor waits too, and is the node of another client, watch the contender ahead of it as well.
+//!    If an ACL hides the predecessor or the own node, watch the directory instead, and list it after each change.
 //! 6. Wait for an event:
 //!    - The contender ahead of the predecessor is deleted. Most often the predecessor holds the lock now, so that its deletion will
 //!      be enough. A look at the few nodes that may still be ahead shows it (`gap.rs`). If it does not, list the directory and go on
@@ -53,7 +54,9 @@ use crate::locks::held::HeldNode;
 use crate::locks::seats::{Errand, News};
 use crate::op::{CallOptions, Retry};
 use crate::path::{ZnodePath, name_of};
-use crate::session::{Created, Fault, Grouping, Look, Names, Session, Tenant, WatchEvent, watch_over};
+use crate::session::{
+    Created, Fault, Grouping, Look, Names, Refusal, Session, Tenant, WatchEvent, watch_over,
+};
 
 pub(crate) use blocker::{Blocker, NOT_CONNECTED, identity, is_connected};
 use gap::Gap;
@@ -304,8 +307,8 @@ impl LockAttempt {
         watches: &mut Watches,
         look: Option<Arc<Look>>,
     ) -> Result<Turn, Interruption> {
-        if !Box::pin(self.watch(session, own, ahead, watches, look)).await? {
-            return Ok(Turn::Reconnected);
+        if let Some(turn) = Box::pin(self.watch(session, own, ahead, watches, look)).await? {
+            return Ok(turn);
         }
         loop {
             let Some((node, event)) = watches.event().await else { return Ok(Turn::Unclear) };
@@ -328,26 +331,37 @@ impl LockAttempt {
         }
     }
 
-    /// Step 5. Returns `false` if the connection was lost.
+    /// Step 5. Returns the end of the wait if there are no watches to wait for.
     async fn watch(
         &self,
         session: &Arc<Session>,
         own: &Created,
-        ahead: Box<Ahead>,
+        mut ahead: Box<Ahead>,
         watches: &mut Watches,
-        _look: Option<Arc<Look>>,
-    ) -> Result<bool, Interruption> {
-        let _turn = session.turn_to_watch().await;
+        look: Option<Arc<Look>>,
+    ) -> Result<Option<Turn>, Interruption> {
+        let turn = session.turn_to_watch().await;
         let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
-        match watches.watch(&link, &own.path, *ahead).await {
-            Ok(identity) => identity.into_iter().for_each(|identity| self.blocker.set_identity(identity)),
-            Err(Fault::Unknown) => {
-                session.wait_reconnect(&link).await;
-                return Ok(false);
+        let watched = watches.watch(&link, &own.path, &mut ahead).await;
+        drop((turn, look));
+        let fault = match watched {
+            Ok(identity) => {
+                identity.into_iter().for_each(|identity| self.blocker.set_identity(identity));
+                return Ok(None);
             }
-            Err(fault) => return Err(self.interruption(fault)),
+            Err(Fault::Refused(Refusal::NotAuthorized)) => {
+                match self.await_change(&link, [&own.path, &ahead.predecessor]).await {
+                    Ok(()) => return Ok(Some(Turn::Unclear)),
+                    Err(fault) => fault,
+                }
+            }
+            Err(fault) => fault,
+        };
+        if let Fault::Unknown = fault {
+            session.wait_reconnect(&link).await;
+            return Ok(Some(Turn::Reconnected));
         }
-        Ok(true)
+        Err(self.interruption(fault))
     }
 
     fn grant(&mut self, session: &Arc<Session>, own: &Created, watches: Watches) -> Guard {

@@ -9,7 +9,7 @@ use super::watches::Watches;
 use super::{Interruption, LockAttempt};
 use crate::locks::seats::{FAR, LOOK_EVERY, News, Row, Seat, Seats, Told, WATCH_AFTER};
 use crate::path::name_of;
-use crate::session::{Created, Fault, Session, WatchEvent};
+use crate::session::{Created, Fault, Refusal, Session, WatchEvent};
 
 impl LockAttempt {
     /// Returns the seats of this client in the lock's directory. `None` if the attempt takes none: if it is not for a mutex, or
@@ -101,12 +101,17 @@ impl LockAttempt {
         own: &Created,
         watches: &mut Watches,
     ) -> Result<(), Interruption> {
-        let _turn = session.turn_to_watch().await;
+        let turn = session.turn_to_watch().await;
         loop {
             let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
             match watches.watch_own(&link, &own.path).await {
                 Ok(()) => return Ok(()),
                 Err(Fault::Unknown) => session.wait_reconnect(&link).await,
+                // The release ahead tells the attempt, or lets it look for itself, without a watch too.
+                Err(Fault::Refused(Refusal::NotAuthorized)) => {
+                    drop(turn);
+                    return std::future::pending().await;
+                }
                 Err(fault) => return Err(self.interruption(fault)),
             }
         }

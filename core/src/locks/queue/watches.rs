@@ -72,11 +72,11 @@ impl Watches {
         &mut self,
         link: &Link,
         own: &str,
-        Ahead { predecessor, second, gap }: Ahead,
+        Ahead { predecessor, second, gap }: &mut Ahead,
     ) -> Result<Option<Arc<str>>, Fault> {
         // The end of an earlier connection is no event of this one.
         let own_watch = self.own.take().filter(|watch| !watch.has_ended());
-        let path = predecessor;
+        let (path, gap) = (predecessor.clone(), gap.take());
         let known = self.ahead.take().filter(|ahead| ahead.path == path);
         let known = known.and_then(|ahead| ahead.predecessor).filter(|watch| !watch.has_ended());
         let watch_own = async {
