@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::certificates::Certificates;
 use crate::keeper::Keeper;
+use crate::network::Network;
 use crate::zookeeper::Node;
 use crate::{Error, ZooKeeper, install, ports};
 
@@ -15,6 +16,8 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 #[must_use]
 pub struct Builder {
     nodes: usize,
+    observers: usize,
+    partitionable: bool,
     tick_time: Duration,
     properties: Vec<(String, String)>,
     java_options: Vec<String>,
@@ -25,6 +28,18 @@ impl Builder {
     /// Sets the number of servers: 1 (standalone, the default) or more (a quorum).
     pub fn nodes(mut self, nodes: usize) -> Self {
         self.nodes = nodes;
+        self
+    }
+
+    /// Makes so many of the nodes, the last ones, observers: they serve clients, and do not vote.
+    pub fn observers(mut self, observers: usize) -> Self {
+        self.observers = observers;
+        self
+    }
+
+    /// Leads the links between the servers through relays, so that a test can [partition](ZooKeeper::partition) them.
+    pub fn partitionable(mut self) -> Self {
+        self.partitionable = true;
         self
     }
 
@@ -76,8 +91,13 @@ impl Builder {
             true => Some(Certificates::create(&keeper.folder().join("tls"))?),
             false => None,
         };
-        let mut nodes = Vec::new();
+        let (mut nodes, mut network) = (Vec::new(), Network::default());
         for node in 0..self.nodes {
+            // The ports by which this node knows the others.
+            let mut all = all.clone();
+            for other in (0..self.nodes).filter(|other| self.partitionable && *other != node) {
+                all[other].quorum = network.relay(node, other, all[other].quorum)?;
+            }
             let config = keeper.folder().join(format!("{node}.cfg"));
             let data = keeper.folder().join(format!("{node}.data"));
             fs::create_dir(&data)?;
@@ -86,7 +106,7 @@ impl Builder {
             let arguments = install::arguments(&config, self.nodes > 1, self.tls, &self.java_options)?;
             nodes.push(Node::new(all[node].client, all[node].secure, arguments));
         }
-        let zookeeper = ZooKeeper::new(keeper, nodes, certificates)?;
+        let zookeeper = ZooKeeper::new(keeper, nodes, network, certificates)?;
         for node in 0..self.nodes {
             zookeeper.start_node(node)?;
         }
@@ -109,7 +129,8 @@ impl Builder {
         ];
         if all.len() > 1 {
             for (number, ports) in (1..).zip(all) {
-                lines.push(format!("server.{number}=127.0.0.1:{}:{}", ports.quorum, ports.election));
+                let role = if number + self.observers > all.len() { ":observer" } else { "" };
+                lines.push(format!("server.{number}=127.0.0.1:{}:{}{role}", ports.quorum, ports.election));
             }
         }
         if let Some(certificates) = tls {
@@ -126,6 +147,8 @@ impl Default for Builder {
     fn default() -> Self {
         Self {
             nodes: 1,
+            observers: 0,
+            partitionable: false,
             tick_time: Duration::from_millis(250),
             properties: Vec::new(),
             java_options: Vec::new(),
@@ -135,6 +158,7 @@ impl Default for Builder {
 }
 
 /// The ports of a node.
+#[derive(Clone)]
 struct Ports {
     client: u16,
     secure: u16,

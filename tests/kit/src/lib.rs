@@ -1,6 +1,6 @@
 //! The test kit of zkcoord: servers, faults and an observer for tests of the library's behaviour under faults.
 //!
-//! * [`ZooKeeper`] starts real servers, one or three, and kills, pauses and restarts them.
+//! * [`ZooKeeper`] starts real servers, one or several, and kills, pauses, restarts and partitions them.
 //! * [`Proxy`] is placed between a client and a server and loses, delays or holds chosen messages.
 //! * [`HostileServer`] is placed like a proxy and forges one answer.
 //! * [`Observer`] reads the server's data through its own small client, so that a test does not depend on the code under
@@ -14,6 +14,7 @@ mod error;
 mod hostile;
 mod install;
 mod keeper;
+mod network;
 mod observer;
 mod ports;
 mod proxy;
@@ -24,6 +25,7 @@ pub use builder::Builder;
 pub use certificates::Certificates;
 pub use error::Error;
 pub use hostile::HostileServer;
+pub use network::Partition;
 pub use observer::Observer;
 pub use proxy::{Direction, Frame, Imitation, Op, Proxy, Rule};
 pub use wire::Stat;

@@ -7,7 +7,8 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::keeper::Keeper;
-use crate::{Builder, Certificates, Error, Imitation, Proxy, eventually, install, wire};
+use crate::network::Network;
+use crate::{Builder, Certificates, Error, Imitation, Partition, Proxy, eventually, install, wire};
 
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -22,6 +23,7 @@ pub struct ZooKeeper {
     /// Placed in front of the nodes if `ZOOKEEPER_IMITATION` is set.
     imitations: Vec<Proxy>,
     inner: Mutex<Inner>,
+    network: Network,
 }
 
 struct Inner {
@@ -64,6 +66,7 @@ impl ZooKeeper {
     pub(crate) fn new(
         keeper: Keeper,
         nodes: Vec<Node>,
+        network: Network,
         certificates: Option<Certificates>,
     ) -> Result<Self, Error> {
         let ports: Vec<_> = nodes.iter().map(|node| node.client_port).collect();
@@ -73,7 +76,7 @@ impl ZooKeeper {
         };
         let secure_ports = nodes.iter().map(|node| node.secure_port).collect();
         let inner = Mutex::new(Inner { keeper, nodes });
-        Ok(Self { ports, secure_ports, certificates, imitations, inner })
+        Ok(Self { ports, secure_ports, certificates, imitations, inner, network })
     }
 
     /// Returns the number of nodes, running or not.
@@ -181,6 +184,17 @@ impl ZooKeeper {
         Ok(())
     }
 
+    /// Cuts the links between these nodes and all others, of [partitionable](Builder::partitionable) servers. Clients still reach
+    /// every node.
+    pub fn partition(&self, nodes: &[usize], how: Partition) -> Result<(), Error> {
+        self.network.partition(nodes, how)
+    }
+
+    /// Ends all partitions. Does not wait until the nodes serve clients again; see [`ZooKeeper::wait_ready`].
+    pub fn heal(&self) {
+        self.network.heal();
+    }
+
     /// Returns the leader (a standalone server is its own leader). Waits for an election that is under way. Nodes that are
     /// down or paused do not count.
     pub fn leader(&self) -> Result<usize, Error> {
@@ -232,7 +246,7 @@ impl ZooKeeper {
         wire::end_session(&hosts, session_id, &wire::password_of(session_id))
     }
 
-    /// Returns a node's `Mode` (leader, follower, standalone), or `None` while it does not serve clients.
+    /// Returns a node's `Mode` (leader, follower, observer, standalone), or `None` while it does not serve clients.
     #[must_use]
     pub fn mode(&self, node: usize) -> Option<String> {
         self.status(node, "Mode: ")
