@@ -22,6 +22,8 @@ mod linearizability;
 mod locks;
 mod lost_guards;
 mod miss_guard;
+mod partition;
+mod places;
 mod quorum;
 mod reconnect;
 mod striped_counter;
