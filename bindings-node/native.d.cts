@@ -136,6 +136,8 @@ export declare class Guard {
   get isLost(): Outcome<boolean>
   /** Core's `Guard::on_lost`, with the message of the error. */
   onLost(listener: number): Outcome<void>
+  /** Core's `Guard::loss_handler`. */
+  lossHandler(): LossHandler
   /** Core's `Guard::is_revoke_requested`. */
   get revokeRequested(): Outcome<boolean>
   /** Core's `Guard::on_revoke`. */
@@ -166,6 +168,12 @@ export declare class LoadTurn {
   report(found: boolean, timeout?: number | undefined | null): Pending<void>
   /** Passes the turn on without a verdict. Can be called again. */
   giveOn(): void
+}
+
+/** The core's `LossHandler`. */
+export declare class LossHandler {
+  /** Lets the nodes of the lost lock go. Can be called again. */
+  end(): void
 }
 
 /** Stops lookups of keys that do not exist. */

@@ -18,13 +18,13 @@ native.openQueue((events) => {
 /**
  * Registers a listener until {@link unlisten}. It must not throw, because other events wait behind it.
  *
- * @returns its number, for the addon
+ * @returns its number, for the addon; never 0
  *
  * @internal
  */
 export function listen(listener: Listener): number {
   do latest = (latest + 1) >>> 0
-  while (listeners.has(latest))
+  while (latest === 0 || listeners.has(latest))
   listeners.set(latest, listener)
   return latest
 }

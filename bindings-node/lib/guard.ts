@@ -1,6 +1,6 @@
 // A held lock.
 
-import type { Guard as NativeGuard, Pending } from '../native.cjs'
+import type { LossHandler, Guard as NativeGuard, Pending } from '../native.cjs'
 import * as check from './arguments.js'
 import { AcquireTimeoutError, LockLostError } from './error.js'
 import { listen, unlisten } from './events.js'
@@ -46,7 +46,8 @@ export class Guard {
   readonly node: string
 
   /**
-   * Aborts with a {@link LockLostError} when the lock is lost. Does not abort when it is released.
+   * Aborts with a {@link LockLostError} when the lock is lost. Does not abort when it is released. A lock that is lost while its
+   * session lives goes to the next client when the signal's listeners have returned, or after 3/8 of the session timeout.
    *
    * @example
    * ```ts
@@ -75,7 +76,7 @@ export class Guard {
     this.token = native.token
     this.node = native.node
     Object.defineProperty(this, 'signal', Guard.#signal)
-    this.#hold = { node: this.node, loss: '', listeners: undefined, listener: 0 }
+    this.#hold = { node: this.node, loss: '', listeners: undefined, listener: 0, handler: undefined }
     this.#hold.listener = listen(toListeners(this.#hold))
     unwrap(native.onLost(this.#hold.listener))
     forgotten.register(this, this.#hold, this)
@@ -86,6 +87,7 @@ export class Guard {
     if (this.#listeners) return this.#listeners
     const loss = new AbortController()
     if (this.#hold.loss) loss.abort(new LockLostError(this.#hold.loss))
+    else if (this.#hold.listener) this.#hold.handler = this.#native.lossHandler()
     guards.set(loss.signal, this)
     this.#listeners = { loss, revoke: [] }
     this.#hold.listeners = new WeakRef(this.#listeners)
@@ -261,7 +263,7 @@ export class Guard {
    */
   unwatch(): void {
     forgotten.unregister(this)
-    unlisten(this.#hold.listener)
+    stopListening(this.#hold)
   }
 
   /**
@@ -295,8 +297,16 @@ interface Hold {
   /** The message of the loss; empty if there was none. */
   loss: string
   listeners: WeakRef<GuardListeners> | undefined
-  /** The number under which the guard's events arrive. */
+  /** The number under which the guard's events arrive; 0 when they have ended. */
   listener: number
+  /** Keeps the node of a lost lock until the listeners of the signal have run. A guard whose signal was never read has none. */
+  handler: LossHandler | undefined
+}
+
+function stopListening(hold: Hold): void {
+  unlisten(hold.listener)
+  hold.listener = 0
+  hold.handler?.end()
 }
 
 /**
@@ -307,8 +317,8 @@ function toListeners(hold: Hold): (text: string) => void {
   return (loss) => {
     if (loss) {
       hold.loss = loss
-      unlisten(hold.listener)
       hold.listeners?.deref()?.loss.abort(new LockLostError(loss))
+      stopListening(hold)
     } else {
       const listener = hold.listeners?.deref()?.revoke.shift()
       // An exception of the listener is uncaught, and does not stop other events.
@@ -324,11 +334,11 @@ function writeOptions(options: WriteOptions | undefined) {
 }
 
 /** Warns of guards that are garbage collected while they hold their lock. The addon releases the lock. */
-const forgotten = new FinalizationRegistry<Hold>(({ node, loss, listener }) => {
-  unlisten(listener)
-  if (loss) return
+const forgotten = new FinalizationRegistry<Hold>((hold) => {
+  stopListening(hold)
+  if (hold.loss) return
   const message =
-    `The guard of the lock ${node} was garbage collected before it was released, so its lock was released. ` +
+    `The guard of the lock ${hold.node} was garbage collected before it was released, so its lock was released. ` +
     'Call its release() method, or declare it with `await using`.'
   process.emitWarning(message, { type: 'ZkcoordWarning', code: 'ZKCOORD_GUARD_FORGOTTEN' })
 })

@@ -24,6 +24,19 @@ pub struct NodeToken {
 #[napi]
 pub struct Guard(Holder);
 
+/// The core's `LossHandler`.
+#[napi]
+pub struct LossHandler(Option<zkcoord::LossHandler>);
+
+#[napi]
+impl LossHandler {
+    /// Lets the nodes of the lost lock go. Can be called again.
+    #[napi]
+    pub fn end(&mut self) {
+        self.0 = None;
+    }
+}
+
 /// The owner of the core's guard.
 enum Holder {
     Lock(zkcoord::Guard),
@@ -104,6 +117,12 @@ impl Guard {
         let (listener, node) = (Listener::new(env, listener)?, self.0.node().to_owned());
         let notify = move |loss| _ = listener.notify(with_js_option(&format!("lock {node}: {loss}")));
         Ok(Outcome(self.0.on_lost(notify)))
+    }
+
+    /// Core's `Guard::loss_handler`.
+    #[napi(catch_unwind)]
+    pub fn loss_handler(&self) -> LossHandler {
+        LossHandler(self.0.loss_handler().ok())
     }
 
     /// Core's `Guard::is_revoke_requested`.

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { type Guard, LockLostError } from 'zkcoord'
@@ -194,4 +195,22 @@ scenario('a signal that is first read after the loss has aborted, and a copy has
   assert(lost.signal.reason instanceof LockLostError, String(lost.signal.reason))
   assert.equal({ ...next }.signal, next.signal)
   assert.equal(next.signal.aborted, false)
+})
+
+scenario('the node of a lost lock stays until the listeners of its signal have returned', async (context) => {
+  const rival = `
+    const client = await (await import('${import.meta.resolve('zkcoord')}')).connect('${context.hosts}')
+    const guard = await client.mutex('/lock').tryAcquire()
+    console.log(guard ? 'granted' : 'taken')
+    await client.close()`
+  // The node stays for 3/8 of the session timeout at most.
+  const guard = await (await context.client({ sessionTimeout: 60_000 })).mutex('/lock').acquire()
+  let meanwhile = ''
+  guard.signal.addEventListener('abort', () => {
+    meanwhile = execFileSync(process.execPath, ['--input-type=module', '--eval', rival], { encoding: 'utf8' })
+  })
+  guard.maxHold(1)
+  await aborted(guard.signal)
+  assert.equal(meanwhile.trim(), 'taken')
+  await eventually(async () => (await context.children('/lock')).length === 0, 'the node is deleted')
 })

@@ -16,6 +16,12 @@ pub(crate) struct Guard {
     core: Core,
 }
 
+/// Keeps the nodes of a lost lock for a callback in an event loop, until it is dropped.
+#[pyclass(frozen)]
+pub(crate) struct LossHandler {
+    _core: zkcoord::LossHandler,
+}
+
 /// The seconds for which the lock may be held, the number of callers that may wait already, and a function that gets the position in
 /// the queue.
 pub(crate) type Options = (Option<f64>, Option<usize>, Option<Py<PyAny>>);
@@ -109,6 +115,10 @@ impl Guard {
     /// Calls `callback()` once if the lock is lost.
     fn on_lost(&self, py: Python<'_>, callback: Py<PyAny>) -> PyResult<()> {
         self.core.on_lost(move |_| callback::call(&callback, ())).or_raise(py)
+    }
+
+    fn loss_handler(&self, py: Python<'_>) -> PyResult<LossHandler> {
+        Ok(LossHandler { _core: self.core.loss_handler().or_raise(py)? })
     }
 
     /// Calls `callback()` once if another client asks for the lock.

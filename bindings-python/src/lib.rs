@@ -51,6 +51,7 @@ fn add_classes(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<election::Election>()?;
     module.add_class::<election::LeaderWatch>()?;
     module.add_class::<guard::Guard>()?;
+    module.add_class::<guard::LossHandler>()?;
     module.add_class::<miss_guard::LoadTurn>()?;
     module.add_class::<miss_guard::MissGuard>()?;
     module.add_class::<multi_mutex::MultiMutex>()?;

@@ -221,3 +221,25 @@ async def test_a_listener_is_called_although_its_lost_guard_is_not_used_any_more
     del guard
     async with asyncio.timeout(TIMEOUT):
         await called.wait()
+
+
+async def test_the_node_of_a_lost_lock_stays_until_the_callback_in_the_loop_has_returned(
+    sandbox: Sandbox,
+) -> None:
+    # The node stays for 3/8 of the session timeout at most.
+    async with aio.connect(sandbox.hosts, session_timeout=60) as client:
+        with zkcoord.connect(sandbox.hosts) as rival:
+            guard = await client.mutex("/lock").acquire()
+            granted: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
+
+            def stop_work() -> None:
+                try:
+                    rival.mutex("/lock").acquire(timeout=0.5).release()
+                    granted.set_result(True)
+                except zkcoord.AcquireTimeout:
+                    granted.set_result(False)
+
+            guard.on_lost(stop_work)
+            guard.max_hold(0.001)
+            assert not await asyncio.wait_for(granted, TIMEOUT)
+            await await_children(sandbox, "/lock", 0)

@@ -49,14 +49,18 @@ async def result_of(operation: _zkcoord.Op[_T]) -> _T:
 
 
 class LossListener:
-    """Calls ``fn()`` in the running loop when ``operation`` succeeds, unless the listener is stopped before."""
+    """Calls ``fn()`` in the running loop when the lock is lost, unless the listener is stopped before.
 
-    def __init__(self, operation: _zkcoord.Op[None], fn: Callable[[], object]) -> None:
-        self._operation = operation
-        self._fn: Callable[[], object] | None = fn
+    The node of the lost lock stays until then, as it does for a callback on a thread.
+    """
+
+    def __init__(self, guard: _zkcoord.Guard, fn: Callable[[], object]) -> None:
         self._completions = _loop_completions()
+        self._handler: _zkcoord.LossHandler | None = guard.loss_handler()
+        self._operation = guard.wait_lost(None)
+        self._fn: Callable[[], object] | None = fn
         done = asyncio.get_running_loop().create_future()
-        self._number = self._completions.start(operation, done)
+        self._number = self._completions.start(self._operation, done)
         done.add_done_callback(self._on_done)
 
     def _on_done(self, _: asyncio.Future[None]) -> None:
@@ -66,11 +70,14 @@ class LossListener:
             self._operation.result()
         except ZkcoordError:
             return
-        fn()
+        else:
+            fn()
+        finally:
+            self._handler = None
 
     def stop(self) -> None:
         """Makes no call from now on."""
-        self._fn = None
+        self._fn = self._handler = None
         self._completions.forget(self._number)
         self._operation.abandon()
 

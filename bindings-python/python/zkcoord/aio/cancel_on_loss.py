@@ -34,7 +34,7 @@ class CancelOnLoss:
         self._native.check()
         self._task = current_task()
         self._cancelled_before = self._task.cancelling()
-        self._listener = LossListener(self._native.wait_lost(None), self._cancel)
+        self._listener = LossListener(self._native, self._cancel)
 
     def _cancel(self) -> None:
         self._has_cancelled = True

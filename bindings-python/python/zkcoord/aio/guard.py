@@ -75,7 +75,7 @@ class Guard(GuardOperations):
         _arguments.callback("fn", fn)
         if not self._released or self._native.is_lost():
             listener = self._listeners.add(fn)
-            self._loss_listeners.append(LossListener(self._native.wait_lost(None), listener))
+            self._loss_listeners.append(LossListener(self._native, listener))
 
     def on_revoke(self, fn: Callable[[], object]) -> None:
         """Calls ``fn()`` once if another client asks for the lock. Otherwise as :meth:`on_lost`.
