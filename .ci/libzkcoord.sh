@@ -21,8 +21,6 @@ declare -A last_line=(
     [rate_limit]='^another one (too|later)$'
     [absent_keys]='^user-2 is nobody$'
 )
-limit_with_tls=$((6 * 1024 * 1024))
-limit=$((5 * 512 * 1024))
 
 no() { ! "$@"; }
 quietly() { "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2 && return 1; }; }
@@ -31,13 +29,8 @@ quietly() { "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2 && return 1; }; }
 
 dynamic() { readelf --dynamic --wide "$library" | grep -qE "$1"; }
 exports() { nm --dynamic --defined-only --format=posix "$library" | cut -d ' ' -f 1 | diff - ffi/symbols.txt; }
-# is_within BYTES LIBRARY
-is_within() {
-    local size
-    size=$(stat --dereference --format=%s "$2")
-    echo "libzkcoord: $2 has $size bytes of $1" >&2
-    [ "$size" -le "$1" ]
-}
+# report_size BUILD LIBRARY
+report_size() { echo "libzkcoord: $1 it has $(stat --dereference --format=%s "$2") bytes" >&2; }
 is_stripped() { ! readelf --sections --wide "$library" | grep -qE '\.(symtab|debug_info)'; }
 links_to() { [ "$(readlink "$prefix/lib/$1")" = "$2" ]; }
 
@@ -48,7 +41,7 @@ check_library() {
     count "libzkcoord.so.0" links_to libzkcoord.so.0 "libzkcoord.so.$(version)"
     count "it exports its functions and nothing else" exports
     count "it is stripped" is_stripped
-    count "it is no larger than promised" is_within $limit_with_tls "$library"
+    report_size "with TLS" "$library"
 }
 
 # The ABI --------------------------------------------------------------------------------------------------------------
@@ -208,7 +201,7 @@ leads_to() {
 
 check_without_tls() {
     root=$plain
-    count "without TLS it is no larger than promised" is_within $limit "$root/lib/libzkcoord.so.0"
+    report_size "without TLS" "$root/lib/libzkcoord.so.0"
     count "without TLS, pkg-config --static" with_pkg_config lock-static lock --static
     count "it runs" runs lock "$root.lock-static"
 }

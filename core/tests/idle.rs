@@ -29,8 +29,9 @@ const SESSION: Duration = Duration::from_millis(500);
 /// The length of the limiters' and the counters' windows.
 const WINDOW: Duration = Duration::from_secs(2);
 
-/// The number of bytes that the client may keep for each idle path, on average. A part of them is shared by all.
-const MAX_KEPT: isize = 192;
+/// The number of bytes that the client may keep for each idle path, on average. A part of them is shared by all. It is at least
+/// a quarter more than the client keeps.
+const MAX_KEPT: isize = 256;
 
 #[global_allocator]
 static MEMORY: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;

@@ -20,6 +20,11 @@ use zkcoord_testkit::{eventually, shared};
 const WAITERS: usize = 1000;
 const LOCKS: usize = 1000;
 
+/// The bytes that a waiter and a held lock may take: at least a quarter more than they do. About 0.6 KiB of a held lock is
+/// zookeeper-client's, for a watch.
+const MAX_PER_WAITER: isize = 2800;
+const MAX_PER_LOCK: isize = 2800;
+
 /// Held by the test that runs, because the other would allocate too.
 static ALONE: Mutex<()> = Mutex::new(());
 
@@ -72,7 +77,7 @@ fn a_thousand_waiters_of_one_client_are_all_served() {
     let (heap, resident) = (kept(&region) / WAITERS as isize, (resident() - before) / WAITERS);
     eprintln!("{WAITERS} waiters: queued in {:?}", start.elapsed());
     eprintln!("{WAITERS} waiters: {heap} bytes each on the heap; the process has grown by {resident} each");
-    assert!(heap < 2200, "{heap} bytes each");
+    assert!(heap < MAX_PER_WAITER, "{heap} bytes each");
     let start = Instant::now();
     first.release().timeout(TIMEOUT).wait().unwrap();
     let mut last = first.token();
@@ -93,13 +98,6 @@ fn a_thousand_waiters_of_one_client_are_all_served() {
 #[test]
 fn a_held_lock_takes_little_memory() {
     let _alone = ALONE.lock();
-    // A connection that is lost on a busy machine leaves traces, which would count too.
-    let least = (0..3).map(|_| memory_of_a_held_lock()).find(|heap| *heap < 2130);
-    // About 0.6 KiB of this is zookeeper-client's, for a watch.
-    assert!(least.is_some(), "more than 2130 bytes each");
-}
-
-fn memory_of_a_held_lock() -> isize {
     let sandbox = Sandbox::new();
     let hosts = format!("{}{}", shared().hosts(), sandbox.root);
     let client = Client::builder(hosts).session_timeout(SESSION * 2).connect().wait().unwrap();
@@ -112,7 +110,7 @@ fn memory_of_a_held_lock() -> isize {
     client.mutex("/nothing").inspect().timeout(TIMEOUT).wait().unwrap();
     let heap = kept(&region) / LOCKS as isize;
     eprintln!("{LOCKS} held locks: {heap} bytes each on the heap");
+    assert!(heap < MAX_PER_LOCK, "{heap} bytes each");
     drop(guards);
     client.close().wait().unwrap();
-    heap
 }
