@@ -27,9 +27,11 @@ scenario('the job that runs on one host', async ({ hosts, client }) => {
   assert.deepEqual(await program('cleanUp', hosts).ended, prints('another host cleans up today\n'))
 })
 
-for (const framework of ['express', 'fastify']) {
+const limited = { express: find(page, 'express'), fastify: find(blocks('frameworks'), 'rateLimiter') }
+for (const [framework, code] of Object.entries(limited)) {
   scenario(`the HTTP server with a rate limit, in ${framework}`, async ({ hosts }) => {
-    const servers = [program(framework, hosts), program(framework, hosts)]
+    const file = write(`${framework}.mjs`, code)
+    const servers = [run(file, hosts), run(file, hosts)]
     await eventually(() => servers.every(({ output }) => output().includes('port ')), 'both servers listen')
     const statuses: number[] = []
     for (let number = 0; number < 16; number++) {

@@ -37,7 +37,7 @@ scenario('Express pays under a lock', async (context) => {
 })
 
 scenario('Fastify leads', async (context) => {
-  const file = write('recipe-fastify.mjs', OWN_CODE + find(blocks('frameworks'), 'fastify'))
+  const file = write('recipe-fastify.mjs', OWN_CODE + find(blocks('frameworks'), 'sendReminders'))
   const end = await serve(file, context, async (address) => {
     const leader = async () => (await fetch(`${address}/leader`, { headers: { connection: 'close' } })).json()
     await eventually(async () => ((await leader()) as { here: boolean }).here, 'it leads')

@@ -1,4 +1,4 @@
-"""Runs the recipes of docs/frameworks.md and docs/rate-limits.md with their schedulers and frameworks."""
+"""Runs the recipes of docs/frameworks.md with their schedulers and frameworks."""
 
 import configparser
 import io
@@ -20,9 +20,9 @@ from zkcoord import Client
 PROGRAMS = "/usr/local/bin/"
 
 
-def recipe(language: str, mark: str, page: str = "frameworks") -> str:
+def recipe(language: str, mark: str) -> str:
     """Returns the only block of the page in the language that contains the mark."""
-    (found,) = (block for block in blocks(page, language) if mark in block)
+    (found,) = (block for block in blocks("frameworks", language) if mark in block)
     return noted(found)
 
 
@@ -39,14 +39,14 @@ def load(
     monkeypatch.setenv("ZKCOORD_HOSTS", sandbox.hosts)
     monkeypatch.setenv("CELERY_BROKER_URL", "memory://")
 
-    def load(mark: str, page: str = "frameworks") -> dict[str, Any]:
+    def load(mark: str) -> dict[str, Any]:
         names: dict[str, Any] = {
             "__name__": "recipe",
             "write_report": lambda: written.append("report"),
             "send_reminders": lambda fence: written.append(fence),
             "charge": lambda order, fence: {"order": order, "fenced": fence > 0},
         }
-        exec(recipe("python", mark, page), names)
+        exec(recipe("python", mark), names)
         return names
 
     return load
@@ -168,7 +168,7 @@ def test_a_django_command_writes_the_report_once(
 ) -> None:
     from django.core.management import call_command
 
-    command, printed = load("django")["Command"], io.StringIO()
+    command, printed = load("BaseCommand")["Command"], io.StringIO()
     for _host in range(2):
         call_command(command(), stdout=printed)
     assert written == ["report"]
@@ -180,7 +180,7 @@ def test_fastapi_leads_and_locks(
 ) -> None:
     from fastapi.testclient import TestClient
 
-    with TestClient(load("fastapi")["app"]) as http:
+    with TestClient(load("/services/reminders")["app"]) as http:
         assert eventually(lambda: len(written) == 1)
         assert client.election("/services/reminders").leader() is not None
         assert http.post("/orders/7/payment").json() == {"order": 7, "fenced": True}
@@ -198,7 +198,7 @@ def assert_limited(answer: Callable[[], Any]) -> None:
 def test_fastapi_limits_an_address(load: Callable[..., dict[str, Any]]) -> None:
     from fastapi.testclient import TestClient
 
-    with TestClient(load("fastapi", "rate-limits")["app"]) as http:
+    with TestClient(load("Depends(limited)")["app"]) as http:
         assert_limited(lambda: http.get("/"))
 
 
@@ -207,7 +207,7 @@ def test_django_limits_an_address(load: Callable[..., dict[str, Any]]) -> None:
     from django.http import HttpResponse
     from django.test import RequestFactory
 
-    names = load("django", "rate-limits")
+    names = load("get_response")
     middleware = names["limit"](lambda _: HttpResponse("hello"))
     assert_limited(lambda: middleware(RequestFactory().get("/")))
     names["client"]().close()
