@@ -28,12 +28,13 @@ LIMITS = (
     "pipelined",
     "serial write",
 )
-# The parts for which the goals were set.
-WITH_GOALS = ("locks", "counters", "languages", "10ms", "scale", "memory")
 # The workloads in which many threads of one process, or of several, want the same thing.
 SHARED = ("lock-8", "lock-32", "lock-4x4", "semaphore-16", "add-16", "add-4x4")
-# The workloads for which the page shows where the time goes.
-EXPLAINED = ("lock-8", "lock-4x4", "locks-16", "locks-1000", "readers-8", "add-4x4")
+# The columns beside zkcoord's in the main table.
+PEERS = ("Curator", "kazoo", "crate", "limit")
+# The parts with other servers, and the workloads that the page shows of them.
+SETUPS = ("three-nodes", "no-fsync", "newest")
+OF_SETUPS = ("lock-1", "lock-8", "locks-1000", "add-16")
 # In pixels: the width of a chart, the height of a bar with its distance to the next, the space below a panel, and the
 # average width of a letter in a wide font.
 WIDTH, ROW, GAP, LETTER = 880, 20, 18, 7.5
@@ -174,84 +175,92 @@ def charts(parts: dict[str, Result]) -> dict[str, str]:
     }
 
 
-def goals(parts: list[Result]) -> str:
-    """Returns a table of the goals of these parts, those that are missed first."""
-    met: list[str] = []
-    missed: list[str] = []
-    for part in parts:
-        for workload in part["workloads"]:
-            for goal in workload["goals"]:
-                value = goal["measured"] or 0
-                is_met = value >= goal["at_least"] if "at_least" in goal else value <= goal["at_most"]
-                interval = " to ".join(figure(end) for end in goal.get("interval") or [])
-                figures = f"{figure(goal['measured'])} | {interval} | {figure(goal.get('possible'))}"
-                line = f"| {part['title']}: {workload['title']} | {goal['goal']} | {figures} |"
-                (met if is_met else missed).append(f"{line} {'yes' if is_met else '**no**'} |")
-    head = ["| workload | goal | measured | 95 % interval | possible | met |", "| --- |" + " --- |" * 5]
-    return "\n".join([*head, *missed, *met])
+def table(head: list[str], rows: list[list[str]]) -> str:
+    """Returns a table in Markdown."""
+    return "\n".join(f"| {' | '.join(cells)} |" for cells in [head, ["---"] * len(head), *rows])
 
 
-def figure(value: float | None) -> str:
-    """Returns a ratio, or a larger figure without decimals; nothing if there is none."""
-    if value is None:
-        return ""
-    return f"{value:,.3f}" if value < 1000 else f"{value:,.0f}"
+def by_label(workload: Result) -> dict[str, Result]:
+    """Returns the rows of a workload that have figures, by their contestants."""
+    return {row["label"]: row for row in measured(workload)}
 
 
-def table(part: Result, key: str, decimals: int) -> str:
-    """Returns a table of one figure of each contestant without the limits, with one line for each workload."""
-    every = dict.fromkeys(row["label"] for workload in part["workloads"] for row in workload["rows"])
-    labels = [label for label in every if label not in LIMITS]
-    lines = ["| | " + " | ".join(labels) + " |", "| --- |" + " --- |" * len(labels)]
-    for workload in part["workloads"]:
-        figures = {row["label"]: f"{row[key]:,.{decimals}f}" for row in measured(workload)}
-        lines.append(
-            f"| {workload['title']} | " + " | ".join(figures.get(label, "") for label in labels) + " |"
-        )
-    return "\n".join(lines)
+def peers(parts: dict[str, Result]) -> str:
+    """Returns a table of the rates and requests of zkcoord, with a line for each option, and of its peers."""
 
+    def cell(row: Result | None) -> str:
+        return f"{row['ops_per_s']:,.0f} ({row['requests_per_op']:.2f})" if row else ""
 
-def times(parts: dict[str, Result]) -> str:
-    """Returns a table of the time and the processor time of an operation, of zkcoord and of the limits."""
-    lines = ["| workload | contestant | time | client | server | requests |", "| --- |" + " --- |" * 5]
+    lines = []
     for workload in (w for name in ("locks", "counters") for w in parts[name]["workloads"]):
-        rows = [row for row in measured(workload) if kind(row["label"]) != "other"]
-        for number, row in enumerate(rows if workload["name"] in EXPLAINED else []):
-            figures = (
-                f"{time:,.0f}" for time in (1e6 / row["ops_per_s"], row["client_us"], row["server_us"])
-            )
-            cells = [
-                "" if number else workload["title"],
-                row["label"],
-                *figures,
-                f"{row['requests_per_op']:.2f}",
-            ]
-            lines.append(f"| {' | '.join(cells)} |")
-    return "\n".join(lines)
+        rows = by_label(workload)
+        for label in (label for label in rows if label.startswith("zkcoord")):
+            option = label.partition(", ")[2]
+            title = workload["title"] + ("" if option in workload["title"] else f", with {option}")
+            others = [cell(None if option else rows.get(peer)) for peer in PEERS]
+            lines.append([title, cell(rows[label]), *others])
+    return table(["workload", "zkcoord", *PEERS], lines)
+
+
+def setups(parts: dict[str, Result]) -> str:
+    """Returns a table of the rates with other servers."""
+    labels = ("zkcoord", "Curator", "kazoo", "crate")
+    lines = []
+    for name in SETUPS:
+        for workload in (w for w in parts[name]["workloads"] if w["name"] in OF_SETUPS):
+            rows = by_label(workload)
+            rates = (f"{rows[label]['ops_per_s']:,.0f}" if label in rows else "" for label in labels)
+            lines.append([f"`{name}`", workload["title"], *rates])
+    return table(["part", "workload", *labels], lines)
+
+
+def relative(part: Result) -> str:
+    """Returns a table of the rate of each contestant, divided by that of zkcoord in Rust."""
+    workloads = {workload["title"]: by_label(workload) for workload in part["workloads"]}
+    labels = list(dict.fromkeys(label for rows in workloads.values() for label in rows if label != "zkcoord"))
+    lines = []
+    for title, rows in workloads.items():
+        ours = rows["zkcoord"]["ops_per_s"]
+        ratios = (f"{rows[label]['ops_per_s'] / ours:.2f}" if label in rows else "" for label in labels)
+        lines.append([title, *ratios])
+    return table(["workload", *(label.removeprefix("zkcoord, ") for label in labels)], lines)
+
+
+def memory(part: Result) -> str:
+    """Returns a table of the bytes that each object takes."""
+    labels = ("allocated", "resident")
+    lines = [
+        [workload["title"], *(f"{by_label(workload)[label]['bytes']:,.0f}" for label in labels)]
+        for workload in part["workloads"]
+    ]
+    return table(["object", *labels], lines)
 
 
 def origins(parts: dict[str, Result]) -> str:
-    """Returns a table of when and on which commit each part was measured, and the machine and its software."""
-    lines = [
-        f"- {text}"
-        for text in dict.fromkeys(part[key] for key in ("machine", "versions") for part in parts.values())
-    ]
-    lines += ["", "| part | measured | rounds | withheld | commit |", "| --- |" + " --- |" * 4]
-    for name, part in parts.items():
-        stolen = f"{part['stolen'] * 100:.0f} %" if "stolen" in part else ""
-        lines.append(f"| `{name}` | {part['date']} | {part['rounds']} | {stolen} | {part['commit']} |")
-    return "\n".join(lines)
+    """Returns the machine and its software, and a table of the parts that were measured on each commit."""
+    machines = dict.fromkeys(part["machine"] for part in parts.values())
+    versions = dict.fromkeys(one for part in parts.values() for one in part["versions"].split(", "))
+    commits: dict[str, list[str]] = {}
+    for name, part in sorted(parts.items(), key=lambda item: item[1]["date"], reverse=True):
+        stolen = f"; {part['stolen'] * 100:.0f} % steal time" if "stolen" in part else ""
+        commits.setdefault(part["commit"], []).append(f"`{name}` ({part['rounds']}{stolen})")
+    lines = [[commit, ", ".join(names)] for commit, names in commits.items()]
+    setup = f"- Machine: {'; '.join(machines)}\n- Software: {', '.join(versions)}"
+    return f"{setup}\n\n{table(['commit', 'parts (rounds)'], lines)}"
 
 
 def page(text: str, parts: dict[str, Result]) -> str:
     """Returns the page with its tables filled in, each between a line `<!-- NAME -->` and `<!-- end -->`."""
-    tables = {"origins": origins(parts), "times": times(parts), "memory": table(parts["memory"], "bytes", 0)}
-    tables |= {"goals": goals([parts[name] for name in WITH_GOALS]), "newest-goals": goals([parts["newest"]])}
-    speeds = {name: part for name, part in parts.items() if name not in ("memory", "permits")}
-    tables |= {name: table(part, "ops_per_s", 0) for name, part in speeds.items()}
-    tables |= {f"{name}-requests": table(parts[name], "requests_per_op", 2) for name in speeds}
+    tables = {
+        "origins": origins(parts),
+        "peers": peers(parts),
+        "setups": setups(parts),
+        "languages": relative(parts["languages"]),
+        "others": relative(parts["others"]),
+        "memory": memory(parts["memory"]),
+    }
     found = re.compile(r"<!-- (\S+) -->\n.*?<!-- end -->", re.DOTALL)
-    return found.sub(lambda table: f"<!-- {table[1]} -->\n{tables[table[1]]}\n<!-- end -->", text)
+    return found.sub(lambda match: f"<!-- {match[1]} -->\n{tables[match[1]]}\n<!-- end -->", text)
 
 
 def main() -> int:
