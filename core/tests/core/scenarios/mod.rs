@@ -1,4 +1,4 @@
-//! Scenarios of the tests of Curator and kazoo. `docs/scenarios.md` lists them all, with the test that shows each.
+//! Scenarios of the tests of Curator and kazoo. `README.md` lists them all, with the test that shows each.
 
 mod counters;
 mod locks;

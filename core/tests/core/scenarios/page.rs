@@ -1,8 +1,9 @@
-//! The tests that docs/scenarios.md names exist, and its counts are those of its rows.
+//! The tests that README.md names exist, and docs/scenarios.md has the counts and the reasons of its rows.
 
 use std::path::Path;
 
 const ANSWERS: [&str; 3] = ["passes", "differs", "not offered"];
+const SCENARIOS: &str = include_str!("README.md");
 
 fn page() -> String {
     std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/scenarios.md")).unwrap()
@@ -36,22 +37,21 @@ fn exists(program: &str, test: &str) -> bool {
 
 #[test]
 fn every_named_test_exists() {
-    let page = page();
-    let rows = rows(&page);
+    let rows = rows(SCENARIOS);
     let named = rows.iter().flat_map(|row| named_tests(row[2]));
     let missing: Vec<_> = named.filter(|(program, test)| !exists(program, test)).collect();
-    assert!(missing.is_empty(), "docs/scenarios.md names tests that do not exist: {missing:#?}");
+    assert!(missing.is_empty(), "scenarios/README.md names tests that do not exist: {missing:#?}");
     assert!(!exists("core", "mutex::a_test_that_does_not_exist") && !exists("core", "nothing::at_all"));
 }
 
 #[test]
 fn every_scenario_has_an_answer_and_a_test_or_a_reason() {
     let page = page();
-    for row in rows(&page) {
+    for row in rows(SCENARIOS) {
         assert_eq!(row.len(), 3, "{row:?}");
         assert!(ANSWERS.contains(&row[1]), "{row:?}");
         assert!(row[2].starts_with("`Test") || row[2].starts_with("`Kazoo"), "{row:?}");
-        // The first table of a library has the reasons.
+        // docs/scenarios.md has the reasons.
         let reason = page.lines().map(cells).find(|line| line.len() == 2 && line[0] == row[0]);
         let is_answered = match row[1] {
             "passes" => named_tests(row[2]).count() > 0,
@@ -65,7 +65,7 @@ fn every_scenario_has_an_answer_and_a_test_or_a_reason() {
 fn the_counts_are_those_of_the_rows() {
     let page = page();
     for (peer, heading) in [("Curator", "## Curator"), ("kazoo", "## kazoo")] {
-        let part = page.split(&format!("\n{heading}\n")).nth(1).expect(heading);
+        let part = SCENARIOS.split(&format!("\n{heading}\n")).nth(1).expect(heading);
         let part = part.split("\n## ").next().unwrap();
         let rows = rows(part);
         let [passes, differs, not_offered] =
