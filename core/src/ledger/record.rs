@@ -1,7 +1,8 @@
 //! The dedupe records of a client. `writer.rs` describes what they are for.
 //!
 //! A record is a persistent child of the node that its ledger writes. So it outlives the session, and no number of ledgers makes
-//! the end of a session larger. None stays for ever:
+//! the end of a session larger: the ephemeral records of 30,000 ledgers would be enough to bring a server down.
+//! None stays for ever:
 //!
 //! 1. Only this client writes a record, and its name is never used again: the client gives up the name before it deletes the
 //!    record, so a delete that arrives late deletes nothing else.
