@@ -181,6 +181,8 @@ fn a_reconnect_reads_the_files_again() {
     let zookeeper = zookeeper.property("ssl.protocol", "TLSv1.3").property("ssl.enabledProtocols", "TLSv1.3");
     let zookeeper = zookeeper.property("ssl.ciphersuites", "TLS_AES_128_GCM_SHA256").start().unwrap();
     let made = zookeeper.certificates().unwrap();
+    // A server that has just started may need longer for its first handshake than the next call waits.
+    drop(connected(builder(&zookeeper.secure_hosts()).tls(accepted(made))));
     let message = connect_error(builder(&zookeeper.secure_hosts()).tls(Tls::new().ca(made.ca())));
     assert!(message.contains("failed the TLS handshake: it refused with"), "{message}");
 
