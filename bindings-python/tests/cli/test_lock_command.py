@@ -28,6 +28,13 @@ def test_the_command_does_not_get_the_credentials(sandbox: Sandbox) -> None:
     assert "s3cret" not in ran.out
 
 
+def test_the_command_gets_the_name_of_a_file_with_credentials(sandbox: Sandbox, tmp_path: Path) -> None:
+    (file := tmp_path / "auth").write_text("digest:owner:s3cret\n")
+    assert run(sandbox, "--acl", "creator", "counter", "/n", "set", "7", ZKCOORD_AUTH=f"@{file}").code == 0
+    ran = run(sandbox, "lock", "/lock", "--", *words("counter", "/n"), ZKCOORD_AUTH=f"@{file}")
+    assert ran == (0, "7\n", "")
+
+
 @pytest.mark.parametrize("code", [0, 3, 255])
 def test_it_exits_with_the_exit_code_of_the_command(sandbox: Sandbox, code: int) -> None:
     assert run(sandbox, "lock", "/lock", "--", "sh", "-c", f"exit {code}") == (code, "", "")

@@ -5,7 +5,7 @@ import time
 import pytest
 from conftest import TIMEOUT, Sandbox, eventually
 from zkcoord import Client
-from zkcoord_command import SIGNAL_PRINTER, Running, await_end, is_running
+from zkcoord_command import SIGNAL_PRINTER, Running, await_end, is_running, state
 from zkcoord_testkit import Kit
 
 EXITS_ON_SIGTERM = ["sh", "-c", "trap 'echo TERM; exit 0' TERM; echo began; while :; do sleep 0.02; done"]
@@ -121,12 +121,7 @@ def test_a_stopped_command_is_ended_by_a_loss(sandbox: Sandbox) -> None:
     # It stops again after the SIGCONT that every command gets at its start.
     running = Running(sandbox, "lock", "/lock", "--", "sh", "-c", "echo $$; while :; do kill -STOP $$; done")
     pid = int(running.line())
-    assert eventually(lambda: _state(pid) == "T")
+    assert eventually(lambda: state(pid) == "T")
     _delete_lock_node(sandbox)
     await_end(pid)
     assert running.finish().code == 143
-
-
-def _state(pid: int) -> str:
-    with open(f"/proc/{pid}/stat") as stat:
-        return stat.read().rpartition(")")[2].split()[0]

@@ -12,9 +12,9 @@ import time
 from collections.abc import Iterator
 
 import pytest
-from conftest import TIMEOUT, Sandbox
+from conftest import TIMEOUT, Sandbox, eventually
 from zkcoord import Client
-from zkcoord_command import SIGNAL_PRINTER, environment, words
+from zkcoord_command import SIGNAL_PRINTER, environment, state, words
 
 
 class Terminal:
@@ -108,6 +108,31 @@ def test_ctrl_z_stops_zkcoord_and_its_command(sandbox: Sandbox, terminals: list[
     terminal.process.send_signal(signal.SIGUSR1)
     terminal.await_text("SIGUSR1")
     assert terminal.foreground() == pid
+
+
+def test_what_the_command_has_left_keeps_the_terminal(sandbox: Sandbox, terminals: list[Terminal]) -> None:
+    terminal = Terminal(sandbox, "lock", "/lock", "--", "sh", "-c", '"$@" & exit 3', "sh", *SIGNAL_PRINTER)
+    terminals.append(terminal)
+    pid = int(terminal.await_text(r"(?m)^(\d+)\r\n")[1])
+    assert eventually(lambda: state(os.getpgid(pid)) is None)
+    terminal.press("\x03")
+    terminal.await_text("SIGINT")
+    terminal.press("\x1a")
+    assert eventually(lambda: state(terminal.process.pid) == "T")
+    terminal.process.send_signal(signal.SIGCONT)
+    os.kill(pid, signal.SIGKILL)
+    assert terminal.process.wait(TIMEOUT) == 3
+
+
+def test_the_exit_code_is_that_of_the_command_after_a_hangup(
+    sandbox: Sandbox, terminals: list[Terminal]
+) -> None:
+    script = "trap 'exit 3' HUP; echo began; while :; do sleep 0.02; done 2>/dev/null"
+    terminal = Terminal(sandbox, "lock", "/lock", "--", "sh", "-c", script)
+    terminals.append(terminal)
+    terminal.await_text("began")
+    os.dup2(terminal.other, terminal.main)  # closes the main side
+    assert terminal.process.wait(TIMEOUT) == 3
 
 
 def test_ctrl_c_ends_a_wait(sandbox: Sandbox, client: Client, terminals: list[Terminal]) -> None:

@@ -77,6 +77,14 @@ class Running:
         assert self.process.stdout is not None
         return self.process.stdout.readline().rstrip("\n")
 
+    def await_event(self, kind: str) -> Any:
+        """Returns the next event of that kind, of a command line with --json."""
+        assert self.process.stderr is not None
+        events = (json.loads(line) for line in self.process.stderr if line.startswith("{"))
+        event = next((event for event in events if event.get("event") == kind), None)
+        assert event, f"it has ended without the event {kind}"
+        return event
+
     def finish(self) -> Ran:
         out, err = self.process.communicate(timeout=TIMEOUT)
         assert "Traceback" not in err
@@ -86,13 +94,18 @@ class Running:
         self.process.send_signal(number)
 
 
-def is_running(pid: int) -> bool:
-    """Returns whether a process exists and is not a zombie."""
+def state(pid: int) -> str | None:
+    """Returns the state of a process, such as T if it is stopped and Z for a zombie. ``None`` if it does not exist."""
     try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
     except (FileNotFoundError, ProcessLookupError):
         # A process that ends between open and read gives the second.
-        return False
+        return None
+
+
+def is_running(pid: int) -> bool:
+    """Returns whether a process exists and is not a zombie."""
+    return state(pid) not in ("Z", None)
 
 
 def await_end(pid: int) -> None:

@@ -45,13 +45,15 @@ def check(given: argparse.Namespace) -> None:
 class LockedCommand:
     """The command, and the client whose locks it runs under."""
 
-    def __init__(self, given: argparse.Namespace, out: Console, client: Client) -> None:
+    def __init__(
+        self, given: argparse.Namespace, out: Console, client: Client, *, is_service: bool = False
+    ) -> None:
         self._given = given
         self._out = out
-        self._supervisor = Supervisor(out, client, given.grace)
+        self._supervisor = Supervisor(out, client, given.grace, is_quiet=given.quiet, is_service=is_service)
 
     def run(self, guard: Guard) -> Ended:
-        """Runs the command to its end, or until the lock is about to be lost.
+        """Runs the command until its process group is gone, or until the lock is about to be lost.
 
         Raises:
             CannotRun: It could not be started.
@@ -61,7 +63,9 @@ class LockedCommand:
             text = f"acquired {path}, token {guard.token}"
             self._out.event("acquired", text, token=guard.token, node=guard.node)
         environment = {**os.environ, "ZKCOORD_TOKEN": str(guard.token), "ZKCOORD_LOCK": path}
-        environment.pop("ZKCOORD_AUTH", None)  # the command may print its environment, or pass it on
+        # The command may print its environment, or pass it on. The name of a file is no secret.
+        if not environment.get("ZKCOORD_AUTH", "").startswith("@"):
+            environment.pop("ZKCOORD_AUTH", None)
         ended = self._supervisor.run(guard, self._given.command, environment)
         if self._out.json:
             self._out.event("ended", "", code=ended.code)

@@ -16,7 +16,8 @@ lost, the command is ended before another host can lead, and runs again when thi
 again. When the command ends by itself, the next host leads, and zkcoord exits with its exit
 code. Start it on every host, by a service manager that starts it again.
 
-The command has the same environment, signals and end as in zkcoord lock.
+The command has the same environment, signals and end as in zkcoord lock. If it fails, the
+processes that it leaves behind get SIGTERM.
 """
 _EPILOG = """\
 examples:
@@ -48,7 +49,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
     command.check(given)
     with options.connect(given) as client:
-        locked = command.LockedCommand(given, out, client)
+        locked = command.LockedCommand(given, out, client, is_service=True)
         election = client.election(given.path, scheme=given.scheme)
 
         def report(leader: Contender | None) -> None:

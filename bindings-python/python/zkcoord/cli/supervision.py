@@ -1,4 +1,4 @@
-"""Runs a command under a guard, such that the command does not outlive the lock.
+"""Runs a command under a guard, such that no process of its group outlives the lock.
 
 1. The command gets its own process group, so that its child processes can be signalled with it. If we are in the
    terminal's foreground, the group takes our place. A watchdog kills the group if we are killed.
@@ -8,45 +8,35 @@
 4. When only the margin is left, the group gets SIGKILL: nobody else can hold the lock yet.
 5. If the lock is lost otherwise (its node was deleted, its session ended), the group gets SIGTERM at once, and SIGKILL
    after the grace or as in 4, whichever comes first.
+6. All of this goes on until the whole group is gone, however the command itself has ended.
 """
 
 from __future__ import annotations
 
 import os
-import select
 import signal
-import socket
-import subprocess
 import time
 from collections.abc import Mapping
-from contextlib import ExitStack, suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from dataclasses import dataclass
 
 from zkcoord.cli import exit_codes
 from zkcoord.cli.console import Console
+from zkcoord.cli.process_group import ProcessGroup
 from zkcoord.cli.terminal import Terminal
+from zkcoord.cli.wakeups import Wakeups
 from zkcoord.cli.watchdog import Watchdog
 from zkcoord.client import Client
 from zkcoord.errors import InvalidArgument, LockLost
 from zkcoord.guard import Guard
 
-_FORWARDED = (
-    signal.SIGHUP,
-    signal.SIGINT,
-    signal.SIGQUIT,
-    signal.SIGTERM,
-    signal.SIGUSR1,
-    signal.SIGUSR2,
-    signal.SIGALRM,
-    signal.SIGWINCH,
-    signal.SIGTSTP,
-    signal.SIGCONT,
-)
-# Signals that ask the command to end. SIGHUP and the others may mean anything to it.
-_ENDING = (signal.SIGINT, signal.SIGQUIT, signal.SIGTERM)
-_STOPS = (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
-# The wake-up for the loss of the lock, among the numbers of signals.
-_LOSS = b"\0"
+# A stopped process does not handle these signals, and would keep the lock for ever. Shells send SIGCONT after them too.
+_WAKING = (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM)
+# The seconds between two looks at a group whose changes cause no signal. A process may leave the group at any time.
+_POLL = 0.1
+# The seconds for which processes may outlive the command before that is reported.
+_REPORT_AFTER = 1.0
 
 
 class CannotRun(Exception):
@@ -83,6 +73,16 @@ class Ended:
     on_request: bool
 
 
+@dataclass(frozen=True, slots=True)
+class _Rules:
+    """The settings of a :class:`Supervisor`. The margin is the part of the lease that is left at SIGKILL."""
+
+    grace: float
+    margin: float
+    is_quiet: bool
+    is_service: bool
+
+
 class Supervisor:
     """Runs commands and ends them before the lock can be held by others.
 
@@ -90,48 +90,66 @@ class Supervisor:
         out: Reports losses.
         client: The client whose session holds the lock.
         grace: The seconds from SIGTERM to SIGKILL. ``None``: a quarter of the session timeout.
+        is_quiet: ``True`` to report nothing but losses.
+        is_service: ``True`` if the rest of the group gets SIGTERM when the command fails. Otherwise the helpers of a
+            service that has crashed would keep other hosts from taking over.
     """
 
-    def __init__(self, out: Console, client: Client, grace: float | None) -> None:
+    def __init__(
+        self, out: Console, client: Client, grace: float | None, *, is_quiet: bool, is_service: bool
+    ) -> None:
         timeout = client.session_timeout
-        self._out = out
-        self._margin = timeout / 32
-        self._grace = timeout / 4 if grace is None else grace
+        grace = timeout / 4 if grace is None else grace
         # While servers answer, at least 7/16 of a lease is left.
-        if self._grace > timeout * 3 / 8:
+        if grace > timeout * 3 / 8:
             raise InvalidArgument(
-                f"--grace {self._grace:g}: must be at most {timeout * 3 / 8:g} seconds with the session timeout of "
+                f"--grace {grace:g}: must be at most {timeout * 3 / 8:g} seconds with the session timeout of "
                 f"{timeout:g} seconds that the servers granted; see --session-timeout"
             )
+        self._out = out
+        self._rules = _Rules(grace, timeout / 32, is_quiet, is_service)
 
     def run(self, guard: Guard, command: list[str], environment: Mapping[str, str]) -> Ended:
-        """Runs the command to its end.
+        """Runs the command until its whole process group is gone.
 
         Raises:
             CannotRun: The command could not be started.
         """
         with ExitStack() as opened:
+            reports = opened.enter_context(_Reports(self._out))
             try:
-                opened.callback((wakeups := _Wakeups(guard)).close)
+                opened.callback((wakeups := Wakeups(guard)).close)
                 opened.callback((terminal := Terminal()).close)
                 opened.callback((watchdog := Watchdog()).stop)
-                # The command inherits the files that we inherited. Those that we have opened are closed by the kernel.
-                child = subprocess.Popen(command, env=environment, process_group=0, close_fds=False)
+                group = ProcessGroup(command, environment, prepare=watchdog.guard_own_group)
             except OSError as error:
                 raise CannotRun(command[0], error) from error
-            watchdog.guard(child.pid)
-            terminal.give_foreground(child.pid)
-            supervised = _SupervisedCommand(child, guard, terminal, self._out, self._grace, self._margin)
+            # The group is not empty here after an exception, or if it has zombies.
+            opened.callback(group.signal, signal.SIGKILL)
+            terminal.give_foreground(group.id)
             # It may have used the terminal before it got the foreground, and been stopped.
-            supervised.signal(signal.SIGCONT)
+            group.signal(signal.SIGCONT)
+            supervised = _SupervisedCommand(group, guard, terminal, reports, self._rules)
             code = supervised.wait(wakeups)
-            terminal.take_foreground(child.pid)
+            terminal.take_foreground(group.id)
         lost = guard.lost.is_set()
         if code < 0:
             code = exit_codes.of_signal(-code)
-        elif code == 0 and lost:
+        elif code == 0 and (lost or supervised.was_cut_short):
             code = exit_codes.LOST
         return Ended(code, lost or supervised.was_terminated, wakeups.asked_to_end)
+
+
+class _Reports(ThreadPoolExecutor):
+    """Prints events in order on another thread, because a stderr that nobody reads must not delay SIGKILL."""
+
+    def __init__(self, out: Console) -> None:
+        super().__init__(max_workers=1)
+        self._out = out
+
+    def event(self, kind: str, text: str, **details: object) -> None:
+        """Prints an event, without waiting for that."""
+        self.submit(self._out.event, kind, text, **details)
 
 
 class _SupervisedCommand:
@@ -139,43 +157,56 @@ class _SupervisedCommand:
 
     Attributes:
         was_terminated: ``True`` if it got SIGTERM because of its lock.
+        was_cut_short: ``True`` if processes were ended because of the lock in a way that the exit code does not show:
+            by SIGKILL, or after the end of the command.
     """
 
     def __init__(
-        self,
-        child: subprocess.Popen[bytes],
-        guard: Guard,
-        terminal: Terminal,
-        out: Console,
-        grace: float,
-        margin: float,
+        self, group: ProcessGroup, guard: Guard, terminal: Terminal, out: _Reports, rules: _Rules
     ) -> None:
-        self._child = child
+        self._group = group
         self._guard = guard
         self._terminal = terminal
         self._out = out
-        self._grace, self._margin = grace, margin
+        self._rules = rules
         self._lease_end = _now() + guard.lease_remaining
         self._terminated: float | None = None
+        self._suspended: float | None = None
+        self._got_sigterm = False
         self._killed = False
         self.was_terminated = False
+        self.was_cut_short = False
 
-    def wait(self, wakeups: _Wakeups) -> int:
-        """Supervises the command until it has ended. Returns its exit code, or a negative signal number."""
-        while True:
-            pause = self._check_lease()
-            if (code := self._child.poll()) is not None:
-                return code
-            for number in wakeups.wait(pause):
-                # We may have been stopped: check the lock before the command continues.
-                self._check_lease()
-                self.signal(number)
-            self._stop_with_command()
+    def wait(self, wakeups: Wakeups) -> int:
+        """Supervises the group until it is gone. Returns the exit code of the command, or a negative signal number."""
+        while (code := self._group.code) is None:
+            self._supervise(wakeups, longest=None if self._suspended is None else _POLL)
+        if code != 0 and self._rules.is_service and not self._got_sigterm:
+            self._send(signal.SIGTERM)
+        report_at = None if self._rules.is_quiet else _now() + _REPORT_AFTER
+        while not self._group.is_gone():
+            if report_at is not None and _now() > report_at:
+                report_at = None
+                text = f"the command has ended; waiting for the rest of its process group {self._group.id}"
+                self._out.event("outlived", text, group=self._group.id)
+            self._supervise(wakeups, longest=_POLL)
+        return code
 
-    def signal(self, number: int) -> None:
-        """Sends a signal to the command's group."""
-        with suppress(ProcessLookupError):
-            os.killpg(self._child.pid, number)
+    def _supervise(self, wakeups: Wakeups, longest: float | None) -> None:
+        """Waits for the next event, for at most ``longest`` seconds, and handles it."""
+        pauses = [pause for pause in (self._check_lease(), longest) if pause is not None]
+        for number in wakeups.wait(min(pauses, default=None)):
+            # We may have been stopped: check the lock before the command continues.
+            self._check_lease()
+            self._send(number)
+        self._group.reap()
+        self._stop_with_command()
+
+    def _send(self, number: int) -> None:
+        self._got_sigterm |= number == signal.SIGTERM
+        self._group.signal(number)
+        if number in _WAKING:
+            self._group.signal(signal.SIGCONT)
 
     def _check_lease(self) -> float | None:
         """Performs steps 3 to 5. Returns the seconds after which to check again."""
@@ -183,7 +214,8 @@ class _SupervisedCommand:
         if remaining := self._guard.lease_remaining:
             self._lease_end = now + remaining
         lost = self._guard.lost.is_set()
-        safe_until = self._lease_end - self._margin - self._grace
+        kill_at = self._lease_end - self._rules.margin
+        safe_until = kill_at - self._rules.grace
         if not lost and now < safe_until:
             if self._terminated is not None:
                 self._terminated = None
@@ -192,18 +224,18 @@ class _SupervisedCommand:
         if self._terminated is None:
             self._terminated = now
             self.was_terminated = True
+            self.was_cut_short |= self._group.code is not None
             self._report_danger()
-            self.signal(signal.SIGTERM)
-            self.signal(signal.SIGCONT)  # a stopped process does not handle SIGTERM
-        kill_at = self._lease_end - self._margin
+            # A group that was stopped until it is too late must not run again, not even for a moment.
+            (self._send if now < kill_at else self._group.signal)(signal.SIGTERM)
         if lost:
-            kill_at = min(kill_at, self._terminated + self._grace)
+            kill_at = min(kill_at, self._terminated + self._rules.grace)
         if now < kill_at:
             return kill_at - now
         if not self._killed:
-            self._killed = True
+            self._killed = self.was_cut_short = True
+            self._group.signal(signal.SIGKILL)
             self._out.event("killed", "the command gets SIGKILL")
-            self.signal(signal.SIGKILL)
         return None
 
     def _report_danger(self) -> None:
@@ -218,63 +250,20 @@ class _SupervisedCommand:
 
     def _stop_with_command(self) -> None:
         """Stops this process if the command was stopped, as the shell expects, until it is continued."""
-        try:
-            stopped = os.waitid(os.P_PID, self._child.pid, os.WSTOPPED | os.WNOHANG)
-        except ChildProcessError:
-            return  # the command has ended
-        if stopped is None or stopped.si_status not in _STOPS or self._killed:
-            return
-        self._terminal.take_foreground(self._child.pid)
-        os.kill(os.getpid(), signal.SIGSTOP)
-        self._check_lease()
-        self._terminal.give_foreground(self._child.pid)
-        self.signal(signal.SIGCONT)
-
-
-class _Wakeups:
-    """The signals and the loss of the lock that occur while the command runs, one byte each.
-
-    Attributes:
-        asked_to_end: ``True`` if one of the signals asks the command to end. Final after :meth:`close`.
-    """
-
-    def __init__(self, guard: Guard) -> None:
-        # A socket pair and not a pipe: after close(), a late callback must not write into a file that has got the same
-        # descriptor.
-        self._reader, self._writer = socket.socketpair()
-        self._reader.setblocking(False)
-        self._writer.setblocking(False)
-        self.asked_to_end = False
-        self._old_wakeup = signal.set_wakeup_fd(self._writer.fileno(), warn_on_full_buffer=False)
-        wanted = (*_FORWARDED, signal.SIGCHLD)
-        before = {number: signal.getsignal(number) for number in wanted}
-        # A signal that was ignored when the process started, as by nohup, stays ignored, as in the command.
-        self._before = {number: old for number, old in before.items() if old is not signal.SIG_IGN}
-        for number in self._before:
-            signal.signal(number, lambda *_: None)
-        guard.on_lost(self._notify_loss)
-
-    def wait(self, seconds: float | None) -> list[int]:
-        """Waits for a wake-up, for at most that many seconds. Returns the signals to forward."""
-        select.select([self._reader], [], [], seconds)
-        with suppress(BlockingIOError):
-            received = self._reader.recv(256)
-            self.asked_to_end |= any(number in _ENDING for number in received)
-            return [number for number in received if number in _FORWARDED]
-        return []
-
-    def close(self) -> None:
-        """Restores the previous signal handlers."""
-        for number, old in self._before.items():
-            signal.signal(number, old)
-        signal.set_wakeup_fd(self._old_wakeup)
-        self.wait(0)  # for signals that came after the end of the command
-        self._reader.close()
-        self._writer.close()
-
-    def _notify_loss(self) -> None:
-        with suppress(OSError):  # closed, or full of other wake-ups
-            self._writer.send(_LOSS)
+        if self._killed or not self._group.is_suspended():
+            self._suspended = None
+        elif self._suspended is None:
+            # Other processes of the group get a moment to restore the terminal and to stop by themselves.
+            self._suspended = _now()
+        elif _now() >= self._suspended + _POLL:
+            self._suspended = None
+            # The lock lapses while we are stopped, so a process that ignores Ctrl-Z must not work on.
+            self._group.signal(signal.SIGSTOP)
+            self._terminal.take_foreground(self._group.id)
+            os.kill(os.getpid(), signal.SIGSTOP)
+            self._check_lease()
+            self._terminal.give_foreground(self._group.id)
+            self._group.signal(signal.SIGCONT)
 
 
 def _now() -> float:

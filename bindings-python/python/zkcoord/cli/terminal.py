@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
+from contextlib import suppress
 
 
 class Terminal:
@@ -18,16 +19,18 @@ class Terminal:
 
     def give_foreground(self, group: int) -> None:
         """Puts the group into the foreground, if this process is there."""
-        if self._file is None or os.tcgetpgrp(self._file) != self._own_group:
-            return
-        # Without this a process in the background is stopped for writing, and for taking the foreground back.
-        signal.signal(signal.SIGTTOU, signal.SIG_IGN)
-        os.tcsetpgrp(self._file, group)
+        self._pass_foreground(self._own_group, group)
 
     def take_foreground(self, group: int) -> None:
         """Takes the foreground back, if the group still has it."""
-        if self._file is not None and os.tcgetpgrp(self._file) == group:
-            os.tcsetpgrp(self._file, self._own_group)
+        self._pass_foreground(group, self._own_group)
+
+    def _pass_foreground(self, holder: int, receiver: int) -> None:
+        with suppress(OSError):  # the terminal has hung up
+            if self._file is not None and os.tcgetpgrp(self._file) == holder:
+                # Without this a process in the background is stopped for writing, and for taking the foreground back.
+                signal.signal(signal.SIGTTOU, signal.SIG_IGN)
+                os.tcsetpgrp(self._file, receiver)
 
     def close(self) -> None:
         """Closes the terminal."""

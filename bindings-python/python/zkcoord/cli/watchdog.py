@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
-from contextlib import suppress
 
-# The first line on stdin is the group. If stdin closes without a second line, this process has ended in some way.
+# The first line on stdin is the group. If stdin closes, this process has ended in some way.
 _SCRIPT = """
 trap '' INT TERM HUP QUIT
 read -r group || exit 0
-read -r word || kill -s KILL -- "-$group"
+read -r nothing || kill -s KILL -- "-$group"
 """
 
 
@@ -25,16 +25,16 @@ class Watchdog:
             # Signals sent to our process group must not reach it.
             start_new_session=True,
         )
-        self._last_line = b""
 
-    def guard(self, group: int) -> None:
-        """Kills the group if this process ends from now on."""
+    def guard_own_group(self) -> None:
+        """Names the group to kill, which is that of the caller.
+
+        The new process calls this before it runs the command. So the command never runs unguarded.
+        """
         assert self._shell.stdin is not None
-        self._shell.stdin.write(b"%d\n" % group)
-        self._shell.stdin.flush()
-        self._last_line = b"done\n"
+        os.write(self._shell.stdin.fileno(), b"%d\n" % os.getpgrp())
 
     def stop(self) -> None:
         """Ends the watchdog without killing the group."""
-        with suppress(BrokenPipeError):  # somebody has killed the shell
-            self._shell.communicate(self._last_line)
+        self._shell.kill()
+        self._shell.communicate()

@@ -1,0 +1,108 @@
+"""The process group of a command: the command itself, which leads it, and the processes that it starts."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+_JOB_CONTROL_STOPS = (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
+_PR_SET_CHILD_SUBREAPER = 36  # linux/prctl.h
+
+
+class ProcessGroup:
+    """Starts a command in a new process group.
+
+    Args:
+        command: The program and its arguments.
+        environment: Its environment.
+        prepare: Called in the new process before the program runs.
+
+    Attributes:
+        id: The id of the group, which is the process id of the command.
+    """
+
+    def __init__(
+        self, command: list[str], environment: Mapping[str, str], prepare: Callable[[], None]
+    ) -> None:
+        _adopt_orphans()
+        # The command inherits the files that we inherited. Those that we have opened are closed by the kernel.
+        self._leader = subprocess.Popen(
+            command, env=environment, process_group=0, close_fds=False, preexec_fn=prepare
+        )
+        self.id: int = self._leader.pid
+
+    @property
+    def code(self) -> int | None:
+        """The exit code of the command, or a negative signal number. ``None`` until :meth:`reap` has seen its end."""
+        return self._leader.returncode
+
+    def signal(self, number: int) -> None:
+        """Sends a signal to all processes of the group that this user may signal."""
+        with suppress(ProcessLookupError, PermissionError):
+            os.killpg(self.id, number)
+
+    def reap(self) -> None:
+        """Collects the children that have ended, including the orphans that this process has adopted."""
+        with suppress(ChildProcessError):
+            while ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+                if ended.si_pid == self.id and self.code is None:
+                    self._leader.wait()
+                else:
+                    os.waitpid(ended.si_pid, 0)
+
+    def is_gone(self) -> bool:
+        """Returns whether the command has ended, and no process of its group can run any more."""
+        if self.code is None or self._has_our_child():
+            return False
+        try:
+            os.killpg(self.id, 0)
+        except ProcessLookupError:
+            return True
+        except PermissionError:
+            pass  # the processes belong to another user
+        # Zombies stay in the group for as long as their parent does not collect them. The second look finds a process
+        # that was started during the first.
+        members = dict(_members(self.id))
+        return bool(members) and not any(members.values()) and members == dict(_members(self.id))
+
+    def is_suspended(self) -> bool:
+        """Returns whether job control, such as Ctrl-Z, has stopped the command or, after its end, what it has left."""
+        which = os.P_PID if self.code is None else os.P_PGID
+        try:
+            stopped = os.waitid(which, self.id, os.WSTOPPED | os.WNOHANG | os.WNOWAIT)
+        except ChildProcessError:
+            return False
+        return stopped is not None and stopped.si_status in _JOB_CONTROL_STOPS
+
+    def _has_our_child(self) -> bool:
+        try:
+            os.waitid(os.P_PGID, self.id, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+        except ChildProcessError:
+            return False
+        return True
+
+
+def _adopt_orphans() -> None:
+    """Makes this process, in place of init, the parent of descendants whose parent has ended.
+
+    It then learns when they end or stop, and does not depend on an init that collects them.
+    """
+    if sys.platform == "linux":
+        ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (1, 0, 0, 0)))
+
+
+def _members(group: int) -> Iterator[tuple[str, bool]]:
+    """Yields the processes of a group that ``/proc`` shows, and for each whether it can still run."""
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):  # it has been collected
+            # The fields from the third on, see proc_pid_stat(5). The second is a name, which may contain anything.
+            fields = (process / "stat").read_bytes().rpartition(b")")[2].split()
+            if fields and int(fields[2]) == group:
+                # A process whose first thread has ended is shown as a zombie while its other threads work.
+                yield process.name, fields[0] != b"Z" or int(fields[17]) > 1

@@ -1,0 +1,199 @@
+"""The lock outlasts the whole process group of the command, however the command itself ends."""
+
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+
+import pytest
+from conftest import TIMEOUT, Sandbox, eventually
+from zkcoord import Client
+from zkcoord_command import SIGNAL_PRINTER, Running, await_end, environment, is_running, run, state, words
+from zkcoord_testkit import Kit
+
+COMMANDS = pytest.mark.parametrize(
+    "command", [["lock", "/a"], ["elect", "/a"], ["once", "--key", "k", "/a"]], ids=lambda command: command[0]
+)
+# With the short session of other tests, a busy machine would lose the lock.
+PATIENT = ["--json", "--session-timeout", "5"]
+
+
+def shell(script: str, program: list[str] = SIGNAL_PRINTER) -> list[str]:
+    """Returns a command in which ``"$@"`` is the program."""
+    return ["--", "sh", "-c", script, "sh", *program]
+
+
+def python(program: str) -> list[str]:
+    return [sys.executable, "-u", "-c", f"import ctypes, os, signal, threading\n{program}"]
+
+
+@pytest.fixture
+def pids() -> Iterator[list[int]]:
+    """Processes to kill if the test leaves them."""
+    started: list[int] = []
+    yield started
+    for pid in filter(is_running, started):
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+
+
+def started(running: Running, pids: list[int]) -> int:
+    pids.append(int(running.line()))
+    return pids[-1]
+
+
+def is_held(client: Client) -> bool:
+    return any(found.holder for found in client.inspect_all("/a", recursive=True))
+
+
+@COMMANDS
+@pytest.mark.parametrize("end", ["exit", "SIGTERM", "SIGHUP", "SIGINT"])
+def test_the_lock_is_held_until_the_last_process_has_ended(
+    sandbox: Sandbox, client: Client, pids: list[int], command: list[str], end: str
+) -> None:
+    running = Running(sandbox, *command, *PATIENT, *shell('"$@" &' if end == "exit" else '"$@" & wait'))
+    worker = started(running, pids)
+    number = 0 if end == "exit" else signal.Signals[end]
+    running.signal(number)
+    assert eventually(lambda: state(os.getpgid(worker)) is None)
+    running.signal(signal.SIGUSR1)
+    assert eventually(lambda: running.process.poll() is not None or running.line() == "SIGUSR1")
+    assert running.process.poll() is None
+    assert is_held(client)
+    os.kill(worker, signal.SIGKILL)
+    assert running.finish().code == (number and 128 + number)
+    assert not is_held(client)
+
+
+@COMMANDS
+@pytest.mark.parametrize(("script", "code"), [('"$@" & wait', 143), ('"$@" &', 76)])
+def test_an_outage_kills_the_whole_group(
+    sandbox: Sandbox, client: Client, kit: Kit, pids: list[int], command: list[str], script: str, code: int
+) -> None:
+    with kit.proxy(sandbox.zookeeper.host(0)) as proxy:
+        running = Running(
+            sandbox, *command, *PATIENT, "--hosts", proxy.address + sandbox.root, *shell(script)
+        )
+        worker = started(running, pids)
+        assert is_held(client)
+        proxy.stall()
+        assert eventually(lambda: not is_held(client))
+        assert not is_running(worker)
+        assert running.await_event("ended")["code"] == code
+
+
+def test_a_deleted_lock_kills_the_whole_group(sandbox: Sandbox, pids: list[int]) -> None:
+    running = Running(sandbox, "lock", "/a", *PATIENT, *shell('"$@" & wait'))
+    worker = started(running, pids)
+    sandbox.observer.delete(f"{sandbox.root}/a/{sandbox.children('/a')[0]}")
+    assert running.process.wait(TIMEOUT) == 143
+    assert not is_running(worker)
+
+
+def test_a_stderr_that_nobody_reads_does_not_delay_the_kill(sandbox: Sandbox, pids: list[int]) -> None:
+    fill = python(
+        "signal.signal(signal.SIGTERM, signal.SIG_IGN)\n"
+        "import select\n"
+        "while select.select([], [2], [], 0)[1]: os.write(2, b'.' * 4096)\n"
+        "print(os.getpid()); signal.pause()"
+    )
+    running = Running(sandbox, "lock", "/a", "--", *fill)
+    worker = started(running, pids)
+    sandbox.observer.delete(f"{sandbox.root}/a/{sandbox.children('/a')[0]}")
+    await_end(worker)
+    assert running.finish().code == 137
+
+
+def test_the_rest_of_the_group_is_reported_and_dies_with_zkcoord(sandbox: Sandbox, pids: list[int]) -> None:
+    running = Running(sandbox, "lock", "/a", *PATIENT, *shell('"$@" 2>&- &'))
+    worker = started(running, pids)
+    assert running.await_event("outlived") == {"event": "outlived", "group": os.getpgid(worker)}
+    running.signal(signal.SIGKILL)
+    await_end(worker)
+
+
+def test_the_command_is_guarded_from_its_first_instruction(sandbox: Sandbox, pids: list[int]) -> None:
+    running = Running(sandbox, "lock", "/a", "--", "sh", "-c", "echo $$; kill -KILL $PPID; exec sleep 60")
+    await_end(started(running, pids))
+
+
+def test_a_stopped_process_is_woken_to_handle_sigterm(sandbox: Sandbox, pids: list[int]) -> None:
+    running = Running(sandbox, "lock", "/a", *PATIENT, "--", *SIGNAL_PRINTER)
+    worker = started(running, pids)
+    running.signal(signal.SIGUSR1)  # forwarded after the SIGCONT that every command gets at its start
+    assert running.line() == "SIGUSR1"
+    os.kill(worker, signal.SIGSTOP)
+    assert eventually(lambda: state(worker) == "T")
+    running.signal(signal.SIGTERM)
+    assert eventually(lambda: state(worker) != "T")
+    assert running.line() == "SIGTERM"
+
+
+def test_no_process_works_on_while_zkcoord_is_stopped(sandbox: Sandbox, pids: list[int]) -> None:
+    running = Running(sandbox, "lock", "/a", *PATIENT, *shell('(trap "" TSTP; exec "$@") & wait'))
+    worker = started(running, pids)
+    running.signal(signal.SIGTSTP)
+    assert eventually(lambda: state(running.process.pid) == state(worker) == "T")
+    running.signal(signal.SIGCONT)
+    running.signal(signal.SIGUSR1)
+    assert running.line() == "SIGUSR1"
+
+
+def test_a_process_that_has_left_the_group_is_not_waited_for(sandbox: Sandbox, pids: list[int]) -> None:
+    running = Running(sandbox, "lock", "/a", *shell('setsid "$@" &'))
+    daemon = started(running, pids)
+    assert running.process.wait(TIMEOUT) == 0
+    assert is_running(daemon)
+
+
+# Leaves a child in the group, moves to another group, and never collects the child.
+NEGLECTS_ITS_CHILD = "if os.fork(): os.setpgid(0, 0); print(os.getpid()); signal.pause()\n"
+
+
+def test_a_zombie_that_nobody_collects_is_not_waited_for(sandbox: Sandbox, pids: list[int]) -> None:
+    running = Running(sandbox, "lock", "/a", *shell('"$@" &', python(NEGLECTS_ITS_CHILD)))
+    started(running, pids)
+    assert running.process.wait(TIMEOUT) == 0
+
+
+def test_a_process_that_only_looks_like_a_zombie_is_waited_for(sandbox: Sandbox, pids: list[int]) -> None:
+    threaded = "threading.Thread(target=signal.pause).start(); ctypes.CDLL(None).pthread_exit(None)"
+    program = python(NEGLECTS_ITS_CHILD + threaded)
+    running = Running(sandbox, "lock", "/a", *PATIENT, *shell('"$@" 2>&- &', program))
+    started(running, pids)
+    running.await_event("outlived")
+    running.signal(signal.SIGTERM)
+    assert running.process.wait(TIMEOUT) == 0
+
+
+def test_orphans_are_collected_while_the_command_runs(sandbox: Sandbox, pids: list[int]) -> None:
+    # The part of an init that collects nothing: zkcoord itself as the first process of a container, or its parent.
+    init = python(
+        "import subprocess, sys\n"
+        "ctypes.CDLL(None).prctl(36, *map(ctypes.c_ulong, (1, 0, 0, 0)))\n"
+        "sys.exit(subprocess.call(sys.argv[1:]))"
+    )
+    script = (
+        "orphan=$(sleep 0.1 >&- & echo $!); while [ -e /proc/$orphan ]; do sleep 0.02; done; true & exit 3"
+    )
+    command = [*init, *words("lock", "/a", "--", "sh", "-c", f"echo $PPID; {script}")]
+    process = sandbox.reaped(subprocess.Popen(command, env=environment(sandbox), stdout=subprocess.PIPE))
+    assert process.stdout is not None
+    pids.append(int(process.stdout.readline()))
+    assert process.wait(TIMEOUT) == 3
+
+
+def test_the_exit_code_is_kept_if_sigchld_was_ignored(sandbox: Sandbox) -> None:
+    ignoring = python(
+        "import sys; signal.signal(signal.SIGCHLD, signal.SIG_IGN); os.execv(sys.argv[1], sys.argv[1:])"
+    )
+    command = [*ignoring, *words("lock", "/a", "--", "sh", "-c", "exit 3")]
+    assert subprocess.run(command, env=environment(sandbox), timeout=TIMEOUT).returncode == 3
+
+
+def test_the_helpers_of_a_leader_that_fails_do_not_keep_the_leadership(sandbox: Sandbox) -> None:
+    ran = run(sandbox, "elect", "-q", "/a", "--", "sh", "-c", "sleep 60 >&- 2>&- & echo $!; exit 3")
+    assert ran.code == 3
+    assert not is_running(int(ran.out))
