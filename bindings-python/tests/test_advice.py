@@ -77,25 +77,16 @@ def test_blocking_is_answered_by_try_acquire(client: Client) -> None:
             lock.acquire(blocking=False)
         with pytest.raises(TypeError, match=r"try_acquire\(\) has no argument 'blocking': it never waits"):
             lock.try_acquire(blocking=False)
-        with pytest.raises(TypeError, match=r"acquire\(\) takes its arguments by name: timeout=5"):
+        with pytest.raises(TypeError, match=r"by name: timeout=5|first argument is the number of permits"):
             lock.acquire(True, 5)
-
-
-def test_the_arguments_of_a_semaphore_have_names(client: Client) -> None:
-    semaphore: Any = client.semaphore("/s", permits=3)
-    for name in ("acquire", "try_acquire"):
-        with pytest.raises(
-            TypeError, match=rf"^Semaphore.{name}\(\) takes its arguments by name: permits=5 or timeout=5$"
-        ):
-            getattr(semaphore, name)(5)
 
 
 def test_the_awaited_methods_answer_in_the_same_way(client: Client) -> None:
     semaphore: Any = aio.Semaphore(client.semaphore("/s", permits=3)._native, client, "/s")
-    with pytest.raises(TypeError, match="by name"):
-        semaphore.acquire(5)
-    with pytest.raises(TypeError, match="by name"):
-        asyncio.run(semaphore.try_acquire(5))
+    with pytest.raises(TypeError, match="no argument 'blocking'"):
+        semaphore.acquire(True)
+    with pytest.raises(TypeError, match="no argument 'blocking'"):
+        asyncio.run(semaphore.try_acquire(False))
 
 
 def test_a_forgotten_await_is_named(client: Client) -> None:
@@ -134,8 +125,11 @@ def test_errors_name_the_public_class(client: Client) -> None:
 def test_what_belongs_to_a_session_cannot_be_pickled_or_copied(client: Client) -> None:
     with client.mutex("/lock").acquire() as guard:
         for thing in (client, client.mutex("/lock"), client.counter("/counter"), client.rw_lock("/l"), guard):
-            for copied in (pickle.dumps, copy.copy, copy.deepcopy):
+            for copied in (pickle.dumps, copy.deepcopy):
                 with pytest.raises(
                     TypeError, match=r"^zkcoord\.\w+ cannot be pickled or copied: it belongs to"
                 ):
                     copied(thing)
+        for owner in (client, guard):
+            with pytest.raises(TypeError, match="cannot be pickled or copied"):
+                copy.copy(owner)

@@ -32,9 +32,9 @@ class Semaphore(SemaphoreOperations, Lock):
 
     def acquire(
         self,
-        *,
         permits: int = 1,
         timeout: float | None = None,
+        *,
         max_hold: float | None = None,
         max_waiters: int | None = None,
         on_queued: Callable[[int], object] | None = None,
@@ -62,7 +62,7 @@ class Semaphore(SemaphoreOperations, Lock):
         wanted, limit = _arguments.permits(permits), _arguments.timeout(timeout)
         return self._acquire(self._native.acquire(wanted, limit, options))
 
-    def try_acquire(self, *, permits: int = 1, timeout: float | None = None) -> Guard | None:
+    def try_acquire(self, permits: int = 1, timeout: float | None = None) -> Guard | None:
         """Acquires ``permits`` if they are free and nobody waits before. Returns ``None`` otherwise.
 
         Clients that are being served at this moment do not count as waiting: of a crowd that tries at once, as many

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import astuple, dataclass
 
 from zkcoord import _arguments, _zkcoord
 
@@ -28,8 +28,15 @@ class HoldStats:
     p99: float
 
 
+class _Estimated:
+    """A slot that is not a field, so that ``asdict()`` and ``astuple()`` return only the public figures."""
+
+    # The mean and the deviation of all waits, of which those that timed out would have taken longer than their budgets.
+    __slots__ = ("_estimate",)
+
+
 @dataclass(frozen=True, slots=True)
-class WaitStats:
+class WaitStats(_Estimated):
     """Statistics of the successful waits of one lock, counter or limiter object, in seconds. Made by its ``stats()``.
 
     Mean, deviation and quantiles are those of the successful among the latest 1,024 waits.
@@ -51,8 +58,6 @@ class WaitStats:
     p50: float
     p99: float
     holds: HoldStats = HoldStats(0, 0.0, 0.0, 0.0, 0.0)
-    # The mean and the deviation of all waits, of which those that timed out would have taken longer than their budgets.
-    _estimate: tuple[float, float] | None = field(default=None, repr=False, compare=False)
 
     def success_probability(self, budget_seconds: float) -> float:
         """Returns the probability, from 0 to 1, that a wait succeeds within a time. NaN before the second wait.
@@ -72,11 +77,20 @@ class WaitStats:
                 raise Busy("not now")  # rather than queue in vain
         """
         budget = _arguments.seconds("budget_seconds", budget_seconds)
-        mean, stddev = self._estimate or (self.mean, self.stddev)
+        mean, stddev = self._mean_and_stddev()
         return _zkcoord.success_probability(self.count + self.timeouts, mean, stddev, budget)
+
+    def _mean_and_stddev(self) -> tuple[float, float]:
+        return getattr(self, "_estimate", None) or (self.mean, self.stddev)
+
+    def __reduce__(self) -> tuple[object, ...]:
+        # Copies keep the estimate.
+        return wait_stats, ((*astuple(self), self._mean_and_stddev()),)
 
 
 def wait_stats(native: _zkcoord._WaitStats) -> WaitStats:
     """Returns the statistics of the native object with names."""
     count, timeouts, mean, stddev, p50, p99, holds, estimate = native
-    return WaitStats(count, timeouts, mean, stddev, p50, p99, HoldStats(*holds), estimate)
+    stats = WaitStats(count, timeouts, mean, stddev, p50, p99, HoldStats(*holds))
+    object.__setattr__(stats, "_estimate", estimate)
+    return stats

@@ -41,6 +41,8 @@ async def locks(client: aio.Client) -> None:
     assert_type(client.rw_lock("/rw").read, aio.Mutex)
     assert_type(client.reentrant_mutex("/re"), aio.ReentrantMutex)
     assert_type(await client.semaphore("/s", 3).acquire(permits=2, timeout=5), aio.Guard)
+    assert_type(await client.semaphore("/s", 3).acquire(2, 5.0), aio.Guard)
+    assert_type(await client.semaphore("/s", 3).try_acquire(2), aio.Guard | None)
     assert_type(await client.multi_mutex({"/a", "/b"}).try_acquire(), aio.Guard | None)
 
 

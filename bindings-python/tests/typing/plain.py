@@ -44,6 +44,8 @@ def locks(client: zkcoord.Client) -> None:
     assert_type(client.rw_lock("/rw").read, zkcoord.Mutex)
     assert_type(client.reentrant_mutex("/re"), zkcoord.ReentrantMutex)
     assert_type(client.semaphore("/s", 3).acquire(permits=2, timeout=5), zkcoord.Guard)
+    assert_type(client.semaphore("/s", 3).acquire(2, 5.0), zkcoord.Guard)
+    assert_type(client.semaphore("/s", 3).try_acquire(2), zkcoord.Guard | None)
     assert_type(client.multi_mutex({"/a", "/b"}).try_acquire(), zkcoord.Guard | None)
 
 

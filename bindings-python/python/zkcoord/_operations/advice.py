@@ -118,7 +118,7 @@ class DecoratorAdvice:
 
 def _explaining(acquire: Callable[..., Any]) -> Callable[..., Any]:
     """Returns the method, which explains arguments that it does not have."""
-    takes_positional = any(one.kind is one.POSITIONAL_OR_KEYWORD for one in _parameters(acquire)[1:])
+    takes_permits = "permits" in inspect.signature(acquire).parameters
 
     def check(arguments: tuple[object, ...], keywords: dict[str, object]) -> None:
         name = acquire.__qualname__
@@ -128,11 +128,13 @@ def _explaining(acquire: Callable[..., Any]) -> Callable[..., Any]:
                 "it never waits for the lock" if tries else "use try_acquire(), which returns a guard or None"
             )
             raise TypeError(f"{name}() has no argument 'blocking': {advice}")
-        if len(arguments) > 1:
+        if len(arguments) > 1 and not takes_permits:
             raise TypeError(f"{name}() takes its arguments by name: timeout={arguments[1]!r}")
-        if arguments and not takes_positional:
-            names = " or ".join(f"{one.name}={arguments[0]!r}" for one in _parameters(acquire)[1:3])
-            raise TypeError(f"{name}() takes its arguments by name: {names}")
+        # As an int, True would acquire one permit.
+        if arguments and isinstance(arguments[0], bool) and takes_permits:
+            raise TypeError(
+                f"{name}() has no argument 'blocking': its first argument is the number of permits"
+            )
 
     @functools.wraps(acquire)
     def call(self: object, *arguments: object, **keywords: object) -> object:
@@ -145,7 +147,3 @@ def _explaining(acquire: Callable[..., Any]) -> Callable[..., Any]:
         return await acquire(self, *arguments, **keywords)
 
     return call_async if inspect.iscoroutinefunction(acquire) else call
-
-
-def _parameters(function: Callable[..., Any]) -> list[inspect.Parameter]:
-    return list(inspect.signature(function).parameters.values())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Generic, Protocol, TypeVar
+from typing import Generic, Protocol, Self, TypeVar
 
 from zkcoord import _zkcoord
 from zkcoord._operations import PublicObject, public_name
@@ -19,6 +19,9 @@ class Recipe(PublicObject, Generic[_Native]):
         self._native = native
         self._client = client
         self._name = name
+
+    def __copy__(self) -> Self:
+        return self  # a shallow copy would share all its state
 
     def __repr__(self) -> str:
         return f"<{public_name(self)} {self._name}>"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Generic, TypeVar
+from typing import Generic, Self, TypeVar
 
 from zkcoord._operations import PublicObject, public_name
 
@@ -16,6 +16,9 @@ class RwLockSides(PublicObject, Generic[_Mutex]):
         self.read = read
         self.write = write
         self._path = path
+
+    def __copy__(self) -> Self:
+        return self  # a shallow copy would share all its state
 
     def __repr__(self) -> str:
         return f"<{public_name(self)} {self._path}>"

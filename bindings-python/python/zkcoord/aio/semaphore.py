@@ -29,9 +29,9 @@ class Semaphore(SemaphoreOperations, Lock):
 
     def acquire(
         self,
-        *,
         permits: int = 1,
         timeout: float | None = None,
+        *,
         max_hold: float | None = None,
         max_waiters: int | None = None,
         on_queued: Callable[[int], object] | None = None,
@@ -45,7 +45,7 @@ class Semaphore(SemaphoreOperations, Lock):
         wanted, limit = _arguments.permits(permits), _arguments.timeout(timeout)
         return self._acquire(given, lambda options: self._native.acquire(wanted, limit, options))
 
-    async def try_acquire(self, *, permits: int = 1, timeout: float | None = None) -> Guard | None:
+    async def try_acquire(self, permits: int = 1, timeout: float | None = None) -> Guard | None:
         """Acquires ``permits`` if they are free and nobody waits before. Returns ``None`` otherwise."""
         wanted = _arguments.permits(permits)
         return await self._try_acquire(self._native.try_acquire(wanted, _arguments.timeout(timeout)))
