@@ -2,7 +2,7 @@
 // the value or throws an InvalidArgumentError.
 
 import { inspect } from 'node:util'
-import { isUint8Array } from 'node:util/types'
+import { isGeneratorFunction, isGeneratorObject, isUint8Array } from 'node:util/types'
 
 import { type ArgumentKind, argumentError, type InvalidArgumentError } from './error.js'
 
@@ -92,10 +92,26 @@ export function boolean(argument: string, value: boolean): boolean {
   throw invalid(argument, value, 'must be true or false')
 }
 
-/** @internal */
+/**
+ * Checks a function that does its work when it is called.
+ *
+ * @internal
+ */
 export function callable<F>(argument: string, value: F): F {
-  if (typeof value === 'function') return value
-  throw invalid(argument, value, 'must be a function')
+  if (typeof value !== 'function') throw invalid(argument, value, 'must be a function')
+  if (!isGeneratorFunction(value)) return value
+  throw invalid(argument, value, 'must not be a generator function: calling it does nothing yet')
+}
+
+/**
+ * Checks the settled result of a function that works under a lock. A generator would do its work after the release.
+ *
+ * @internal
+ */
+export function finished<T>(argument: string, result: T): T {
+  if (!isGeneratorObject(result)) return result
+  const problem = 'returned a generator, so its work has not been done: iterate over it in the function'
+  throw argumentError(`${argument}: ${problem}`, { name: argument, kind: 'type' })
 }
 
 /** @internal */

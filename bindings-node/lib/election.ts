@@ -185,7 +185,7 @@ advise(Election, { acquire: RUN, campaign: RUN, release: 'election.resign()' })
 /** Returns the result of a leader's work, or `null` if the leadership was lost before it ended. */
 async function lead<T>(guard: Guard, fn: (guard: Guard) => T | PromiseLike<T>): Promise<{ result: T } | null> {
   try {
-    const result = await fn(guard)
+    const result = check.finished('fn', await fn(guard))
     return guard.isLost ? null : { result }
   } catch (error) {
     const isOfLoss = error instanceof LockLostError || (error instanceof Error && error.name === 'AbortError')

@@ -125,7 +125,9 @@ export class LockManager {
     if (ifAvailable && wait.native?.maxHold !== undefined) guard.maxHold(wait.native.maxHold)
     const lock = { name, mode, token: guard.token, signal: guard.signal }
     bindToThread(lock)
-    return await runHolding(guard, async () => await (callback as (lock: Lock) => T)(Object.freeze(lock)))
+    return await runHolding(guard, async () =>
+      check.finished('callback', await (callback as (lock: Lock) => T)(Object.freeze(lock))),
+    )
   }
 
   /**

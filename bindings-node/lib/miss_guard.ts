@@ -182,7 +182,7 @@ async function loadInTurn<T>(
 ): Promise<NonNullable<T> | null> {
   let value: T
   try {
-    value = await fn()
+    value = check.finished('fn', await fn())
   } catch (error) {
     turn.giveOn()
     throw error

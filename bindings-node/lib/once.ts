@@ -64,7 +64,7 @@ export class Once {
     const turn = await this.begin(options)
     if (!turn.guard) return null
     return await runHolding(turn.guard, async (guard) => {
-      const result = await fn(guard)
+      const result = check.finished('fn', await fn(guard))
       await turn.succeed()
       return result
     })

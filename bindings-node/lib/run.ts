@@ -1,5 +1,6 @@
 // Functions that run while a lock is held.
 
+import * as check from './arguments.js'
 import type { Guard } from './guard.js'
 
 /** The guards of running functions. A function that never ends holds its lock, although nothing else refers to its guard. */
@@ -13,7 +14,7 @@ const held = new Set<Guard>()
 export async function runHolding<T>(guard: Guard, fn: (guard: Guard) => T | PromiseLike<T>): Promise<T> {
   held.add(guard)
   try {
-    return await fn(guard)
+    return check.finished('fn', await fn(guard))
   } finally {
     held.delete(guard)
     await guard[Symbol.asyncDispose]()
