@@ -13,6 +13,7 @@
 #include "async.hpp"
 #include "base.hpp"
 #include "guard.hpp"
+#include "job_result.hpp"
 
 namespace zkcoord {
 
@@ -101,11 +102,14 @@ public:
      * Calls `job(guard)`, unless the job has been run or another client runs it, and returns whether it was called. If it throws,
      * the run has failed, and the next client that asks runs the job. While another client runs the job, this waits for the
      * timeout, to take over if that client fails. Throws what begin() and Turn::succeed() throw.
+     *
+     * If the job returns a future, this calls its `get()` while the lock is held. If it returns a coroutine or an awaitable that
+     * has not finished, the run has failed, and this throws Status::invalid_argument.
      */
     template <class Job> bool run(Job job, Timeout timeout = std::chrono::milliseconds(0)) {
         auto turn = begin(timeout);
         if (!turn) return false;
-        job(turn.guard());
+        detail::run_to_end([&]() -> decltype(auto) { return job(turn.guard()); });
         turn.succeed();
         return true;
     }

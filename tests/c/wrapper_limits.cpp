@@ -9,6 +9,10 @@
 #include <thread>
 #include <vector>
 
+#if defined(__cpp_impl_coroutine)
+#include <coroutine>
+#endif
+
 using namespace std::chrono_literals;
 using zkcoord::Client;
 using zkcoord::Contender;
@@ -139,6 +143,54 @@ static void one_caller_loads_at_a_time() {
     CHECK(theirs.begin("", 5s).has_value());
 }
 
+static void the_future_of_a_job_is_part_of_the_job() {
+    auto client = Client::connect(hosts);
+    auto job = client.once("/future");
+    const auto fail = [] { throw zkcoord::Error(Status::timeout, "failed"); };
+    for (auto launch : {std::launch::deferred, std::launch::async})
+        CHECK(throws(Status::timeout, [&] { job.run([&](Guard &) { return std::async(launch, fail); }); }));
+    bool was_held = false;
+    CHECK(job.run([&](Guard &guard) {
+        const auto work = [&] { was_held = guard.is_held(); };
+        return std::async(std::launch::deferred, [=] { return std::async(std::launch::deferred, work).share(); });
+    }));
+    CHECK(was_held && job.begin().why() == "done");
+    CHECK(client.once("/empty").run([](Guard &) { return std::future<int>(); }));
+    CHECK(client.once("/value").run([](Guard &) { return std::make_unique<int>(7); }));
+}
+
+#if defined(__cpp_impl_coroutine)
+// A coroutine that cannot be awaited, and that begins as `Start` says.
+template <class Start> struct Coroutine {
+    struct promise_type {
+        Coroutine get_return_object() {
+            const auto destroy = [](void *frame) { std::coroutine_handle<>::from_address(frame).destroy(); };
+            return {{std::coroutine_handle<promise_type>::from_promise(*this).address(), destroy}};
+        }
+        Start initial_suspend() { return {}; }
+        std::suspend_always final_suspend() noexcept { return {}; }
+        void return_void() {}
+        void unhandled_exception() {}
+    };
+    std::shared_ptr<void> frame;
+};
+
+struct Task {
+    std::suspend_always operator co_await() && { return {}; }
+};
+
+static void a_job_that_is_suspended_does_not_count() {
+    auto client = Client::connect(hosts);
+    auto job = client.once("/coroutine");
+    const auto is_refused = [&](auto work) { return throws(Status::invalid_argument, [&] { job.run(work); }); };
+    CHECK(is_refused([](Guard &) -> Coroutine<std::suspend_always> { co_return; }));
+    CHECK(is_refused([](Guard &) { return std::suspend_always(); }));
+    CHECK(is_refused([](Guard &) { return Task(); }));
+    CHECK(job.run([](Guard &) -> Coroutine<std::suspend_never> { co_return; }));
+    CHECK(client.once("/ready").run([](Guard &) { return std::suspend_never(); }));
+}
+#endif
+
 static void a_job_runs_once_unless_it_throws() {
     auto client = Client::connect(hosts), other = Client::connect(hosts, zkcoord::Options().identity("other"));
     auto mine = client.once("/job", OnceOptions().every(24h)), theirs = other.once("/job", OnceOptions().every(24h));
@@ -225,6 +277,10 @@ int main() {
     RUN(a_miss_guard_goes_on_without_servers);
     RUN(one_caller_loads_at_a_time);
     RUN(a_job_runs_once_unless_it_throws);
+    RUN(the_future_of_a_job_is_part_of_the_job);
+#if defined(__cpp_impl_coroutine)
+    RUN(a_job_that_is_suspended_does_not_count);
+#endif
     RUN(one_candidate_leads);
     RUN(arguments_are_checked);
     return finish();
