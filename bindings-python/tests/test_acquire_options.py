@@ -1,7 +1,7 @@
 """The options of acquire(), and the decorator that takes them, for every kind of lock."""
 
 import asyncio
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -107,14 +107,9 @@ async def test_a_decorated_function_that_loses_the_lock_fails(sandbox: Sandbox, 
 def test_functions_and_options_that_do_not_fit_are_refused(client: Client) -> None:
     async def run() -> None: ...
 
-    def generate() -> Iterator[int]:
-        yield 1
-
     locked = client.mutex("/lock").locked
     with pytest.raises(zkcoord.InvalidArgument, match=r"must not be async; use zkcoord.aio"):
         locked()(run)
-    with pytest.raises(zkcoord.InvalidArgument, match="must not be a generator function"):
-        locked()(generate)
     with pytest.raises(TypeError, match="permits"):
         locked(permits=2)
     for options, message in (

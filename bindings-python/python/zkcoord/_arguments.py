@@ -1,6 +1,5 @@
 """Argument checks. Each raises an ``InvalidArgument`` that names the argument and its value, or returns the value."""
 
-import inspect
 import math
 import numbers
 import operator
@@ -177,32 +176,4 @@ def function(name: str, value: _Function) -> _Function:
     """Returns an object that can be called."""
     if not callable(value):
         raise invalid(name, value, "must be callable")
-    return value
-
-
-def work(name: str, value: _Function) -> _Function:
-    """Returns a function that has done its work when its call returns."""
-    if is_async(function(name, value)):
-        raise invalid(name, value, "must not be async; use zkcoord.aio for async functions")
-    return async_work(name, value)
-
-
-def async_work(name: str, value: _Function) -> _Function:
-    """Returns a function that has done its work when its call returns, or when the result has been awaited."""
-    if inspect.isgeneratorfunction(function(name, value)) or inspect.isasyncgenfunction(value):
-        raise invalid(name, value, "must not be a generator function: calling it does nothing yet")
-    return value
-
-
-def is_async(value: object) -> bool:
-    """Returns ``True`` if a call of the function returns a coroutine."""
-    return any(map(inspect.iscoroutinefunction, (value, type(value).__call__)))
-
-
-def callback(name: str, value: _Function) -> _Function:
-    """Returns a function that can be called without awaiting the result."""
-    function(name, value)
-    if is_async(value):
-        advice = "nothing would await a coroutine function; with asyncio, create a task in a plain function"
-        raise invalid(name, value, f"must be a plain function: {advice}")
     return value

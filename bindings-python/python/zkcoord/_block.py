@@ -12,7 +12,7 @@ from zkcoord._operations.entered import Entered, Exit, loaded_exit, own_exit
 class _ContextManager(Protocol):
     def __enter__(self) -> Self: ...
 
-    def __exit__(self, kind: object, /, *_: object) -> None: ...
+    def __exit__(self, kind: object, exception: object = None, /, *_: object) -> None: ...
 
 
 _Resource = TypeVar("_Resource", bound=_ContextManager)
@@ -35,5 +35,5 @@ class Block(ABC, Generic[_Resource]):
         return resource
 
     @own_exit
-    def __exit__(self, own: Exit, kind: object, *_: object) -> None:  # noqa: PYI036 - callers do not pass `own`
-        self._entered.pop(own, threading.get_ident()).__exit__(kind)
+    def __exit__(self, own: Exit, *exception: object) -> None:  # noqa: PYI036 - callers do not pass `own`
+        self._entered.pop(own, threading.get_ident()).__exit__(*exception)

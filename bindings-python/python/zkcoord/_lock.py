@@ -40,6 +40,9 @@ class Lock(LockAdvice, Block[Guard]):
         Each call acquires the lock with the ``options``, which are the arguments of :meth:`acquire`, and raises its
         errors. If the lock was lost while the function ran, the call raises :class:`~zkcoord.LockLost`.
 
+        A generator holds the lock until it is exhausted or closed, and is not resumed after a loss. A result that is
+        awaitable or an async generator raises :class:`~zkcoord.InvalidArgument`: its work would run without the lock.
+
         A function that calls itself, or another one with the same lock, needs a :class:`~zkcoord.ReentrantMutex`. With
         a plain mutex it would wait for itself.
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import functools
 import inspect
-from collections.abc import Callable
-from typing import ParamSpec, TypeVar
+from collections.abc import Callable, Generator
+from contextlib import ExitStack, closing
+from typing import Any, ParamSpec, TypeGuard, TypeVar, cast
 
-from zkcoord import _arguments
+from zkcoord import _work
 from zkcoord._operations.acquire_options import AcquireOptions
 from zkcoord._operations.advice import DecoratorAdvice
 from zkcoord.guard import Guard
@@ -24,13 +25,48 @@ class Locked(DecoratorAdvice):
         self._acquire, self._options = acquire, options
 
     def __call__(self, fn: Callable[_P, _T]) -> Callable[_P, _T]:
-        _arguments.work("fn", fn)
+        _work.blocking_function(fn)
 
-        @functools.wraps(fn)
-        def call(*arguments: _P.args, **keywords: _P.kwargs) -> _T:
-            with self._acquire(**self._options) as guard:
+        def call(*arguments: _P.args, **keywords: _P.kwargs) -> Any:  # noqa: ANN401 - the result of fn
+            with ExitStack() as held:
+                guard = held.enter_context(self._acquire(**self._options))
                 result = fn(*arguments, **keywords)
+                if _is_iterated_later(result):
+                    items = _iterate(result, guard, held.pop_all())
+                    next(items)  # from here on, closing or dropping it releases the lock
+                    return items
+                result = _work.finished(fn, result)
                 guard.check()  # the function cannot find out by itself
                 return result
 
-        return call
+        def generate(*arguments: _P.args, **keywords: _P.kwargs) -> Any:  # noqa: ANN401 - that of fn too
+            return (yield from call(*arguments, **keywords))
+
+        # Frameworks look at the kind of a function, so a generator function must remain one.
+        return functools.wraps(fn)(generate if _work.is_generator(fn) else call)
+
+
+def _is_iterated_later(result: object) -> TypeGuard[Generator[Any, Any, Any]]:
+    return (
+        isinstance(result, Generator) and not _work.is_expression(result) and not inspect.isawaitable(result)
+    )
+
+
+def _iterate(items: Generator[Any, Any, _T], guard: Guard, held: ExitStack) -> Generator[Any, Any, _T]:
+    """Yields ``None``, and then does what ``yield from items`` does, but only while the lock is held."""
+    with held, closing(items):
+        item = None
+        while True:
+            try:
+                resume = functools.partial(items.send, (yield item))
+            except GeneratorExit:
+                raise
+            except BaseException as error:
+                resume = functools.partial(items.throw, error)
+            else:
+                guard.check()
+            try:
+                item = resume()
+            except StopIteration as end:
+                guard.check()
+                return cast("_T", end.value)

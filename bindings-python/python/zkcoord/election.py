@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from zkcoord import _arguments
+from zkcoord import _work
 from zkcoord._operations.election import ElectionOperations
 from zkcoord._operations.owner import current_greenlet
 from zkcoord._watch import Watch
@@ -46,11 +46,12 @@ class Election(ElectionOperations):
             The result of ``fn``, or ``None`` after :meth:`resign`.
 
         Raises:
-            InvalidArgument: ``fn`` is not callable, is async or is a generator function.
+            InvalidArgument: ``fn`` is not callable, or does not do its work when it is called: it is async or a
+                generator function, or returns an awaitable or a generator.
             WouldDeadlock: This thread leads already, or it runs a callback of zkcoord.
             ZkcoordError: Otherwise as :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
         """
-        _arguments.work("fn", fn)
+        _work.function(fn)
         for campaign in self._candidacy(current_greenlet()):
             try:
                 guard = Guard(campaign.wait(), self._client)
@@ -60,7 +61,7 @@ class Election(ElectionOperations):
                 with guard:
                     if not self._is_standing(campaign):
                         break
-                    result = fn(guard)
+                    result = _work.finished(fn, fn(guard))
                     if not guard.lost.is_set():
                         return result
             except LockLost:
@@ -97,7 +98,7 @@ class Election(ElectionOperations):
             A function that ends the calls. They also end when the client is closed.
 
         Raises:
-            InvalidArgument: ``fn`` is not callable, or is a coroutine function (``async def``).
+            InvalidArgument: ``fn`` is not callable, or is a coroutine function (``async def``) or a generator function.
             ForkedError: This process is a child of the one that connected.
 
         Example::

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Self
 
-from zkcoord import _arguments
+from zkcoord import _work
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.guard import GuardOperations, LostOperations
 from zkcoord.errors import AcquireTimeout, WouldDeadlock
@@ -42,7 +42,7 @@ class Guard(GuardOperations):
         blocking calls of zkcoord, like :meth:`release`: they raise :class:`~zkcoord.WouldDeadlock` there.
 
         Raises:
-            InvalidArgument: ``fn`` is not callable, or is a coroutine function (``async def``).
+            InvalidArgument: ``fn`` is not callable, or is a coroutine function (``async def``) or a generator function.
             ForkedError: This process is a child of the one that acquired the lock.
 
         Example::
@@ -50,7 +50,7 @@ class Guard(GuardOperations):
             stop = threading.Event()
             guard.on_lost(stop.set)
         """
-        self._native.on_lost(self._listeners.add(_arguments.callback("fn", fn)))
+        self._native.on_lost(self._listeners.add(_work.callback("fn", fn)))
 
     def on_revoke(self, fn: Callable[[], object]) -> None:
         """Calls ``fn()`` once if another client asks for the lock. Otherwise as :meth:`on_lost`.
@@ -60,7 +60,7 @@ class Guard(GuardOperations):
             stop = threading.Event()
             guard.on_revoke(stop.set)
         """
-        self._native.on_revoke(self._listeners.add(_arguments.callback("fn", fn)))
+        self._native.on_revoke(self._listeners.add(_work.callback("fn", fn)))
 
     def set_data(
         self, path: str, data: bytes | bytearray | memoryview, version: int = -1, timeout: float | None = None

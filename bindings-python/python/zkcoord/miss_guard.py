@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from zkcoord import _arguments
+from zkcoord import _work
 from zkcoord._operations.miss_guard import MissGuardOperations
 from zkcoord._operations.owner import current_greenlet
 
@@ -58,7 +58,8 @@ class MissGuard(MissGuardOperations):
             The result of ``fn``, of this caller or of one that it waited for. ``None`` if the key is absent.
 
         Raises:
-            InvalidArgument: ``key`` is neither a string nor bytes, or ``fn`` is not callable or is async.
+            InvalidArgument: ``key`` is neither a string nor bytes, or ``fn`` is not callable, is async or a generator
+                function, or returns an awaitable or a generator. The lookup then counts neither way.
             AcquireTimeout: Another caller is still looking the key up; ``fn`` was not called. Also a ``TimeoutError``.
             BadData: The node of the key holds foreign data, which is left unchanged.
             ConnectionLost: There is no connection, and the timeout is 0.
@@ -69,11 +70,12 @@ class MissGuard(MissGuardOperations):
 
             user = client.miss_guard("/misses/users").load("user-42", query, timeout=5)
         """
-        turn, answer = self._begin(key, _arguments.work("fn", fn), timeout, current_greenlet()).wait()
+        _work.function(fn)
+        turn, answer = self._begin(key, timeout, current_greenlet()).wait()
         if turn is None:
             return answer
         try:
-            value = fn(key)
+            value = _work.finished(fn, fn(key))
             self._report(turn, value, timeout).wait()
             return value
         finally:

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Self, TypeVar
 
-from zkcoord import _arguments
+from zkcoord import _work
 from zkcoord._block import Block
 from zkcoord._operations.once import OnceOperations
+from zkcoord._operations.success import is_success, reporting_success
 from zkcoord._operations.turn import TurnOperations
 from zkcoord.guard import Guard
 from zkcoord.no_turn import NoTurn
@@ -33,7 +34,8 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         """Calls ``fn()``, unless the job has been run or another client runs it.
 
         Args:
-            fn: The job. If it raises, the run has failed, and the next client that asks runs the job.
+            fn: The job. If it raises, the run has failed, and the next client that asks runs the job. Its own
+                ``sys.exit(0)`` is a success.
             timeout: The seconds to stand by while another client runs the job, to take over if that fails. ``None``: no
                 limit.
 
@@ -41,7 +43,8 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             The result of ``fn``, or ``None`` if it was not called.
 
         Raises:
-            InvalidArgument: ``fn`` is not callable, is async or is a generator function.
+            InvalidArgument: ``fn`` is not callable, or does not do its work when it is called: it is async or a
+                generator function, or returns an awaitable or a generator. The run has then failed.
             LockLost: The lock was lost while ``fn`` ran, so another client may run the job again.
             ZkcoordError: Otherwise as :meth:`begin`.
 
@@ -49,9 +52,9 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
 
             client.once("/jobs/migrations", key="2026-add-invoices").run(migrate)
         """
-        _arguments.work("fn", fn)
+        _work.function(fn)
         with self.begin(timeout) as turn:
-            return fn() if turn else None
+            return _work.finished(fn, fn()) if turn else None
 
     def begin(self, timeout: float | None = 0) -> Turn | NoTurn:
         """Asks for the turn to run the job. About four round trips.
@@ -106,7 +109,8 @@ class Turn(TurnOperations[Guard]):
 
     If its ``with`` block ends without an exception, the run has succeeded. The block waits until the servers have
     recorded that, and raises :class:`~zkcoord.LockLost` if the lock was lost before: then another client may run the
-    job again. If the block raises, the run has failed, and the next client that asks runs the job.
+    job again. If the block raises, the run has failed, and the next client that asks runs the job. A
+    ``sys.exit(0)`` is a success, unless a signal handler calls it.
 
     Attributes:
         guard: The guard of the job's lock, with the fencing token. The job must stop when it is lost.
@@ -117,9 +121,10 @@ class Turn(TurnOperations[Guard]):
         self.guard.__enter__()
         return self
 
-    def __exit__(self, kind: object, *_: object) -> None:
+    def __exit__(self, kind: object, exception: object = None, *_: object) -> None:
         try:
-            if kind is None:
-                self._native.succeed(None).wait()
+            if is_success(kind, exception):
+                with reporting_success(kind):
+                    self._native.succeed(None).wait()
         finally:
             self.guard.__exit__(kind)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypedDict
 
-from zkcoord import _arguments, _zkcoord
+from zkcoord import _arguments, _work, _zkcoord
 
 
 class AcquireOptions(TypedDict, total=False):
@@ -25,5 +25,5 @@ def checked(
     return (
         _arguments.optional(_arguments.period, "max_hold", max_hold),
         _arguments.optional(_arguments.count, "max_waiters", max_waiters),
-        None if on_queued is None else _arguments.callback("on_queued", on_queued),
+        None if on_queued is None else _work.callback("on_queued", on_queued),
     )

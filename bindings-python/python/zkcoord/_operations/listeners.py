@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 from weakref import ref
 
-from zkcoord import _arguments, _zkcoord
+from zkcoord import _work, _zkcoord
 
 
 class Listeners(dict["Listener", "_Function"]):
@@ -61,7 +61,7 @@ class Subscriptions:
         self, fn: Callable[..., object], subscribe: Callable[[Listener], _zkcoord.Subscription]
     ) -> Callable[[], None]:
         """Subscribes ``fn``, and returns the function that unsubscribes it."""
-        listener = self._listeners.add(_arguments.callback("fn", fn))
+        listener = self._listeners.add(_work.callback("fn", fn))
         subscription = subscribe(listener)
         self._native.add(subscription)
 

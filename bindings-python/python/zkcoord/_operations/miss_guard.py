@@ -12,11 +12,10 @@ class MissGuardOperations(Recipe[_zkcoord.MissGuard]):
     """The operations of a miss guard."""
 
     def _begin(
-        self, key: str | bytes, fn: object, timeout: float | None, owner: int | None
+        self, key: str | bytes, timeout: float | None, owner: int | None
     ) -> _zkcoord.Op[tuple[_zkcoord.LoadTurn, None] | tuple[None, Any]]:
         """Returns the turn to look the key up, or the answer: ``None``, or the value of another caller."""
         name, limit = _arguments.key(key), _arguments.timeout(timeout)
-        _arguments.function("fn", fn)
         return self._native.begin(name, limit, owner)
 
     def _report(self, turn: _zkcoord.LoadTurn, value: object, timeout: float | None) -> _zkcoord.Op[None]:

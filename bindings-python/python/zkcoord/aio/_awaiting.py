@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import inspect
-from collections.abc import Awaitable, Coroutine, Generator
+from collections.abc import Coroutine, Generator
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, Protocol, Self, TypeVar
 
 
@@ -15,7 +14,6 @@ class AsyncContextManager(Protocol):
     async def __aexit__(self, *exception: object) -> None: ...
 
 
-_T = TypeVar("_T")
 _Resource = TypeVar("_Resource", bound=AsyncContextManager)
 
 
@@ -58,11 +56,3 @@ class Awaiting(Coroutine[Any, Any, _Resource], Generic[_Resource]):
     async def __aexit__(self, *exception: object) -> None:
         if self._entered is not None:
             await self._entered.__aexit__(*exception)
-
-
-async def value_of(result: Awaitable[_T] | _T) -> _T:
-    """Returns the result of a function that may be async."""
-    if inspect.isawaitable(result):
-        value: Any = await result
-        return value  # type: ignore[no-any-return]
-    return result

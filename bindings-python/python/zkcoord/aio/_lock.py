@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
 from typing import Any, ParamSpec, TypeVar, Unpack, overload
 
 from zkcoord import _zkcoord
@@ -32,12 +32,16 @@ class Lock(LockAdvice, Block[Guard]):
     def locked(self, fn: Callable[_P, Awaitable[_T]], /) -> Callable[_P, Coroutine[Any, Any, _T]]: ...
 
     @overload
+    def locked(self, fn: Callable[_P, AsyncIterator[_T]], /) -> Callable[_P, AsyncGenerator[_T, Any]]: ...
+
+    @overload
     def locked(self, **options: Unpack[AcquireOptions]) -> Locked: ...
 
     def locked(self, *fn: Any, **options: Unpack[AcquireOptions]) -> Any:
         """Returns a decorator for async functions that hold the lock while they run. As :meth:`zkcoord.Mutex.locked`.
 
-        If the lock is lost, the function is cancelled, and the call raises :class:`~zkcoord.LockLost`.
+        If the lock is lost, the function is cancelled, and the call raises :class:`~zkcoord.LockLost`. An async
+        generator function holds the lock until its generator is exhausted or closed.
 
         Example::
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import TypeVar, overload
 
-from zkcoord import _arguments
+from zkcoord import _work
 from zkcoord._operations.election import ElectionOperations
-from zkcoord.aio._awaiting import value_of
 from zkcoord.aio._bridge import in_loop, result_of
 from zkcoord.aio._owner import owner
 from zkcoord.aio._watch import Watch
+from zkcoord.aio._work import finished
 from zkcoord.aio.guard import Guard
 from zkcoord.contender import Contender
 from zkcoord.errors import Cancelled, LockLost
@@ -46,7 +46,7 @@ class Election(ElectionOperations):
         If the leadership is lost, ``fn`` is cancelled, and called again when this client leads again. Cancelling this
         method withdraws the candidate, or ends the leadership.
         """
-        _arguments.async_work("fn", fn)
+        _work.async_function(fn)
         for campaign in self._candidacy(owner()):
             try:
                 guard = Guard(await result_of(campaign), self._client)
@@ -56,7 +56,7 @@ class Election(ElectionOperations):
                 async with guard, guard.cancel_on_loss():
                     if not self._is_standing(campaign):
                         break
-                    return await value_of(fn(guard))
+                    return await finished(fn, fn(guard))
             except LockLost:
                 if not guard.lost.is_set():
                     raise  # that of another lock

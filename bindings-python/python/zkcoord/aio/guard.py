@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Callable
 from typing import Self
 
-from zkcoord import _arguments, _zkcoord
+from zkcoord import _work, _zkcoord
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.guard import GuardOperations, LostOperations
 from zkcoord.aio._bridge import LossListener, in_loop, result_of
@@ -64,7 +64,7 @@ class Guard(GuardOperations):
         function, which may create tasks.
 
         Raises:
-            InvalidArgument: ``fn`` is not callable, or is a coroutine function (``async def``).
+            InvalidArgument: ``fn`` is not callable, or is a coroutine function (``async def``) or a generator function.
             ForkedError: This process is a child of the one that acquired the lock.
 
         Example::
@@ -72,9 +72,9 @@ class Guard(GuardOperations):
             stop = asyncio.Event()
             guard.on_lost(stop.set)
         """
-        _arguments.callback("fn", fn)
+        call = _work.callback("fn", fn)
         if not self._released or self._native.is_lost():
-            listener = self._listeners.add(fn)
+            listener = self._listeners.add(call)
             self._loss_listeners.append(LossListener(self._native, listener))
 
     def on_revoke(self, fn: Callable[[], object]) -> None:
@@ -85,7 +85,7 @@ class Guard(GuardOperations):
             stop = asyncio.Event()
             guard.on_revoke(stop.set)
         """
-        self._native.on_revoke(in_loop(self._listeners.add(_arguments.callback("fn", fn))))
+        self._native.on_revoke(in_loop(self._listeners.add(_work.callback("fn", fn))))
 
     async def set_data(
         self, path: str, data: bytes | bytearray | memoryview, version: int = -1, timeout: float | None = None

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import TypeVar, overload
 
+from zkcoord import _work
 from zkcoord._operations.miss_guard import MissGuardOperations
-from zkcoord.aio._awaiting import value_of
 from zkcoord.aio._bridge import result_of
 from zkcoord.aio._owner import owner
+from zkcoord.aio._work import finished
 
 _Key = TypeVar("_Key", str, bytes)
 _Value = TypeVar("_Value")
@@ -53,11 +54,12 @@ class MissGuard(MissGuardOperations):
 
             user = await client.miss_guard("/misses/users").load("user-42", query, timeout=5)
         """
-        turn, answer = await result_of(self._begin(key, fn, timeout, owner()))
+        _work.async_function(fn)
+        turn, answer = await result_of(self._begin(key, timeout, owner()))
         if turn is None:
             return answer
         try:
-            value = await value_of(fn(key))
+            value = await finished(fn, fn(key))
             await result_of(self._report(turn, value, timeout))
             return value
         finally:

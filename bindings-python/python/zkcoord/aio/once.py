@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Self, TypeVar, overload
 
-from zkcoord import _arguments
+from zkcoord import _work
 from zkcoord._operations.once import OnceOperations
+from zkcoord._operations.success import is_success, reporting_success
 from zkcoord._operations.turn import TurnOperations
-from zkcoord.aio._awaiting import Awaiting, value_of
+from zkcoord.aio._awaiting import Awaiting
 from zkcoord.aio._block import Block
 from zkcoord.aio._bridge import result_of
+from zkcoord.aio._work import finished
 from zkcoord.aio.guard import Guard
 from zkcoord.no_turn import NoTurn
 
@@ -49,12 +51,12 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
 
             await client.once("/jobs/migrations", key="2026-add-invoices").run(migrate)
         """
-        _arguments.async_work("fn", fn)
+        _work.async_function(fn)
         async with self.begin(timeout) as turn:
             if not turn:
                 return None
             async with turn.guard.cancel_on_loss():
-                return await value_of(fn())
+                return await finished(fn, fn())
 
     def begin(self, timeout: float | None = 0) -> Awaiting[Turn | NoTurn]:
         """Asks for the turn to run the job. Await it, or use it in ``async with``. As :meth:`zkcoord.Once.begin`.
@@ -93,9 +95,10 @@ class Turn(TurnOperations[Guard]):
         await self.guard.__aenter__()
         return self
 
-    async def __aexit__(self, kind: object = None, *_: object) -> None:
+    async def __aexit__(self, kind: object = None, exception: object = None, *_: object) -> None:
         try:
-            if kind is None:
-                await result_of(self._native.succeed(None))
+            if is_success(kind, exception):
+                with reporting_success(kind):
+                    await result_of(self._native.succeed(None))
         finally:
             await self.guard.__aexit__(kind)

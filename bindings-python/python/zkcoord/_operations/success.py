@@ -1,0 +1,36 @@
+"""Tells whether the end of a block means that its job has succeeded."""
+
+from __future__ import annotations
+
+import signal
+import traceback
+from contextlib import AbstractContextManager, nullcontext, suppress
+from types import FrameType
+
+from zkcoord.errors import ForkedError
+
+
+def is_success(kind: object, exception: object) -> bool:
+    """Returns ``True`` if the block has ended without an exception, or by its own ``sys.exit(0)``.
+
+    The same call in a signal handler has interrupted the job, which has therefore failed.
+    """
+    if not isinstance(exception, SystemExit):
+        return kind is None
+    frames = [frame for frame, _ in traceback.walk_tb(exception.__traceback__)]
+    is_zero = exception.code is None or (isinstance(exception.code, int) and exception.code == 0)
+    return is_zero and not any(map(_handles_a_signal, frames[1:], frames))
+
+
+def reporting_success(kind: object) -> AbstractContextManager[None]:
+    """Returns the context of the report. The ``sys.exit(0)`` of a child of ``fork()`` says nothing about the job."""
+    return nullcontext() if kind is None else suppress(ForkedError)
+
+
+def _handles_a_signal(frame: FrameType, caller: FrameType) -> bool:
+    handlers = [signal.getsignal(number) for number in signal.valid_signals()]
+    if any(getattr(handler, "__code__", None) is frame.f_code for handler in handlers):
+        return True
+    # A handler may be wrapped, or have removed itself. Its last argument is still the frame that it has interrupted.
+    values = [value[-1] if type(value) is tuple and value else value for value in frame.f_locals.values()]
+    return any(value is caller for value in values)

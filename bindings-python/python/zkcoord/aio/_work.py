@@ -1,0 +1,29 @@
+"""The results of functions that work under a lock, for asyncio."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import AsyncGenerator, Awaitable, Coroutine
+from typing import Any, TypeVar, cast
+
+from zkcoord import _work
+
+_T = TypeVar("_T")
+
+
+async def finished(fn: object, result: Awaitable[_T] | _T) -> _T:
+    """Returns the value of a function that may be async, as :func:`zkcoord._work.finished` does for others."""
+    value: Any = await result if inspect.isawaitable(result) else result
+    while isinstance(value, Coroutine):
+        value = await value
+    if isinstance(value, AsyncGenerator) and _work.is_expression(value):
+        value = _replay([item async for item in value])
+    elif not inspect.isawaitable(value):
+        value = _work.finished(fn, value)
+    # Any other awaitable is a value: a connection, a row of an ORM, or a task that was started to outlast the function.
+    return cast("_T", value)
+
+
+async def _replay(items: list[_T]) -> AsyncGenerator[_T, None]:
+    for item in items:
+        yield item
