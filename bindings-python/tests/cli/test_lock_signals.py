@@ -3,9 +3,9 @@ import signal
 import subprocess
 
 import pytest
-from conftest import TIMEOUT, Sandbox
+from conftest import TIMEOUT, Sandbox, eventually
 from zkcoord import Client
-from zkcoord_command import SIGNAL_PRINTER, Running, await_end, environment, words
+from zkcoord_command import SIGNAL_PRINTER, Running, await_end, environment, is_running, words
 
 
 def test_signals_are_forwarded(sandbox: Sandbox) -> None:
@@ -85,3 +85,15 @@ def test_the_command_is_killed_if_zkcoord_is_killed(sandbox: Sandbox) -> None:
     running.finish()
     await_end(pid)
     sandbox.await_children("/lock", 0)  # when its session has expired
+
+
+def test_background_processes_of_a_finished_command_are_not_killed(sandbox: Sandbox) -> None:
+    script = "sleep 60 >/dev/null 2>&1 & echo $!"
+    running = Running(sandbox, "lock", "/lock", "--", "sh", "-c", script)
+    left_behind = int(running.line())
+    assert running.finish()[0] == 0
+    try:
+        # Background processes of the command continue, as without zkcoord.
+        assert not eventually(lambda: not is_running(left_behind), timeout=0.3)
+    finally:
+        os.kill(left_behind, signal.SIGKILL)

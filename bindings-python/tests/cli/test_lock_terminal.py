@@ -111,7 +111,7 @@ def test_ctrl_z_stops_zkcoord_and_its_command(sandbox: Sandbox, terminals: list[
 
 
 def test_what_the_command_has_left_keeps_the_terminal(sandbox: Sandbox, terminals: list[Terminal]) -> None:
-    terminal = Terminal(sandbox, "lock", "/lock", "--", "sh", "-c", '"$@" & exit 3', "sh", *SIGNAL_PRINTER)
+    terminal = Terminal(sandbox, "lock", "/lock", "--", "sh", "-c", '"$@" & exit 130', "sh", *SIGNAL_PRINTER)
     terminals.append(terminal)
     pid = int(terminal.await_text(r"(?m)^(\d+)\r\n")[1])
     assert eventually(lambda: state(os.getpgid(pid)) is None)
@@ -121,7 +121,7 @@ def test_what_the_command_has_left_keeps_the_terminal(sandbox: Sandbox, terminal
     assert eventually(lambda: state(terminal.process.pid) == "T")
     terminal.process.send_signal(signal.SIGCONT)
     os.kill(pid, signal.SIGKILL)
-    assert terminal.process.wait(TIMEOUT) == 3
+    assert terminal.process.wait(TIMEOUT) == 130
 
 
 def test_the_exit_code_is_that_of_the_command_after_a_hangup(

@@ -1,4 +1,4 @@
-"""The lock outlasts the whole process group of the command, however the command itself ends."""
+"""After a signal or a loss, the lock outlasts the whole process group of the command."""
 
 import os
 import signal
@@ -18,6 +18,10 @@ COMMANDS = pytest.mark.parametrize(
 )
 # With the short session of other tests, a busy machine would lose the lock.
 PATIENT = ["--json", "--session-timeout", "5"]
+# A script that starts the program, and is ended by a signal at once. Its exit code is 137.
+CRASHES = '"$@" 2>&- & kill -KILL $$'
+# The same, and the program survives the SIGTERM of `elect`, also before it has set its handlers.
+CRASHES_STUBBORN = f'trap "" TERM; {CRASHES}'
 
 
 def shell(script: str, program: list[str] = SIGNAL_PRINTER) -> list[str]:
@@ -49,13 +53,13 @@ def is_held(client: Client) -> bool:
 
 
 @COMMANDS
-@pytest.mark.parametrize("end", ["exit", "SIGTERM", "SIGHUP", "SIGINT"])
+@pytest.mark.parametrize("end", ["crash", "SIGTERM", "SIGHUP", "SIGINT"])
 def test_the_lock_is_held_until_the_last_process_has_ended(
     sandbox: Sandbox, client: Client, pids: list[int], command: list[str], end: str
 ) -> None:
-    running = Running(sandbox, *command, *PATIENT, *shell('"$@" &' if end == "exit" else '"$@" & wait'))
+    running = Running(sandbox, *command, *PATIENT, *shell(CRASHES_STUBBORN if end == "crash" else '"$@" & wait'))
     worker = started(running, pids)
-    number = 0 if end == "exit" else signal.Signals[end]
+    number = 0 if end == "crash" else signal.Signals[end]
     running.signal(number)
     assert eventually(lambda: state(os.getpgid(worker)) is None)
     running.signal(signal.SIGUSR1)
@@ -63,12 +67,12 @@ def test_the_lock_is_held_until_the_last_process_has_ended(
     assert running.process.poll() is None
     assert is_held(client)
     os.kill(worker, signal.SIGKILL)
-    assert running.finish().code == (number and 128 + number)
+    assert running.finish().code == 128 + (number or signal.SIGKILL)
     assert not is_held(client)
 
 
 @COMMANDS
-@pytest.mark.parametrize(("script", "code"), [('"$@" & wait', 143), ('"$@" &', 76)])
+@pytest.mark.parametrize(("script", "code"), [('"$@" & wait', 143), (CRASHES_STUBBORN, 137), ('trap "exit 0" TERM; "$@" & wait', 76)])
 def test_an_outage_kills_the_whole_group(
     sandbox: Sandbox, client: Client, kit: Kit, pids: list[int], command: list[str], script: str, code: int
 ) -> None:
@@ -107,7 +111,7 @@ def test_a_stderr_that_nobody_reads_does_not_delay_the_kill(sandbox: Sandbox, pi
 
 
 def test_the_rest_of_the_group_is_reported_and_dies_with_zkcoord(sandbox: Sandbox, pids: list[int]) -> None:
-    running = Running(sandbox, "lock", "/a", *PATIENT, *shell('"$@" 2>&- &'))
+    running = Running(sandbox, "lock", "/a", *PATIENT, *shell(CRASHES))
     worker = started(running, pids)
     assert running.await_event("outlived") == {"event": "outlived", "group": os.getpgid(worker)}
     running.signal(signal.SIGKILL)
@@ -142,9 +146,9 @@ def test_no_process_works_on_while_zkcoord_is_stopped(sandbox: Sandbox, pids: li
 
 
 def test_a_process_that_has_left_the_group_is_not_waited_for(sandbox: Sandbox, pids: list[int]) -> None:
-    running = Running(sandbox, "lock", "/a", *shell('setsid "$@" &'))
+    running = Running(sandbox, "lock", "/a", *shell(f"setsid {CRASHES}"))
     daemon = started(running, pids)
-    assert running.process.wait(TIMEOUT) == 0
+    assert running.process.wait(TIMEOUT) == 137
     assert is_running(daemon)
 
 
@@ -153,19 +157,19 @@ NEGLECTS_ITS_CHILD = "if os.fork(): os.setpgid(0, 0); print(os.getpid()); signal
 
 
 def test_a_zombie_that_nobody_collects_is_not_waited_for(sandbox: Sandbox, pids: list[int]) -> None:
-    running = Running(sandbox, "lock", "/a", *shell('"$@" &', python(NEGLECTS_ITS_CHILD)))
+    running = Running(sandbox, "lock", "/a", *shell(CRASHES, python(NEGLECTS_ITS_CHILD)))
     started(running, pids)
-    assert running.process.wait(TIMEOUT) == 0
+    assert running.process.wait(TIMEOUT) == 137
 
 
 def test_a_process_that_only_looks_like_a_zombie_is_waited_for(sandbox: Sandbox, pids: list[int]) -> None:
     threaded = "threading.Thread(target=signal.pause).start(); ctypes.CDLL(None).pthread_exit(None)"
     program = python(NEGLECTS_ITS_CHILD + threaded)
-    running = Running(sandbox, "lock", "/a", *PATIENT, *shell('"$@" 2>&- &', program))
+    running = Running(sandbox, "lock", "/a", *PATIENT, *shell(CRASHES, program))
     started(running, pids)
     running.await_event("outlived")
     running.signal(signal.SIGTERM)
-    assert running.process.wait(TIMEOUT) == 0
+    assert running.process.wait(TIMEOUT) == 137
 
 
 def test_orphans_are_collected_while_the_command_runs(sandbox: Sandbox, pids: list[int]) -> None:
@@ -193,7 +197,7 @@ def test_the_exit_code_is_kept_if_sigchld_was_ignored(sandbox: Sandbox) -> None:
     assert subprocess.run(command, env=environment(sandbox), timeout=TIMEOUT).returncode == 3
 
 
-def test_the_helpers_of_a_leader_that_fails_do_not_keep_the_leadership(sandbox: Sandbox) -> None:
-    ran = run(sandbox, "elect", "-q", "/a", "--", "sh", "-c", "sleep 60 >&- 2>&- & echo $!; exit 3")
-    assert ran.code == 3
+def test_the_helpers_of_a_leader_that_crashes_do_not_keep_the_leadership(sandbox: Sandbox) -> None:
+    ran = run(sandbox, "elect", "-q", "/a", "--", "sh", "-c", "sleep 60 >&- 2>&- & echo $!; kill -KILL $$")
+    assert ran.code == 137
     assert not is_running(int(ran.out))

@@ -16,8 +16,8 @@ lost, the command is ended before another host can lead, and runs again when thi
 again. When the command ends by itself, the next host leads, and zkcoord exits with its exit
 code. Start it on every host, by a service manager that starts it again.
 
-The command has the same environment, signals and end as in zkcoord lock. If it fails, the
-processes that it leaves behind get SIGTERM.
+The command has the same environment, signals and end as in zkcoord lock. If a signal ends it,
+the processes that it leaves behind get SIGTERM.
 """
 _EPILOG = """\
 examples:

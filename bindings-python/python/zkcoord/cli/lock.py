@@ -15,8 +15,9 @@ from zkcoord.errors import AcquireTimeout, InvalidArgument
 from zkcoord.guard import Guard
 
 _DESCRIPTION = """\
-Acquires the lock at PATH, runs a command, and releases the lock when the command and
-all processes of its group have ended. Exits with the exit code of the command.
+Acquires the lock at PATH, runs a command, and releases the lock when the command has
+ended: after a signal or a loss, when all processes of its group have. Exits with the exit
+code of the command.
 
 The command finds the fencing token in ZKCOORD_TOKEN and PATH in ZKCOORD_LOCK. It runs in
 its own process group, to which signals are forwarded. When the lock is about to be lost,

@@ -1,4 +1,4 @@
-"""Runs a command under a guard, such that no process of its group outlives the lock.
+"""Runs a command under a guard, such that neither a signal nor a loss lets its work outlive the lock.
 
 1. The command gets its own process group, so that its child processes can be signalled with it. If we are in the
    terminal's foreground, the group takes our place. A watchdog kills the group if we are killed.
@@ -8,7 +8,8 @@
 4. When only the margin is left, the group gets SIGKILL: nobody else can hold the lock yet.
 5. If the lock is lost otherwise (its node was deleted, its session ended), the group gets SIGTERM at once, and SIGKILL
    after the grace or as in 4, whichever comes first.
-6. All of this goes on until the whole group is gone, however the command itself has ended.
+6. After a signal or a loss, all of this goes on until the whole group is gone. A command that ends undisturbed has
+   finished its work: what it leaves in the background, such as a daemon, continues without the lock.
 """
 
 from __future__ import annotations
@@ -91,8 +92,8 @@ class Supervisor:
         client: The client whose session holds the lock.
         grace: The seconds from SIGTERM to SIGKILL. ``None``: a quarter of the session timeout.
         is_quiet: ``True`` to report nothing but losses.
-        is_service: ``True`` if the rest of the group gets SIGTERM when the command fails. Otherwise the helpers of a
-            service that has crashed would keep other hosts from taking over.
+        is_service: ``True`` if the rest of the group gets SIGTERM when a signal ends the command. Otherwise the
+            helpers of a service that has crashed would keep other hosts from taking over.
     """
 
     def __init__(
@@ -110,7 +111,7 @@ class Supervisor:
         self._rules = _Rules(grace, timeout / 32, is_quiet, is_service)
 
     def run(self, guard: Guard, command: list[str], environment: Mapping[str, str]) -> Ended:
-        """Runs the command until its whole process group is gone.
+        """Runs the command until it has ended, and after a signal or a loss until its whole process group is gone.
 
         Raises:
             CannotRun: The command could not be started.
@@ -124,13 +125,14 @@ class Supervisor:
                 group = ProcessGroup(command, environment, prepare=watchdog.guard_own_group)
             except OSError as error:
                 raise CannotRun(command[0], error) from error
-            # The group is not empty here after an exception, or if it has zombies.
-            opened.callback(group.signal, signal.SIGKILL)
+            after_exception = opened.enter_context(ExitStack())
+            after_exception.callback(group.signal, signal.SIGKILL)
             terminal.give_foreground(group.id)
             # It may have used the terminal before it got the foreground, and been stopped.
             group.signal(signal.SIGCONT)
             supervised = _SupervisedCommand(group, guard, terminal, reports, self._rules)
             code = supervised.wait(wakeups)
+            after_exception.pop_all()
             terminal.take_foreground(group.id)
         lost = guard.lost.is_set()
         if code < 0:
@@ -178,10 +180,15 @@ class _SupervisedCommand:
         self.was_cut_short = False
 
     def wait(self, wakeups: Wakeups) -> int:
-        """Supervises the group until it is gone. Returns the exit code of the command, or a negative signal number."""
+        """Supervises the group (step 6). Returns the exit code of the command, or a negative signal number."""
         while (code := self._group.code) is None:
             self._supervise(wakeups, longest=None if self._suspended is None else _POLL)
-        if code != 0 and self._rules.is_service and not self._got_sigterm:
+        self._check_lease()
+        # Ctrl-C goes straight to the group. A script that handles it tells of that by its exit code.
+        is_signalled = code < 0 or code in map(exit_codes.of_signal, _WAKING)
+        if not (is_signalled or wakeups.asked_to_end or self.was_terminated):
+            return code
+        if is_signalled and self._rules.is_service and not self._got_sigterm:
             self._send(signal.SIGTERM)
         report_at = None if self._rules.is_quiet else _now() + _REPORT_AFTER
         while not self._group.is_gone():
