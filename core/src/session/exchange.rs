@@ -19,7 +19,7 @@ use super::traffic::PendingRequest;
 pub(super) enum Kind {
     /// A quorum commits it, unless a server refuses it by itself.
     Write,
-    /// The leader answers it alone, and may have been replaced.
+    /// A leader that was replaced may answer it alone.
     Sync,
     /// The server of this link answers it alone, and may have lost its leader. It changes nothing, and may be made again.
     Read,

@@ -24,9 +24,7 @@
 //!    a message that is g older. While g is at most T/8 this costs nothing: if half a tick is longer than g, every report
 //!    covers a message, and the lag is at most half a tick; otherwise the two together are below 2g, so again at most T/4.
 //!    While a node is held, the lease keeper sends a heartbeat after T/8 of silence, whether the last one was answered or not.
-//!    At other times zookeeper-client pings after T/8 of silence, but not while it waits for the answer to the last ping,
-//!    which can be queued behind a slow request. So if an answer arrives after a silence of d > T/8, the requests up to the
-//!    follower's next report get a lease that is shorter by 2 (d - T/8).
+//!    At other times zookeeper-client pings after T/8 of silence. Longer silences are dealt with below.
 //! 3. **A reserve of T/8** for what is not exact: the T/32 by which zookeeper-client's pings may be late after a slow answer, the
 //!    time for which the leader's pings, and threads of the servers and of this process, are held up, and the difference
 //!    between the speeds of the clocks.
@@ -34,6 +32,11 @@
 //! So the term of a lease is 5/8 T. It assumes the longest possible tick, because a client does not know the tick. The leader
 //! rounds the end of a session up to the next multiple of the tick (`ExpiryQueue.roundToNextInterval`); that can be zero and is
 //! not counted on.
+//!
+//! A silence is longer than T/8 if this process was paused, or if a ping waited behind a slow request. A write does not count as
+//! a contact at the leader, only the next report does. So after a silence of d from the time s on, the leader may know of no
+//! contact since s until that report, which comes within d and within T/4: otherwise no report fell into the silence. Until then,
+//! no lease lasts beyond s + T less the reserve. A handshake is a contact at the leader, and ends that.
 //!
 //! An observer that follows a follower (`observerMasterPort`) reports to that one, which passes the report on with its own next
 //! one (`ObserverMaster.touch`). The two do not report in step, so the lag can be half a tick longer. With T of five ticks or more,
@@ -109,8 +112,6 @@ impl std::ops::Add<Duration> for BootInstant {
 pub(crate) struct Lease {
     /// The end of the lease, copied from the state so that it can be read without a lock.
     end: AtomicU64,
-    /// The time at which the latest request was sent, of any kind.
-    last_request: AtomicU64,
     state: Mutex<LeaseState>,
     /// Notified when the lease becomes shorter.
     shortened: Notify,
@@ -124,28 +125,51 @@ struct LeaseState {
     shortest: Duration,
     /// The time at which the latest request that extended the lease was sent.
     sent: BootInstant,
-    /// The reduction of leases after a slow answer, and the time of sending up to which it applies.
-    reduction: Duration,
-    reduced_until: BootInstant,
+    /// The time at which the latest request was sent, of any kind.
+    last_request: BootInstant,
+    /// The latest time at which this process is known to have run, so that zookeeper-client could ping.
+    last_run: BootInstant,
+    silences: Vec<Silence>,
+}
+
+/// A time of more than T/8 in which the client may have sent nothing; see the header.
+#[derive(Debug)]
+struct Silence {
+    start: BootInstant,
+    /// The time by which the leader has heard of the messages after it.
+    reported: BootInstant,
 }
 
 impl LeaseState {
     /// Returns the end of a lease that counts from `sent`.
     fn end_from(&self, sent: BootInstant) -> BootInstant {
-        let reduction = if sent <= self.reduced_until { self.reduction } else { Duration::ZERO };
-        sent + (self.shortest * 5 / 8).saturating_sub(reduction)
+        self.limits(sent).map(|(limit, _)| limit).fold(sent + self.shortest * 5 / 8, BootInstant::min)
     }
 
-    /// Notes an answer that arrived at `now`, after a silence of `silence` (item 2 of the header).
-    fn note_silence(&mut self, silence: Duration, now: BootInstant) {
-        let excess = silence.saturating_sub(self.shortest / 8);
-        if excess.is_zero() {
-            return;
+    /// Returns the limits that silences set to a lease that counts from `sent`, and until when each applies.
+    fn limits(&self, sent: BootInstant) -> impl Iterator<Item = (BootInstant, BootInstant)> {
+        let unreported = self.silences.iter().filter(move |silence| sent <= silence.reported);
+        unreported.map(|silence| (silence.start + self.shortest * 7 / 8, silence.reported))
+    }
+
+    /// Notes that the client may have sent nothing from `start` until `now`.
+    fn note_silence(&mut self, start: BootInstant, now: BootInstant) {
+        let (length, timeout) = (start.until(now), self.shortest);
+        if length > timeout / 8 {
+            // A write that was sent longer ago than the session timeout extends nothing.
+            self.silences.retain(|other| other.start != start && other.reported.until(now) < timeout);
+            self.silences.push(Silence { start, reported: now + length.min(timeout / 4) });
         }
-        let still_applies = now <= self.reduced_until;
-        self.reduction = if still_applies { self.reduction.max(2 * excess) } else { 2 * excess };
-        // The next message goes out within T/16, and the follower's next report is at most T/4 away.
-        self.reduced_until = now + self.shortest * 5 / 16;
+    }
+
+    /// Notes that this process runs, which it does every T/16 unless it is paused. Shorter pauses are left to the reserve.
+    fn note_run(&mut self, now: BootInstant) {
+        if self.last_run.until(now) > self.shortest / 12 {
+            // When the pause began, the last ping was T/8 old at most.
+            let last_ping = self.last_run.nanos.saturating_sub(self.shortest.as_nanos() as u64 / 8);
+            self.note_silence(self.last_request.max(BootInstant { nanos: last_ping }), now);
+        }
+        self.last_run = now;
     }
 }
 
@@ -157,22 +181,19 @@ impl Lease {
             granted: session_timeout,
             shortest: session_timeout,
             sent: BootInstant::BOOT,
-            reduction: Duration::ZERO,
-            reduced_until: BootInstant::BOOT,
+            last_request: sent,
+            last_run: sent,
+            silences: Vec::new(),
         };
-        Lease {
-            end: AtomicU64::new(0),
-            last_request: AtomicU64::new(sent.nanos),
-            state: Mutex::new(state),
-            shortened: Notify::new(),
-        }
+        Lease { end: AtomicU64::new(0), state: Mutex::new(state), shortened: Notify::new() }
     }
 
     /// Notes the session timeout that a server granted in the handshake of a new connection, which was sent at `sent`. The
     /// leader counts with it from some time after that, or has not heard of it.
     pub(crate) fn grant(&self, session_timeout: Duration, sent: BootInstant) {
         let mut state = self.state.lock();
-        state.granted = session_timeout;
+        (state.granted, state.last_request) = (session_timeout, sent);
+        state.silences.clear();
         if session_timeout < state.shortest {
             state.shortest = session_timeout;
             self.end.fetch_min(state.end_from(sent).nanos, Ordering::AcqRel);
@@ -192,18 +213,25 @@ impl Lease {
         self.end.fetch_max(state.end_from(sent).nanos, Ordering::AcqRel);
     }
 
+    /// Notes that this process runs. To be called every T/16 while there is a connection, so that a pause shows.
+    pub(super) fn note_run(&self) {
+        self.state.lock().note_run(BootInstant::now());
+    }
+
     /// Notes that a request is about to be sent, and returns the time.
     pub(crate) fn note_request(&self) -> BootInstant {
-        let now = BootInstant::now();
-        self.last_request.fetch_max(now.nanos, Ordering::AcqRel);
+        let (mut state, now) = (self.state.lock(), BootInstant::now());
+        state.note_run(now);
+        state.last_request = now;
         now
     }
 
-    /// Notes that an answer has arrived, of any server, to any request. Returns the time.
+    /// Notes that an answer has arrived, of any server, to any request. No ping may have gone out since the last request. Returns
+    /// the time.
     pub(crate) fn note_answer(&self) -> BootInstant {
-        let (now, sent) =
-            (BootInstant::now(), BootInstant { nanos: self.last_request.load(Ordering::Acquire) });
-        self.state.lock().note_silence(sent.until(now), now);
+        let (mut state, now) = (self.state.lock(), BootInstant::now());
+        let start = state.last_request;
+        state.note_silence(start, now);
         now
     }
 
@@ -234,6 +262,13 @@ impl Lease {
 
     pub(crate) fn is_valid(&self) -> bool {
         BootInstant::now() < self.end()
+    }
+
+    /// Returns whether the lease is valid, and heartbeats can keep it so: no long silence ends it before the first one that counts
+    /// in full.
+    pub(crate) fn is_renewable(&self) -> bool {
+        let (state, now) = (self.state.lock(), BootInstant::now());
+        now < self.end() && state.limits(now).all(|(limit, reported)| reported + state.shortest / 8 < limit)
     }
 }
 
@@ -280,19 +315,33 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_answer_shortens_the_leases_that_follow_it_for_a_while() {
+    fn a_silence_limits_the_leases_until_the_next_report() {
         let start = BootInstant::now();
         let lease = extended(T, start);
-        let note = |silence, at| lease.state.lock().note_silence(silence, start + at);
-        note(T / 8, T / 8);
-        lease.extend(start + T / 8);
-        assert_eq!(end_of(&lease, start), T * 6 / 8, "a silence of T/8 is normal");
-        note(T / 4, T / 2);
-        note(T * 3 / 16, T / 2);
-        lease.extend(start + T / 2);
-        assert_eq!(end_of(&lease, start), T * 7 / 8, "the longest silence counts");
-        lease.extend(start + T);
-        assert_eq!(end_of(&lease, start), T * 13 / 8, "a report has arrived in the meantime");
+        let end_after_write = |sent| {
+            lease.extend(start + sent);
+            end_of(&lease, start)
+        };
+        lease.state.lock().note_silence(start, start + T / 8);
+        assert_eq!(end_after_write(T / 8), T * 6 / 8, "a silence of T/8 is normal");
+        lease.state.lock().note_silence(start + T / 8, start + T / 2);
+        assert_eq!(end_after_write(T / 2), T, "the leader may know of nothing after its start");
+        assert_eq!(end_after_write(T * 6 / 8), T);
+        assert_eq!(end_after_write(T * 7 / 8), T * 12 / 8, "a report has arrived in the meantime");
+    }
+
+    #[test]
+    fn a_pause_of_an_idle_process_is_a_silence_until_the_next_handshake() {
+        let start = BootInstant::now();
+        let lease = Lease::new(T, start);
+        let mut state = lease.state.lock();
+        (1..=32).for_each(|check| state.note_run(start + T * check / 16));
+        assert_eq!(start.until(state.end_from(start + 2 * T)), T * 21 / 8, "it has pinged");
+        state.note_run(start + T * 11 / 4);
+        assert_eq!(start.until(state.end_from(start + T * 11 / 4)), T * 11 / 4, "its last ping is too old");
+        drop(state);
+        lease.grant(T, start + T * 11 / 4);
+        assert_eq!(start.until(lease.state.lock().end_from(start + T * 11 / 4)), T * 27 / 8);
     }
 
     #[test]

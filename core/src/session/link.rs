@@ -220,7 +220,7 @@ impl Link {
                 _ = ended.wait_for(Option::is_some) => return,
                 // A 3.8.0 follower can leave a request unanswered while it still answers pings, probably because of
                 // ZOOKEEPER-4537. A new connection helps.
-                _ = traffic_check.tick() => match self.traffic.check(&mut checks) {
+                _ = traffic_check.tick() => match self.check(&mut checks) {
                     Flow::Normal => {}
                     Flow::Unknown if probe.as_ref().is_none_or(JoinHandle::is_finished) => {
                         let link = self.clone();
@@ -233,6 +233,12 @@ impl Link {
         };
         tracing::debug!(session = %hexadecimal(self.session_id()), ?end, "link ended");
         self.finish(end);
+    }
+
+    /// Makes the checks that are due at regular intervals.
+    fn check(&self, checks: &mut Checks) -> Flow {
+        self.lease.note_run();
+        self.traffic.check(checks)
     }
 
     /// Returns the fault of a request that could no longer be sent.

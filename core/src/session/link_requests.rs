@@ -38,13 +38,13 @@ fn check_size(bytes: impl Iterator<Item = usize>) -> Result<(), Fault> {
 }
 
 impl Link {
-    /// Makes a request that the server cannot answer without the leader.
-    pub(super) async fn write<T, F, R>(&self, request: R) -> Result<T, Fault>
+    /// Makes several requests as one. Their outcome proves no commit, because `request` may have handled refusals.
+    pub(super) async fn compound<T, F, R>(&self, request: R) -> Result<T, Fault>
     where
         F: Future<Output = Result<T, zk::Error>>,
         R: Fn(Arc<zk::Client>) -> F,
     {
-        self.request(Kind::Write, request).await
+        self.request(Kind::Sync, request).await
     }
 
     /// Makes a request, again if the server put it off; see `throttling.rs`.

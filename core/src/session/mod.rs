@@ -175,6 +175,11 @@ impl Session {
         self.lease.is_valid() && !self.is_gone()
     }
 
+    /// Returns whether a lock that is granted now can be kept: the session is alive, and heartbeats can keep it so.
+    pub(crate) fn is_confirmed(&self) -> bool {
+        self.lease.is_renewable() && !self.is_gone()
+    }
+
     pub(crate) fn is_gone(&self) -> bool {
         matches!(*self.link_state.borrow(), LinkState::Gone)
     }
@@ -257,12 +262,14 @@ impl Session {
         self.setting_watches.acquire().await.ok()
     }
 
-    /// Waits until a quorum has confirmed the session once more, so that its lease is renewed if the session lives.
+    /// Waits until the session is [confirmed](Session::is_confirmed).
     pub(crate) async fn confirm(&self) -> Result<(), SessionGone> {
-        loop {
+        while !self.is_confirmed() {
             let link = self.link().await?;
             match link.heartbeat().await {
-                Ok(()) => return Ok(()),
+                Ok(()) if self.is_confirmed() => {}
+                // After a long pause of this process, only a handshake tells the leader at once that the session lives (`lease.rs`).
+                Ok(()) => self.wait_reconnect(&link).await,
                 Err(Fault::Gone) => return Err(SessionGone),
                 Err(Fault::Unknown) => self.wait_reconnect(&link).await,
                 Err(Fault::Refused(refusal)) => {
@@ -271,6 +278,7 @@ impl Session {
                 }
             }
         }
+        Ok(())
     }
 
     /// Waits until the session no longer uses `link`, after one of its requests failed with [`Fault::Unknown`].

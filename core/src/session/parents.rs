@@ -59,7 +59,7 @@ pub(crate) async fn make_parents(link: &Link, path: &ZnodePath) -> Result<(), Pa
 
 /// Creates the chroot of a running client again, after a request was refused for want of it.
 pub(super) async fn make_chroot(link: &Link) -> Result<(), ParentsError> {
-    let created = link.write(async |client: Arc<zk::Client>| {
+    let created = link.compound(async |client: Arc<zk::Client>| {
         let chroot = client.path().to_owned();
         let Ok(unrooted) = zk::Client::clone(&client).chroot("/") else { return Ok(false) };
         match chroot.as_str() {

@@ -325,8 +325,8 @@ impl Guard {
     }
 
     /// Calls `callback` once when the lock is lost: at once if it is lost already, never if it is released. It runs on a thread
-    /// that no other callback keeps busy, also while other callbacks run. It must not make waiting calls. If the lock's node
-    /// still exists, it stays until the callback has returned, for 3/8 of the session timeout at most.
+    /// that no other callback keeps busy, also while other callbacks run. It must not make waiting calls. While the session
+    /// lives, the lock's node stays until the callback has returned, for 3/8 of the session timeout at most.
     ///
     /// # Errors
     /// `FORKED` in a child of fork().

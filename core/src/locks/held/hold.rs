@@ -94,8 +94,11 @@ impl Hold {
         let hold = Arc::downgrade(self);
         let task = runtime.spawn(async move {
             tokio::time::sleep(limit).await;
-            if let Some(hold) = hold.upgrade().filter(|hold| !hold.has_ended()) {
-                hold.held_node.give_up(Loss::HeldTooLong);
+            let Some(hold) = hold.upgrade() else { return };
+            // `end` takes this lock too, so the node cannot be handed over to a guard without this limit in between.
+            let callbacks = hold.callbacks.lock();
+            if !hold.has_ended() {
+                hold.held_node.give_up_under(callbacks, Loss::HeldTooLong);
             }
         });
         self.replace_limit(task.map(|task| task.abort_handle()));

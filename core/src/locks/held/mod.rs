@@ -160,7 +160,13 @@ impl HeldNode {
 
     /// Declares the node lost, and its companions, unless it has been released or lost before.
     pub(crate) fn give_up(self: &Arc<HeldNode>, loss: Loss) {
+        self.give_up_under((), loss);
+    }
+
+    /// Does the same as [`give_up`](HeldNode::give_up), and drops `lock` between the change of the state and the report.
+    fn give_up_under(self: &Arc<HeldNode>, lock: impl Sized, loss: Loss) {
         let Some(companions) = self.end_with_companions(loss) else { return };
+        drop(lock);
         self.report_loss(loss, loss.leaves_node());
         companions.iter().for_each(|companion| companion.report_loss(loss, true));
     }

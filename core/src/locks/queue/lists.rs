@@ -27,9 +27,7 @@ impl LockAttempt {
 
     /// Lists the directory before the lock counts as acquired, and renews the lease if it ran out.
     pub(super) async fn confirm(&self, session: &Arc<Session>) -> Result<Names, Interruption> {
-        if !session.is_alive() {
-            session.confirm().await.map_err(|_| Interruption::Requeue)?;
-        }
+        session.confirm().await.map_err(|_| Interruption::Requeue)?;
         self.list(session).await
     }
 

@@ -14,7 +14,7 @@
 //! 5. Otherwise, if the node with the number before is this client's too, wait until its release tells that the lock is acquired
 //!    (`locks/seats.rs`). If that takes long, watch the own node meanwhile, unless many are ahead. If the node before goes in another
 //!    way, list the directory and go on at step 4. Behind another client's node, watch the nearest predecessor and, since there is time
-//!    now, the own node. If the predecessor waits too, and is the node of another client, watch the contender ahead of it as well.
+//!    now, the own node. If the predecessor waits too, and is not this client's node of a mutex, watch the contender ahead of it as well.
 //!    If an ACL hides the predecessor or the own node, watch the directory instead, and list it after each change.
 //! 6. Wait for an event:
 //!    - The contender ahead of the predecessor is deleted. Most often the predecessor holds the lock now, so that its deletion will
@@ -222,7 +222,7 @@ impl LockAttempt {
                     let news = self.wait_to_be_told(session, &own, waiting, &mut watches).await?;
                     told = None;
                     match news {
-                        News::Granted if session.is_alive() => {
+                        News::Granted if session.is_confirmed() => {
                             return Ok(Some(self.grant(session, &own, watches)));
                         }
                         News::Served => {
@@ -236,7 +236,7 @@ impl LockAttempt {
                 continue;
             };
             let ahead = match order::position(&names, name_of(&own.path), self.kind) {
-                Position::First if look.is_none() && session.is_alive() => {
+                Position::First if look.is_none() && session.is_confirmed() => {
                     return Ok(Some(self.grant(session, &own, watches)));
                 }
                 // The list is shared and may be older, or it took so long that the lease ran out. A heartbeat renews that if the
@@ -262,8 +262,10 @@ impl LockAttempt {
                     if let Some(on_behind) = &self.on_behind {
                         on_behind(ahead - names.derived(Order::new).holders(&names, self.kind))?;
                     }
-                    // A predecessor of this client is enough for itself: see `has_passed`.
-                    let second = second.filter(|_| !are_of_one_client(name_of(&own.path), &predecessor));
+                    // A predecessor of this client is enough for itself: see `has_passed`, which needs a seat.
+                    let is_enough =
+                        self.seat().is_some() && are_of_one_client(name_of(&own.path), &predecessor);
+                    let second = second.filter(|_| !is_enough);
                     let path = |name: String| self.directory.child(&name).into_boxed_str();
                     let gap = match decisive {
                         true => Some(Box::default()),
@@ -281,7 +283,7 @@ impl LockAttempt {
             let turn = self.await_turn(session, &own, ahead, &mut watches, look.take()).await?;
             // An event is no answer to a request, so the lease may have run out. Then the server is asked before the lock counts
             // as acquired.
-            if turn == Turn::First && session.is_alive() {
+            if turn == Turn::First && session.is_confirmed() {
                 return Ok(Some(self.grant(session, &own, watches)));
             }
             view = Some(match turn {

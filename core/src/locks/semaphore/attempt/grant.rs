@@ -48,6 +48,8 @@ impl PermitAttempt {
     pub(super) async fn take_permits(&mut self) -> Result<Round> {
         let held_node = self.gate.as_ref().and_then(|gate| gate.holds().first());
         let Some(gate) = held_node.map(|hold| hold.held_node().clone()) else { return Ok(Round::GateLost) };
+        // The gate has outlasted any pause of this process, and the permits need a lease that can be kept.
+        let Ok(()) = gate.session().confirm().await else { return Ok(Round::GateLost) };
         let Ok(link) = gate.session().fenced_link().await else { return Ok(Round::GateLost) };
         match self.count_and_take(&gate, &link).await {
             Ok(round) => Ok(round),
