@@ -146,13 +146,13 @@ export function text(argument: string, value: string): string {
 }
 
 /**
- * Checks the argument `hosts`. The message does not show a value with an `@`, which may contain a password.
+ * Checks the argument `hosts`. The message does not show a value with an `@` or a `=`, which may contain a password.
  *
  * @internal
  */
 export function hosts(value: string): string {
   const isText = typeof value === 'string' && value.isWellFormed() && !value.includes('\0')
-  if (isText || !inspect(value).includes('@')) return text('hosts', value)
+  if (isText || !/[@=]/.test(inspect(value))) return text('hosts', value)
   const message = 'hosts: must be a string without credentials, lone surrogates and U+0000'
   throw argumentError(message, { name: 'hosts', kind: 'value' })
 }

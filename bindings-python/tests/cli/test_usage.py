@@ -171,3 +171,17 @@ def test_the_command_line_uses_only_what_users_have() -> None:
     for source in Path(zkcoord.__file__).with_name("cli").glob("*.py"):
         private = re.findall(r"import _\w+|from zkcoord\._\w+|\b(?!self\b)\w+\._[a-z]\w*", source.read_text())
         assert private == [], source.name
+
+
+@pytest.mark.parametrize("command", [("lock", "/lock", "--", "true"), ("doctor", "/lock")])
+def test_a_misspelled_chroot_is_refused_without_its_secrets(
+    sandbox: Sandbox, command: tuple[str, ...]
+) -> None:
+    hosts = f"{sandbox.hosts}?password=s3cret"
+    for ran in (
+        run(None, *command, ZKCOORD_HOSTS=hosts),
+        run(None, command[0], "--hosts", hosts, *command[1:]),
+    ):
+        assert ran.code == 64
+        assert f'as in "{sandbox.hosts}"' in ran.err
+        assert "s3cret" not in ran.out + ran.err

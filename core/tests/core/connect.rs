@@ -33,6 +33,27 @@ fn every_missing_node_of_a_chroot_is_created_below_the_ones_that_exist() {
     assert_eq!(sandbox.children("/a/b"), ["c"]);
 }
 
+#[test]
+fn a_misspelled_chroot_gets_no_lock_that_is_held_and_its_root_can_be_reached_on_purpose() {
+    let sandbox = Sandbox::new();
+    let (server, root) = (shared().hosts(), sandbox.path("/app"));
+    let right = Client::connect(format!("{server}{root}")).wait().unwrap();
+    let _held = right.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
+    let ends = [&format!(",{server}"), &format!(",{server}{root}"), " ", ",", ";", "\"", "?timeout=5"];
+    for odd in ends.map(|end| format!("{root}{end}")) {
+        let error = Client::connect(format!("{server}{odd}")).wait().unwrap_err();
+        assert_eq!(error.code(), ErrorCode::InvalidArgument, "{error}");
+        assert!(error.message().contains(&format!("{server}{root}\". ")), "{error}");
+        assert!(error.message().contains(&format!("below {odd:?}")), "{error}");
+        assert!(sandbox.observer.exists(&odd).unwrap().is_none());
+
+        sandbox.observer.create_all(&odd).unwrap();
+        sandbox.observer.create(&format!("{odd}/counter"), &7i64.to_be_bytes()).unwrap();
+        let literal = Client::connect(format!("{server}{odd}/.")).wait().unwrap();
+        assert_eq!(literal.counter("/counter").get().timeout(TIMEOUT).wait().unwrap(), 7);
+    }
+}
+
 /// Deletes a node with everything below it.
 fn delete_all(observer: &Observer, path: &str) {
     for child in observer.children(path).unwrap().unwrap_or_default() {

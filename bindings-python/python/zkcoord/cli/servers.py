@@ -35,7 +35,7 @@ def addresses(hosts: str) -> list[tuple[str, int]]:
         return []  # credentials, perhaps with a slash, which connecting refuses
     found = []
     for part in hosts.partition("/")[0].split(","):
-        match = re.fullmatch(r"\s*(?:\[(.+)\]|([^:\[\]@]+))(?::(\d{1,5}))?\s*", part)
+        match = re.fullmatch(r"\s*(?:\[(.+)\]|([^:\[\]@=]+))(?::(\d{1,5}))?\s*", part)
         if match:
             found.append((match[1] or match[2], int(match[3] or _PORT)))
     return found

@@ -1,0 +1,82 @@
+//! Keeps passwords out of messages. Callers put them into the argument `hosts` as the URLs of other systems have them.
+
+/// Stands for text that is left out.
+const HIDDEN: &str = "...";
+
+/// Returns what may be shown of `hosts` or of a part of it: the text behind the last "@", up to the first thing that may be a secret.
+/// Nothing behind that is shown, because a password may contain any separator.
+pub(crate) fn without_credentials(hosts: &str) -> String {
+    let (user, rest) = hosts.rsplit_once('@').unwrap_or(("", hosts));
+    if secret_setting(user).is_some() {
+        // The "@" may be part of that secret.
+        return HIDDEN.to_owned();
+    }
+    match secret_setting(rest).into_iter().chain(secret_behind_colon(rest)).min() {
+        Some(secret) => [&rest[..secret], HIDDEN].concat(),
+        None => rest.to_owned(),
+    }
+}
+
+/// Returns where the first value like those of `?password=...` or `#token` begins. Timeouts, switches and names
+/// like `/env=prod` are no secrets.
+fn secret_setting(text: &str) -> Option<usize> {
+    let is_secret = |&(at, sign): &(usize, &str)| {
+        let word = first_word(&text[at + 1..]);
+        match sign {
+            "=" => {
+                let is_of_key = |c: char| c.is_alphanumeric() || "_-.".contains(c);
+                let is_in_path = text[..at].trim_end_matches(is_of_key).ends_with('/');
+                let is_switch = matches!(word, "true" | "false" | "0" | "1");
+                let is_timeout = text[..at].to_lowercase().ends_with("timeout")
+                    && word.starts_with(|c: char| c.is_ascii_digit());
+                !(is_in_path || is_switch || is_timeout)
+            }
+            _ => !word.is_empty() && !word.contains('='),
+        }
+    };
+    text.match_indices(['=', '?', '#']).find(is_secret).map(|(at, _)| at + 1)
+}
+
+/// Returns where a password like that of `zk1/app user:password` begins: behind a colon in the chroot that no port follows.
+fn secret_behind_colon(text: &str) -> Option<usize> {
+    let is_of_scheme =
+        |at: usize| text[..at].ends_with(":/") || text[..at].ends_with(':') && text[at..].starts_with("//");
+    let (chroot, _) = text.match_indices('/').find(|(at, _)| !is_of_scheme(*at))?;
+    let is_secret = |at: &usize| {
+        let is_in_address = text[..*at].rfind('[') > text[..*at].rfind(']');
+        let port = first_word(&text[at + 1..]).split(['/', '?']).next().unwrap_or_default();
+        *at > chroot && !is_in_address && !port.is_empty() && port.parse::<u16>().is_err()
+    };
+    text.match_indices(':').map(|(at, _)| at).find(is_secret).map(|at| at + 1)
+}
+
+fn first_word(text: &str) -> &str {
+    let is_end = |c: char| c.is_whitespace() || super::spelling::SEPARATORS.contains(c) || "&\"'".contains(c);
+    text.split(is_end).next().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_may_be_a_secret_is_left_out_with_all_behind_it() {
+        let cases = [
+            ("user:s3cret@zk1/app", "zk1/app"),
+            ("zk1/app?password=s3,cret&timeout=5", "zk1/app?password=..."),
+            ("zk1:2181?timeout=5s&tls=true&pin=1234", "zk1:2181?timeout=5s&tls=true&pin=..."),
+            ("zk1/app;password=s3@cret", "..."),
+            ("user:s3cret@zk1?token=s3cret", "zk1?token=..."),
+            ("zk1/app#s3cret", "zk1/app#..."),
+            ("tcp://zk1:2181/app digest:user:s3cret", "tcp://zk1:2181/app digest:..."),
+        ];
+        for (hosts, shown) in cases {
+            assert_eq!(without_credentials(hosts), shown);
+        }
+        for hosts in
+            ["zk1:port", "tcp://[::1]:1/app,tcp://[fe80::a]:2/app", "zk1/app,zk2:2181 # old", "zk1/a?"]
+        {
+            assert_eq!(without_credentials(hosts), hosts);
+        }
+    }
+}

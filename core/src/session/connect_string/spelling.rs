@@ -1,0 +1,249 @@
+//! Finds chroots that their writers did not mean.
+//!
+//! The chroot is all behind the first slash, and ZooKeeper allows nearly every character in a path. So `zk1/app,zk2/app` is one server
+//! with the root `/app,zk2/app`, whose clients do not see the locks of those with the root `/app`.
+//!
+//! Such a spelling is refused and not corrected. Earlier versions have used the odd root, so a correction would let the old and the
+//! new processes of one program hold a lock at once during an upgrade.
+
+use super::secrets::without_credentials;
+use super::{LITERAL, split_server};
+use crate::path::ZnodePath;
+
+/// The characters that people and other programs put between servers. The last three are Chinese and Japanese.
+pub(super) const SEPARATORS: &str = ",;|\u{ff0c}\u{ff1b}\u{3001}";
+
+const QUOTES: &str = "\"'`\u{ab}\u{bb}\u{2018}\u{2019}\u{201c}\u{201d}\u{201e}";
+
+const BRACKETS: [(char, char); 4] = [('(', ')'), ('[', ']'), ('{', '}'), ('<', '>')];
+
+/// The first thing in a chroot that is no part of a name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stray {
+    Separator,
+    Blank,
+    Quote,
+    Punctuation,
+    Settings,
+    Variable,
+    Port,
+}
+
+impl Stray {
+    const fn description(self) -> &'static str {
+        match self {
+            Stray::Separator => "a comma or another separator",
+            Stray::Blank => "white space or an invisible character",
+            Stray::Quote => "a quote",
+            Stray::Punctuation => "stray punctuation",
+            Stray::Settings => "settings or a comment, which hosts cannot have",
+            Stray::Variable => "a variable that was not expanded",
+            Stray::Port => "a port",
+        }
+    }
+}
+
+/// Returns what is wrong with `chroot`, which follows the servers that are `listed`, and what to do. Returns `None` if it looks as
+/// if it was meant.
+pub(super) fn misspelling(listed: &str, chroot: &str) -> Option<String> {
+    let has_port = listed.rsplit_once(':').is_some_and(|(_, port)| port.trim().parse::<u16>().is_ok());
+    let (at, stray) = chroot.char_indices().find_map(|(at, c)| {
+        let stray = stray(&chroot[..at], c, &chroot[at + c.len_utf8()..], has_port)?;
+        Some((at, stray))
+    })?;
+    // All before an "@" may be a user and a password with a slash.
+    let (right, root) = match chroot.contains('@') {
+        true => ("zk1:2181,zk2:2181/app".to_owned(), "/...".to_owned()),
+        false => (right_spelling(listed, &chroot[..at], &chroot[at..], stray), without_credentials(chroot)),
+    };
+    let mut advice = format!(
+        "the chroot has {}; write one chroot behind the last server and nothing behind it, as in {right:?}",
+        stray.description()
+    );
+    // Other spellings have always been refused.
+    if ZnodePath::parse("chroot", chroot).is_ok() {
+        advice += &format!(
+            ". Earlier versions took all from the first \"/\" on as the root, so their locks and data are below {root:?}: stop \
+             them before the spelling changes, or append {LITERAL:?} to hosts to stay in that root"
+        );
+    }
+    Some(advice)
+}
+
+/// Returns what the character `c` begins, unless it is part of a name. `has_port` is true if the server before the chroot has one.
+fn stray(before: &str, c: char, behind: &str, has_port: bool) -> Option<Stray> {
+    let follows_word = before.ends_with(char::is_alphanumeric);
+    let word = behind.split(char::is_whitespace).next().unwrap_or_default();
+    let is_unopened = |&(open, close): &(char, char)| c == close && !before.contains(open);
+    match c {
+        ' ' if follows_word && continues_name(before, word, has_port) => None,
+        '\'' | '\u{2019}' if follows_word && behind.starts_with(char::is_alphanumeric) => None,
+        _ if SEPARATORS.contains(c) => Some(Stray::Separator),
+        _ if c.is_whitespace() || is_invisible(c) => Some(Stray::Blank),
+        _ if QUOTES.contains(c) => Some(Stray::Quote),
+        '?' | '#' => Some(Stray::Settings),
+        '&' if word.contains('=') => Some(Stray::Settings),
+        '$' if behind.starts_with(|c: char| c.is_ascii_alphabetic() || "{(".contains(c)) => {
+            Some(Stray::Variable)
+        }
+        '{' if behind.starts_with('{') => Some(Stray::Variable),
+        ':' if !has_port && leading_port(behind).is_some() => Some(Stray::Port),
+        '.' | ':' if follows_word && behind.is_empty() => Some(Stray::Punctuation),
+        _ if c == '\\' || BRACKETS.iter().any(is_unopened) => Some(Stray::Punctuation),
+        _ => None,
+    }
+}
+
+/// Returns whether a word behind a blank belongs to the name, as in `/my app`, and is neither a server nor an option.
+fn continues_name(root: &str, word: &str, has_port: bool) -> bool {
+    let host = word.split('/').next().unwrap_or_default();
+    // In a list whose servers have no ports, only the look of a name tells a server.
+    let is_host = !has_port && (host.contains('.') || host.ends_with(|c: char| c.is_ascii_digit()));
+    let is_word = word.starts_with(|c: char| c.is_alphanumeric() || c == '(');
+    is_word && !is_host && !host.contains([':', '=']) && !word.ends_with(root)
+}
+
+/// Returns whether text that is copied from a page or a file may have this character without showing it.
+fn is_invisible(c: char) -> bool {
+    matches!(c, '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
+}
+
+/// Returns the number at the start of `text`, if it looks like the port of a server.
+fn leading_port(text: &str) -> Option<&str> {
+    let word = text.split(|c: char| !c.is_alphanumeric()).next()?;
+    word.parse::<u16>().is_ok_and(|port| port >= 1024).then_some(word)
+}
+
+/// Returns the connect string that was probably meant: all servers, and the `root` before the stray `rest`.
+fn right_spelling(listed: &str, root: &str, rest: &str, stray: Stray) -> String {
+    let root = root.trim_end_matches('/');
+    let more = match stray {
+        Stray::Separator | Stray::Blank | Stray::Quote | Stray::Port => {
+            without_credentials(&[root, rest].concat())
+        }
+        Stray::Punctuation | Stray::Settings | Stray::Variable => String::new(),
+    };
+    // Without the root, `zk1/app:2181,zk2/app:2181` is a list of servers.
+    let more = more.strip_prefix(root).unwrap_or_default().split(['?', '#', '\\']).next().unwrap_or_default();
+    let all = without_credentials(listed) + &more.replace(&format!("{root}:"), ":");
+    let is_gap =
+        |c: char| c.is_whitespace() || is_invisible(c) || SEPARATORS.contains(c) || QUOTES.contains(c);
+    let servers: Vec<_> = all.split(is_gap).filter_map(server_in).collect();
+    servers.join(",") + if stray == Stray::Variable { "/app" } else { root }
+}
+
+/// Returns the server that a word begins with, with its scheme.
+fn server_in(word: &str) -> Option<&str> {
+    let word = word.trim_matches(['(', ')', '{', '}', '<', '>']);
+    let host = word.find("://").map_or(0, |scheme| scheme + "://".len());
+    let server = word[host..].split('/').next()?;
+    let is_name = server.starts_with(|c: char| c.is_alphanumeric() || c == '[') && !server.contains('=');
+    (is_name && split_server(server).is_ok()).then(|| &word[..host + server.len()])
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::error::ErrorCode;
+    use crate::session::ConnectString;
+
+    fn root(hosts: &str) -> String {
+        ConnectString::parse(hosts, false).unwrap().chroot.unwrap().as_str().to_owned()
+    }
+
+    fn refusal(hosts: &str) -> String {
+        let error = ConnectString::parse(hosts, false).unwrap_err();
+        assert_eq!(error.code(), ErrorCode::InvalidArgument, "{hosts}");
+        assert!(!format!("{error:?}").contains("cret"), "{error:?}");
+        error.message().to_owned()
+    }
+
+    #[test]
+    fn an_odd_root_is_refused_with_the_right_spelling_and_can_still_be_reached() {
+        let cases = [
+            ("a:1/app,b:2/app", "a:1,b:2/app"),
+            ("a:1/app/x, b:2/app/x, [::1]:3/app/x", "a:1,b:2,[::1]:3/app/x"),
+            ("a:1/app,b:2", "a:1,b:2/app"),
+            ("a/app,b", "a,b/app"),
+            ("a:1,b:2/app,c:3/other", "a:1,b:2,c:3/app"),
+            ("tcp://a/app,b/app", "tcp://a,b/app"),
+            ("a:1/,b:2", "a:1,b:2"),
+            ("a:1/app;b:2/app", "a:1,b:2/app"),
+            ("a:1/app\u{ff0c}b:2/app", "a:1,b:2/app"),
+            ("a:1/app b:2", "a:1,b:2/app"),
+            ("a:1/app b/app", "a:1,b/app"),
+            ("zk1/app zk2", "zk1,zk2/app"),
+            ("a/app:2181", "a:2181/app"),
+            ("a/app:2181,b/app:2182", "a:2181,b:2182/app"),
+            ("a:1/my app ", "a:1/my app"),
+            ("a:1/env=prod,", "a:1/env=prod"),
+            ("a:1/ ", "a:1"),
+            ("\"a:1,b:2/app\"", "a:1,b:2/app"),
+            ("(a:1,b:2/app)", "a:1,b:2/app"),
+            ("a:1/${APP}", "a:1/app"),
+            ("a:1/$APP", "a:1/app"),
+            ("a:1/{{ app }}", "a:1/app"),
+        ];
+        let ends = [
+            " ", "/ ", ",", ";", "\"", "'", "\u{201d}", "\u{a0}", "\u{200b}", "\u{feff}", "\u{2028}", "\\n",
+            ".",
+        ];
+        let settings = ["?", "?timeout=5", "&tls=true", ";tls=true", " # production", " --json"];
+        let behind = ends.iter().chain(&settings).map(|end| (format!("a:1/app{end}"), "a:1/app"));
+        for (hosts, right) in cases.map(|(hosts, right)| (hosts.to_owned(), right)).into_iter().chain(behind)
+        {
+            let (message, odd) = (refusal(&hosts), root(&format!("{hosts}/.")));
+            assert!(hosts.ends_with(&odd), "{hosts}: {odd}");
+            assert!(message.contains(&format!("as in {right:?}")), "{message}");
+            assert!(message.contains(&format!("below {odd:?}")), "{message}");
+            assert!(ConnectString::parse(right, false).is_ok(), "{right}");
+        }
+    }
+
+    #[test]
+    fn a_spelling_that_never_led_to_a_root_names_none() {
+        for (hosts, right) in [("a/app\n", "a/app"), ("a/app\r\n", "a/app"), ("a/app/,b/app/", "a,b/app")] {
+            let message = refusal(hosts);
+            assert!(message.ends_with(&format!("as in {right:?}")), "{message}");
+        }
+    }
+
+    #[test]
+    fn unusual_names_are_roots() {
+        let names = [
+            "/my app",
+            "/app 2",
+            "/app (old)",
+            "/o'brien",
+            "/r&d",
+            "/a:b",
+            "/app:2181",
+            "/env=prod",
+            "/v1.2",
+            "/路",
+        ];
+        for name in names {
+            assert_eq!(root(&format!("zk1:2181{name}")), name);
+        }
+        assert_eq!(root("zk1/my app"), "/my app");
+    }
+
+    #[test]
+    fn a_secret_behind_the_servers_is_not_shown() {
+        let ends = ["?password=s3cret", ";user=a;password=s3,cret", "?password=s3@cret", "?a=b/s3cret"];
+        let more = [
+            "#s3cret",
+            " digest:user:s3cret",
+            ",user:s3cret@b:2/app",
+            "?auth=x://s3cret/",
+            "?password=s3cret\n",
+        ];
+        for start in ["a", "a:1", "a:1/app", "a:1/app,b:2/app"] {
+            for end in ends.iter().chain(if start.contains('/') { &more[..] } else { &[] }) {
+                refusal(&format!("{start}{end}"));
+            }
+        }
+        assert!(!refusal("user:12/s3cret@a ").contains("user:12"));
+        let message = refusal("a:1/app?password=s3cret");
+        assert!(message.contains("\"a:1/app\"") && message.contains("\"/app?password=...\""), "{message}");
+    }
+}
