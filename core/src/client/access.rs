@@ -115,7 +115,7 @@ async fn nearest<'a>(link: &Link, path: &'a ZnodePath) -> Result<(&'a str, u32),
 async fn rehearse(link: &Link, mut writes: Vec<Write<'_>>, absent: &str) -> Result<(), Fault> {
     let last = writes.len();
     writes.push(Write::Check { path: absent });
-    match link.multi(&writes).await {
+    match link.uncounted_multi(&writes).await {
         Err(MultiFault { fault: Fault::Refused(Refusal::NoNode), member: Some(member) })
             if member == last =>
         {

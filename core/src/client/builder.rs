@@ -38,6 +38,7 @@ pub struct ClientBuilder {
     auth: Vec<(String, Vec<u8>)>,
     tls: Option<Tls>,
     acl: Acl,
+    max_ephemeral_bytes: usize,
 }
 
 impl ClientBuilder {
@@ -50,6 +51,7 @@ impl ClientBuilder {
             auth: Vec::new(),
             tls: None,
             acl: Acl::Open,
+            max_ephemeral_bytes: ClientOptions::DEFAULT_MAX_EPHEMERAL_BYTES,
         }
     }
 
@@ -139,6 +141,26 @@ impl ClientBuilder {
         self
     }
 
+    /// Sets how many bytes the paths of this client's ephemeral nodes may have in all. A call that needs one more node then fails with
+    /// `QUOTA`. Each lock that is held or waited for takes its path, the chroot and about 60 bytes. Default 2,000,000, which is
+    /// enough for 25,000 locks like `/locks/orders/4711`; from 1,024 to 2,147,483,647.
+    ///
+    /// The servers log the end of a session with all these paths, and **do not start again** if that record is longer than twice their
+    /// `jute.maxbuffer`. So raise that setting on all servers first, and give at most 1.9 times its value here.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # use zkcoord::Client;
+    /// # async fn example() -> zkcoord::Result<()> {
+    /// // All servers run with -Djute.maxbuffer=8388608.
+    /// let client = Client::builder("zk1:2181/app").max_ephemeral_bytes(15_000_000).connect().await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn max_ephemeral_bytes(mut self, bytes: usize) -> ClientBuilder {
+        self.max_ephemeral_bytes = bytes;
+        self
+    }
+
     /// Connects, and creates a missing chroot.
     ///
     /// # Errors
@@ -179,6 +201,7 @@ impl ClientBuilder {
             auth: self.auth,
             tls: credentials.map(Arc::new),
             acl: self.acl,
+            max_ephemeral_bytes: self.max_ephemeral_bytes,
             multi_read_refused: Default::default(),
             failed_listings: Default::default(),
             creates: Default::default(),
@@ -198,6 +221,7 @@ impl fmt::Debug for ClientBuilder {
             .field("identity", &self.identity)
             .field("tls", &self.tls)
             .field("acl", &self.acl)
+            .field("max_ephemeral_bytes", &self.max_ephemeral_bytes)
             .finish_non_exhaustive()
     }
 }

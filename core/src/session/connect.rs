@@ -17,6 +17,7 @@ use zookeeper_client as zk;
 
 use super::candidates;
 use super::create_support::too_old;
+use super::ephemerals::Ephemerals;
 use super::fault::Fault;
 use super::lease::{BootInstant, Lease};
 use super::link::Link;
@@ -117,7 +118,9 @@ impl Link {
             None => Arc::new(Lease::new(client.session_timeout(), sent)),
         };
         lease.grant(client.session_timeout(), sent);
-        Ok(Link::start(client, task.into_handle().ok_or_else(no_task)?, lease, options))
+        let ephemerals =
+            resumed.map_or_else(|| Arc::new(Ephemerals::new(options)), |link| link.ephemerals.clone());
+        Ok(Link::start(client, task.into_handle().ok_or_else(no_task)?, lease, ephemerals, options))
     }
 }
 

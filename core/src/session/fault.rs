@@ -20,8 +20,8 @@ pub(crate) enum Fault {
 impl Fault {
     /// Returns whether a server has certainly answered the request. Some requests are refused without being sent.
     pub(super) fn is_answer(&self) -> bool {
-        use Refusal::{Other, TooLarge, TooManyChildren};
-        matches!(self, Fault::Refused(refusal) if !matches!(refusal, Other(_) | TooLarge(_) | TooManyChildren(_)))
+        use Refusal::{Other, SessionFull, TooLarge, TooManyChildren};
+        matches!(self, Fault::Refused(refusal) if !matches!(refusal, Other(_) | TooLarge(_) | TooManyChildren(_) | SessionFull(_)))
     }
 
     /// Returns the error that the caller gets for a fault that the recipe does not handle. `action` says what was tried, on
@@ -55,6 +55,8 @@ pub(crate) enum Refusal {
     TooLarge(usize),
     /// The node has so many children that they cannot be listed.
     TooManyChildren(usize),
+    /// The paths of the session's ephemeral nodes would have more than so many bytes (`ephemerals.rs`). It was not sent.
+    SessionFull(usize),
     Other(String),
 }
 
@@ -84,6 +86,14 @@ impl Refusal {
             Refusal::TooManyChildren(children) => {
                 let limit = format!("a list is limited to {MAX_NAMES} names and 16 MiB");
                 (ErrorCode::Unsupported, format!("the node has {children} children, and {limit}"))
+            }
+            Refusal::SessionFull(max) => {
+                let reason = format!(
+                    "this client holds or waits for too many locks: the paths of its ephemeral nodes may have {max} bytes in \
+                     all, so that the servers can log the end of its session. Release locks, use several clients, or raise \
+                     jute.maxbuffer on all servers and then the option max_ephemeral_bytes"
+                );
+                (ErrorCode::Quota, reason)
             }
             Refusal::Other(reason) => (ErrorCode::Unsupported, reason),
         };

@@ -81,6 +81,8 @@ impl Session {
     /// node's name, which must not be used again.
     pub(crate) fn give_up_create(&self, directory: &ZnodePath, marker: &str) {
         self.late_creates.add(directory, marker);
+        // The few that come after all are deleted at once, and fit into the margin of the limit.
+        self.ephemerals.note_found(directory, marker, &[]);
     }
 
     /// Deletes late nodes over a new connection, in the background (steps 2 and 3).

@@ -16,6 +16,7 @@ use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::MissedTickBehavior;
 use zookeeper_client as zk;
 
+use super::ephemerals::Ephemerals;
 use super::fault::Fault;
 use super::fences::Fences;
 use super::group_commit::GroupCommit;
@@ -51,6 +52,7 @@ pub(crate) struct Link {
     session: zk::SessionInfo,
     pub(super) session_timeout: Duration,
     pub(super) lease: Arc<Lease>,
+    pub(super) ephemerals: Arc<Ephemerals>,
     pub(super) acls: Vec<zk::Acl>,
     has_containers: bool,
     pub(super) traffic: Traffic,
@@ -72,6 +74,7 @@ impl Link {
         client: zk::Client,
         client_task: JoinHandle<()>,
         lease: Arc<Lease>,
+        ephemerals: Arc<Ephemerals>,
         options: &ClientOptions,
     ) -> Arc<Link> {
         static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
@@ -82,6 +85,7 @@ impl Link {
             session: client.session().clone(),
             session_timeout: client.session_timeout(),
             lease,
+            ephemerals,
             acls: options.acl.to_zookeeper(),
             has_containers: !options.creates.is_plain(),
             traffic: Traffic::default(),

@@ -76,16 +76,26 @@ impl Link {
     /// Creates a node. For a sequential node, `path` is the prefix of its path. The `czxid` is invalid if the servers have plain
     /// creates only.
     pub(crate) async fn create(&self, path: &str, data: &[u8], mode: NodeMode) -> Result<Created, Fault> {
-        self.request(Kind::Write, async |client: Arc<zk::Client>| {
+        let needs = self.ephemerals.expect(&[Write::Create { path, data, mode }])?;
+        let request = self.request(Kind::Write, async |client: Arc<zk::Client>| {
             let (stat, sequence) = client.create(path, data, &self.create_options(mode)).await?;
             let number = if mode.is_sequential() { sequence.to_string() } else { String::new() };
             Ok(Created { path: [path, &number].concat(), czxid: stat.czxid })
-        })
-        .await
+        });
+        let created = request.await.inspect_err(|fault| self.ephemerals.note_failed(&needs, fault))?;
+        if mode.is_ephemeral() {
+            self.ephemerals.note_created(&created.path);
+        }
+        Ok(created)
     }
 
     pub(crate) async fn delete(&self, path: &str) -> Result<(), Fault> {
-        self.request(Kind::Write, async |client: Arc<zk::Client>| client.delete(path, None).await).await
+        let outcome =
+            self.request(Kind::Write, async |client: Arc<zk::Client>| client.delete(path, None).await).await;
+        if let Ok(()) | Err(Fault::Refused(Refusal::NoNode)) = outcome {
+            self.ephemerals.note_gone(path);
+        }
+        outcome
     }
 
     pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Fault> {
@@ -317,12 +327,20 @@ impl Link {
 
     /// Applies all writes in one transaction, or none of them.
     ///
-    /// A request that is too large for a server is refused without being sent.
+    /// A request that is too large for a server, or for whose ephemeral nodes the session has no room, is refused without being sent.
     pub(crate) async fn multi(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
         // zookeeper-client would answer by itself, which must not count as a commit.
         if writes.is_empty() {
             return Ok(Vec::new());
         }
+        let needs = self.ephemerals.expect(writes).map_err(MultiFault::whole)?;
+        let outcome = self.uncounted_multi(writes).await;
+        self.ephemerals.note_multi(writes, &needs, &outcome);
+        outcome
+    }
+
+    /// Does the same as [`multi`](Link::multi) without counting ephemeral nodes, for a transaction that is certain to be refused.
+    pub(crate) async fn uncounted_multi(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
         check_size(writes.iter().map(Write::bytes)).map_err(MultiFault::whole)?;
         let mut exchange = Exchange::new(self, Kind::Write);
         loop {

@@ -2,13 +2,14 @@
 //!
 //! | file or folder | content |
 //! | --- | --- |
-//! | `options.rs`, `connect_string.rs`, `tls/` | the options that a client connects with, checked |
+//! | `options.rs`, `connect_string/`, `tls/` | the options that a client connects with, checked |
 //! | `diagnosis.rs` | finds out why no server accepts a connection |
 //! | `request.rs`, `fault.rs` | requests, answers, and what an error says about the effect of a request |
 //! | `candidates.rs`, `connect.rs`, `spawner.rs` | how a connection is made |
 //! | `link.rs`, `link_requests.rs`, `exchange.rs`, `traffic.rs` | one connection: its life, its requests, overdue answers |
 //! | `multi_read.rs`, `create_support.rs` | operations that some servers lack |
 //! | `throttling.rs` | requests that overloaded servers put off |
+//! | `ephemerals.rs` | keeps the ephemeral paths of a session within what the servers can bear |
 //! | `unlistable.rs` | directories with too many children |
 //! | `group_commit.rs`, `group_sender.rs`, `group_write.rs`, `pending_create.rs` | sends the requests of many tasks as few requests |
 //! | `listing.rs` | the names of a listing, which many tasks share |
@@ -31,6 +32,7 @@ mod connect;
 mod connect_string;
 mod create_support;
 mod diagnosis;
+mod ephemerals;
 mod exchange;
 mod fault;
 mod fences;
@@ -70,6 +72,7 @@ use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use crate::path::ZnodePath;
 use crate::runtime::{restarted, spawn};
 use crate::util::weak_map::WeakMap;
+use ephemerals::Ephemerals;
 use late_creates::LateCreates;
 use lost_nodes::LostNodes;
 
@@ -122,6 +125,7 @@ enum LinkState {
 pub(crate) struct Session {
     id: i64,
     lease: Arc<Lease>,
+    ephemerals: Arc<Ephemerals>,
     link_state: watch::Sender<LinkState>,
     lease_keeper: LeaseKeeper,
     lost_nodes: LostNodes,
@@ -138,6 +142,7 @@ impl Session {
         let session = Arc::new(Session {
             id: link.session_id(),
             lease: link.lease().clone(),
+            ephemerals: link.ephemerals.clone(),
             link_state: watch::Sender::new(LinkState::Linked(link.clone())),
             lease_keeper: LeaseKeeper::default(),
             lost_nodes: LostNodes::default(),
@@ -159,6 +164,10 @@ impl Session {
     /// Returns the session timeout that the server granted last.
     pub(crate) fn timeout(&self) -> Duration {
         self.lease.session_timeout()
+    }
+
+    pub(crate) fn ephemerals(&self) -> &Ephemerals {
+        &self.ephemerals
     }
 
     pub(crate) fn lease_keeper(&self) -> &LeaseKeeper {
@@ -335,8 +344,9 @@ impl Session {
                 }
                 Err(fault) => return Err(fault),
             };
-            if found.is_empty() {
-                self.give_up_create(directory, marker);
+            match found.is_empty() {
+                true => self.give_up_create(directory, marker),
+                false => self.ephemerals.note_found(directory, marker, &found),
             }
             return Ok(found);
         }

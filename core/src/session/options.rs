@@ -85,6 +85,7 @@ pub(crate) struct ClientOptions {
     pub(crate) auth: Vec<(String, Vec<u8>)>,
     pub(crate) tls: Option<Arc<TlsCredentials>>,
     pub(crate) acl: Acl,
+    pub(crate) max_ephemeral_bytes: usize,
     /// Found out while connected, and kept here because all connections of a client see it.
     pub(crate) multi_read_refused: RefusedIn,
     pub(crate) failed_listings: FailedListings,
@@ -105,6 +106,11 @@ impl std::fmt::Debug for ClientOptions {
 impl ClientOptions {
     pub(crate) const DEFAULT_SESSION_TIMEOUT: Duration = Duration::from_secs(10);
     pub(crate) const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+    /// Servers with the default settings bear 2,097,102 bytes (`ephemerals.rs`). The difference is room for a thousand nodes that a
+    /// server creates after their creates were given up (`late_creates.rs`).
+    pub(crate) const DEFAULT_MAX_EPHEMERAL_BYTES: usize = 2_000_000;
+    /// A smaller number was meant as a number of locks, or in another unit. No setting lets a server read a longer transaction.
+    const MAX_EPHEMERAL_BYTES: std::ops::RangeInclusive<usize> = 1024..=i32::MAX as usize;
     /// The server narrows the range further: by default to between 2 and 20 of its ticks of 2 s.
     const SESSION_TIMEOUTS: std::ops::RangeInclusive<Duration> =
         Duration::from_millis(100)..=Duration::from_secs(24 * 3600);
@@ -122,6 +128,14 @@ impl ClientOptions {
         if self.connect_timeout.is_zero() {
             let value = self.connect_timeout;
             return Err(Error::invalid_argument("connect_timeout", value, "must be greater than 0"));
+        }
+        if !Self::MAX_EPHEMERAL_BYTES.contains(&self.max_ephemeral_bytes) {
+            let value = self.max_ephemeral_bytes;
+            return Err(Error::invalid_argument(
+                "max_ephemeral_bytes",
+                value,
+                "must be from 1024 to 2147483647",
+            ));
         }
         // In a lock's node these texts are requests to release the lock, by Curator's `Revoker` and by the recipe in
         // ZooKeeper's manual.

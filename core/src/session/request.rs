@@ -23,6 +23,10 @@ pub(crate) enum NodeMode {
 }
 
 impl NodeMode {
+    pub(super) fn is_ephemeral(self) -> bool {
+        matches!(self, NodeMode::Ephemeral | NodeMode::EphemeralSequential)
+    }
+
     pub(super) fn is_sequential(self) -> bool {
         self == NodeMode::EphemeralSequential
     }

@@ -13,6 +13,7 @@ mod crowd;
 mod deposed_leader;
 mod deposed_leader_locks;
 mod election;
+mod ephemerals;
 mod exactly_once;
 mod follower;
 mod handoff;

@@ -6,9 +6,8 @@
 //! 1. There is one tombstone per key and client. A later miss of the same key only extends its life.
 //! 2. When it expires, it is taken out of the list first, and deleted then. A miss that is recorded in between creates a new one
 //!    with another name. So a miss is never recorded next to a tombstone that is about to be deleted.
-//! 3. Their number in a session is bounded: the server logs the end of a session with the paths of all its ephemeral nodes in
-//!    one record, and does not survive one longer than a packet (ZOOKEEPER-4306). The tombstone that expires first is deleted
-//!    early.
+//! 3. Their number in a session is bounded, because they share its room for ephemeral paths with the locks
+//!    (`session/ephemerals.rs`). The tombstone that expires first is deleted early.
 //! 4. When the session ends, the server deletes its tombstones.
 
 use std::collections::HashMap;
@@ -24,8 +23,8 @@ use crate::runtime::{Task, restarted};
 use crate::session::{NodeMode, Session, Write};
 use crate::util::join::join_all;
 
-/// The maximum number of bytes of the tombstones' paths in a session: a quarter of what the server can log (`jute.maxbuffer`,
-/// 1 MiB). The rest is for locks.
+/// The maximum number of bytes of the tombstones' paths in a session. If the session has little room, they get a quarter of it.
+/// The rest is for locks.
 const MAX_BYTES: usize = 256 * 1024;
 
 /// The prefix of a tombstone's name. A UUID follows.
@@ -89,11 +88,10 @@ impl Tombstones {
             return tombstone.clone();
         }
         let path = node.child(&format!("{PREFIX}{}", Uuid::new_v4().simple()));
-        let chroot = context.options().hosts.chroot.as_ref().map_or(0, |chroot| chroot.as_str().len());
-        // In the log, the length precedes each path.
-        let bytes = chroot + path.len() + 4;
+        let bytes = session.ephemerals().bytes_of(&path);
         let tombstone = Tombstone { path, bytes, expires, exists: false };
-        while list.bytes + tombstone.bytes > MAX_BYTES
+        let max_bytes = MAX_BYTES.min(context.options().max_ephemeral_bytes / 4);
+        while list.bytes + tombstone.bytes > max_bytes
             && let Some(evicted) = list.evict()
         {
             delete_in_background(context, session, evicted);

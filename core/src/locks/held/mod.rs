@@ -228,6 +228,8 @@ impl HeldNode {
     fn report_loss(self: &Arc<HeldNode>, loss: Loss, may_exist: bool) {
         if may_exist {
             self.session.delete_lost(self.clone());
+        } else {
+            self.session.ephemerals().note_gone(&self.node);
         }
         self.seat.get().inspect(|seat| seat.lose());
         let holds = self.holds();

@@ -29,6 +29,7 @@ impl LockAttempt {
             };
             // Ahead of the create, so that this attempt does not wait for a lock that the client has lost.
             drop(session.delete_lost_in(&link, &self.directory));
+            let _room = link.claim(&self.directory, &marker).map_err(|refusal| self.refused(refusal))?;
             let create = link.create_grouped(self.directory.child(&marker), identity.clone(), grouping);
             let state = NodeState::Pending { marker: marker.clone(), create: Box::new(create) };
             let node = self.own_node.insert(OwnNode { session: session.clone(), state, seat: None });
@@ -90,8 +91,7 @@ impl LockAttempt {
         refusal: Refusal,
     ) -> Result<(), Interruption> {
         if refusal != Refusal::NoNode {
-            let what = format!("creating a node in {}", self.directory.as_str());
-            return Err(refusal.into_error(&what).into());
+            return Err(self.refused(refusal));
         }
         match make_directory(link, &self.directory).await {
             Ok(()) => Ok(()),
@@ -102,6 +102,10 @@ impl LockAttempt {
                 Ok(())
             }
         }
+    }
+
+    fn refused(&self, refusal: Refusal) -> Interruption {
+        refusal.into_error(&format!("creating a node in {}", self.directory.as_str())).into()
     }
 
     /// Step 3: returns the node of a create whose reply was lost with its connection, if the server applied it.

@@ -226,6 +226,8 @@ impl LockAttempt {
                             return Ok(Some(self.grant(session, &own, watches)));
                         }
                         News::Served => {
+                            // The answer to the transaction that deleted it may have been lost.
+                            session.ephemerals().note_gone(&own.path);
                             self.own_node = None;
                             return Ok(None);
                         }
