@@ -403,6 +403,19 @@ zkcoord_status zkcoord_options_set_connect_timeout(zkcoord_options *options,
                                                    zkcoord_error **err);
 
 /**
+ * Sets how many bytes the paths of the client's ephemeral nodes may have in all. A call that needs one more node fails
+ * with ZKCOORD_STATUS_QUOTA. Default: 2000000, which is enough for 25000 locks like "/locks/orders/4711". Servers do
+ * not start again after a session with more than twice their jute.maxbuffer: raise that on all of them first, and
+ * give at most 1.9 times its value.
+ *
+ * zkcoord_client_connect() refuses less than 1024 and more than 2147483647.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_options_set_max_ephemeral_bytes(zkcoord_options *options,
+                                                       size_t bytes,
+                                                       zkcoord_error **err);
+
+/**
  * Sets the text that identifies the client in a queue, at most 1024 bytes. Default: "host:pid".
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `identity` is NULL or not UTF-8. zkcoord_client_connect() checks

@@ -65,6 +65,12 @@ public:
     /** Sets how long connecting may take. Default 10 s; Timeout() waits forever. */
     Options &connect_timeout(Timeout timeout) { return set(zkcoord_options_set_connect_timeout, timeout); }
 
+    /**
+     * Sets how many bytes the paths of the client's ephemeral nodes may have in all; a call that needs one more node throws
+     * Status::quota. Default 2000000. Raise jute.maxbuffer on all servers first, and give at most 1.9 times its value.
+     */
+    Options &max_ephemeral_bytes(std::size_t bytes) { return set(zkcoord_options_set_max_ephemeral_bytes, bytes); }
+
     /** Sets the text by which others see the client in a queue. Default "host:pid". */
     Options &identity(const std::string &identity) {
         return set(zkcoord_options_set_identity, detail::text("identity", identity));

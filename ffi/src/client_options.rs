@@ -20,6 +20,7 @@ pub struct zkcoord_options {
     auth: Vec<(String, Vec<u8>)>,
     tls: Option<Tls>,
     acl: Acl,
+    max_ephemeral_bytes: Option<usize>,
 }
 
 /// Returns new options with the default values; free them with zkcoord_options_free().
@@ -44,6 +45,18 @@ exported! {
     /// zkcoord_client_connect() refuses 0.
     fn zkcoord_options_set_connect_timeout(options: Option<&mut zkcoord_options>, timeout_ms: i64) {
         given("options", options)?.connect_timeout = Some(timeout(timeout_ms));
+    }
+}
+
+exported! {
+    /// Sets how many bytes the paths of the client's ephemeral nodes may have in all. A call that needs one more node fails
+    /// with ZKCOORD_STATUS_QUOTA. Default: 2000000, which is enough for 25000 locks like "/locks/orders/4711". Servers do
+    /// not start again after a session with more than twice their jute.maxbuffer: raise that on all of them first, and
+    /// give at most 1.9 times its value.
+    ///
+    /// zkcoord_client_connect() refuses less than 1024 and more than 2147483647.
+    fn zkcoord_options_set_max_ephemeral_bytes(options: Option<&mut zkcoord_options>, bytes: usize) {
+        given("options", options)?.max_ephemeral_bytes = Some(bytes);
     }
 }
 
@@ -189,6 +202,9 @@ impl zkcoord_options {
         }
         if let Some(timeout) = self.connect_timeout {
             builder = builder.connect_timeout(timeout);
+        }
+        if let Some(bytes) = self.max_ephemeral_bytes {
+            builder = builder.max_ephemeral_bytes(bytes);
         }
         if let Some(identity) = &self.identity {
             builder = builder.identity(identity);

@@ -167,6 +167,27 @@ static void invalid_options_are_refused(void) {
     zkcoord_options_free(options);
 }
 
+static void ephemeral_paths_are_limited(void) {
+    zkcoord_options *options = zkcoord_options_new();
+    zkcoord_client *client = NULL;
+    const size_t refused[] = {0, 1023, SIZE_MAX};
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
+        OK(zkcoord_options_set_max_ephemeral_bytes(options, refused[i], &err));
+        EXPECT(INVALID_ARGUMENT, zkcoord_client_connect(hosts, options, &client, &err));
+        CHECK(message_has("max_ephemeral_bytes"));
+    }
+    OK(zkcoord_options_set_max_ephemeral_bytes(options, 1024, &err));
+    OK(zkcoord_client_connect(hosts, options, &client, &err));
+    char path[1025] = "/";
+    memset(path + 1, 'x', sizeof path - 2);
+    zkcoord_mutex *mutex = new_mutex(client, path);
+    zkcoord_guard *guard = NULL;
+    EXPECT(QUOTA, zkcoord_mutex_acquire(mutex, 10000, &guard, &err));
+    zkcoord_mutex_free(mutex);
+    zkcoord_client_free(client);
+    zkcoord_options_free(options);
+}
+
 static void acls_keep_other_identities_out(void) {
     static const uint8_t login[] = {'a', ':', 'b'};
     zkcoord_options *options = zkcoord_options_new();
@@ -240,6 +261,7 @@ int main(void) {
     RUN(close_releases_the_locks);
     RUN(objects_are_freed_in_any_order);
     RUN(invalid_options_are_refused);
+    RUN(ephemeral_paths_are_limited);
     RUN(acls_keep_other_identities_out);
     RUN(connecting_to_a_silent_server_times_out);
     RUN(connect_timeouts_may_be_huge);

@@ -107,6 +107,11 @@ static void arguments_are_checked() {
     CHECK(throws(Status::invalid_argument, [&] { (void)client.request_revoke("node"); }));
     CHECK(throws(Status::connection_lost,
                  [] { (void)Client::connect("127.0.0.1:1", zkcoord::Options().connect_timeout(300ms)); }));
+    const auto limited = [](std::size_t max) {
+        return Client::connect(hosts, zkcoord::Options().max_ephemeral_bytes(max));
+    };
+    CHECK(throws(Status::invalid_argument, [&] { (void)limited(0); }));
+    CHECK(throws(Status::quota, [&] { (void)limited(1024).mutex("/" + std::string(1024, 'x')).acquire(10s); }));
 }
 
 static void options_apply_and_a_state_is_returned() {
