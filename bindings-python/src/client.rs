@@ -51,10 +51,12 @@ pub(crate) fn connect(
     auth: Vec<(String, Vec<u8>)>,
     acl: &str,
     tls: Option<Files>,
+    max_ephemeral_bytes: usize,
 ) -> PyResult<Op> {
     let mut builder = zkcoord::Client::builder(hosts)
         .session_timeout(seconds(session_timeout))
         .connect_timeout(seconds(connect_timeout))
+        .max_ephemeral_bytes(max_ephemeral_bytes)
         .acl(Acl::from_name(acl).or_raise(py)?);
     if let Some(identity) = identity {
         builder = builder.identity(identity);

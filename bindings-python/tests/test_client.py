@@ -18,6 +18,13 @@ def test_a_client_has_a_session_and_a_state(sandbox: Sandbox) -> None:
     assert client.state == "closed"
 
 
+def test_ephemeral_paths_are_limited(sandbox: Sandbox) -> None:
+    with zkcoord.connect(sandbox.hosts, max_ephemeral_bytes=1024) as client:
+        mutex = client.mutex("/" + "x" * 1024)
+        with pytest.raises(zkcoord.QuotaExceeded, match="1024 bytes"):
+            mutex.acquire(timeout=TIMEOUT)
+
+
 def test_a_closed_client_raises_closed_error(client: Client) -> None:
     mutex, counter = client.mutex("/lock"), client.counter("/n")
     lock, semaphore = client.rw_lock("/rw"), client.semaphore("/s", permits=3)

@@ -37,6 +37,7 @@ def connect(
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None = None,
     tls: Tls | None = None,
     acl: Acl = "open",
+    max_ephemeral_bytes: int = 2_000_000,
 ) -> Client:
     """Connects to a ZooKeeper ensemble and opens a session.
 
@@ -53,6 +54,10 @@ def connect(
         acl: The permissions of the nodes that this client creates. ``"open"``: everybody has all of them.
             ``"creator"``: only clients authenticated like this one. ``"read"``: as ``"creator"``, and everybody may
             read.
+        max_ephemeral_bytes: The bytes that the paths of this client's ephemeral nodes may have in all; a call that
+            needs one more node raises :class:`QuotaExceeded`. The default is enough for 25,000 locks like
+            ``/locks/orders/4711``. Servers do not start again after a session with more than twice their
+            ``jute.maxbuffer``: raise that on all of them first, and give at most 1.9 times its value.
 
     Raises:
         InvalidArgument: An argument is invalid, or a file of ``tls`` cannot be used.
@@ -65,7 +70,9 @@ def connect(
         with zkcoord.connect("zk1:2181,zk2:2181/app") as client:
             print(client.counter("/counters/runs").increment())
     """
-    operation = connect_operation(hosts, session_timeout, connect_timeout, identity, auth, tls, acl)
+    operation = connect_operation(
+        hosts, session_timeout, connect_timeout, identity, auth, tls, acl, max_ephemeral_bytes
+    )
     return Client(operation.wait(), hosts)
 
 

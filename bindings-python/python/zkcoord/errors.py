@@ -108,7 +108,7 @@ class SequenceExhausted(ZkcoordError, code="SEQUENCE_EXHAUSTED"):
 
 
 class QuotaExceeded(ZkcoordError, code="QUOTA"):
-    """The servers refused the write because a quota is exceeded."""
+    """A quota of the servers is exceeded, or the client has as many locks as the servers can bear."""
 
 
 class WouldDeadlock(ZkcoordError, RuntimeError, code="WOULD_DEADLOCK"):

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import Background, Sandbox
+from conftest import TIMEOUT, Background, Sandbox
 from conftest import eventually as eventually_sync
 from zkcoord import aio
 
@@ -199,3 +199,9 @@ def test_a_lock_granted_after_the_loop_is_closed_is_released(sandbox: Sandbox) -
     gc.collect()
     sandbox.await_children("/lock", 0)
     asyncio.run(client.close())
+
+
+async def test_ephemeral_paths_are_limited(sandbox: Sandbox) -> None:
+    async with aio.connect(sandbox.hosts, max_ephemeral_bytes=1024) as client:
+        with pytest.raises(zkcoord.QuotaExceeded, match="1024 bytes"):
+            await client.mutex("/" + "x" * 1024).acquire(timeout=TIMEOUT)

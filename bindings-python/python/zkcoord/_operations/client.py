@@ -24,6 +24,7 @@ def connect_operation(
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None,
     tls: Tls | None,
     acl: str,
+    max_ephemeral_bytes: int,
 ) -> _zkcoord.Op[_zkcoord.Client]:
     """Returns the operation that connects."""
     log.start()
@@ -35,6 +36,9 @@ def connect_operation(
         _identities(auth),
         _arguments.text("acl", acl),
         native(tls),
+        _arguments.integer_in(
+            range(1024, 2**31), "max_ephemeral_bytes", max_ephemeral_bytes, "must be from 1024 to 2147483647"
+        ),
     )
 
 

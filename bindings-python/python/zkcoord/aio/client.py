@@ -39,6 +39,7 @@ def connect(
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None = None,
     tls: Tls | None = None,
     acl: Acl = "open",
+    max_ephemeral_bytes: int = 2_000_000,
 ) -> Awaiting[Client]:
     """Connects to a ZooKeeper ensemble and opens a session. Await it, or use it in ``async with``.
 
@@ -49,7 +50,9 @@ def connect(
         async with aio.connect("zk1:2181,zk2:2181/app") as client:
             print(await client.counter("/counters/runs").increment())
     """
-    operation = connect_operation(hosts, session_timeout, connect_timeout, identity, auth, tls, acl)
+    operation = connect_operation(
+        hosts, session_timeout, connect_timeout, identity, auth, tls, acl, max_ephemeral_bytes
+    )
 
     async def connect() -> Client:
         return Client(await result_of(operation), hosts)
