@@ -400,6 +400,8 @@ export interface ConnectOptions {
   acl: string
   /** Core's `ClientBuilder::tls`; without it connections are not encrypted. */
   tls?: TlsOptions
+  /** Core's `ClientBuilder::max_ephemeral_bytes`, if it is given. */
+  maxEphemeralBytes?: number
 }
 
 /** Core's `Contender`. */

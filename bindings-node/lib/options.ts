@@ -56,6 +56,13 @@ export interface ConnectOptions {
    */
   tls?: TlsOptions | undefined
   /**
+   * The bytes that the paths of this client's ephemeral nodes may have in all; a call that needs one more node fails with a
+   * {@link QuotaExceededError}. Default 2 000 000, which is enough for 25 000 locks like `/locks/orders/4711`. Servers do not start
+   * again after a session with more than twice their `jute.maxbuffer`: raise that on all of them first, and give at most 1.9 times
+   * its value.
+   */
+  maxEphemeralBytes?: number | undefined
+  /**
    * The path below which {@link Client.locks} keeps its locks. Nothing else should be stored there. Default `'/locks'`.
    */
   locksPath?: string | undefined
@@ -118,6 +125,7 @@ const CONNECT_OPTIONS = [
   'acl',
   'locksPath',
   'tls',
+  'maxEphemeralBytes',
   'signal',
 ] as const
 
@@ -125,7 +133,7 @@ const CONNECT_OPTIONS = [
 export function connectOptions(given: ConnectOptions | undefined) {
   const options = check.options(given, CONNECT_OPTIONS)
   const { sessionTimeout = 10_000, connectTimeout = 10_000, identity, auth, acl = 'open', tls, signal } = options
-  const { locksPath = '/locks' } = options
+  const { locksPath = '/locks', maxEphemeralBytes } = options
   return {
     native: {
       sessionTimeout: check.milliseconds('sessionTimeout', sessionTimeout, 'more than 0') ?? Infinity,
@@ -134,6 +142,9 @@ export function connectOptions(given: ConnectOptions | undefined) {
       auth: auth === undefined ? [] : allCredentials(auth),
       acl: check.word('acl', acl, ['open', 'creator', 'read']),
       ...(tls !== undefined && { tls: tlsOptions(tls) }),
+      ...(maxEphemeralBytes !== undefined && {
+        maxEphemeralBytes: check.int32('maxEphemeralBytes', maxEphemeralBytes, 1024),
+      }),
     },
     locksPath: check.path('locksPath', locksPath),
     signal: check.abortSignal(signal),

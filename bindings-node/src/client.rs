@@ -38,6 +38,8 @@ pub struct ConnectOptions {
     pub acl: String,
     /// Core's `ClientBuilder::tls`; without it connections are not encrypted.
     pub tls: Option<TlsOptions>,
+    /// Core's `ClientBuilder::max_ephemeral_bytes`, if it is given.
+    pub max_ephemeral_bytes: Option<u32>,
 }
 
 /// Core's `Tls`.
@@ -84,6 +86,9 @@ fn connecting(hosts: &str, options: ConnectOptions) -> zkcoord::Result<Op<zkcoor
         .acl(Acl::from_name(&options.acl)?);
     if let Some(identity) = options.identity {
         builder = builder.identity(identity);
+    }
+    if let Some(bytes) = options.max_ephemeral_bytes {
+        builder = builder.max_ephemeral_bytes(bytes as usize);
     }
     for auth in options.auth {
         builder = builder.auth(auth.scheme, auth.credentials.to_vec());

@@ -51,6 +51,9 @@ test('invalid options of connect are refused', async () => {
   for (const time of [...badDurations, 0]) {
     await assert.rejects(connect(hosts, { connectTimeout: any(time) }), isInvalid('connectTimeout'))
   }
+  for (const bytes of [-1, 1023, 2 ** 31, 4096.5, '4096', null]) {
+    await assert.rejects(connect(hosts, { maxEphemeralBytes: any(bytes) }), isInvalid('maxEphemeralBytes'))
+  }
   for (const identity of [5, 'a\0b', '\udfff', '__REVOKE__', 'unlock', 'x'.repeat(2000)]) {
     await assert.rejects(connect(hosts, { identity: any(identity) }), isInvalid('identity'))
   }
@@ -96,6 +99,11 @@ test('an error never shows a password', async () => {
   }
   const auth = any(['digest', 'user:secret', 'more'])
   await assert.rejects(connect('zk1', { auth }), (error: Error) => !error.message.includes('secret'))
+})
+
+scenario('maxEphemeralBytes limits the paths of a client', async ({ client }) => {
+  const mutex = (await client({ maxEphemeralBytes: 1024 })).mutex(`/${'x'.repeat(1024)}`)
+  await assert.rejects(mutex.acquire(), { code: 'ERR_ZKCOORD_QUOTA' })
 })
 
 test('connecting to a server that does not answer fails after connectTimeout', async () => {
