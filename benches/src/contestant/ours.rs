@@ -35,7 +35,9 @@ pub(crate) struct Ours {
 impl Ours {
     pub(crate) fn connect(hosts: &str) -> Result<Ours> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        Ok(Ours { client: Client::connect(hosts).wait()?, clients: Vec::new(), runtime, hosts: hosts.into() })
+        // Room for 100,000 mutexes. They would harm the server only if the session ended while they are held, and it is thrown away.
+        let client = Client::builder(hosts).max_ephemeral_bytes(32 << 20).connect().wait()?;
+        Ok(Ours { client, clients: Vec::new(), runtime, hosts: hosts.into() })
     }
 
     /// Connects as many further clients as the job needs.
