@@ -15,7 +15,7 @@ use zkcoord_testkit::{Observer, Partition, Proxy, ZooKeeper, eventually};
 /// A directory in which nobody may create a node.
 const READ_ONLY: &str = "/read-only";
 
-/// What another thread of the holder does meanwhile.
+/// The calls that another thread of the holder makes meanwhile.
 #[derive(Clone, Copy, Debug)]
 enum Activity {
     None,

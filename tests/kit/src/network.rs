@@ -13,10 +13,10 @@ use crate::{Error, eventually};
 /// The time for which a relay tries to reach a leader, which may listen a little later than its followers connect.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What the two ends of a link notice of a partition.
+/// The ways in which a partition shows at the two ends of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Partition {
-    /// Nothing: all that they send is lost.
+    /// Neither notices it: all that they send is lost.
     Silent,
     /// The connection is reset at the follower or observer. The leader notices nothing.
     ResetAtLearner,

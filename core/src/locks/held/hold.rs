@@ -18,7 +18,7 @@ use crate::stats::Meters;
 
 pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
 
-/// What may become of a lock at the end of a guard, by the options of the handle that acquired it.
+/// The options of the handle that acquired a lock, as far as they concern the end of its guard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct HandoffOptions {
     /// The lock is handed over only if that was done fewer times in a row.
