@@ -58,6 +58,7 @@ fn a_shared_value_answers_only_those_that_waited_for_it() {
     let (mut waiting, mut plain) = (begin(&guard), guard.begin(KEY));
     let mut elsewhere = begin(&other.miss_guard("/misses"));
     assert!(is_waiting(&mut waiting) && is_waiting(&mut plain) && is_waiting(&mut elsewhere));
+    assert!(eventually(TIMEOUT, || contenders(&sandbox) == 2), "the other client has queued");
     first.share(Arc::new(7_u32));
     assert_eq!(loaded(&mut waiting), 7, "before the verdict");
     first.report(true).wait().unwrap();
