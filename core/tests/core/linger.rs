@@ -197,12 +197,13 @@ fn an_idle_lock_is_not_granted_without_a_lease_or_a_session() {
 fn a_deadline_passes_behind_a_holder_that_took_the_idle_lock_with_an_earlier_one() {
     const SHORT: Duration = Duration::from_millis(200);
     for handoff in [0, 8] {
-        let idle = Idle::new(LONG);
-        let mutex = idle.mutex.clone().handoff(handoff);
+        let mutex = Sandbox::new().client().mutex("/lock").linger(LONG).handoff(handoff);
+        // Without a deadline, so that the holder's is the first.
+        let token = granted(&mut mutex.acquire()).token();
         let holder = mutex.acquire().timeout(SHORT).wait().unwrap();
         let outcome = mutex.acquire().timeout(SHORT).wait_for(TIMEOUT).expect("the deadline passes");
         assert_eq!(outcome.unwrap_err().code(), ErrorCode::Timeout);
-        assert_eq!(holder.token(), idle.token);
+        assert_eq!(holder.token(), token);
     }
 }
 
