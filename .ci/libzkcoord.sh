@@ -54,8 +54,9 @@ abi_with() {
 }
 
 check_abi() {
-    count "the ABI is that of libzkcoord.abi" ffi/abi/check.sh
+    count "the ABI is that of the releases" ffi/abi/check.sh
     count "a removed function breaks the ABI" no abi_with '/^ZKCOORD_API .*zkcoord_guard_token(/d'
+    count "so does one that a later release added" no abi_with 's/zkcoord_once_forget(/zkcoord_once_reset(/'
     count "another type breaks the ABI" no abi_with '/zkcoord_guard_token(/s/^ZKCOORD_API uint64_t/ZKCOORD_API int32_t/'
     count "another number breaks the ABI" no abi_with 's/ZKCOORD_STATUS_CLOSED = 14/ZKCOORD_STATUS_CLOSED = 41/'
     count "a new function does not" abi_with 's/^ZKCOORD_API uint64_t zkcoord_guard_token(/ZKCOORD_API void zkcoord_new(void);\n&/'

@@ -23,6 +23,9 @@ jobs:
       options: --cap-add=SYS_PTRACE --security-opt=seccomp=unconfined
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The suites compare with the releases, which they take from the history.
+          fetch-depth: 0
       - uses: actions/setup-node@v4
         with:
           node-version: 22
