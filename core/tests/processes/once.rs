@@ -3,7 +3,7 @@
 
 use std::ffi::OsStr;
 use std::ops::RangeInclusive;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, SystemTime};
@@ -11,8 +11,7 @@ use std::time::{Duration, SystemTime};
 use fastrand::Rng;
 
 use crate::support::machine_clock::now;
-use crate::support::peer::Folder;
-use crate::support::{Sandbox, example, machine};
+use crate::support::{Sandbox, example, machine, shifted_clock};
 use zkcoord_testkit::Op;
 
 /// The seconds by which the clock of each host is wrong.
@@ -54,12 +53,11 @@ struct Run {
 fn hosts_with_different_clocks_run_a_job_once_per_period() {
     let _quiet = machine::quiet();
     let periods = std::env::var(PERIODS_VARIABLE).map_or(PERIODS, |periods| periods.parse().unwrap());
-    let folder = Folder::new("clock");
-    let clock = compile_clock(&folder);
+    let clock = shifted_clock();
     let program = example("cron").get_program().to_owned();
     let (by_success, by_start) = thread::scope(|scope| {
-        let by_start = scope.spawn(|| run(&program, &clock, "start", periods));
-        (run(&program, &clock, "success", periods), by_start.join().unwrap())
+        let by_start = scope.spawn(|| run(&program, clock, "start", periods));
+        (run(&program, clock, "success", periods), by_start.join().unwrap())
     });
     for runs in [&by_success, &by_start] {
         assert!(runs.windows(2).all(|pair| pair[0].ended <= pair[1].began), "two at a time: {runs:#?}");
@@ -140,16 +138,6 @@ fn follow(mut command: Command, period: usize, shift: i64, killed: Option<i64>) 
 /// Returns what the right wall clock showed at a time, in seconds since 1970.
 fn wall_clock_at(time: i64) -> i64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() as i64 - (now() - time) / 1_000_000
-}
-
-/// Compiles the library that shifts the wall clock of a process.
-fn compile_clock(folder: &Folder) -> PathBuf {
-    let library = folder.0.join("clock.so");
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/clock.c");
-    let compiled =
-        Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source).status().unwrap();
-    assert!(compiled.success());
-    library
 }
 
 fn sleep_until(time: i64) {

@@ -10,6 +10,8 @@ pub(crate) mod machine_clock;
 pub(crate) mod misses;
 pub(crate) mod peer;
 
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
@@ -140,6 +142,21 @@ pub(crate) fn example(name: &str) -> std::process::Command {
     assert!(build.status().unwrap().success());
     let tests = std::env::current_exe().unwrap();
     std::process::Command::new(tests.parent().unwrap().with_file_name("examples").join(name))
+}
+
+/// Returns the library that shifts the wall clock of a process (`clock.c`). Compiles it first.
+pub(crate) fn shifted_clock() -> &'static Path {
+    static LIBRARY: OnceLock<PathBuf> = OnceLock::new();
+    LIBRARY.get_or_init(|| {
+        let library = Path::new(env!("CARGO_TARGET_TMPDIR")).join("clock.so");
+        // Renamed into place, because other test programs may have loaded it.
+        let new = library.with_extension(std::process::id().to_string());
+        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/clock.c");
+        let mut compile = std::process::Command::new("cc");
+        assert!(compile.args(["-shared", "-fPIC", "-o"]).arg(&new).arg(source).status().unwrap().success());
+        std::fs::rename(new, &library).unwrap();
+        library
+    })
 }
 
 /// Starts all operations before it waits for the first, and returns their results. None may fail.

@@ -21,6 +21,7 @@ pub struct Builder {
     tick_time: Duration,
     properties: Vec<(String, String)>,
     java_options: Vec<String>,
+    variables: Vec<(String, String)>,
     tls: bool,
 }
 
@@ -61,6 +62,12 @@ impl Builder {
         self
     }
 
+    /// Adds a variable to the environment of the servers.
+    pub fn variable(mut self, name: &str, value: &str) -> Self {
+        self.variables.push((name.into(), value.into()));
+        self
+    }
+
     /// Adds a port for TLS to each server, with [certificates](ZooKeeper::certificates). On this port clients need a
     /// certificate, which is ZooKeeper's default.
     pub fn tls(mut self) -> Self {
@@ -85,7 +92,7 @@ impl Builder {
         if self.nodes == 0 {
             return Err(Error::new("a ZooKeeper needs at least one node"));
         }
-        let keeper = Keeper::start(&install::java()?)?;
+        let keeper = Keeper::start(&install::java()?, &self.variables)?;
         let all = (0..self.nodes).map(|_| Ports::free()).collect::<Result<Vec<_>, _>>()?;
         let certificates = match self.tls {
             true => Some(Certificates::create(&keeper.folder().join("tls"))?),
@@ -152,6 +159,7 @@ impl Default for Builder {
             tick_time: Duration::from_millis(250),
             properties: Vec::new(),
             java_options: Vec::new(),
+            variables: Vec::new(),
             tls: false,
         }
     }

@@ -22,12 +22,13 @@ pub(crate) struct Keeper {
 }
 
 impl Keeper {
-    /// Creates a temporary folder, and starts the keeper that will remove it.
-    pub(crate) fn start(java: &Path) -> Result<Self, Error> {
+    /// Creates a temporary folder, and starts the keeper that will remove it. Its servers get these environment variables.
+    pub(crate) fn start(java: &Path, variables: &[(String, String)]) -> Result<Self, Error> {
         let folder = new_folder()?;
         let mut process = Command::new("/bin/sh")
             .args(["-c", SCRIPT, "zkcoord-testkit-keeper"])
             .args([folder.as_path(), java])
+            .envs(variables.iter().cloned())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
