@@ -1,6 +1,8 @@
 //! The argument that an operation refused, as fields, so that each language can show it in its own way.
 
+use std::borrow::Cow;
 use std::fmt;
+use std::path;
 use std::time::Duration;
 
 use super::units::{TimeUnit, in_unit};
@@ -129,11 +131,26 @@ from! {
     String => ArgumentValue::Text;
     &str => |text: &str| ArgumentValue::Text(text.to_owned());
     &String => |text: &String| ArgumentValue::Text(text.clone());
-    i32 => |number| ArgumentValue::Integer(i128::from(number));
-    i64 => |number| ArgumentValue::Integer(i128::from(number));
-    u32 => |number| ArgumentValue::Integer(i128::from(number));
-    u64 => |number| ArgumentValue::Integer(i128::from(number));
     // No length or number of things is larger than 64 bits.
     usize => |number| ArgumentValue::Integer(number as i128);
+    isize => |number| ArgumentValue::Integer(number as i128);
     Duration => ArgumentValue::Duration;
+}
+
+/// Converts each of these types in the same way.
+macro_rules! from_each {
+    ($($type:ty),* => $make:expr) => {
+        from! { $($type => $make;)* }
+    };
+}
+
+from_each!(i8, i16, i32, i64, i128, u8, u16, u32, u64 => |number| ArgumentValue::Integer(i128::from(number)));
+
+// The first release took every `Display` as a value. A blanket conversion would conflict with those above, so these are the types of the
+// standard library that programs pass.
+from_each!(bool, char, f32, f64, u128, Box<str>, Cow<'_, str>, fmt::Arguments<'_>, path::Display<'_>, &dyn fmt::Display => text);
+from_each!(&i32, &i64, &u32, &u64, &usize, &&str => text);
+
+fn text(value: impl fmt::Display) -> ArgumentValue {
+    ArgumentValue::Text(value.to_string())
 }

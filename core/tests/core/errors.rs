@@ -1,6 +1,9 @@
-//! docs/errors.md has the same rows as the table of error codes.
+//! The table of error codes, and the errors that programs make themselves.
 
-use zkcoord::ErrorCode;
+use std::borrow::Cow;
+use std::path::Path;
+
+use zkcoord::{Error, ErrorCode};
 
 #[test]
 fn the_page_has_the_rows_of_the_table() {
@@ -18,4 +21,19 @@ fn the_page_has_the_rows_of_the_table() {
     let table: Vec<_> =
         ErrorCode::ALL.iter().map(|code| (code.name(), code.value(), code.class(), code.meaning())).collect();
     assert_eq!(documented, table);
+}
+
+#[test]
+fn the_value_of_an_invalid_argument_may_have_any_usual_type() {
+    let errors = [
+        Error::invalid_argument("n", 7u16, "is odd"),
+        Error::invalid_argument("n", 7.0, "is odd"),
+        Error::invalid_argument("n", '7', "is odd"),
+        Error::invalid_argument("n", Cow::from("7"), "is odd"),
+        Error::invalid_argument("n", Path::new("7").display(), "is odd"),
+        Error::invalid_argument("n", format_args!("{}", 3 + 4), "is odd"),
+    ];
+    for error in errors {
+        assert_eq!(error.message(), "n \"7\": is odd");
+    }
 }
