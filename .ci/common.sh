@@ -75,3 +75,14 @@ build_programs() { cargo build --quiet --package zkcoord-ffi --package zkcoord-t
 
 # link_soname FOLDER: adds the name by which programs load libzkcoord.so, as in an installation.
 link_soname() { ln -sfn libzkcoord.so "$1/libzkcoord.so.0"; }
+
+# unpack RELEASE: takes the sources of a release from the history, and prints their folder.
+unpack() {
+    local folder=$PWD/.build/releases/$1
+    git rev-parse --quiet --verify "$1^{commit}" >/dev/null || {
+        echo "the release $1 is not in this clone: run 'git fetch --unshallow --tags'" >&2
+        return 1
+    }
+    mkdir -p "$folder"
+    git archive "$1" | tar -x -C "$folder" && echo "$folder"
+}

@@ -299,10 +299,12 @@ pub(crate) fn is_record(name: &str) -> bool {
     parts.is_some_and(|(client, number)| Uuid::try_parse(client).is_ok() && number.parse::<u64>().is_ok())
 }
 
-/// Returns whether a record is older, at the time `now` of the server in milliseconds, than it had to be kept. Records of earlier
-/// versions are ephemeral. A write that is conditional on version -1 would be unconditional.
+/// Returns whether a record is older, at the time `now` of the server in milliseconds, than it had to be kept.
+///
+/// The length of a record is its version. Those of 8 bytes are ephemeral, and only a newer zkcoord knows for how long its own must be
+/// kept. A write that is conditional on version -1 would be unconditional.
 fn has_expired(record: &Entry, now: i64) -> bool {
-    let keep = record.data.get(8..12).and_then(|keep| Some(u32::from_be_bytes(keep.try_into().ok()?)));
+    let keep = record.data.get(8..).and_then(|keep| Some(u32::from_be_bytes(keep.try_into().ok()?)));
     let age = now.saturating_sub(record.mtime);
     record.owner == 0 && record.version != -1 && keep.is_some_and(|keep| age > i64::from(keep) * 1000)
 }

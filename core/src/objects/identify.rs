@@ -65,8 +65,10 @@ fn is_gate(node: &Node, parent: &Node) -> bool {
 /// Returns the object at this node, if there is one. `gate` is the node beside it that a semaphore of kazoo would have.
 fn identify(node: &Node, gate: Option<&Node>) -> Option<ObjectInfo> {
     let of = |kind, detail: String| Some(object_of(node, kind, detail));
-    if let Some(Data::Run(run)) = node.child(once::RECORD).map(|record| &record.data) {
-        return Some(job(node, run));
+    match node.child(once::RECORD).map(|record| &record.data) {
+        Some(Data::Run(run)) => return Some(job(node, run)),
+        Some(Data::NewerRun(newer)) => return of(ObjectKind::Once, newer.clone()),
+        _ => {}
     }
     if let Some(semaphore) = semaphore(node).or_else(|| kazoo_semaphore(node, gate)) {
         return Some(semaphore);
@@ -151,8 +153,9 @@ fn lock(node: &Node, queue: &Summary) -> Option<ObjectInfo> {
     let kind = match queue.purpose? {
         Kind::Election => ObjectKind::Election,
         Kind::Read | Kind::Write => ObjectKind::RwLock,
-        Kind::Mutex => ObjectKind::Mutex,
-        Kind::Load => return None,
+        Kind::Load if is_key(node.name()) => return None,
+        // In the nodes of the first release the digit of the mark is random, so a mutex may have that of a load.
+        Kind::Mutex | Kind::Load => ObjectKind::Mutex,
     };
     let detail = if queue.holders > 1 { format!("{} readers", queue.holders) } else { String::new() };
     let first = node.child(&queue.first);

@@ -50,6 +50,8 @@ pub(super) enum Data {
     /// The identity in an ephemeral node.
     Identity(Option<Arc<str>>),
     Run(Record),
+    /// The record of a job in a newer format, with a text that says so.
+    NewerRun(String),
     Window(String),
     Limit(String),
     Misses,
@@ -71,6 +73,7 @@ impl Data {
         }
         let described = window_counter::describe(data).map(Data::Window);
         let described = described.or_else(|| rate_limiter::describe(data).map(Data::Limit));
+        let described = described.or_else(|| Record::FORMAT.describe_newer(data).map(Data::NewerRun));
         described.unwrap_or_else(|| match likely_value(data) {
             Some(value) => Data::Number(value),
             None if has_misses(data) => Data::Misses,

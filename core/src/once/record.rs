@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use super::Turn;
-use crate::error::{Error, ErrorCode, Result};
+use crate::error::{Format, Result, Spelling};
 
 /// The stage that a run has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,8 +56,7 @@ pub(super) fn scheduled(last: Option<&Record>, asked: i64, every: i64) -> i64 {
 }
 
 impl Record {
-    /// The name of the format and its version.
-    const FORMAT: &str = "once 1";
+    pub(crate) const FORMAT: Format = Format { name: "once ", version: 1, spelling: Spelling::Digits };
 
     /// Returns whether a client that asked for the mutex at `asked`, and now holds it, has to run the job.
     pub(super) fn is_due(&self, asked: i64, every: i64) -> bool {
@@ -96,7 +95,7 @@ impl Record {
             Progress::Done => "done",
         };
         let Record { began, scheduled, every, by, .. } = self;
-        format!("{} {progress} {began} {scheduled} {every} {by}", Record::FORMAT).into_bytes()
+        format!("{} {progress} {began} {scheduled} {every} {by}", Record::FORMAT.header()).into_bytes()
     }
 
     /// Decodes the data of the node at `path`. Returns `None` for an empty node, which says the same as a missing one.
@@ -108,14 +107,11 @@ impl Record {
             return Ok(None);
         }
         let record = str::from_utf8(data).ok().and_then(Record::parse);
-        record.map(Some).ok_or_else(|| {
-            let found = format!("{path} holds {} bytes, {}", data.len(), data.escape_ascii());
-            Error::new(ErrorCode::BadData, format!("{found:.160}; these are not the record of a job"))
-        })
+        record.map(Some).ok_or_else(|| Record::FORMAT.refuse(path, data, "these are not the record of a job"))
     }
 
     fn parse(text: &str) -> Option<Record> {
-        let mut fields = text.strip_prefix(Record::FORMAT)?.strip_prefix(' ')?.splitn(5, ' ');
+        let mut fields = text.strip_prefix(&Record::FORMAT.header())?.strip_prefix(' ')?.splitn(5, ' ');
         let progress = match fields.next()? {
             "running" => Progress::Running,
             "started" => Progress::Started,
@@ -133,6 +129,7 @@ mod tests {
     use std::ops::Range;
 
     use super::*;
+    use crate::error::ErrorCode;
 
     const MINUTE: i64 = 60_000;
     const HOUR: i64 = 60 * MINUTE;

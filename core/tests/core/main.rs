@@ -30,6 +30,7 @@ mod linger;
 mod load;
 mod multi_mutex;
 mod mutex;
+mod newer_formats;
 mod objects;
 mod once;
 mod reentrant_mutex;
@@ -42,6 +43,7 @@ mod semaphore;
 mod semaphore_together;
 mod server_versions;
 mod stats;
+mod stored;
 mod striped_counter;
 #[cfg(feature = "tls")]
 mod tls;

@@ -126,3 +126,12 @@ fn one_request_reads_many_nodes() {
     let requests = requests.filter(|frame| !frame.is_request(Op::Ping)).count();
     assert_eq!(requests, 22, "sync, the root, and 15 nodes in each of the others");
 }
+
+#[test]
+fn a_mutex_of_the_first_release_is_listed_even_if_its_name_has_the_mark_of_a_load() {
+    let sandbox = Sandbox::new();
+    let node = "/report/_c_6b2ff3c8-0a5b-834c-9d39-0b1f0d1e2a3b-lock-0000000000";
+    sandbox.observer.create_all(&sandbox.path(node)).unwrap();
+    let all = sandbox.client().inspect_all("/", Depth::All).wait().unwrap();
+    assert_eq!(all.iter().map(shown).collect::<Vec<_>>(), [("mutex", "/report", None, 0, "")]);
+}

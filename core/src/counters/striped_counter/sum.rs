@@ -10,7 +10,7 @@ use super::adder::Adder;
 use super::stripe::{PREFIX, live_of};
 use crate::context::Context;
 use crate::counters::counter::CounterFormat;
-use crate::error::{Error, ErrorCode, Result};
+use crate::error::{Error, ErrorCode, Format, Result, Spelling};
 use crate::ledger::KEEP;
 use crate::op::Retry;
 use crate::session::parents::ParentsError;
@@ -22,6 +22,9 @@ const MAX_STRIPES_PER_TRANSACTION: usize = 100;
 
 /// The largest number of transactions in one merge. Stripes that are left then are for the next merge.
 const MAX_TRANSACTIONS: usize = 10;
+
+/// A stripe of version 1 is a bare number of 8 bytes. Later versions have another length, and begin with this name and their version.
+const FORMAT: Format = Format { name: "zks", version: 1, spelling: Spelling::Byte };
 
 /// A striped counter at one moment.
 #[derive(Debug)]
@@ -190,7 +193,9 @@ impl Merge {
 impl Part {
     fn read(path: &str, name: &str, entry: Entry) -> Result<Part> {
         let at = if name.is_empty() { path.to_owned() } else { format!("{path}/{name}") };
-        let value = CounterFormat::I64.decode(&at, &entry.data)?;
+        let value = CounterFormat::I64.decode(&at, &entry.data).map_err(|foreign| {
+            FORMAT.refuse_newer(&format!("striped counter: {at}"), &entry.data).unwrap_or(foreign)
+        })?;
         Ok(Part {
             name: name.to_owned(),
             value: value.unwrap_or(0),

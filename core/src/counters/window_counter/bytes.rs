@@ -13,9 +13,9 @@
 use std::time::Duration;
 
 use super::events::{Events, Window};
-use crate::error::shown;
+use crate::error::{Format, Spelling, shown};
 
-const MAGIC: [u8; 4] = *b"zkw\x01";
+pub(super) const FORMAT: Format = Format { name: "zkw", version: 1, spelling: Spelling::Byte };
 
 /// Encodes the node of a window with these events.
 pub(super) fn write(window: &Window, events: &Events) -> Vec<u8> {
@@ -30,12 +30,12 @@ pub(super) fn write(window: &Window, events: &Events) -> Vec<u8> {
 }
 
 fn header(window: &Window) -> Vec<u8> {
-    [&MAGIC[..], &window.micros.to_be_bytes(), &window.buckets.to_be_bytes()].concat()
+    [FORMAT.header().as_bytes(), &window.micros.to_be_bytes(), &window.buckets.to_be_bytes()].concat()
 }
 
 /// Decodes a node of any window. Returns `None` if these are not the bytes of a window counter.
 pub(super) fn read(data: &[u8]) -> Option<(Window, Events)> {
-    let data = data.strip_prefix(&MAGIC)?;
+    let data = data.strip_prefix(FORMAT.header().as_bytes())?;
     let (micros, data) = data.split_first_chunk()?;
     let (buckets, mut data) = data.split_first_chunk()?;
     let (micros, buckets) = (u64::from_be_bytes(*micros), u32::from_be_bytes(*buckets));
@@ -56,7 +56,7 @@ pub(super) fn read(data: &[u8]) -> Option<(Window, Events)> {
 
 /// Describes the window of a node with these bytes, if they are those of a window counter.
 pub(crate) fn describe(data: &[u8]) -> Option<String> {
-    let (window, _) = read(data)?;
+    let Some((window, _)) = read(data) else { return FORMAT.describe_newer(data) };
     Some(format!("events of {}", shown(Duration::from_micros(window.micros))))
 }
 

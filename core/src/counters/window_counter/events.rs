@@ -155,12 +155,8 @@ impl Model for Window {
             return Ok(Events::default());
         }
         let Some((made_with, events)) = bytes::read(data) else {
-            let found =
-                format!("{} {path} holds {} bytes, {}", Window::NOUN, data.len(), data.escape_ascii());
-            return Err(Error::new(
-                ErrorCode::BadData,
-                format!("{found:.160}; these are not the bytes of a window counter"),
-            ));
+            let node = format!("{} {path}", Window::NOUN);
+            return Err(bytes::FORMAT.refuse(&node, data, "these are not the bytes of a window counter"));
         };
         if made_with != *self {
             let (theirs, ours) = (made_with.describe(), self.describe());

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Rules;
-use crate::error::{Error, ErrorCode, Result};
+use crate::error::{Format, Result, Spelling};
 use crate::session::Moment;
 
 /// The misses of one key since it was last found or forgotten. All times are microseconds since 1970 by the leader's clock.
@@ -35,7 +35,7 @@ pub(super) enum KeyState {
 }
 
 impl Record {
-    const VERSION: u8 = 1;
+    const FORMAT: Format = Format { name: "", version: 1, spelling: Spelling::Byte };
     /// The number of bytes of the version and of the hold's three times.
     const HEADER_BYTES: usize = 25;
 
@@ -80,7 +80,7 @@ impl Record {
         }
         let hold = self.hold.map_or([0; 3], |hold| [hold.from, hold.until.earliest, hold.until.latest]);
         let times = hold.iter().chain(&self.misses).flat_map(|time| time.to_be_bytes());
-        std::iter::once(Record::VERSION).chain(times).collect()
+        std::iter::once(Record::FORMAT.version).chain(times).collect()
     }
 
     /// Decodes the data of the node at `path`.
@@ -92,10 +92,9 @@ impl Record {
             return Ok(Record::default());
         }
         let (times, rest) = data[1..].as_chunks::<8>();
-        if data[0] != Record::VERSION || data.len() <= Record::HEADER_BYTES || !rest.is_empty() {
-            let found = format!("miss guard: {path} holds {} bytes, {}", data.len(), data.escape_ascii());
-            let message = format!("{found:.160}; these are not the bytes of a record of misses");
-            return Err(Error::new(ErrorCode::BadData, message));
+        if data[0] != Record::FORMAT.version || data.len() <= Record::HEADER_BYTES || !rest.is_empty() {
+            let node = format!("miss guard: {path}");
+            return Err(Record::FORMAT.refuse(&node, data, "these are not the bytes of a record of misses"));
         }
         let mut times = times.iter().map(|time| i64::from_be_bytes(*time));
         let mut next = || times.next().unwrap_or(0);
@@ -113,6 +112,7 @@ pub(crate) fn has_misses(data: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::ErrorCode;
 
     const MS: i64 = 1000;
     const RULES: Rules =

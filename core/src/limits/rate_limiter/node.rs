@@ -1,5 +1,6 @@
 //! The bytes of a limiter's node, and what a client's request changes in it.
 
+use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
@@ -9,12 +10,13 @@ use super::limit::Limit;
 use super::request::{Request, Reservation};
 use super::reservations::Reservations;
 use super::window::{Run, Window};
-use crate::error::{Error, ErrorCode, Result, shown};
+use crate::error::{Format, Result, Spelling, shown};
 use crate::ledger::Model;
 use crate::session::Moment;
 
-/// The beginning of the first line of a node.
-const TITLE: &str = "zkcoord rate limiter 1: ";
+/// Version 1 has two layouts, because two releases wrote this number: see [`with_offer`]. The later one is written, under the same
+/// number, because clients of that release refuse every other text and may share the node.
+const FORMAT: Format = Format { name: "zkcoord rate limiter ", version: 1, spelling: Spelling::Digits };
 
 /// Follows the time of the last change while the limit of an update is in force.
 const BY_UPDATE: &str = " by an update";
@@ -22,6 +24,15 @@ const BY_UPDATE: &str = " by an update";
 /// The node of a rate limiter. It contains its limit, so that clients with different limits share it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct LimiterNode;
+
+impl LimiterNode {
+    /// Returns the state in these bytes, if a rate limiter of a known version wrote them.
+    fn read(self, data: &[u8]) -> Option<Reservations> {
+        let text = with_offer(str::from_utf8(data).ok()?)?;
+        // Bytes that this client would write in another way were written by another program.
+        parse(&text).filter(|reservations| self.encode(reservations) == text.as_bytes())
+    }
+}
 
 impl Model for LimiterNode {
     type State = Reservations;
@@ -42,11 +53,8 @@ impl Model for LimiterNode {
         if data.is_empty() {
             return Ok(self.absent());
         }
-        let reservations = str::from_utf8(data).ok().and_then(parse);
-        // Bytes that this client would write in another way were written by another program.
-        reservations.filter(|reservations| self.encode(reservations) == data).ok_or_else(|| {
-            let found = format!("rate limiter {path} holds {} bytes, {}", data.len(), data.escape_ascii());
-            Error::new(ErrorCode::BadData, format!("{found:.160}; these are not a rate limiter's bytes"))
+        self.read(data).ok_or_else(|| {
+            FORMAT.refuse(&format!("rate limiter {path}"), data, "these are not a rate limiter's bytes")
         })
     }
 
@@ -58,10 +66,11 @@ impl Model for LimiterNode {
         else {
             return Vec::new();
         };
+        let header = FORMAT.header();
         let by = if is_updated { BY_UPDATE } else { "" };
         let (written, paced_from) = (reservations.written, reservations.paced_from.unwrap_or(0));
         let mut text = format!(
-            "{TITLE}{in_force}\noffered at {made}: {offered}\nchanged at {changed}{by}, written at {written}, paced from \
+            "{header}: {in_force}\noffered at {made}: {offered}\nchanged at {changed}{by}, written at {written}, paced from \
              {paced_from}\n"
         );
         for window in &reservations.windows {
@@ -112,15 +121,32 @@ impl Model for LimiterNode {
 
 /// Describes the limit in force of a node with these bytes, if they are those of a rate limiter.
 pub(crate) fn describe(data: &[u8]) -> Option<String> {
-    let limit = parse(str::from_utf8(data).ok()?)?.limit()?;
+    let Some(reservations) = LimiterNode.read(data) else { return FORMAT.describe_newer(data) };
+    let limit = reservations.limit()?;
     let per = shown(Duration::from_micros(limit.per.unsigned_abs()));
     let burst = if limit.burst == limit.permits { String::new() } else { format!(", burst {}", limit.burst) };
     Some(format!("{} per {per}{burst}", limit.permits))
 }
 
+/// Returns the text of the limit in force, from the first line of a node.
+fn limit_in(title: &str) -> Option<&str> {
+    title.strip_prefix(&FORMAT.header())?.strip_prefix(": ")
+}
+
+/// Returns the text of a node in the later layout of version 1. The earlier one lacks the second and the third line. Its limit becomes
+/// an offer that is older than any client's, and its windows stay as they are.
+fn with_offer(text: &str) -> Option<Cow<'_, str>> {
+    let (title, rest) = text.split_once('\n')?;
+    if rest.starts_with("offered at ") {
+        return Some(text.into());
+    }
+    let limit = limit_in(title)?;
+    Some(format!("{title}\noffered at 0: {limit}\nchanged at 0, written at 0, paced from 0\n{rest}").into())
+}
+
 fn parse(text: &str) -> Option<Reservations> {
     let mut lines = text.lines();
-    let in_force = Limit::parse(lines.next()?.strip_prefix(TITLE)?)?;
+    let in_force = Limit::parse(limit_in(lines.next()?)?)?;
     let (made, offered) = lines.next()?.strip_prefix("offered at ")?.split_once(": ")?;
     let (changed, rest) = lines.next()?.strip_prefix("changed at ")?.split_once(", written at ")?;
     let (written, paced_from) = rest.split_once(", paced from ")?;

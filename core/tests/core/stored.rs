@@ -1,0 +1,152 @@
+//! The nodes that each release has stored open with their values. tests/releases/README.md describes the fixtures.
+
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use crate::support::{TIMEOUT, fresh_root, shifted_clock};
+use zkcoord::{Client, CounterFormat, Depth, Library, Lookup, Scheme, Turn};
+use zkcoord_testkit::{Observer, ZooKeeper};
+
+const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/releases");
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+/// The nodes of one release, and a server whose clock shows a minute after they were stored. So they do not age.
+struct Fixture {
+    nodes: String,
+    zookeeper: ZooKeeper,
+}
+
+/// The state of the client that stored the nodes.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Writer {
+    Running,
+    /// Its ephemeral nodes are gone.
+    Killed,
+}
+
+impl Fixture {
+    fn start(release: &str) -> Fixture {
+        let text = fs::read_to_string(Path::new(RELEASES).join(format!("stored/{release}.txt")));
+        let text = text.expect("each release needs a fixture: run tests/releases/store.sh");
+        let (stored_at, nodes) = text.split_once('\n').unwrap();
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() as i64;
+        let shift = stored_at.parse::<i64>().unwrap() + 60 - now;
+        let zookeeper = ZooKeeper::builder()
+            .variable("LD_PRELOAD", shifted_clock().to_str().unwrap())
+            .variable("CLOCK_SHIFT", &shift.to_string());
+        Fixture { nodes: nodes.to_owned(), zookeeper: zookeeper.start().unwrap() }
+    }
+
+    /// Creates the nodes below a new root, and returns a client for it.
+    fn restore(&self, writer: Writer) -> Client {
+        let (root, observer) = (fresh_root(), Observer::connect(&self.zookeeper.hosts()).unwrap());
+        observer.create_all(&root).unwrap();
+        for line in self.nodes.lines() {
+            let (lifetime, node) = line.split_once(' ').unwrap();
+            let (path, data) = node.split_once(' ').unwrap_or((node, ""));
+            if lifetime == "persistent" || writer == Writer::Running {
+                observer.create(&format!("{root}{path}"), &percent_decoded(data)).unwrap();
+            }
+        }
+        Client::connect(format!("{}{root}", self.zookeeper.hosts())).wait().unwrap()
+    }
+}
+
+fn percent_decoded(text: &str) -> Vec<u8> {
+    let mut parts = text.split('%');
+    let mut bytes = parts.next().unwrap().as_bytes().to_vec();
+    for part in parts {
+        bytes.push(u8::from_str_radix(&part[..2], 16).unwrap());
+        bytes.extend(part[2..].bytes());
+    }
+    bytes
+}
+
+#[test]
+fn what_each_release_stored_opens_with_its_values() {
+    for release in fs::read_to_string(Path::new(RELEASES).join("releases.txt")).unwrap().lines() {
+        let fixture = Fixture::start(release);
+        for writer in [Writer::Running, Writer::Killed] {
+            println!("{release}, {writer:?}");
+            let client = fixture.restore(writer);
+            objects_are_listed(&client);
+            counters_go_on(&client);
+            used_permits_count(&client);
+            misses_count(&client);
+            locks_exclude(&client, writer);
+            if fixture.nodes.contains(" /daily/record ") {
+                jobs_are_done(&client);
+            }
+            // Another limit takes the used permits over.
+            let client = fixture.restore(writer);
+            assert_eq!(client.rate_limiter("/limit", 12, DAY).check(1).wait().unwrap().remaining, 4);
+        }
+    }
+}
+
+fn objects_are_listed(client: &Client) {
+    let all = client.inspect_all("/", Depth::All).wait().unwrap();
+    for (path, kind) in [
+        ("/i32", "counter"),
+        ("/i64", "counter"),
+        ("/text", "counter"),
+        ("/striped", "striped_counter"),
+        ("/window", "window_counter"),
+        ("/limit", "rate_limiter"),
+        ("/small-burst", "rate_limiter"),
+        ("/large-burst", "rate_limiter"),
+        ("/misses", "miss_guard"),
+    ] {
+        assert!(all.iter().any(|found| found.path == path && found.kind.name() == kind), "{path}: {all:?}");
+    }
+}
+
+fn counters_go_on(client: &Client) {
+    let add = |path, format| client.counter(path).format(format).add(1).wait().unwrap();
+    assert_eq!(add("/i64", CounterFormat::I64), -4_999_999_999);
+    assert_eq!(add("/i32", CounterFormat::I32), 33);
+    assert_eq!(add("/text", CounterFormat::Text), 1235);
+    assert_eq!(client.window_counter("/window", DAY, 24).add(1).wait().unwrap(), 301);
+    let striped = client.striped_counter("/striped");
+    striped.add(1).unwrap();
+    striped.flush().wait().unwrap();
+    assert_eq!(striped.sum().wait().unwrap(), 43);
+}
+
+fn used_permits_count(client: &Client) {
+    for (path, burst, left) in [("/limit", 10, 3), ("/small-burst", 5, 2), ("/large-burst", 20, 0)] {
+        let limiter = client.rate_limiter(path, 10, DAY).burst(burst);
+        assert_eq!(limiter.peek(1).wait().unwrap().remaining, left, "{path}");
+        let granted = (0..=left).filter(|_| limiter.try_acquire(1).timeout(TIMEOUT).wait().unwrap());
+        assert_eq!(granted.count() as u64, left, "{path}");
+    }
+}
+
+fn misses_count(client: &Client) {
+    let misses = client.miss_guard("/misses").threshold(2).window(DAY).hold(DAY);
+    assert!(matches!(misses.begin("twice").wait().unwrap(), Lookup::Absent));
+    let Lookup::Load(turn) = misses.begin("once").wait().unwrap() else { panic!("one miss is not enough") };
+    turn.missed().wait().unwrap();
+    assert!(matches!(misses.begin("once").wait().unwrap(), Lookup::Absent));
+}
+
+fn locks_exclude(client: &Client, writer: Writer) {
+    let is_free = writer == Writer::Killed;
+    let (reading, writing) = (client.rw_lock("/read"), client.rw_lock("/write"));
+    let kazoo = client.mutex("/kazoo").scheme(Scheme::Kazoo);
+    for lock in [&client.mutex("/mutex"), &kazoo, reading.write(), writing.read()] {
+        let queue = lock.inspect().wait().unwrap();
+        let holders: Vec<_> = queue.iter().map(|holder| (holder.identity.as_str(), holder.library)).collect();
+        assert_eq!(holders, Vec::from_iter((!is_free).then_some(("released", Library::Zkcoord))));
+        assert_eq!(lock.try_acquire().timeout(TIMEOUT).wait().unwrap().is_some(), is_free);
+    }
+    let semaphore = client.semaphore("/semaphore", 3);
+    assert_eq!(semaphore.try_acquire(2).timeout(TIMEOUT).wait().unwrap().is_some(), is_free);
+}
+
+fn jobs_are_done(client: &Client) {
+    for job in [client.once("/daily").every(DAY), client.once("/keyed").key("a")] {
+        assert!(matches!(job.begin().wait().unwrap(), Turn::Done { by, .. } if by == "released"));
+    }
+}
