@@ -1,6 +1,6 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust c libzkcoord python wheel node contention
+suites := house rust c libzkcoord python wheel node releases contention
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test lint format docs guide $(suites) lib install uninstall bench bench-quick matrix clean
@@ -35,6 +35,7 @@ libzkcoord:   ## Test the C library as it is installed, and compare its ABI
 python:       ## Test the Python package
 wheel:        ## Build, install and use the Python packages
 node:         ## Test the Node package
+releases:     ## Check that programs of earlier releases still compile and run, and that formats keep their versions
 contention:   ## Let programs of four languages contend, be killed and elect leaders
 $(suites): setup
 	@.ci/$@.sh

@@ -4,7 +4,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 
-suites=(house rust c libzkcoord python wheel node contention demo)
+suites=(house rust c libzkcoord python wheel node releases contention demo)
 logs=.build/logs
 mkdir -p $logs
 passed=0 failed=0 summary=() broken=()

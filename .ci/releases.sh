@@ -1,0 +1,168 @@
+#!/usr/bin/env bash
+# Checks that programs of every release (tests/releases/releases.txt) keep working with this build. tests/releases/README.md describes
+# the checks.
+#
+#     .ci/releases.sh [PART]...     PART is rust, c, python, node or formats; the default is all of them
+source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
+
+PATH=$PWD/.build/venv/bin:$PWD/bindings-node/node_modules/.bin:$PATH
+libraries=$target/debug
+link=(-L"$libraries" "-Wl,-rpath,$libraries" -lzkcoord)
+mapfile -t releases <tests/releases/releases.txt
+
+# The functions below check the release whose sources are in $sources.
+
+# runs COMMAND...: runs an example against the server, and shows its output only if it fails.
+runs() {
+    local output
+    output=$(timeout 60 "$@" 2>&1) || { echo "$output" >&2 && return 1; }
+}
+
+keeps_members() { count "$release: the members in $1" python3 .ci/released_members.py "$1" "$sources"; }
+
+# Rust -----------------------------------------------------------------------------------------------------------------
+
+# Builds the core as the suite rust does, and notes the options with which rustc finds it and its dependencies. Cargo would compile
+# all of them again for the workspace of a release.
+build_rust() {
+    local messages
+    messages=$(cargo build --quiet --workspace --exclude zkcoord-python --exclude zkcoord-node --example lock \
+        --message-format json-render-diagnostics)
+    mapfile -t crates < <(sed -nE 's#.*"([^"]*/lib(\w+)-[0-9a-f]+\.rlib)".*#--extern=\2=\1#p' <<<"$messages" | sort -u -t = -k 2,2)
+}
+
+# rust_compiles FILE OPTION...
+rust_compiles() {
+    CARGO=cargo CARGO_MANIFEST_DIR=$sources/core CARGO_PKG_VERSION=0.0.0 CARGO_TARGET_TMPDIR=$sources \
+        rustc --edition 2024 --cap-lints allow --cfg 'feature="tls"' -L "$libraries/deps" "${crates[@]}" "$@"
+}
+
+rust_test() { count "$1 compiles" rust_compiles "$1" --test --emit metadata -o "$1.rmeta"; }
+
+rust_example() { rust_compiles "$1" -o "$1.out" && runs "$1.out"; }
+
+check_rust() {
+    local crates=("${crates[@]}") core example
+    keeps_members rust
+    for example in "$sources"/examples/*.rs; do count "$example" rust_example "$example"; done
+    # Both releases have an `inspect_all`, with different arguments, and Rust has no overloads. That of the first is `inspect_queues`.
+    [ "$release" != 065587a ] || sed -i 's/\.inspect_all(/.inspect_queues(/' "$sources/core/tests/inspect.rs"
+    core=$(printf '%s\n' "${crates[@]}" | sed -n 's/^--extern=zkcoord=//p')
+    count "$release: ffi compiles" rust_compiles "$sources/ffi/src/lib.rs" --extern zkcoord_core="$core" \
+        --crate-type lib --emit metadata -o "$sources/libffi.rmeta"
+    # The tests need the kit of their own release.
+    rust_compiles "$sources/tests/kit/src/lib.rs" --crate-type lib --crate-name zkcoord_testkit --emit metadata -o "$sources/libkit.rmeta"
+    crates=("${crates[@]/#--extern=zkcoord_testkit=*/--extern=zkcoord_testkit=$sources/libkit.rmeta}")
+    side_by_side rust_test "$sources"/core/tests/{*.rs,*/main.rs}
+}
+
+# C and C++ ------------------------------------------------------------------------------------------------------------
+
+build_c() {
+    build_programs
+    link_soname "$libraries"
+}
+
+# c_compiles FILE OPTION...: a new warning breaks no program, except for those that older compilers give for what C forbids.
+c_compiles() {
+    case $1 in
+    *.c) "${c11[@]}" -D_GNU_SOURCE -Wno-unused-result -Werror={implicit-function-declaration,incompatible-pointer-types,int-conversion} "$@" ;;
+    *) "${cpp20[@]}" -w "$@" ;;
+    esac
+}
+
+c_test() { count "$1 compiles" c_compiles "$1" -Iinclude -fsyntax-only; }
+
+# c_runs FILE HEADERS
+c_runs() { c_compiles "$1" -I"$2" -o "$1.out" "${link[@]}" && runs "$1.out"; }
+
+c_example() {
+    count "$1" c_runs "$1" include
+    [[ $1 != *.c ]] || count "$1 with the header of its release" c_runs "$1" "$sources/include"
+}
+
+check_c() {
+    # It includes a file that the suite c generates.
+    rm "$sources/tests/c/header_example.c"
+    side_by_side c_test "$sources"/tests/c/*.{c,cpp}
+    side_by_side c_example "$sources"/examples/*.{c,cpp}
+}
+
+# Python ---------------------------------------------------------------------------------------------------------------
+
+build_python() { .ci/python.sh build; }
+
+python_example() { count "$1" runs python "$1"; }
+
+check_python() {
+    count "$release: the Python API" python .ci/released_python.py "$sources"
+    side_by_side python_example "$sources"/examples/*.py
+}
+
+# Node -----------------------------------------------------------------------------------------------------------------
+
+build_node() { .ci/node.sh build; }
+
+node_example() { count "$1" runs node "$1"; }
+
+# Checks the tests of the release with today's declarations. An error that a test expects may have gone (TS2578).
+node_tests_compile() {
+    local errors
+    errors=$(tsc --project "$sources/bindings-node/test" --noEmit --pretty false) && return
+    ! grep -v 'error TS2578' <<<"$errors" >&2
+}
+
+# Checks that everything that the release exports, and all that it leads to, can be replaced by today's.
+node_types_fit() {
+    local package=$sources/bindings-node
+    tsc --project "$package" --emitDeclarationOnly || return
+    # With private members, a class would fit only itself.
+    sed -i -E '/^ +(#private;|private )/d' "$package"/dist/*.d.ts
+    {
+        echo "import * as ours from 'zkcoord'; import type * as released from './dist/index.js'"
+        echo "ours satisfies typeof released"
+        sed -n 's/^export type \({.*}\) from .*/export type \1 from "zkcoord"/p' "$package/dist/index.d.ts"
+    } >"$package/fit.ts"
+    echo '{ "extends": "./tsconfig.json", "compilerOptions": { "rootDir": "." }, "include": ["fit.ts"] }' >"$package/fit.json"
+    tsc --project "$package/fit.json" --noEmit
+}
+
+check_node() {
+    keeps_members node
+    # Without its name the release is no longer the package `zkcoord`, so its programs find this build.
+    echo '{ "type": "module" }' >"$sources/bindings-node/package.json"
+    ln -sfn "$PWD/bindings-node/node_modules" "$sources/bindings-node/node_modules"
+    count "$release: the Node declarations" node_types_fit
+    count "$release: the Node tests compile" node_tests_compile
+    side_by_side node_example "$sources"/examples/*.mjs
+}
+
+# Stored formats -------------------------------------------------------------------------------------------------------
+
+build_formats() { build_c; }
+
+# Only the last release counts: core/tests/core/stored.rs opens the nodes of all.
+check_formats() {
+    [ "$release" = "${releases[-1]}" ] || return 0
+    c_compiles tests/releases/store.cpp -Iinclude -o "$sources/store" "${link[@]}"
+    count "formats change with their versions only" "$libraries/zkcoord-testkit" run -- \
+        python tests/releases/stored.py "$sources/store" "tests/releases/stored/$release.txt"
+}
+
+# The script calls itself within the test kit, which provides a server.
+if [ "${1:-}" != --with-server ]; then
+    [ $# -gt 0 ] || set -- rust c python node formats
+    build_programs
+    exec "$libraries/zkcoord-testkit" run -- bash .ci/releases.sh --with-server "$@"
+fi
+
+shopt -s nullglob
+for part in "${@:2}"; do
+    "build_$part"
+    for release in "${releases[@]}"; do
+        echo "--- $part of $release"
+        sources=$(unpack "$release")
+        "check_$part"
+    done
+done
+finish releases
