@@ -7,6 +7,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 PATH=$PWD/.build/venv/bin:$PWD/bindings-node/node_modules/.bin:$PATH
 libraries=$target/debug
+headers=.build/releases/include
 link=(-L"$libraries" "-Wl,-rpath,$libraries" -lzkcoord)
 mapfile -t releases <tests/releases/releases.txt
 
@@ -41,12 +42,17 @@ rust_test() { count "$1 compiles" rust_compiles "$1" --test --emit metadata -o "
 
 rust_example() { rust_compiles "$1" -o "$1.out" && runs "$1.out"; }
 
+# The two members that the first two releases declare in ways that exclude each other. tests/releases/README.md names them.
+upgrade_first_release() {
+    sed -i 's/\.inspect_all(/.inspect_queues(/' "$sources/core/tests/inspect.rs"
+    sed -i -E 's/LoadTurn::(found|missed),/|turn: LoadTurn| turn.\1(),/' "$sources/ffi/src/load_turn.rs"
+}
+
 check_rust() {
     local crates=("${crates[@]}") core example
     keeps_members rust
     for example in "$sources"/examples/*.rs; do count "$example" rust_example "$example"; done
-    # Both releases have an `inspect_all`, with different arguments, and Rust has no overloads. That of the first is `inspect_queues`.
-    [ "$release" != 065587a ] || sed -i 's/\.inspect_all(/.inspect_queues(/' "$sources/core/tests/inspect.rs"
+    [ "$release" != 065587a ] || upgrade_first_release
     core=$(printf '%s\n' "${crates[@]}" | sed -n 's/^--extern=zkcoord=//p')
     count "$release: ffi compiles" rust_compiles "$sources/ffi/src/lib.rs" --extern zkcoord_core="$core" \
         --crate-type lib --emit metadata -o "$sources/libffi.rmeta"
@@ -58,26 +64,30 @@ check_rust() {
 
 # C and C++ ------------------------------------------------------------------------------------------------------------
 
+# Precompiles a copy of zkcoord.hpp, which would otherwise take most of the time of each program.
 build_c() {
-    build_programs
     link_soname "$libraries"
+    mkdir -p $headers
+    cp -r include/. $headers
+    "${cpp20[@]}" $headers/zkcoord.hpp
 }
 
 # c_compiles FILE OPTION...: a new warning breaks no program, except for those that older compilers give for what C forbids.
 c_compiles() {
     case $1 in
     *.c) "${c11[@]}" -D_GNU_SOURCE -Wno-unused-result -Werror={implicit-function-declaration,incompatible-pointer-types,int-conversion} "$@" ;;
-    *) "${cpp20[@]}" -w "$@" ;;
+    *) "${cpp20[@]}" -w -include zkcoord.hpp "$@" ;;
     esac
 }
 
-c_test() { count "$1 compiles" c_compiles "$1" -Iinclude -fsyntax-only; }
+# The suite c compiles the tests that are still the same.
+c_test() { cmp -s "$1" "${1#"$sources"/}" || count "$1 compiles" c_compiles "$1" -I$headers -fsyntax-only; }
 
 # c_runs FILE HEADERS
 c_runs() { c_compiles "$1" -I"$2" -o "$1.out" "${link[@]}" && runs "$1.out"; }
 
 c_example() {
-    count "$1" c_runs "$1" include
+    count "$1" c_runs "$1" $headers
     [[ $1 != *.c ]] || count "$1 with the header of its release" c_runs "$1" "$sources/include"
 }
 
@@ -139,14 +149,16 @@ check_node() {
 
 # Stored formats -------------------------------------------------------------------------------------------------------
 
-build_formats() { build_c; }
+build_formats() {
+    link_soname "$libraries"
+    "${cpp17[@]}" -Iinclude tests/releases/store.cpp -o "$libraries/store" "${link[@]}"
+}
 
 # Only the last release counts: core/tests/core/stored.rs opens the nodes of all.
 check_formats() {
     [ "$release" = "${releases[-1]}" ] || return 0
-    c_compiles tests/releases/store.cpp -Iinclude -o "$sources/store" "${link[@]}"
     count "formats change with their versions only" "$libraries/zkcoord-testkit" run -- \
-        python tests/releases/stored.py "$sources/store" "tests/releases/stored/$release.txt"
+        python tests/releases/stored.py "$libraries/store" "tests/releases/stored/$release.txt"
 }
 
 # The script calls itself within the test kit, which provides a server.
