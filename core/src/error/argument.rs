@@ -134,6 +134,7 @@ from! {
     // No length or number of things is larger than 64 bits.
     usize => |number| ArgumentValue::Integer(number as i128);
     isize => |number| ArgumentValue::Integer(number as i128);
+    i128 => ArgumentValue::Integer;
     Duration => ArgumentValue::Duration;
 }
 
@@ -144,7 +145,7 @@ macro_rules! from_each {
     };
 }
 
-from_each!(i8, i16, i32, i64, i128, u8, u16, u32, u64 => |number| ArgumentValue::Integer(i128::from(number)));
+from_each!(i8, i16, i32, i64, u8, u16, u32, u64 => |number| ArgumentValue::Integer(i128::from(number)));
 
 // The first release took every `Display` as a value. A blanket conversion would conflict with those above, so these are the types of the
 // standard library that programs pass.
