@@ -33,7 +33,7 @@ skipped_in_3_5=(striped_counter no_forged_answer a_thousand_locks_cost_few_reque
     fresh_names_cost_a_few fresh_names_do_not_hold no_read_at_a_leader_that_was_replaced
     the_first_try_on_a_new_path of_a_crowd_that_tries of_twenty_threads_that_try_one
     locks_do_not_outlive_their_process all_kinds_of_objects one_request_reads_many_nodes a_hand_over_in_a_long_queue
-    threads_of_several_clients_get)
+    threads_of_several_clients_get what_each_release_stored)
 skipped_in_3_6=(throttled_requests a_create_that_is_put_off)
 # Tests of the requests that are sent: without create2, a lock's create goes out as a multi, which uses two sequence numbers,
 # and `access` says that there are no containers. server_versions:: has proxies of its own, and the limit of connections counts

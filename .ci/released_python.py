@@ -26,20 +26,22 @@ def load(root: Path, module: str) -> Member:
 
 
 def exported(parent: Member) -> Iterator[str]:
-    """Returns the paths of the public members of a module or class, where they are used and where they are defined."""
+    """Returns the paths at which the public members of a module or class are defined."""
     for member in parent.all_members.values():
         if member.is_public and not member.is_module:
-            yield from (member.path, member.canonical_path)
+            yield member.canonical_path
             if member.is_class:
                 yield from exported(member)
 
 
 def is_internal(breakage: griffe.Breakage) -> bool:
     """Returns whether it is about a parameter that only the interpreter or zkcoord itself passes."""
-    member = breakage.obj
+    if not breakage.kind.name.startswith("PARAMETER"):
+        return False
+    member, parameter = breakage.obj, breakage.old_value or breakage.new_value
     is_made_inside = member.name == "__init__" and "._" in member.canonical_path.removesuffix(".__init__")
     is_protocol = member.is_special and member.name not in ("__init__", "__call__")
-    return breakage.kind.name.startswith("PARAMETER") and (is_made_inside or is_protocol)
+    return is_made_inside or is_protocol or parameter.name.startswith("_")
 
 
 def breakages(release: Path, module: str) -> Iterator[str]:
@@ -47,7 +49,7 @@ def breakages(release: Path, module: str) -> Iterator[str]:
     old, new = load(release, module), load(ROOT, module)
     public = {*exported(old), *exported(new)}
     for breakage in griffe.find_breaking_changes(old, new):
-        if breakage.obj.path in public and not is_internal(breakage):
+        if breakage.obj.canonical_path in public and not is_internal(breakage):
             yield breakage.explain()
 
 

@@ -92,6 +92,7 @@ c_example() {
 }
 
 check_c() {
+    keeps_members cpp
     # It includes a file that the suite c generates.
     rm "$sources/tests/c/header_example.c"
     side_by_side c_test "$sources"/tests/c/*.{c,cpp}
