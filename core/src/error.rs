@@ -3,7 +3,6 @@
 //! C statuses, Python classes and JavaScript codes are derived from [`ErrorCode`]; `docs/errors.md` is its text.
 
 mod argument;
-mod format;
 mod units;
 
 use std::fmt;
@@ -13,7 +12,6 @@ use std::sync::Arc;
 use rustix::io::Errno;
 
 pub use argument::{Argument, ArgumentKind, ArgumentValue};
-pub(crate) use format::{Format, Spelling};
 pub use units::TimeUnit;
 pub(crate) use units::shown;
 

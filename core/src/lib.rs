@@ -32,7 +32,7 @@
 //! - `session/`: sessions over the crate `zookeeper-client`; nothing else names that crate
 //! - `op/`: [`Op`] and its deadline
 //! - `runtime/`: the private tokio runtime, callbacks, and the log
-//! - `stats/`, `path.rs`, `error.rs`, `util/`: the foundations
+//! - `stats/`, `path.rs`, `format.rs`, `error.rs`, `util/`: the foundations
 
 #![forbid(unsafe_code)]
 #![warn(clippy::print_stdout)]
@@ -42,6 +42,7 @@ mod context;
 mod counters;
 mod election;
 mod error;
+mod format;
 mod ledger;
 mod limits;
 mod locks;

@@ -3,7 +3,8 @@
 use std::time::{Duration, SystemTime};
 
 use super::Turn;
-use crate::error::{Format, Result, Spelling};
+use crate::error::Result;
+use crate::format::{Format, Spelling};
 
 /// The stage that a run has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

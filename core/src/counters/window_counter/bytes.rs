@@ -13,7 +13,8 @@
 use std::time::Duration;
 
 use super::events::{Events, Window};
-use crate::error::{Format, Spelling, shown};
+use crate::error::shown;
+use crate::format::{Format, Spelling};
 
 pub(super) const FORMAT: Format = Format { name: "zkw", version: 1, spelling: Spelling::Byte };
 

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::Rules;
-use crate::error::{Format, Result, Spelling};
+use crate::error::Result;
+use crate::format::{Format, Spelling};
 use crate::session::Moment;
 
 /// The misses of one key since it was last found or forgotten. All times are microseconds since 1970 by the leader's clock.

@@ -10,7 +10,8 @@ use super::limit::Limit;
 use super::request::{Request, Reservation};
 use super::reservations::Reservations;
 use super::window::{Run, Window};
-use crate::error::{Format, Result, Spelling, shown};
+use crate::error::{Result, shown};
+use crate::format::{Format, Spelling};
 use crate::ledger::Model;
 use crate::session::Moment;
 

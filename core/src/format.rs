@@ -3,7 +3,7 @@
 //! Every format begins with its version. A change of the bytes or of their meaning needs the next number, and the code goes on
 //! reading all earlier ones. docs/znodes.md lists them.
 
-use super::{Error, ErrorCode};
+use crate::error::{Error, ErrorCode};
 
 /// A stored format.
 #[derive(Clone, Copy, Debug)]
