@@ -16,6 +16,9 @@ if [ -n "${CI:-}" ]; then
     export CARGO_INCREMENTAL=0
 fi
 
+# Two suites compare this build with the releases, which they take from the history.
+[ "$(git rev-parse --is-shallow-repository)" != true ] || git fetch --quiet --unshallow --tags
+
 # In a process group of its own, so that its compilers end with this script.
 set -m
 "${limit[@]}" .ci/build-ahead.sh </dev/null >$logs/build-ahead.log 2>&1 &
