@@ -31,21 +31,23 @@ fn secret_setting(text: &str) -> Option<usize> {
                     && word.starts_with(|c: char| c.is_ascii_digit());
                 !(is_in_path || is_switch || is_timeout)
             }
-            _ => !word.is_empty() && !word.contains('='),
+            _ => !word.is_empty() && !word.trim_end_matches('=').contains('='),
         }
     };
     text.match_indices(['=', '?', '#']).find(is_secret).map(|(at, _)| at + 1)
 }
 
-/// Returns where a password like that of `zk1/app user:password` begins: behind a colon in the chroot that no port follows.
+/// Returns where a password like that of `zk1/app user:password` begins: behind a colon that no port follows, after the first
+/// server.
 fn secret_behind_colon(text: &str) -> Option<usize> {
     let is_of_scheme =
         |at: usize| text[..at].ends_with(":/") || text[..at].ends_with(':') && text[at..].starts_with("//");
-    let (chroot, _) = text.match_indices('/').find(|(at, _)| !is_of_scheme(*at))?;
+    let ends_server = |c: char| c == '/' || c.is_whitespace() || super::spelling::SEPARATORS.contains(c);
+    let (server_end, _) = text.match_indices(ends_server).find(|(at, _)| !is_of_scheme(*at))?;
     let is_secret = |at: &usize| {
         let is_in_address = text[..*at].rfind('[') > text[..*at].rfind(']');
         let port = first_word(&text[at + 1..]).split(['/', '?']).next().unwrap_or_default();
-        *at > chroot && !is_in_address && !port.is_empty() && port.parse::<u16>().is_err()
+        *at > server_end && !is_in_address && !port.is_empty() && port.parse::<u16>().is_err()
     };
     text.match_indices(':').map(|(at, _)| at).find(is_secret).map(|at| at + 1)
 }
@@ -68,6 +70,9 @@ mod tests {
             ("zk1/app;password=s3@cret", "..."),
             ("user:s3cret@zk1?token=s3cret", "zk1?token=..."),
             ("zk1/app#s3cret", "zk1/app#..."),
+            ("zk1/app#c2VjcmV0cw==", "zk1/app#..."),
+            ("zk1:2181 digest:user:s3cret", "zk1:2181 digest:..."),
+            ("zk1:2181,user:s3cret", "zk1:2181,user:..."),
             ("tcp://zk1:2181/app digest:user:s3cret", "tcp://zk1:2181/app digest:..."),
         ];
         for (hosts, shown) in cases {

@@ -87,6 +87,8 @@ fn stray(before: &str, c: char, behind: &str, has_port: bool) -> Option<Stray> {
             Some(Stray::Variable)
         }
         '{' if behind.starts_with('{') => Some(Stray::Variable),
+        '{' | '<' | '%' if before.ends_with('/') && is_placeholder(c, behind) => Some(Stray::Variable),
+        ':' | '+' | '&' if is_server_with_root(behind, before) => Some(Stray::Separator),
         ':' if !has_port && leading_port(behind).is_some() => Some(Stray::Port),
         '.' | ':' if follows_word && behind.is_empty() => Some(Stray::Punctuation),
         _ if c == '\\' || BRACKETS.iter().any(is_unopened) => Some(Stray::Punctuation),
@@ -94,11 +96,26 @@ fn stray(before: &str, c: char, behind: &str, has_port: bool) -> Option<Stray> {
     }
 }
 
+/// Returns whether a name that begins with `open` and goes on with `rest` is all a placeholder, such as `{env}`, `%APP%` or `%s`.
+fn is_placeholder(open: char, rest: &str) -> bool {
+    let name = rest.split('/').next().unwrap_or_default();
+    matches!((open, name.chars().last()), ('{', Some('}')) | ('<', Some('>')) | ('%', Some('%')))
+        || (open, name) == ('%', "s")
+}
+
+/// Returns whether `text` is a server with its port and the same `root` again, and perhaps more.
+fn is_server_with_root(text: &str, root: &str) -> bool {
+    let server = text.find('/').filter(|at| text[*at..].starts_with(root)).map(|at| &text[..at]);
+    server.and_then(|server| server.rsplit_once(':')).is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+}
+
 /// Returns whether a word behind a blank belongs to the name, as in `/my app`, and is neither a server nor an option.
 fn continues_name(root: &str, word: &str, has_port: bool) -> bool {
     let host = word.split('/').next().unwrap_or_default();
     // In a list whose servers have no ports, only the look of a name tells a server.
-    let is_host = !has_port && (host.contains('.') || host.ends_with(|c: char| c.is_ascii_digit()));
+    let is_domain = host.matches('.').count() > 1 && host.ends_with(char::is_alphabetic);
+    let is_host =
+        is_domain || !has_port && (host.contains('.') || host.ends_with(|c: char| c.is_ascii_digit()));
     let is_word = word.starts_with(|c: char| c.is_alphanumeric() || c == '(');
     is_word && !is_host && !host.contains([':', '=']) && !word.ends_with(root)
 }
@@ -118,9 +135,10 @@ fn leading_port(text: &str) -> Option<&str> {
 fn right_spelling(listed: &str, root: &str, rest: &str, stray: Stray) -> String {
     let root = root.trim_end_matches('/');
     let more = match stray {
-        Stray::Separator | Stray::Blank | Stray::Quote | Stray::Port => {
-            without_credentials(&[root, rest].concat())
+        Stray::Separator => {
+            without_credentials(&[root, ",", rest.trim_start_matches([':', '+', '&'])].concat())
         }
+        Stray::Blank | Stray::Quote | Stray::Port => without_credentials(&[root, rest].concat()),
         Stray::Punctuation | Stray::Settings | Stray::Variable => String::new(),
     };
     // Without the root, `zk1/app:2181,zk2/app:2181` is a list of servers.
@@ -181,6 +199,10 @@ mod tests {
             ("(a:1,b:2/app)", "a:1,b:2/app"),
             ("a:1/${APP}", "a:1/app"),
             ("a:1/$APP", "a:1/app"),
+            ("a:1/{env}", "a:1/app"),
+            ("a:1/%APP%", "a:1/app"),
+            ("a:1/app+b:2/app", "a:1,b:2/app"),
+            ("a:1/app zk2.example.com", "a:1,zk2.example.com/app"),
             ("a:1/{{ app }}", "a:1/app"),
         ];
         let ends = [
