@@ -8,7 +8,7 @@ use std::sync::Arc;
 use zookeeper_client as zk;
 
 use super::fault::{Fault, Refusal};
-use super::lease::{BootInstant, proves_commit};
+use super::lease::{Sent, proves_commit};
 use super::link::Link;
 use super::multi_read::Turn;
 use super::throttling::Repeat;
@@ -39,7 +39,7 @@ pub(super) struct Exchange<'a> {
 struct UnderWay<'a> {
     _turn: Option<Turn<'a>>,
     pending: PendingRequest<'a>,
-    sent: BootInstant,
+    sent: Sent,
     /// The number of requests that the server had put off before.
     put_off: u64,
 }
@@ -84,13 +84,10 @@ impl<'a> Exchange<'a> {
             pending.answered();
         } else if fault.is_none_or(Fault::is_answer) {
             pending.answered();
-            let is_committed = self.kind == Kind::Write && proves_commit(fault);
-            if is_committed {
-                lease.extend(sent);
-            }
-            let now = lease.note_answer();
-            if is_committed {
-                self.link.group_commit().note_write(sent.until(now));
+            let now = lease.note_answer(sent);
+            if self.kind == Kind::Write && proves_commit(fault) {
+                lease.extend(sent.at);
+                self.link.group_commit().note_write(sent.at.until(now));
             }
         }
         let is_outdated = self.kind == Kind::Read && throttling.answers() != put_off;

@@ -33,8 +33,10 @@
 //! rounds the end of a session up to the next multiple of the tick (`ExpiryQueue.roundToNextInterval`); that can be zero and is
 //! not counted on.
 //!
-//! A silence is longer than T/8 if this process was paused, or if a ping waited behind a slow request. A write does not count as
-//! a contact at the leader, only the next report does. So after a silence of d from the time s on, the leader may know of no
+//! A silence is longer than T/8 if this process was paused, if a ping waited behind a slow request, or if a request was held up on
+//! its way. Only a slow response shows the last, and a silence of up to 3/16 T by that is left to the reserve. A write does not count
+//! as a contact at the leader, only the next report does.
+//! So after a silence of d from the time s on, the leader may know of no
 //! contact since s until that report, which comes within d and within T/4: otherwise no report fell into the silence. Until then,
 //! no lease lasts beyond s + T less the reserve. A handshake is a contact at the leader, and ends that.
 //!
@@ -132,12 +134,19 @@ struct LeaseState {
     silences: Vec<Silence>,
 }
 
-/// A time of more than T/8 in which the client may have sent nothing; see the header.
+/// A time of more than T/8 in which the client may have reached no server; see the header.
 #[derive(Debug)]
 struct Silence {
     start: BootInstant,
     /// The time by which the leader has heard of the messages after it.
     reported: BootInstant,
+}
+
+/// The times at which a request and the message before it were sent.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sent {
+    pub(super) at: BootInstant,
+    previous: BootInstant,
 }
 
 impl LeaseState {
@@ -152,22 +161,41 @@ impl LeaseState {
         unreported.map(|silence| (silence.start + self.shortest * 7 / 8, silence.reported))
     }
 
-    /// Notes that the client may have sent nothing from `start` until `now`.
+    /// Notes that no message of the client may have arrived from `start` until `now`.
     fn note_silence(&mut self, start: BootInstant, now: BootInstant) {
         let (length, timeout) = (start.until(now), self.shortest);
         if length > timeout / 8 {
             // A write that was sent longer ago than the session timeout extends nothing.
-            self.silences.retain(|other| other.start != start && other.reported.until(now) < timeout);
-            self.silences.push(Silence { start, reported: now + length.min(timeout / 4) });
+            self.silences.retain(|other| other.reported.until(now) < timeout);
+            let reported = now + length.min(timeout / 4);
+            match self.silences.last_mut() {
+                // Thousands of slow responses may show the same one.
+                Some(last) if last.start <= start && start < last.start + timeout / 32 => {
+                    last.reported = last.reported.max(reported);
+                }
+                _ => self.silences.push(Silence { start, reported }),
+            }
         }
+    }
+
+    /// Notes the response to a request. It may have reached the server only now, and no ping may have gone out since the last one.
+    fn note_answer(&mut self, request: Sent, now: BootInstant) {
+        if request.previous.until(now) > self.shortest * 3 / 16 {
+            self.note_silence(request.previous, now);
+        }
+        self.note_silence(self.last_request, now);
+    }
+
+    /// Returns the earliest time at which the last message before `time` was sent, if this process ran until then.
+    fn last_message_before(&self, time: BootInstant) -> BootInstant {
+        let last_ping = time.nanos.saturating_sub(self.shortest.as_nanos() as u64 / 8);
+        self.last_request.max(BootInstant { nanos: last_ping })
     }
 
     /// Notes that this process runs, which it does every T/16 unless it is paused. Shorter pauses are left to the reserve.
     fn note_run(&mut self, now: BootInstant) {
         if self.last_run.until(now) > self.shortest / 12 {
-            // When the pause began, the last ping was T/8 old at most.
-            let last_ping = self.last_run.nanos.saturating_sub(self.shortest.as_nanos() as u64 / 8);
-            self.note_silence(self.last_request.max(BootInstant { nanos: last_ping }), now);
+            self.note_silence(self.last_message_before(self.last_run), now);
         }
         self.last_run = now;
     }
@@ -218,20 +246,19 @@ impl Lease {
         self.state.lock().note_run(BootInstant::now());
     }
 
-    /// Notes that a request is about to be sent, and returns the time.
-    pub(crate) fn note_request(&self) -> BootInstant {
+    /// Notes that a request is about to be sent.
+    pub(super) fn note_request(&self) -> Sent {
         let (mut state, now) = (self.state.lock(), BootInstant::now());
         state.note_run(now);
+        let previous = state.last_message_before(now);
         state.last_request = now;
-        now
+        Sent { at: now, previous }
     }
 
-    /// Notes that an answer has arrived, of any server, to any request. No ping may have gone out since the last request. Returns
-    /// the time.
-    pub(crate) fn note_answer(&self) -> BootInstant {
-        let (mut state, now) = (self.state.lock(), BootInstant::now());
-        let start = state.last_request;
-        state.note_silence(start, now);
+    /// Notes that a server has answered a request of any kind, and returns the time.
+    pub(super) fn note_answer(&self, request: Sent) -> BootInstant {
+        let now = BootInstant::now();
+        self.state.lock().note_answer(request, now);
         now
     }
 
@@ -245,9 +272,12 @@ impl Lease {
         self.state.lock().shortest
     }
 
-    /// Returns the time since the request was sent that extended the lease last.
-    pub(crate) fn age(&self) -> Duration {
-        self.state.lock().sent.until(BootInstant::now())
+    /// Returns whether a heartbeat is due: `period` after the last write that extended the lease and after the last `heartbeat`, and
+    /// as soon as a silence that limited those is over.
+    pub(super) fn needs_heartbeat(&self, heartbeat: Option<BootInstant>, period: Duration) -> bool {
+        let (state, now) = (self.state.lock(), BootInstant::now());
+        let last = heartbeat.map_or(state.sent, |heartbeat| heartbeat.max(state.sent));
+        last.until(now) >= period || state.end_from(last) + last.until(now) < state.end_from(now)
     }
 
     /// Returns the time at which the lease ends unless it is extended.
@@ -328,6 +358,20 @@ mod tests {
         assert_eq!(end_after_write(T / 2), T, "the leader may know of nothing after its start");
         assert_eq!(end_after_write(T * 6 / 8), T);
         assert_eq!(end_after_write(T * 7 / 8), T * 12 / 8, "a report has arrived in the meantime");
+    }
+
+    #[test]
+    fn a_request_that_may_have_been_held_up_on_its_way_is_a_silence_although_others_followed() {
+        let start = BootInstant::now();
+        let lease = Lease::new(T, start);
+        let mut state = lease.state.lock();
+        let request = Sent { at: start + T / 8, previous: start };
+        state.last_request = start + T / 8;
+        state.note_answer(request, start + T * 3 / 16);
+        assert!(state.silences.is_empty());
+        state.last_request = start + T / 4;
+        (0..1000).for_each(|_| state.note_answer(request, start + T * 5 / 16));
+        assert_eq!((state.silences.len(), start.until(state.end_from(start + T / 2))), (1, T * 7 / 8));
     }
 
     #[test]

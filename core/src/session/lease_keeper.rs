@@ -251,9 +251,8 @@ pub(super) async fn keep(session: Arc<Session>) {
         }
         if let Some(link) = session.linked_now().filter(|_| !lease_keeper.is_idle()) {
             // A heartbeat goes out even if the last one is unanswered, so that the client is never silent for longer (`lease.rs`).
-            let last = last_heartbeat.filter(|(number, _)| *number == link.number());
-            let silence = last.map_or(Duration::MAX, |(_, sent)| sent.until(BootInstant::now()));
-            if session.lease.age().min(silence) >= period.saturating_sub(interval) {
+            let last = last_heartbeat.filter(|(number, _)| *number == link.number()).map(|(_, sent)| sent);
+            if session.lease.needs_heartbeat(last, period.saturating_sub(interval)) {
                 last_heartbeat = Some((link.number(), BootInstant::now()));
                 spawn(send_heartbeat(link));
             }
