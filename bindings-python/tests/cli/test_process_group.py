@@ -57,7 +57,9 @@ def is_held(client: Client) -> bool:
 def test_the_lock_is_held_until_the_last_process_has_ended(
     sandbox: Sandbox, client: Client, pids: list[int], command: list[str], end: str
 ) -> None:
-    running = Running(sandbox, *command, *PATIENT, *shell(CRASHES_STUBBORN if end == "crash" else '"$@" & wait'))
+    running = Running(
+        sandbox, *command, *PATIENT, *shell(CRASHES_STUBBORN if end == "crash" else '"$@" & wait')
+    )
     worker = started(running, pids)
     number = 0 if end == "crash" else signal.Signals[end]
     running.signal(number)
@@ -72,7 +74,10 @@ def test_the_lock_is_held_until_the_last_process_has_ended(
 
 
 @COMMANDS
-@pytest.mark.parametrize(("script", "code"), [('"$@" & wait', 143), (CRASHES_STUBBORN, 137), ('trap "exit 0" TERM; "$@" & wait', 76)])
+@pytest.mark.parametrize(
+    ("script", "code"),
+    [('"$@" & wait', 143), (CRASHES_STUBBORN, 137), ('trap "exit 0" TERM; "$@" & wait', 76)],
+)
 def test_an_outage_kills_the_whole_group(
     sandbox: Sandbox, client: Client, kit: Kit, pids: list[int], command: list[str], script: str, code: int
 ) -> None:
@@ -86,6 +91,18 @@ def test_an_outage_kills_the_whole_group(
         assert eventually(lambda: not is_held(client))
         assert not is_running(worker)
         assert running.await_event("ended")["code"] == code
+
+
+@pytest.mark.parametrize("name", ["HUP", "USR1"])
+def test_the_lock_outlasts_the_group_of_a_script_that_handles_a_signal_and_exits(
+    sandbox: Sandbox, pids: list[int], name: str
+) -> None:
+    running = Running(sandbox, "lock", "/a", *PATIENT, *shell(f'trap "exit 1" {name}; "$@" 2>&- & wait'))
+    worker = started(running, pids)
+    running.signal(signal.Signals[f"SIG{name}"])
+    running.await_event("outlived")
+    os.kill(worker, signal.SIGKILL)
+    assert running.finish().code == 1
 
 
 def test_a_deleted_lock_kills_the_whole_group(sandbox: Sandbox, pids: list[int]) -> None:

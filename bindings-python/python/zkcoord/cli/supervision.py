@@ -34,6 +34,8 @@ from zkcoord.guard import Guard
 
 # A stopped process does not handle these signals, and would keep the lock for ever. Shells send SIGCONT after them too.
 _WAKING = (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM)
+# These signals end no command.
+_HARMLESS = (signal.SIGWINCH, signal.SIGTSTP, signal.SIGCONT)
 # The seconds between two looks at a group whose changes cause no signal. A process may leave the group at any time.
 _POLL = 0.1
 # The seconds for which processes may outlive the command before that is reported.
@@ -101,7 +103,7 @@ class Supervisor:
     ) -> None:
         timeout = client.session_timeout
         grace = timeout / 4 if grace is None else grace
-        # While servers answer, at least 7/16 of a lease is left.
+        # While servers answer promptly, at least 7/16 of the session timeout is left of a lease.
         if grace > timeout * 3 / 8:
             raise InvalidArgument(
                 f"--grace {grace:g}: must be at most {timeout * 3 / 8:g} seconds with the session timeout of "
@@ -175,6 +177,7 @@ class _SupervisedCommand:
         self._terminated: float | None = None
         self._suspended: float | None = None
         self._got_sigterm = False
+        self._was_disturbed = False
         self._killed = False
         self.was_terminated = False
         self.was_cut_short = False
@@ -186,7 +189,7 @@ class _SupervisedCommand:
         self._check_lease()
         # Ctrl-C goes straight to the group. A script that handles it tells of that by its exit code.
         is_signalled = code < 0 or code in map(exit_codes.of_signal, _WAKING)
-        if not (is_signalled or wakeups.asked_to_end or self.was_terminated):
+        if not (is_signalled or self._was_disturbed):
             return code
         if is_signalled and self._rules.is_service and not self._got_sigterm:
             self._send(signal.SIGTERM)
@@ -211,6 +214,7 @@ class _SupervisedCommand:
 
     def _send(self, number: int) -> None:
         self._got_sigterm |= number == signal.SIGTERM
+        self._was_disturbed |= number not in _HARMLESS
         self._group.signal(number)
         if number in _WAKING:
             self._group.signal(signal.SIGCONT)
@@ -230,7 +234,7 @@ class _SupervisedCommand:
             return safe_until - now
         if self._terminated is None:
             self._terminated = now
-            self.was_terminated = True
+            self.was_terminated = self._was_disturbed = True
             self.was_cut_short |= self._group.code is not None
             self._report_danger()
             # A group that was stopped until it is too late must not run again, not even for a moment.
