@@ -14,7 +14,8 @@ ours = read()
 surfaces.ROOT = Path(sys.argv[2])
 released = read()
 
-# The classes in `namespace detail` are not public. Their members are also listed with the public classes that inherit them.
+# The classes in `namespace detail` are not public. Their members are also listed with the public classes that
+# inherit them.
 headers = "".join(file.read_text() for file in (surfaces.ROOT / "include").rglob("*.hpp"))
 details = "".join(
     re.findall(r"^namespace detail \{$.*?^\} +// namespace detail", headers, re.MULTILINE | re.DOTALL)

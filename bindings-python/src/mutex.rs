@@ -44,6 +44,10 @@ impl Mutex {
         Guard::try_acquire(self.called_by(owner).try_acquire(), timeout)
     }
 
+    fn is_reentrant(&self) -> bool {
+        matches!(self.caller, Caller::Owner)
+    }
+
     fn inspect(&self, timeout: Option<f64>) -> Op {
         Op::new(self.core.inspect(), timeout, queue)
     }

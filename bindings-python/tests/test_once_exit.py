@@ -40,6 +40,15 @@ async def test_it_decides_in_asyncio(
     assert is_done(client, "/run") is is_done(client, "/block") is counts
 
 
+def test_a_job_that_exits_after_ctrl_c_has_failed(client: Client) -> None:
+    with pytest.raises(SystemExit), client.once("/job"):
+        try:
+            signal.default_int_handler(signal.SIGINT, None)
+        except KeyboardInterrupt:
+            sys.exit(0)
+    assert not is_done(client, "/job")
+
+
 def _forgets_its_arguments(number: int, frame: object) -> None:
     del number, frame
     sys.exit(0)

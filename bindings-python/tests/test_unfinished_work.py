@@ -3,6 +3,7 @@
 import asyncio
 import inspect
 from collections.abc import AsyncIterator, Callable, Generator, Iterator
+from contextlib import contextmanager
 from functools import partial, wraps
 from typing import Any
 
@@ -101,6 +102,16 @@ def test_a_generator_expression_is_computed_under_the_lock(client: Client) -> No
         assert list(items) == [1, 2]
 
 
+async def test_callers_that_wait_for_one_key_do_not_share_a_generator(sandbox: Sandbox) -> None:
+    async def query(_: str) -> Iterator[int]:
+        return (each for each in (1, 2))
+
+    async with aio.connect(sandbox.hosts) as client:
+        misses = client.miss_guard("/misses")
+        found = await asyncio.gather(*(misses.load("key", query) for _ in range(3)))
+    assert [list(items or ()) for items in found] == [[1, 2]] * 3
+
+
 def test_a_decorated_generator_holds_the_lock_while_it_is_iterated(client: Client) -> None:
     mutex = client.mutex("/lock")
 
@@ -123,6 +134,16 @@ def test_a_decorated_generator_holds_the_lock_while_it_is_iterated(client: Clien
         mutex.locked(fn)()  # dropped before its first item
         assert not mutex.inspect()
     assert inspect.isgeneratorfunction(mutex.locked(holders))
+
+
+def test_a_generator_that_cannot_keep_the_lock_is_refused(client: Client) -> None:
+    mutex, rw_lock = client.mutex("/lock"), client.rw_lock("/lock")
+    cases: list[tuple[Any, Any]] = [(mutex, lambda: generator()), (mutex, contextmanager(generator))]
+    owned = (client.reentrant_mutex("/lock"), rw_lock.read, rw_lock.write)
+    for lock, fn in cases + [(lock, fn) for lock in owned for fn in disguises(generator)]:
+        with pytest.raises(InvalidArgument, match=r"generator|@contextmanager"):
+            lock.locked(fn)()
+        assert not mutex.inspect()
 
 
 def test_values_and_exceptions_reach_a_decorated_generator(client: Client) -> None:

@@ -40,8 +40,9 @@ class Lock(LockAdvice, Block[Guard]):
         Each call acquires the lock with the ``options``, which are the arguments of :meth:`acquire`, and raises its
         errors. If the lock was lost while the function ran, the call raises :class:`~zkcoord.LockLost`.
 
-        A generator holds the lock until it is exhausted or closed, and is not resumed after a loss. A result that is
-        awaitable or an async generator raises :class:`~zkcoord.InvalidArgument`: its work would run without the lock.
+        A generator function holds a lock that is not reentrant until it is exhausted or closed, and is not resumed
+        after a loss. Any other result that is a generator or awaitable raises :class:`~zkcoord.InvalidArgument`: its
+        work would run without the lock.
 
         A function that calls itself, or another one with the same lock, needs a :class:`~zkcoord.ReentrantMutex`. With
         a plain mutex it would wait for itself.
@@ -51,8 +52,11 @@ class Lock(LockAdvice, Block[Guard]):
             @client.mutex("/locks/report").locked(timeout=5)
             def write_report() -> None: ...
         """
-        decorator = Locked(self.acquire, options)
+        decorator = Locked(self.acquire, options, is_reentrant=self._is_reentrant())
         return decorator(*fn) if fn else decorator
+
+    def _is_reentrant(self) -> bool:
+        return False
 
     def _acquire_for_block(self) -> Guard:
         return self.acquire()

@@ -5,10 +5,10 @@ from __future__ import annotations
 import functools
 import inspect
 from collections.abc import Callable, Generator
-from contextlib import ExitStack, closing
+from contextlib import AbstractContextManager, ExitStack, closing
 from typing import Any, ParamSpec, TypeGuard, TypeVar, cast
 
-from zkcoord import _work
+from zkcoord import _arguments, _work
 from zkcoord._operations.acquire_options import AcquireOptions
 from zkcoord._operations.advice import DecoratorAdvice
 from zkcoord.guard import Guard
@@ -16,25 +16,37 @@ from zkcoord.guard import Guard
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
 
+_NOT_REENTRANT = (
+    "must not be a generator function with a reentrant or read/write lock, which its thread could acquire again for "
+    "other work between two items; use a mutex"
+)
+_CONTEXT_MANAGER = "returned a context manager that has not run yet: write @contextmanager above the lock"
+
 
 class Locked(DecoratorAdvice):
     """A decorator, which acquires a lock for each call of the function."""
 
-    def __init__(self, acquire: Callable[..., Guard], options: AcquireOptions) -> None:
+    def __init__(self, acquire: Callable[..., Guard], options: AcquireOptions, *, is_reentrant: bool) -> None:
         inspect.signature(acquire).bind(**options)  # refuses options that this lock does not have
-        self._acquire, self._options = acquire, options
+        self._acquire, self._options, self._is_reentrant = acquire, options, is_reentrant
 
     def __call__(self, fn: Callable[_P, _T]) -> Callable[_P, _T]:
         _work.blocking_function(fn)
+        # Any other function may have done its work, and its caller would not expect to keep the lock.
+        generates = _work.is_generator(fn) or _work.is_generator(inspect.unwrap(fn))
+        if self._is_reentrant and _work.is_generator(fn):
+            raise _arguments.invalid("fn", fn, _NOT_REENTRANT)
 
         def call(*arguments: _P.args, **keywords: _P.kwargs) -> Any:  # noqa: ANN401 - the result of fn
             with ExitStack() as held:
                 guard = held.enter_context(self._acquire(**self._options))
                 result = fn(*arguments, **keywords)
-                if _is_iterated_later(result):
+                if generates and not self._is_reentrant and _is_iterated_later(result):
                     items = _iterate(result, guard, held.pop_all())
                     next(items)  # from here on, closing or dropping it releases the lock
                     return items
+                if generates and isinstance(result, AbstractContextManager):
+                    raise _arguments.invalid("fn", fn, _CONTEXT_MANAGER)
                 result = _work.finished(fn, result)
                 guard.check()  # the function cannot find out by itself
                 return result

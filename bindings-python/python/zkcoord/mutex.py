@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from zkcoord import _arguments
+from zkcoord import _arguments, _zkcoord
 from zkcoord._lock import Lock
 from zkcoord._operations.acquire_options import checked
 from zkcoord._operations.mutex import MutexOperations
@@ -112,3 +112,6 @@ class Mutex(MutexOperations, Lock):
                 print(contender.role, contender.identity, contender.waiting_since)
         """
         return self._inspect(timeout).wait()
+
+    def _is_reentrant(self) -> bool:
+        return isinstance(self._native, _zkcoord.ReentrantMutex) or self._native.is_reentrant()

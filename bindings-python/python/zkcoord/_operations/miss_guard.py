@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncGenerator, Generator
 from typing import Any
 
 from zkcoord import _arguments, _zkcoord
@@ -19,7 +20,8 @@ class MissGuardOperations(Recipe[_zkcoord.MissGuard]):
         return self._native.begin(name, limit, owner)
 
     def _report(self, turn: _zkcoord.LoadTurn, value: object, timeout: float | None) -> _zkcoord.Op[None]:
-        if value is not None:
+        # Only one of the callers would get the items of a generator, so each looks the key up itself.
+        if value is not None and not isinstance(value, Generator | AsyncGenerator):
             turn.share(value)
         return turn.report(value is not None, _arguments.timeout(timeout))
 

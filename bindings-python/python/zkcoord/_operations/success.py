@@ -13,10 +13,12 @@ from zkcoord.errors import ForkedError
 def is_success(kind: object, exception: object) -> bool:
     """Returns ``True`` if the block has ended without an exception, or by its own ``sys.exit(0)``.
 
-    The same call in a signal handler has interrupted the job, which has therefore failed.
+    The same call in a signal handler, or after Ctrl-C, ends a job that was interrupted and has therefore failed.
     """
     if not isinstance(exception, SystemExit):
         return kind is None
+    if _follows_ctrl_c(exception):
+        return False
     frames = [frame for frame, _ in traceback.walk_tb(exception.__traceback__)]
     is_zero = exception.code is None or (isinstance(exception.code, int) and exception.code == 0)
     return is_zero and not any(map(_handles_a_signal, frames[1:], frames))
@@ -25,6 +27,11 @@ def is_success(kind: object, exception: object) -> bool:
 def reporting_success(kind: object) -> AbstractContextManager[None]:
     """Returns the context of the report. The ``sys.exit(0)`` of a child of ``fork()`` says nothing about the job."""
     return nullcontext() if kind is None else suppress(ForkedError)
+
+
+def _follows_ctrl_c(exception: BaseException) -> bool:
+    cause = exception.__context__
+    return cause is not None and (isinstance(cause, KeyboardInterrupt) or _follows_ctrl_c(cause))
 
 
 def _handles_a_signal(frame: FrameType, caller: FrameType) -> bool:
