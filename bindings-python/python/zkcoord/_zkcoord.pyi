@@ -16,6 +16,7 @@ __all__ = [
     "Guard",
     "LeaderWatch",
     "LoadTurn",
+    "LossHandler",
     "MissGuard",
     "MultiMutex",
     "Mutex",
