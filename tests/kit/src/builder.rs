@@ -6,8 +6,9 @@ use std::time::Duration;
 use crate::certificates::Certificates;
 use crate::keeper::Keeper;
 use crate::network::Network;
+use crate::ports::Reservations;
 use crate::zookeeper::Node;
-use crate::{Error, ZooKeeper, install, ports};
+use crate::{Error, ZooKeeper, install};
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -56,7 +57,7 @@ impl Builder {
         self
     }
 
-    /// Adds an option of the Java virtual machine, such as `-Dzookeeper.forceSync=no`.
+    /// Adds an option of the Java virtual machine, such as `-Dzookeeper.forceSync=yes`. It overrides the kit's own.
     pub fn java_option(mut self, option: &str) -> Self {
         self.java_options.push(option.into());
         self
@@ -77,7 +78,7 @@ impl Builder {
 
     /// Starts the servers and returns when they are ready.
     pub fn start(self) -> Result<ZooKeeper, Error> {
-        // A port that was free may be in use when the server binds it.
+        // A program that does not use the kit may take a port before the server binds it.
         let mut result = self.try_start();
         for _ in 0..2 {
             match &result {
@@ -93,7 +94,9 @@ impl Builder {
             return Err(Error::new("a ZooKeeper needs at least one node"));
         }
         let keeper = Keeper::start(&install::java()?, &self.variables)?;
-        let all = (0..self.nodes).map(|_| Ports::free()).collect::<Result<Vec<_>, _>>()?;
+        let mut reservations = Reservations::default();
+        let all =
+            (0..self.nodes).map(|_| Ports::reserve(&mut reservations)).collect::<Result<Vec<_>, _>>()?;
         let certificates = match self.tls {
             true => Some(Certificates::create(&keeper.folder().join("tls"))?),
             false => None,
@@ -113,7 +116,7 @@ impl Builder {
             let arguments = install::arguments(&config, self.nodes > 1, self.tls, &self.java_options)?;
             nodes.push(Node::new(all[node].client, all[node].secure, arguments));
         }
-        let zookeeper = ZooKeeper::new(keeper, nodes, network, certificates)?;
+        let zookeeper = ZooKeeper::new(keeper, nodes, reservations, network, certificates)?;
         for node in 0..self.nodes {
             zookeeper.start_node(node)?;
         }
@@ -175,8 +178,8 @@ struct Ports {
 }
 
 impl Ports {
-    fn free() -> Result<Self, Error> {
-        let (client, secure) = (ports::free()?, ports::free()?);
-        Ok(Self { client, secure, quorum: ports::free()?, election: ports::free()? })
+    fn reserve(ports: &mut Reservations) -> Result<Self, Error> {
+        let (client, secure) = (ports.reserve()?, ports.reserve()?);
+        Ok(Self { client, secure, quorum: ports.reserve()?, election: ports.reserve()? })
     }
 }

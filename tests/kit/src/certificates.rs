@@ -21,7 +21,7 @@ impl Certificates {
         let source = folder.join("Certificates.java");
         fs::write(&source, PROGRAM)?;
         let output = Command::new(install::java()?)
-            .args(["-XX:TieredStopAtLevel=1", "-Xshare:auto"])
+            .args(install::FAST_START)
             .args(["--add-exports", "java.base/sun.security.tools.keytool=ALL-UNNAMED"])
             .args([&source, folder])
             .stdin(Stdio::null())

@@ -38,12 +38,17 @@ const TLS_CLASS_PATH: [&str; 8] = [
 const PACKAGE: &str = "org.apache.zookeeper";
 
 /// Options for a quick start. The servers run for seconds, so peak speed does not matter.
-const FAST_START: [&str; 7] = [
+pub(crate) const FAST_START: [&str; 10] = [
     "-XX:TieredStopAtLevel=1",
     "-XX:+UseSerialGC",
     "-XX:-UsePerfData",
     "-Xshare:auto",
+    // Java verifies no classes. That saves a quarter of the start, almost as much as an archive of them does.
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:-BytecodeVerificationRemote",
     "-Xmx512m",
+    // A killed server keeps what it has written, because the machine stays up.
+    "-Dzookeeper.forceSync=no",
     "-Dzookeeper.jmx.log4j.disable=true",
     "-Dorg.slf4j.simpleLogger.showDateTime=true",
 ];

@@ -1,8 +1,7 @@
 //! Free loopback ports that remain free.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::Error;
 
@@ -11,24 +10,28 @@ use crate::Error;
 const FIRST: u32 = 10_000;
 const COUNT: u32 = 22_000;
 
-/// Returns a port that no process listens on, and that this process has not returned lately.
-pub(crate) fn free() -> Result<u16, Error> {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    for _ in 0..COUNT {
-        let step = NEXT.fetch_add(1, Ordering::Relaxed);
-        let port = u16::try_from(FIRST + (start() + step) % COUNT).unwrap_or(u16::MAX);
-        if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
-            return Ok(port);
-        }
-    }
-    Err(Error::new(format!("no free port between {FIRST} and {}", FIRST + COUNT)))
-}
+/// The TCP ports of one cluster. No other cluster, of any process, gets them until this is dropped.
+///
+/// A server does not hold its ports before it has started, nor while it is down. So the UDP port of the same number is the lock.
+#[derive(Debug, Default)]
+pub(crate) struct Reservations(Vec<UdpSocket>);
 
-/// The first port of this process. It differs between processes, so that concurrent tests seldom choose the same port.
-fn start() -> u32 {
-    static START: std::sync::OnceLock<u32> = std::sync::OnceLock::new();
-    *START.get_or_init(|| {
-        let nanos = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.subsec_nanos());
-        (nanos / 1000).wrapping_mul(31).wrapping_add(std::process::id().wrapping_mul(977)) % COUNT
-    })
+impl Reservations {
+    /// Reserves a port that no process listens on.
+    pub(crate) fn reserve(&mut self) -> Result<u16, Error> {
+        static NEXT: AtomicU32 = AtomicU32::new(0);
+        // Processes start at different ports, so that a client which outlives its server seldom meets another one there.
+        let start = std::process::id().wrapping_mul(977) % COUNT;
+        for _ in 0..COUNT {
+            let step = NEXT.fetch_add(1, Ordering::Relaxed);
+            let port = u16::try_from(FIRST + (start + step) % COUNT).unwrap_or(u16::MAX);
+            if let Ok(lock) = UdpSocket::bind((Ipv4Addr::LOCALHOST, port))
+                && TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+            {
+                self.0.push(lock);
+                return Ok(port);
+            }
+        }
+        Err(Error::new(format!("no free port between {FIRST} and {}", FIRST + COUNT)))
+    }
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use crate::keeper::Keeper;
 use crate::network::Network;
+use crate::ports::Reservations;
 use crate::{Builder, Certificates, Error, Imitation, Partition, Proxy, eventually, install, wire};
 
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -24,6 +25,8 @@ pub struct ZooKeeper {
     imitations: Vec<Proxy>,
     inner: Mutex<Inner>,
     network: Network,
+    /// Last, so that it is dropped after the servers have ended.
+    _reservations: Reservations,
 }
 
 struct Inner {
@@ -66,6 +69,7 @@ impl ZooKeeper {
     pub(crate) fn new(
         keeper: Keeper,
         nodes: Vec<Node>,
+        reservations: Reservations,
         network: Network,
         certificates: Option<Certificates>,
     ) -> Result<Self, Error> {
@@ -76,7 +80,15 @@ impl ZooKeeper {
         };
         let secure_ports = nodes.iter().map(|node| node.secure_port).collect();
         let inner = Mutex::new(Inner { keeper, nodes });
-        Ok(Self { ports, secure_ports, certificates, imitations, inner, network })
+        Ok(Self {
+            ports,
+            secure_ports,
+            certificates,
+            imitations,
+            inner,
+            network,
+            _reservations: reservations,
+        })
     }
 
     /// Returns the number of nodes, running or not.
@@ -208,7 +220,7 @@ impl ZooKeeper {
             if Instant::now() > deadline {
                 return Err(Error::new("no node became the leader"));
             }
-            std::thread::sleep(Duration::from_millis(10));
+            std::thread::sleep(Duration::from_millis(25));
         }
     }
 
@@ -232,7 +244,7 @@ impl ZooKeeper {
                     "ZooKeeper was not ready after {timeout:?}: {modes:?}\n{log}"
                 )));
             }
-            std::thread::sleep(Duration::from_millis(5));
+            std::thread::sleep(Duration::from_millis(25));
         }
     }
 

@@ -93,7 +93,7 @@ fn a_killed_node_comes_back_with_its_data() {
 fn options_reach_the_server() {
     let builder =
         ZooKeeper::builder().tick_time(Duration::from_millis(100)).property("maxSessionTimeout", "7000");
-    let zookeeper = builder.java_option("-Dzookeeper.forceSync=no").start().unwrap();
+    let zookeeper = builder.java_option("-Dzookeeper.forceSync=yes").start().unwrap();
     assert!(zookeeper.log(0).contains("tickTime 100 ms"));
     assert!(zookeeper.log(0).contains("maxSessionTimeout 7000 ms"));
 }
