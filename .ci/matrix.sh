@@ -43,7 +43,7 @@ skipped_in_keeper=(server_versions:: access::everything_is_allowed access::refus
     the_server_deletes_the_directories
     an_acquire_sends_create_and_list the_error_names_the_limit_of_connections lookups_and_verdicts_send
     a_counter_that_was_a_parent a_permit_that_is_deleted_before_its_holder)
-# With two numbers for each create, no two nodes of a client are side by side, which these tests are about (`locks/seats.rs`).
+# With two numbers for each create, no two nodes of a client are side by side, which these tests are about (`locks/succession.rs`).
 skipped_in_keeper+=(a_waiter_behind_its_own_client_watches a_long_queue_needs_few_watches waiters_of_long_standing
     a_waiter_whose_node_cannot_be_checked a_cycle_beside_other_tasks options_that_do_not_ask_for_the_position
     threads_that_take_turns_cost threads_of_several_clients_get callers_of_one_client_get_their_permits

@@ -7,6 +7,7 @@
 //! | `handoff/` | handing a mutex over within the process |
 //! | `queue/` | the queue in a lock's directory |
 //! | `acquire.rs` | the part of acquiring that all locks share: the deadline, a single try or a wait, the cleanup |
+//! | `succession.rs` | passing a mutex from one attempt of a client to the next, through the server |
 //! | `guard/` | the public guard of a held lock |
 //! | `held/` | a held node, and the holds that guards have on it |
 
@@ -20,8 +21,8 @@ pub(crate) mod owner;
 pub(crate) mod queue;
 pub(crate) mod reentrant_mutex;
 pub(crate) mod rw_lock;
-pub(crate) mod seats;
 pub(crate) mod semaphore;
+pub(crate) mod succession;
 
 pub use guard::{Guard, LossHandler};
 pub use multi_mutex::MultiMutex;

@@ -275,7 +275,7 @@ impl Group {
     }
 
     /// Takes out a create that was held back, if it needs a probe in the group and none alone. A probe takes a sequence number, and then
-    /// two nodes of a client are not side by side in their queue (`locks/seats.rs`).
+    /// two nodes of a client are not side by side in their queue (`locks/succession.rs`).
     pub(super) fn take_patient_create(&mut self, link: &Link) -> Option<Group> {
         let is_patient =
             |member: &Member| matches!(member, Member::Create { grouping: Grouping::Patient, .. });

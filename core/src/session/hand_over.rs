@@ -3,7 +3,7 @@
 //! While threads of one client take turns, each release is soon followed by the next acquire of the same thread, which has to wait
 //! anyway. So the create of that attempt is held back for a moment ([`PATIENCE`](super::group_commit::PATIENCE)), to go out with the next
 //! hand-over: one transaction instead of two. The same is done if the lock will soon return to another thread of the client
-//! (`locks/seats.rs`).
+//! (`locks/succession.rs`).
 
 use super::link::Link;
 use super::request::{MultiFault, Write, Written};

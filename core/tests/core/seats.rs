@@ -1,4 +1,4 @@
-//! A mutex that passes from one task of a client to the next, as `core/src/locks/seats.rs` describes it.
+//! A mutex that passes from one task of a client to the next, as `core/src/locks/succession.rs` describes it.
 
 use std::sync::Mutex as StdMutex;
 use std::sync::atomic::{AtomicBool, Ordering};

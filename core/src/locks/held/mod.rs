@@ -5,7 +5,7 @@
 //! 1. Its state changes, once. From then on nobody can use it: no guard, downgrade, guarded write or hand-over.
 //! 2. The lease keeper forgets it.
 //! 3. A node that was released is recorded as passed on, so that the client's next attempt need not list the queue
-//!    (`locks/seats.rs`), and is deleted. A node that was lost is never recorded. Its loss is reported, and it is deleted when the
+//!    (`locks/succession.rs`), and is deleted. A node that was lost is never recorded. Its loss is reported, and it is deleted when the
 //!    handlers of the loss have returned (`session/lost_nodes.rs`).
 
 pub(crate) mod fenced_write;
@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::error::Result;
-use crate::locks::seats::Seat;
+use crate::locks::succession::OwnPosition;
 use crate::session::{Loss, LossHandlers, Session, Tenant};
 
 use hold::Hold;
@@ -52,8 +52,8 @@ pub(crate) struct HeldNode {
     companions: OnceLock<Arc<Mutex<Vec<Weak<HeldNode>>>>>,
     /// The companion that was lost first, if this node was given up for it.
     lost_companion: OnceLock<Arc<str>>,
-    /// Its seat beside the client's other nodes for this lock, if it has one.
-    seat: OnceLock<Arc<Seat>>,
+    /// Its position among the client's nodes for this lock, if it has one.
+    position: OnceLock<Arc<OwnPosition>>,
 }
 
 impl HeldNode {
@@ -73,7 +73,7 @@ impl HeldNode {
             loss_handlers: LossHandlers::default(),
             companions: OnceLock::new(),
             lost_companion: OnceLock::new(),
-            seat: OnceLock::new(),
+            position: OnceLock::new(),
         });
         let hold = held_node.add_hold(&mut held_node.holds.lock());
         session.lease_keeper().hold(held_node);
@@ -89,24 +89,24 @@ impl HeldNode {
         }
     }
 
-    /// Notes the seat of the node, once.
-    pub(crate) fn take_seat(&self, seat: Arc<Seat>) {
-        seat.note_ahead(0);
-        let seat = self.seat.get_or_init(|| seat);
-        // A loss in between has found no seat.
+    /// Notes the position of the node, once.
+    pub(crate) fn set_position(&self, position: Arc<OwnPosition>) {
+        position.note_ahead(0);
+        let position = self.position.get_or_init(|| position);
+        // A loss in between has found no position.
         if !self.is_current() {
-            seat.lose();
+            position.lose();
         }
     }
 
-    pub(crate) fn seat(&self) -> Option<&Arc<Seat>> {
-        self.seat.get()
+    pub(crate) fn position(&self) -> Option<&Arc<OwnPosition>> {
+        self.position.get()
     }
 
     /// Deletes the node after its release (step 3), and returns when it is gone.
     pub(crate) async fn delete(&self) -> Result<()> {
-        let is_deleted = match self.seat.get() {
-            Some(seat) => seat.pass_on(&self.session, &self.node).await,
+        let is_deleted = match self.position.get() {
+            Some(position) => position.pass_on(&self.session, &self.node).await,
             None => false,
         };
         if !is_deleted {
@@ -231,7 +231,7 @@ impl HeldNode {
         } else {
             self.session.ephemerals().note_gone(&self.node);
         }
-        self.seat.get().inspect(|seat| seat.lose());
+        self.position.get().inspect(|position| position.lose());
         let holds = self.holds();
         holds.iter().for_each(|hold| hold.notify_lost(loss));
         // Nobody holds a lock that only stays with its client (`handoff/linger.rs`).

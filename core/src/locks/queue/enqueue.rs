@@ -4,17 +4,74 @@ use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join};
 
-use super::node_name::prefix;
+use super::blocker::identity;
+use super::node_name::{ContenderName, Kind, prefix};
 use super::order;
 use super::own_node::{NodeState, OwnNode};
-use super::{Interruption, LockAttempt, View};
+use super::position::is_used_up;
+use super::{Interruption, LockAttempt, State, View};
+use crate::locks::succession::{GrantReceiver, OwnPositions, Successions};
 use crate::path::name_of;
 use crate::session::parents::{ParentsError, make_directory};
 use crate::session::{Created, Fault, Grouping, Link, Refusal, Session};
 
 impl LockAttempt {
-    /// Creates the attempt's node. Returns it, and a list of the directory that contains it if the attempt `lists`.
+    /// Creates the attempt's node. Returns it, and the state in which the attempt goes on.
     pub(super) async fn enqueue(
+        &mut self,
+        session: &Arc<Session>,
+    ) -> Result<(Arc<Created>, State), Interruption> {
+        let positions = self.own_positions(session);
+        let lists = !positions.as_ref().is_some_and(|positions| positions.any_waits());
+        // The gate of a semaphore serves more callers at once if they arrive early.
+        let is_deferred = !lists
+            && self.work.is_none()
+            && positions.as_ref().is_some_and(|positions| positions.returns_soon());
+        let grouping = match self.kind {
+            _ if is_deferred => Grouping::Patient,
+            Kind::Read => Grouping::Shared,
+            _ => Grouping::Separate,
+        };
+        let (own, view) = self.create(session, lists, grouping).await?;
+        let receiver = positions.and_then(|positions| self.register(&positions, &own));
+        let state = match (view, receiver) {
+            (Some(view), receiver) => State::Listed(view, receiver),
+            (None, Some(receiver)) => State::BehindOwn(receiver),
+            (None, None) => State::Listing,
+        };
+        Ok((own, state))
+    }
+
+    /// Returns the positions of this client in the lock's directory. `None` if the attempt registers none: if it is not for a mutex, or
+    /// needs to know its place at once.
+    fn own_positions(&self, session: &Session) -> Option<Arc<OwnPositions>> {
+        let is_mutex = !matches!(self.kind, Kind::Read | Kind::Write);
+        let registers = is_mutex && !self.retry.is_never() && self.on_behind.is_none();
+        registers.then(|| self.context.shared::<Successions>().positions(session, &self.directory))
+    }
+
+    /// Registers the position of the attempt's node. Returns a receiver if the node before it is this client's too.
+    fn register(&mut self, positions: &Arc<OwnPositions>, own: &Arc<Created>) -> Option<GrantReceiver> {
+        let sequence = ContenderName::parse(name_of(&own.path))?.sequence;
+        // Others may have the same number.
+        if is_used_up(sequence) {
+            return None;
+        }
+        let (position, receiver) = positions.register(own, sequence, self.work.clone());
+        if receiver.is_some() {
+            let identity = || identity(self.context.options().identity.as_bytes()).unwrap_or_default();
+            self.blocker.set_own(
+                sequence - 1,
+                position.ahead(),
+                positions.identity.get_or_init(identity).clone(),
+            );
+        }
+        self.own_node.as_mut()?.position = Some(position);
+        receiver
+    }
+
+    /// Returns the new node, and a list of the directory that contains it if the attempt `lists`.
+    async fn create(
         &mut self,
         session: &Arc<Session>,
         lists: bool,
@@ -32,7 +89,7 @@ impl LockAttempt {
             let _room = link.claim(&self.directory, &marker).map_err(|refusal| self.refused(refusal))?;
             let create = link.create_grouped(self.directory.child(&marker), identity.clone(), grouping);
             let state = NodeState::Pending { marker: marker.clone(), create: Box::new(create) };
-            let node = self.own_node.insert(OwnNode { session: session.clone(), state, seat: None });
+            let node = self.own_node.insert(OwnNode { session: session.clone(), state, position: None });
             let listing = lists.then(|| link.children_grouped(self.directory.as_str().to_owned()));
             let (created, names) = join(node.answer(), OptionFuture::from(listing)).await;
             let created = match created {
@@ -67,15 +124,15 @@ impl LockAttempt {
             };
             let Some(names) = names else { return Ok((created, None)) };
             let view = match names {
-                Ok(names) if order::contains(&names, name_of(&created.path)) => View { names, look: None },
+                Ok(names) if order::contains(&names, name_of(&created.path)) => View { names, shared: None },
                 // Listed before the node was created: its directory was missing, or another member of its group commit was
                 // refused, and the create was sent again.
                 Ok(_) | Err(Fault::Refused(Refusal::NoNode)) => {
-                    View { names: Box::pin(self.list(session)).await?, look: None }
+                    View { names: Box::pin(self.list(session)).await?, shared: None }
                 }
                 Err(Fault::Unknown) => {
                     session.wait_reconnect(&link).await;
-                    Box::pin(self.look(session)).await?
+                    Box::pin(self.list_shared(session)).await?
                 }
                 Err(fault) => return Err(self.interruption(fault)),
             };
@@ -110,7 +167,7 @@ impl LockAttempt {
 
     /// Step 3: returns the node of a create whose reply was lost with its connection, if the server applied it.
     async fn recover(&self, session: &Arc<Session>, marker: &str) -> Result<Option<Created>, Interruption> {
-        let (names, _look) = match session.look(&self.directory).await {
+        let (names, _shared) = match session.look(&self.directory).await {
             Ok(seen) => seen,
             // The directory does not exist, and so neither does the node.
             Err(Fault::Refused(Refusal::NoNode)) => return Ok(None),
@@ -118,7 +175,7 @@ impl LockAttempt {
         };
         let Some(name) = names.iter().find(|name| name.starts_with(marker)) else { return Ok(None) };
         let path = self.directory.child(name);
-        let _turn = session.turn_to_watch().await;
+        let _permit = session.turn_to_watch().await;
         loop {
             let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
             match link.get(&path).await {

@@ -4,13 +4,9 @@
 //! Once this client has held the lock by a node of its own, nobody is left ahead of that one. Only the gap between the two nodes remains:
 //! a few contenders, however long the queue is.
 
-use std::sync::Arc;
-
-use super::LockAttempt;
 use super::node_name::are_of_one_client;
 use super::order::Order;
-use crate::path::name_of;
-use crate::session::{Names, Session, WatchEvent};
+use crate::session::{Names, WatchEvent};
 
 /// The largest number of contenders in a gap. Each waiting attempt keeps their names.
 const MAX_OTHERS: usize = 24;
@@ -22,6 +18,16 @@ pub(super) struct Gap {
     own: Option<Box<str>>,
     /// The names of the contenders between that node and the predecessor, the last one first.
     others: Vec<Box<str>>,
+}
+
+/// What is known about the contenders in a gap.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum GapStatus<'a> {
+    Empty,
+    /// It is empty if the nodes with these names are gone.
+    EmptyWithout(&'a [Box<str>]),
+    /// The directory must be listed.
+    Unknown,
 }
 
 impl Gap {
@@ -48,35 +54,46 @@ impl Gap {
     pub(super) fn is_closed(&self) -> bool {
         self.own.is_none() && self.others.is_empty()
     }
+
+    /// Returns what is known after this event of the last contender in the gap. `has_passed` returns whether this client has held and
+    /// released the lock by the node of a name.
+    pub(super) fn status(&self, event: WatchEvent, has_passed: impl FnOnce(&str) -> bool) -> GapStatus<'_> {
+        if !self.own.as_deref().is_none_or(has_passed) {
+            return GapStatus::Unknown;
+        }
+        match (&*self.others, event == WatchEvent::Deleted) {
+            ([], true) => GapStatus::Empty,
+            ([], false) => GapStatus::Unknown,
+            ([_gone, others @ ..], true) => GapStatus::EmptyWithout(others),
+            // Another client's hand-over writes to the node before it deletes it (`session/hand_over.rs`).
+            (others, false) => GapStatus::EmptyWithout(others),
+        }
+    }
 }
 
-impl LockAttempt {
-    /// Returns whether all contenders in the gap are gone, after this event of the last one. If not, the directory must be listed.
-    pub(super) async fn is_gap_empty(&self, session: &Arc<Session>, gap: &Gap, event: WatchEvent) -> bool {
-        let path = |name: &str| self.directory.child(name);
-        let is_gone = event == WatchEvent::Deleted;
-        let others = match (&gap.own, &*gap.others) {
-            // The last one was this client's.
-            (Some(own), []) => return is_gone && self.has_passed(&path(own)),
-            (None, []) => return is_gone,
-            (_, [_gone, others @ ..]) if is_gone => others,
-            // Another client's hand-over writes to the node before it deletes it (`session/hand_over.rs`).
-            (_, others) => others,
-        };
-        if gap.own.as_ref().is_some_and(|own| !self.has_passed(&path(own))) {
-            return false;
-        }
-        // The server of a settled link knows of the own node, and so of all that were created before it. So a node that it does not
-        // know is gone.
-        let Ok(link) = session.settled_link().await else { return false };
-        let paths: Vec<_> = others.iter().map(|name| path(name)).collect();
-        let paths: Vec<_> = paths.iter().map(String::as_str).collect();
-        link.missing(&paths).await.is_ok_and(|missing| missing.len() == paths.len())
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use WatchEvent::{Changed, Deleted};
+
+    fn gap(own: Option<&str>, others: &[&str]) -> Gap {
+        Gap { own: own.map(Box::from), others: others.iter().copied().map(Box::from).collect() }
     }
 
-    /// Notes that the predecessor holds the lock.
-    pub(super) fn note_holder(&self, predecessor: &str) {
-        self.blocker.set(name_of(predecessor), 1, true);
-        self.seat().inspect(|seat| seat.note_ahead(1));
+    #[test]
+    fn nothing_is_known_until_the_own_node_at_the_far_end_has_held_the_lock() {
+        let (short, long) = (gap(Some("a"), &[]), gap(Some("a"), &["c", "b"]));
+        assert_eq!(short.status(Deleted, |name| name != "a"), GapStatus::Unknown);
+        assert_eq!(long.status(Deleted, |name| name != "a"), GapStatus::Unknown);
+        assert_eq!(short.status(Deleted, |name| name == "a"), GapStatus::Empty);
+    }
+
+    #[test]
+    fn only_a_deletion_shows_that_the_last_contender_is_gone() {
+        let (closed, long) = (gap(None, &[]), gap(None, &["c", "b"]));
+        assert_eq!(closed.status(Deleted, |_| false), GapStatus::Empty);
+        assert_eq!(closed.status(Changed, |_| false), GapStatus::Unknown);
+        assert_eq!(long.status(Deleted, |_| false), GapStatus::EmptyWithout(&["b".into()]));
+        assert_eq!(long.status(Changed, |_| false), GapStatus::EmptyWithout(&["c".into(), "b".into()]));
     }
 }

@@ -12,13 +12,13 @@
 //!    deleted by the server: repeat step 1 with a new session.
 //! 4. If no contender in the list has a smaller number, the lock is acquired. The token is the `czxid` of the own node.
 //! 5. Otherwise, if the node with the number before is this client's too, wait until its release tells that the lock is acquired
-//!    (`locks/seats.rs`). If that takes long, watch the own node meanwhile, unless many are ahead. If the node before goes in another
+//!    (`locks/succession.rs`). If that takes long, watch the own node meanwhile, unless many are ahead. If the node before goes in another
 //!    way, list the directory and go on at step 4. Behind another client's node, watch the nearest predecessor and, since there is time
 //!    now, the own node. If the predecessor waits too, and is not this client's node of a mutex, watch the contender ahead of it as well.
 //!    If an ACL hides the predecessor or the own node, watch the directory instead, and list it after each change.
 //! 6. Wait for an event:
 //!    - The contender ahead of the predecessor is deleted. Most often the predecessor holds the lock now, so that its deletion will
-//!      be enough. A look at the few nodes that may still be ahead shows it (`gap.rs`). If it does not, list the directory and go on
+//!      be enough. A read of the few nodes that may still be ahead shows it (`gap.rs`). If it does not, list the directory and go on
 //!      at step 4. The time for this does not delay the grant.
 //!    - The predecessor is deleted. If it was the only contender ahead, or this client held the mutex by it, the lock
 //!      is acquired without another request. Otherwise list the directory and go on at step 4.
@@ -36,12 +36,12 @@ mod blocker;
 mod enqueue;
 mod gap;
 pub(crate) mod inspect;
-mod lists;
 pub(crate) mod node_name;
 mod order;
 mod own_node;
 pub(crate) mod position;
-mod seated;
+mod queued;
+mod successor;
 mod watches;
 
 use std::sync::Arc;
@@ -50,23 +50,18 @@ use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::acquire::{self, Attempt};
 use crate::locks::guard::Guard;
-use crate::locks::held::HeldNode;
-use crate::locks::seats::{Errand, News};
+use crate::locks::succession::{DelegatedWork, GrantReceiver, OwnPosition};
 use crate::op::{CallOptions, Retry};
 use crate::path::{ZnodePath, name_of};
-use crate::session::{
-    Created, Fault, Grouping, Look, Names, Refusal, Session, Tenant, WatchEvent, watch_over,
-};
+use crate::session::{Fault, Look, Names, Refusal, Session};
 
 pub(crate) use blocker::{Blocker, NOT_CONNECTED, identity, is_connected};
-use gap::Gap;
 use inspect::{Contender, Queue};
-use node_name::{Kind, Scheme, are_of_one_client};
-use order::Order;
+use node_name::{Kind, Scheme};
 pub(crate) use order::first_contender;
 use own_node::OwnNode;
-use position::Position;
-use watches::{Ahead, WatchedNode, Watches};
+use queued::Queued;
+use watches::{Ahead, Watches};
 
 /// One attempt to acquire a lock. Dropping it leaves the queue, in the background.
 pub(crate) struct LockAttempt {
@@ -77,11 +72,11 @@ pub(crate) struct LockAttempt {
     retry: Retry,
     own_node: Option<OwnNode>,
     on_behind: Option<OnBehind>,
-    errand: Option<Errand>,
+    work: Option<DelegatedWork>,
     blocker: Arc<Blocker>,
 }
 
-/// Called whenever others turn out to be ahead, with the number of those that wait too. If it fails, so does the attempt.
+/// Claimed whenever others turn out to be ahead, with the number of those that wait too. If it fails, so does the attempt.
 type OnBehind = Box<dyn Fn(usize) -> Result<()> + Send + Sync>;
 
 /// The reason for leaving one session's queue without the lock.
@@ -95,18 +90,28 @@ enum Interruption {
 /// The content of a queue, as seen by one attempt.
 struct View {
     names: Names,
-    /// Set if the names were listed for all attempts that look again after a lost connection.
-    look: Option<Arc<Look>>,
+    /// Set if the names were listed for all attempts of the client, after a lost connection.
+    shared: Option<Arc<Look>>,
 }
 
-/// The end of a wait.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Turn {
-    /// No contender is left ahead.
-    First,
+/// The state of an attempt whose node is in the queue. It has a [`GrantReceiver`] while the node before is this client's too.
+enum State {
+    /// The directory must be listed.
+    Listing,
+    /// The connection was lost. All attempts of the client share the next listing.
     Reconnected,
-    /// The queue must be looked at again.
-    Unclear,
+    /// The attempt is first in a listing that is not enough for a grant.
+    Confirming(Option<GrantReceiver>),
+    /// Step 4.
+    Listed(View, Option<GrantReceiver>),
+    /// Step 5, behind the node with the number before, which is this client's.
+    BehindOwn(GrantReceiver),
+    /// Steps 5 and 6, behind any other node. A shared listing is kept until the watches are set.
+    BehindOther(Box<Ahead>, Option<Arc<Look>>),
+    /// No contender is ahead, and the lease is valid.
+    Granted,
+    /// The attempt ends without the lock: it tries only once, or the holder has done its work.
+    Ended,
 }
 
 /// Returns the error of a queue whose numbers do not order its contenders.
@@ -150,7 +155,7 @@ impl LockAttempt {
             retry: Retry::UntilDone,
             own_node: None,
             on_behind: None,
-            errand: None,
+            work: None,
             blocker: Arc::default(),
         }
     }
@@ -171,10 +176,10 @@ impl LockAttempt {
         self
     }
 
-    /// Lets the holder before do the `errand` of this attempt ([`Seat::call`](crate::locks::seats::Seat::call)), if it is of the same
-    /// client. Then the attempt ends without the lock.
-    pub(crate) fn errand(mut self, errand: Errand) -> LockAttempt {
-        self.errand = Some(errand);
+    /// Lets the holder before do the `work` of this attempt ([`OwnPosition::claim`]), if it is of the same client. Then the attempt ends
+    /// without the lock.
+    pub(crate) fn delegate(mut self, work: DelegatedWork) -> LockAttempt {
+        self.work = Some(work);
         self
     }
 
@@ -190,6 +195,10 @@ impl LockAttempt {
         &self.blocker
     }
 
+    fn own_position(&self) -> Option<&Arc<OwnPosition>> {
+        self.own_node.as_ref()?.position.as_ref()
+    }
+
     fn leave_in_background(&mut self) {
         let Some(mut node) = self.own_node.take() else { return };
         if node.session.is_gone() {
@@ -202,188 +211,50 @@ impl LockAttempt {
     /// Steps 1 to 6 within one session.
     async fn contend(&mut self, session: &Arc<Session>) -> Result<Option<Guard>, Interruption> {
         let _renewal = session.lease_keeper().renew_leases(session);
-        let row = self.row(session);
-        let lists = !row.as_ref().is_some_and(|row| row.any_waits());
-        // The gate of a semaphore serves more callers at once if they arrive early.
-        let is_patient =
-            !lists && self.errand.is_none() && row.as_ref().is_some_and(|row| row.returns_soon());
-        let grouping = match self.kind {
-            _ if is_patient => Grouping::Patient,
-            Kind::Read => Grouping::Shared,
-            _ => Grouping::Separate,
-        };
-        let (own, mut view) = Box::pin(self.enqueue(session, lists, grouping)).await?;
-        let mut told = row.and_then(|row| self.sit(&row, &own));
-        let mut watches = Watches::default();
+        let (own, mut state) = Box::pin(self.enqueue(session)).await?;
+        let mut queued = Queued { attempt: self, session, own, watches: Watches::default() };
         loop {
-            let Some(View { names, mut look }) = view else {
-                // Step 5, while the node before is this client's.
-                if let Some(waiting) = &mut told {
-                    let news = self.wait_to_be_told(session, &own, waiting, &mut watches).await?;
-                    told = None;
-                    match news {
-                        News::Granted if session.is_confirmed() => {
-                            return Ok(Some(self.grant(session, &own, watches)));
-                        }
-                        News::Served => {
-                            // The answer to the transaction that deleted it may have been lost.
-                            session.ephemerals().note_gone(&own.path);
-                            self.own_node = None;
-                            return Ok(None);
-                        }
-                        News::Granted | News::Unclear => {}
-                    }
-                }
-                view = Some(View { names: Box::pin(self.list(session)).await?, look: None });
-                continue;
+            state = match state {
+                State::Listing => Box::pin(queued.list()).await?,
+                State::Reconnected => Box::pin(queued.list_shared()).await?,
+                State::Confirming(receiver) => Box::pin(queued.confirm(receiver)).await?,
+                State::Listed(view, receiver) => queued.find_position(view, receiver)?,
+                State::BehindOwn(mut receiver) => queued.wait_behind_own(&mut receiver).await?,
+                State::BehindOther(ahead, shared) => queued.wait_behind_other(ahead, shared).await?,
+                State::Granted => return Ok(Some(queued.grant())),
+                State::Ended => return Ok(None),
             };
-            let ahead = match order::position(&names, name_of(&own.path), self.kind) {
-                Position::First if look.is_none() && session.is_confirmed() => {
-                    return Ok(Some(self.grant(session, &own, watches)));
-                }
-                // The list is shared and may be older, or it took so long that the lease ran out. A heartbeat renews that if the
-                // session lives; a list does not.
-                Position::First => {
-                    view = Some(View { names: Box::pin(self.confirm(session)).await?, look: None });
-                    continue;
-                }
-                // Another program deleted the node.
-                Position::Missing => {
-                    let exists = |node: &str| order::contains(&names, name_of(node));
-                    self.seat().inspect(|seat| seat.close_missing(exists));
-                    return Err(Interruption::Requeue);
-                }
-                Position::Ambiguous(why) => return Err(without_order(&self.directory, &why).into()),
-                Position::Behind { predecessor, ahead, decisive, second } => {
-                    let is_holder = ahead == 1 && names.derived(Order::new).is_holder(&names, &predecessor);
-                    self.blocker.set(&predecessor, ahead, is_holder);
-                    self.seat().inspect(|seat| seat.note_ahead(ahead));
-                    if self.retry.is_never() {
-                        return Ok(None);
-                    }
-                    if let Some(on_behind) = &self.on_behind {
-                        on_behind(ahead - names.derived(Order::new).holders(&names, self.kind))?;
-                    }
-                    // A predecessor of this client is enough for itself: see `has_passed`, which needs a seat.
-                    let is_enough =
-                        self.seat().is_some() && are_of_one_client(name_of(&own.path), &predecessor);
-                    let second = second.filter(|_| !is_enough);
-                    let path = |name: String| self.directory.child(&name).into_boxed_str();
-                    let gap = match decisive {
-                        true => Some(Box::default()),
-                        false => self.seat().and_then(|_| Gap::ahead_of(name_of(&own.path), &names)),
-                    };
-                    Box::new(Ahead { predecessor: path(predecessor), second: second.map(path), gap })
-                }
-            };
-            // The wait and the list may both be long.
-            drop(names);
-            if told.is_some() {
-                view = None;
-                continue;
-            }
-            let turn = self.await_turn(session, &own, ahead, &mut watches, look.take()).await?;
-            // An event is no answer to a request, so the lease may have run out. Then the server is asked before the lock counts
-            // as acquired.
-            if turn == Turn::First && session.is_confirmed() {
-                return Ok(Some(self.grant(session, &own, watches)));
-            }
-            view = Some(match turn {
-                Turn::Reconnected => Box::pin(self.look(session)).await?,
-                Turn::First | Turn::Unclear => {
-                    View { names: Box::pin(self.list(session)).await?, look: None }
-                }
-            });
         }
     }
 
-    /// Returns whether this client held the mutex by `node` and has released it: then no contender is left ahead of that node.
-    fn has_passed(&self, node: &str) -> bool {
-        self.seat().is_some_and(|seat| seat.row().has_passed(node))
-    }
-
-    /// Steps 5 and 6: waits for an event. Keeps `look` until the watches are set.
-    async fn await_turn(
-        &self,
-        session: &Arc<Session>,
-        own: &Created,
-        ahead: Box<Ahead>,
-        watches: &mut Watches,
-        look: Option<Arc<Look>>,
-    ) -> Result<Turn, Interruption> {
-        if let Some(turn) = Box::pin(self.watch(session, own, ahead, watches, look)).await? {
-            return Ok(turn);
-        }
+    /// Lists the directory now, on a server that knows of all that this session sent over earlier connections.
+    async fn list(&self, session: &Arc<Session>) -> Result<Names, Interruption> {
         loop {
-            let Some((node, event)) = watches.event().await else { return Ok(Turn::Unclear) };
-            match (node, event) {
-                // Only the connection of that watch has ended. By now the session may have another.
-                (_, WatchEvent::LinkEnded) => return Ok(Turn::Reconnected),
-                (WatchedNode::Second(Some(gap)), event)
-                    if Box::pin(self.is_gap_empty(session, &gap, event)).await =>
-                {
-                    watches.set_decisive();
-                    self.note_holder(watches.predecessor());
-                }
-                (WatchedNode::Second(_), _) | (_, WatchEvent::Changed) => return Ok(Turn::Unclear),
-                (WatchedNode::Own, WatchEvent::Deleted) => return Err(Interruption::Requeue),
-                (WatchedNode::Predecessor, WatchEvent::Deleted) => {
-                    let is_first = watches.is_decisive() || self.has_passed(watches.predecessor());
-                    return Ok(if is_first { Turn::First } else { Turn::Unclear });
-                }
+            let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
+            match link.children_grouped(self.directory.as_str().to_owned()).await {
+                Ok(names) => return Ok(names),
+                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
+                Err(fault) => return Err(self.interruption(fault)),
             }
         }
     }
 
-    /// Step 5. Returns the end of the wait if there are no watches to wait for.
-    async fn watch(
-        &self,
-        session: &Arc<Session>,
-        own: &Created,
-        mut ahead: Box<Ahead>,
-        watches: &mut Watches,
-        look: Option<Arc<Look>>,
-    ) -> Result<Option<Turn>, Interruption> {
-        let turn = session.turn_to_watch().await;
-        let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
-        let watched = watches.watch(&link, &own.path, &mut ahead).await;
-        drop((turn, look));
-        let fault = match watched {
-            Ok(identity) => {
-                identity.into_iter().for_each(|identity| self.blocker.set_identity(identity));
-                return Ok(None);
-            }
-            Err(Fault::Refused(Refusal::NotAuthorized)) => {
-                match self.await_change(&link, [&own.path, &ahead.predecessor]).await {
-                    Ok(()) => return Ok(Some(Turn::Unclear)),
-                    Err(fault) => fault,
-                }
-            }
-            Err(fault) => fault,
-        };
-        if let Fault::Unknown = fault {
-            session.wait_reconnect(&link).await;
-            return Ok(Some(Turn::Reconnected));
-        }
-        Err(self.interruption(fault))
+    /// Lists the directory after a lost connection, together with the other attempts of this client.
+    async fn list_shared(&self, session: &Arc<Session>) -> Result<View, Interruption> {
+        let (names, shared) =
+            session.look(&self.directory).await.map_err(|fault| self.interruption(fault))?;
+        Ok(View { names, shared: Some(shared) })
     }
 
-    fn grant(&mut self, session: &Arc<Session>, own: &Created, watches: Watches) -> Guard {
-        // From here on the guard is responsible for the node.
-        let seat = self.own_node.take().and_then(|node| node.seat);
-        self.blocker.clear();
-        let hold = HeldNode::begin(session, &own.path, own.czxid as u64);
-        if let Some(seat) = seat {
-            hold.held_node().take_seat(seat);
+    /// Returns what a failed list means for the attempt.
+    fn interruption(&self, fault: Fault) -> Interruption {
+        match fault {
+            // `NoNode`: the directory was deleted, and the own node with it.
+            Fault::Gone | Fault::Unknown | Fault::Refused(Refusal::NoNode) => Interruption::Requeue,
+            Fault::Refused(refusal) => {
+                Interruption::Fatal(refusal.into_error(&format!("reading {}", self.directory.as_str())))
+            }
         }
-        if watches.is_revoke_requested() {
-            hold.held_node().request_revoke();
-        }
-        if watches.has_waited() {
-            hold.held_node().begin_watch();
-            self.context.spawn(watch_over(hold.held_node().clone(), watches.into_own()));
-        }
-        Guard::new(self.context.clone(), hold)
     }
 }
 

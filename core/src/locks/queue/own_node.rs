@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::locks::seats::Seat;
+use crate::locks::succession::OwnPosition;
 use crate::path::ZnodePath;
 use crate::session::{Created, Fault, PendingCreate, Session};
 
@@ -10,8 +10,8 @@ use crate::session::{Created, Fault, PendingCreate, Session};
 pub(super) struct OwnNode {
     pub(super) session: Arc<Session>,
     pub(super) state: NodeState,
-    /// Its seat beside the client's other nodes, if it takes one. Dropped when the node is gone.
-    pub(super) seat: Option<Arc<Seat>>,
+    /// Its position among the client's nodes, if it registers one. Dropped when the node is gone.
+    pub(super) position: Option<Arc<OwnPosition>>,
 }
 
 pub(super) enum NodeState {
@@ -55,7 +55,7 @@ impl OwnNode {
         }
         let outcome = match &self.state {
             NodeState::Created(node) => {
-                // Creates may be held back until this attempt's turn (`locks/seats.rs`).
+                // Creates may be deferred until this attempt's turn (`locks/succession.rs`).
                 if let Some(link) = self.session.linked_now() {
                     link.note_free(&node.path);
                 }

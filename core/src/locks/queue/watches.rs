@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 use super::blocker::identity;
 use super::gap::Gap;
-use crate::locks::seats::{News, Told};
+use crate::locks::succession::{GrantReceiver, Notice};
 use crate::runtime::spawn;
 use crate::session::{Fault, Link, REVOCATIONS, Refusal, Watch, WatchEvent};
 
@@ -64,7 +64,7 @@ pub(super) enum WatchedNode {
 
 impl Watches {
     /// Watches the nodes ahead, and the own node, unless they are watched already. Returns the predecessor's identity, if it is
-    /// news.
+    /// new.
     ///
     /// A missing predecessor is no fault: it is gone, or not yet there on a server that lags behind the one that listed it.
     /// Then there is nothing to wait for.
@@ -130,11 +130,11 @@ impl Watches {
         Ok(())
     }
 
-    /// Waits for the attempt's news, or for an event of its node.
-    pub(super) fn told_or_event(
+    /// Waits for the attempt's notice, or for an event of its node.
+    pub(super) fn notice_or_event(
         &mut self,
-        told: &mut Told,
-    ) -> impl Future<Output = Result<News, WatchEvent>> {
+        receiver: &mut GrantReceiver,
+    ) -> impl Future<Output = Result<Notice, WatchEvent>> {
         poll_fn(|cx| {
             // The own node first: a lock must never be granted on a node that is gone.
             if let Some(own) = &mut self.own
@@ -143,7 +143,7 @@ impl Watches {
                 self.own = None;
                 return Poll::Ready(Err(event));
             }
-            Pin::new(&mut *told).poll(cx).map(Ok)
+            Pin::new(&mut *receiver).poll(cx).map(Ok)
         })
     }
 

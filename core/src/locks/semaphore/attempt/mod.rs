@@ -89,7 +89,7 @@ impl Attempt for PermitAttempt {
                     self.options.iter().for_each(|options| options.report(1));
                     self.await_change(watch).await;
                 }
-                // Nothing is left of the transaction, and the next attempts look for themselves.
+                // Nothing is left of the transaction, and the next attempts list the queue.
                 Round::Again => self.transaction = None,
                 Round::GateLost => self.leave_in_background(),
             }
@@ -168,7 +168,7 @@ impl PermitAttempt {
                     Ok(())
                 })
             }
-            false => gate_attempt.errand(wish.clone()),
+            false => gate_attempt.delegate(wish.clone()),
         };
         PermitAttempt {
             context,

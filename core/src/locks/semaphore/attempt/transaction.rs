@@ -7,8 +7,8 @@ use parking_lot::Mutex;
 use crate::context::Context;
 use crate::locks::guard::Guard;
 use crate::locks::held::HeldNode;
-use crate::locks::seats::{Called, Errand, Waiter};
 use crate::locks::semaphore::count::MAX_AT_ONCE;
+use crate::locks::succession::{Claimed, DelegatedWork, Waiter};
 use crate::path::ZnodePath;
 use crate::session::{Fault, Tenant};
 
@@ -21,7 +21,7 @@ pub(super) struct Wish {
     pub(super) granted: Mutex<Option<Guard>>,
 }
 
-/// A transaction that creates permits, until its outcome is known. If it is dropped, the other attempts look for themselves.
+/// A transaction that creates permits, until its outcome is known. If it is dropped, the other attempts list the queue.
 #[derive(Debug)]
 pub(super) struct Transaction {
     /// Weak, because its outcome may be unknown for long after the client was dropped.
@@ -32,7 +32,7 @@ pub(super) struct Transaction {
     wanted: usize,
     /// The unique part of the names of all the permits' nodes.
     marker: String,
-    called: Option<Called>,
+    claimed: Option<Claimed>,
 }
 
 impl Transaction {
@@ -46,13 +46,13 @@ impl Transaction {
     ) -> Transaction {
         let marker = format!("_c_{}-lease-", context.uuids().next().hyphenated());
         let mut left = left.min(MAX_AT_ONCE - own.wanted);
-        let fits = |errand: &Errand| {
-            let wish = errand.downcast_ref::<Wish>().filter(|wish| wish.total == own.total);
+        let fits = |work: &DelegatedWork| {
+            let wish = work.downcast_ref::<Wish>().filter(|wish| wish.total == own.total);
             let rest = wish.and_then(|wish| left.checked_sub(wish.wanted));
             rest.inspect(|rest| left = *rest).is_some()
         };
-        let called = gate.seat().map(|seat| seat.call(fits));
-        Transaction { context: Arc::downgrade(context), leases, gate, wanted: own.wanted, marker, called }
+        let claimed = gate.position().map(|position| position.claim(fits));
+        Transaction { context: Arc::downgrade(context), leases, gate, wanted: own.wanted, marker, claimed }
     }
 
     /// Returns the path of the permits' nodes without their numbers.
@@ -62,8 +62,8 @@ impl Transaction {
 
     /// Returns the attempts that get permits beside the holder of the gate.
     pub(super) fn others(&self) -> impl Iterator<Item = (&Waiter, &Wish)> {
-        let waiters = self.called.iter().flat_map(|called| &called.waiters);
-        waiters.filter_map(|waiter| Some((waiter, waiter.errand.as_ref()?.downcast_ref()?)))
+        let waiters = self.claimed.iter().flat_map(|claimed| &claimed.waiters);
+        waiters.filter_map(|waiter| Some((waiter, waiter.work.as_ref()?.downcast_ref()?)))
     }
 
     /// Shares out the permits, whose nodes exist. Returns those of the holder of the gate. Returns `None` if the client was dropped:
@@ -80,8 +80,8 @@ impl Transaction {
         for (waiter, wish) in self.others() {
             *wish.granted.lock() = Some(guard(wish.wanted, waiter.node.czxid as u64));
         }
-        if let Some((seat, called)) = self.gate.seat().zip(self.called) {
-            seat.serve(called);
+        if let Some((position, claimed)) = self.gate.position().zip(self.claimed) {
+            position.complete(claimed);
         }
         Some(own)
     }

@@ -1,0 +1,206 @@
+//! Waiting in a lock's queue: steps 4 to 6 of the [recipe](super), with one function for each [`State`]. That of
+//! [`State::BehindOwn`] is in `successor.rs`.
+
+use std::sync::Arc;
+
+use super::gap::{Gap, GapStatus};
+use super::node_name::are_of_one_client;
+use super::order::{self, Order};
+use super::position::Position;
+use super::watches::{Ahead, WatchedNode, Watches};
+use super::{Interruption, LockAttempt, State, View, without_order};
+use crate::locks::guard::Guard;
+use crate::locks::held::HeldNode;
+use crate::locks::succession::GrantReceiver;
+use crate::path::name_of;
+use crate::session::{Created, Fault, Link, Look, Refusal, Session, Tenant, WatchEvent, watch_over};
+
+/// An attempt whose node is in the queue.
+pub(super) struct Queued<'a> {
+    pub(super) attempt: &'a mut LockAttempt,
+    pub(super) session: &'a Arc<Session>,
+    pub(super) own: Arc<Created>,
+    pub(super) watches: Watches,
+}
+
+impl Queued<'_> {
+    pub(super) async fn list(&mut self) -> Result<State, Interruption> {
+        let names = self.attempt.list(self.session).await?;
+        Ok(State::Listed(View { names, shared: None }, None))
+    }
+
+    pub(super) async fn list_shared(&mut self) -> Result<State, Interruption> {
+        Ok(State::Listed(self.attempt.list_shared(self.session).await?, None))
+    }
+
+    /// Renews the lease if it ran out, and lists the directory. A heartbeat renews the lease if the session lives; a list does not.
+    pub(super) async fn confirm(&mut self, receiver: Option<GrantReceiver>) -> Result<State, Interruption> {
+        self.session.confirm().await.map_err(|_| Interruption::Requeue)?;
+        let names = self.attempt.list(self.session).await?;
+        Ok(State::Listed(View { names, shared: None }, receiver))
+    }
+
+    /// Step 4. Drops the names, because the wait and the list may both be long.
+    pub(super) fn find_position(
+        &self,
+        View { names, shared }: View,
+        receiver: Option<GrantReceiver>,
+    ) -> Result<State, Interruption> {
+        let (attempt, own) = (&*self.attempt, name_of(&self.own.path));
+        let own_position = attempt.own_position();
+        match order::position(&names, own, attempt.kind) {
+            Position::First if shared.is_none() && self.session.is_confirmed() => Ok(State::Granted),
+            // The list is shared and may be older, or it took so long that the lease ran out.
+            Position::First => Ok(State::Confirming(receiver)),
+            // Another program deleted the node.
+            Position::Missing => {
+                let exists = |node: &str| order::contains(&names, name_of(node));
+                own_position.inspect(|position| position.close_missing(exists));
+                Err(Interruption::Requeue)
+            }
+            Position::Ambiguous(why) => Err(without_order(&attempt.directory, &why).into()),
+            Position::Behind { predecessor, ahead, decisive, second } => {
+                let is_holder = ahead == 1 && names.derived(Order::new).is_holder(&names, &predecessor);
+                attempt.blocker.set(&predecessor, ahead, is_holder);
+                own_position.inspect(|position| position.note_ahead(ahead));
+                if attempt.retry.is_never() {
+                    return Ok(State::Ended);
+                }
+                if let Some(on_behind) = &attempt.on_behind {
+                    on_behind(ahead - names.derived(Order::new).holders(&names, attempt.kind))?;
+                }
+                if let Some(receiver) = receiver {
+                    return Ok(State::BehindOwn(receiver));
+                }
+                // A predecessor of this client is enough for itself: see `has_passed`, which needs a position.
+                let is_enough = own_position.is_some() && are_of_one_client(own, &predecessor);
+                let second = second.filter(|_| !is_enough);
+                let path = |name: String| attempt.directory.child(&name).into_boxed_str();
+                let gap = match decisive {
+                    true => Some(Box::default()),
+                    false => own_position.and_then(|_| Gap::ahead_of(own, &names)),
+                };
+                let ahead = Ahead { predecessor: path(predecessor), second: second.map(path), gap };
+                Ok(State::BehindOther(Box::new(ahead), shared))
+            }
+        }
+    }
+
+    /// Steps 5 and 6: waits for an event.
+    pub(super) async fn wait_behind_other(
+        &mut self,
+        ahead: Box<Ahead>,
+        shared: Option<Arc<Look>>,
+    ) -> Result<State, Interruption> {
+        if let Some(state) = Box::pin(self.watch(ahead, shared)).await? {
+            return Ok(state);
+        }
+        loop {
+            let Some((node, event)) = self.watches.event().await else { return Ok(State::Listing) };
+            match (node, event) {
+                // Only the connection of that watch has ended. By now the session may have another.
+                (_, WatchEvent::LinkEnded) => return Ok(State::Reconnected),
+                (WatchedNode::Second(Some(gap)), event) if Box::pin(self.is_gap_empty(&gap, event)).await => {
+                    self.watches.set_decisive();
+                    self.attempt.blocker.set(name_of(self.watches.predecessor()), 1, true);
+                    self.attempt.own_position().inspect(|position| position.note_ahead(1));
+                }
+                (WatchedNode::Second(_), _) | (_, WatchEvent::Changed) => return Ok(State::Listing),
+                (WatchedNode::Own, WatchEvent::Deleted) => return Err(Interruption::Requeue),
+                (WatchedNode::Predecessor, WatchEvent::Deleted) => {
+                    let is_first = self.watches.is_decisive() || self.has_passed(self.watches.predecessor());
+                    // An event is no response to a request, so the lease may have run out. Then the server is asked before the lock counts
+                    // as acquired.
+                    return Ok(if is_first && self.session.is_confirmed() {
+                        State::Granted
+                    } else {
+                        State::Listing
+                    });
+                }
+            }
+        }
+    }
+
+    pub(super) fn grant(self) -> Guard {
+        let Queued { attempt, session, own, watches } = self;
+        // From here on the guard is responsible for the node.
+        let position = attempt.own_node.take().and_then(|node| node.position);
+        attempt.blocker.clear();
+        let hold = HeldNode::begin(session, &own.path, own.czxid as u64);
+        if let Some(position) = position {
+            hold.held_node().set_position(position);
+        }
+        if watches.is_revoke_requested() {
+            hold.held_node().request_revoke();
+        }
+        if watches.has_waited() {
+            hold.held_node().begin_watch();
+            attempt.context.spawn(watch_over(hold.held_node().clone(), watches.into_own()));
+        }
+        Guard::new(attempt.context.clone(), hold)
+    }
+
+    /// Step 5. Returns the next state if there are no watches to wait for.
+    async fn watch(
+        &mut self,
+        mut ahead: Box<Ahead>,
+        shared: Option<Arc<Look>>,
+    ) -> Result<Option<State>, Interruption> {
+        let permit = self.session.turn_to_watch().await;
+        let link = self.session.settled_link().await.map_err(|_| Interruption::Requeue)?;
+        let watched = self.watches.watch(&link, &self.own.path, &mut ahead).await;
+        drop((permit, shared));
+        let fault = match watched {
+            Ok(identity) => {
+                identity.into_iter().for_each(|identity| self.attempt.blocker.set_identity(identity));
+                return Ok(None);
+            }
+            Err(Fault::Refused(Refusal::NotAuthorized)) => {
+                match self.await_change(&link, &ahead.predecessor).await {
+                    Ok(()) => return Ok(Some(State::Listing)),
+                    Err(fault) => fault,
+                }
+            }
+            Err(fault) => fault,
+        };
+        if let Fault::Unknown = fault {
+            self.session.wait_reconnect(&link).await;
+            return Ok(Some(State::Reconnected));
+        }
+        Err(self.attempt.interruption(fault))
+    }
+
+    /// Waits until the directory changes, unless the own node or the predecessor is gone already. For nodes that this client may not
+    /// read, and so cannot watch.
+    async fn await_change(&mut self, link: &Link, predecessor: &str) -> Result<(), Fault> {
+        let (names, mut watch) = link.watch_children(self.attempt.directory.as_str()).await?;
+        let exists = |node: &str| names.iter().any(|name| name == name_of(node));
+        let must_wait = exists(&self.own.path) && exists(predecessor);
+        drop(names);
+        if must_wait {
+            watch.wait().await;
+        }
+        Ok(())
+    }
+
+    /// Returns whether all contenders in the gap are gone, after this event of the last one. If not, the directory must be listed.
+    async fn is_gap_empty(&mut self, gap: &Gap, event: WatchEvent) -> bool {
+        let directory = &self.attempt.directory;
+        let others = match gap.status(event, |own| self.has_passed(&directory.child(own))) {
+            GapStatus::Empty => return true,
+            GapStatus::Unknown => return false,
+            GapStatus::EmptyWithout(others) => others,
+        };
+        // The server of a settled link knows of the own node, and so of all that were created before it. So a node that it does not
+        // know is gone.
+        let Ok(link) = self.session.settled_link().await else { return false };
+        let paths: Vec<_> = others.iter().map(|name| directory.child(name)).collect();
+        let paths: Vec<_> = paths.iter().map(String::as_str).collect();
+        link.missing(&paths).await.is_ok_and(|missing| missing.len() == paths.len())
+    }
+
+    /// Returns whether this client held the mutex by `node` and has released it: then no contender is left ahead of that node.
+    fn has_passed(&self, node: &str) -> bool {
+        self.attempt.own_position().is_some_and(|position| position.positions().has_passed(node))
+    }
+}

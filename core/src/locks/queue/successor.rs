@@ -1,0 +1,100 @@
+//! Waiting behind another node of the same client: see [succession](crate::locks::succession).
+
+use tokio::time::timeout;
+
+use super::queued::Queued;
+use super::{Interruption, State};
+use crate::locks::succession::{FAR, GrantReceiver, Notice, POLL_EVERY, WATCH_AFTER};
+use crate::session::{Fault, Refusal, WatchEvent};
+
+impl Queued<'_> {
+    /// Step 5, behind a node of the same client.
+    pub(super) async fn wait_behind_own(
+        &mut self,
+        receiver: &mut GrantReceiver,
+    ) -> Result<State, Interruption> {
+        let notice = match self.wait_unwatched(receiver).await {
+            Some(notice) => notice,
+            None => self.wait_watched(receiver).await?,
+        };
+        Ok(match notice {
+            Notice::Granted if self.session.is_confirmed() => State::Granted,
+            Notice::Granted | Notice::Unclear => State::Listing,
+            Notice::Completed => {
+                // The response to the transaction that deleted the node may have been lost.
+                self.session.ephemerals().note_gone(&self.own.path);
+                self.attempt.own_node = None;
+                State::Ended
+            }
+        })
+    }
+
+    /// Waits without a watch. Returns `None` when it is time to watch the own node.
+    async fn wait_unwatched(&mut self, receiver: &mut GrantReceiver) -> Option<Notice> {
+        let mut limit = WATCH_AFTER;
+        loop {
+            if let Ok(notice) = Box::pin(timeout(limit, &mut *receiver)).await {
+                // If the lock is granted, nobody wrote to the own node: the release has proved that.
+                if notice == Notice::Unclear {
+                    self.watches.note_wait();
+                }
+                return Some(notice);
+            }
+            // Some that were ahead may have gone.
+            self.attempt.blocker.set_ahead(receiver.ahead());
+            if receiver.ahead() <= FAR {
+                return None;
+            }
+            limit = POLL_EVERY;
+        }
+    }
+
+    /// Waits with a watch on the own node.
+    async fn wait_watched(&mut self, receiver: &mut GrantReceiver) -> Result<Notice, Interruption> {
+        let ended = loop {
+            let watched = tokio::select! {
+                // First, so that a watch that is set already goes to the guard.
+                biased;
+                watched = Box::pin(self.watch_own()) => Ok(watched),
+                // A lost connection, or thousands of others, may delay the watch. The lock does not wait for that.
+                notice = &mut *receiver => Err(notice),
+            };
+            match watched {
+                Err(notice) => {
+                    self.watches.note_wait();
+                    return Ok(notice);
+                }
+                Ok(Ok(())) => match self.watches.notice_or_event(receiver).await {
+                    Ok(notice) => return Ok(notice),
+                    Err(WatchEvent::Deleted) => break Interruption::Requeue,
+                    // The data has changed: another client may ask for the lock. Or the connection was lost.
+                    Err(WatchEvent::Changed | WatchEvent::LinkEnded) => {}
+                },
+                Ok(Err(ended)) => break ended,
+            }
+        };
+        // The holder may have deleted the node. Then its notice is on the way.
+        match self.attempt.own_position().is_some_and(|position| position.is_claimed()) {
+            true => Ok(receiver.await),
+            false => Err(ended),
+        }
+    }
+
+    /// Watches the own node, over as many connections as it takes.
+    async fn watch_own(&mut self) -> Result<(), Interruption> {
+        let permit = self.session.turn_to_watch().await;
+        loop {
+            let link = self.session.settled_link().await.map_err(|_| Interruption::Requeue)?;
+            match self.watches.watch_own(&link, &self.own.path).await {
+                Ok(()) => return Ok(()),
+                Err(Fault::Unknown) => self.session.wait_reconnect(&link).await,
+                // The release ahead notifies the attempt without a watch too.
+                Err(Fault::Refused(Refusal::NotAuthorized)) => {
+                    drop(permit);
+                    return std::future::pending().await;
+                }
+                Err(fault) => return Err(self.attempt.interruption(fault)),
+            }
+        }
+    }
+}
