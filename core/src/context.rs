@@ -16,8 +16,9 @@ use tokio::task::JoinHandle;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Retry;
 use crate::runtime::{ProcessBound, Runtime};
-use crate::session::{BootInstant, ClientOptions, Moment, ServerClock, Session, Supervisor};
+use crate::session::{ClientOptions, Moment, ServerClock, Session, Supervisor};
 use crate::util::join::join_all;
+use crate::util::time::BootInstant;
 use crate::util::uuids::Uuids;
 
 /// A context as handles keep it: out of reach in a child of fork().

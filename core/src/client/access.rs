@@ -7,13 +7,12 @@
 //! 3. In the same way, find out whether the sequence has overflowed: servers before 3.6 go on with negative numbers, and what they
 //!    report of a node then looks as at the start.
 
-use uuid::Uuid;
-
 use crate::context::Context;
 use crate::error::Result;
 use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::{Fault, Link, MultiFault, NodeMode, Refusal, Write};
+use crate::util::uuids;
 
 /// The permissions of a client at a path. Returned by [`Client::access`](crate::Client::access).
 ///
@@ -70,7 +69,7 @@ pub(crate) async fn access(context: &Context, path: &ZnodePath, retry: Retry) ->
 async fn try_permissions(link: &Link, path: &ZnodePath) -> Result<Access, Fault> {
     let (nearest, mut next_number) = nearest(link, path).await?;
     let above = if nearest == "/" { "" } else { nearest };
-    let name = Uuid::new_v4().simple();
+    let name = uuids::random().simple();
     let (node, absent) = (format!("{above}/{name}"), format!("{above}/{name}-absent"));
     let create = |mode| Write::Create { path: &node, data: b"", mode };
     let delete = Write::Delete { path: &node, version: None };

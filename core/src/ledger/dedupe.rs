@@ -10,7 +10,8 @@ use super::record::{Records, sweep};
 use super::writer::WriteOutcome;
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::session::{BootInstant, Fault, Link, MultiFault, NodeMode, Refusal, Session, Write};
+use crate::session::{Fault, Link, MultiFault, NodeMode, Refusal, Session, Write};
+use crate::util::time::BootInstant;
 
 impl dyn AnyLedger {
     /// Does step 6: creates the dedupe record, reads the node behind that, and looks for records that other clients have left.

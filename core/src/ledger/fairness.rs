@@ -29,7 +29,8 @@
 
 use std::time::Duration;
 
-use crate::session::{BootInstant, Children};
+use crate::session::Children;
+use crate::util::time::BootInstant;
 
 /// The number of successful writes in a row after which no other client is assumed to write.
 const UNCONTENDED_AFTER: u64 = 64;

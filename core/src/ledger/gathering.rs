@@ -11,11 +11,12 @@
 
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::time::timeout;
 
 use super::AnyLedger;
+use crate::util::time::Instant;
 
 /// The numbers of callers that the writer waits for.
 const CALLERS: RangeInclusive<usize> = 2..=64;

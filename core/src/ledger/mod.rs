@@ -33,7 +33,6 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU32, Ordering};
-use std::time::Instant;
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -44,6 +43,7 @@ use crate::op::Answer;
 use crate::op::Deadline;
 use crate::path::ZnodePath;
 use crate::session::Moment;
+use crate::util::time::Instant;
 use crate::util::weak_map::WeakMap;
 
 pub(crate) use batch::Reply;

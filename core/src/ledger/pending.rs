@@ -1,12 +1,11 @@
 //! The changes that wait for the writer of a ledger.
 
-use std::time::Instant;
-
 use tokio::sync::oneshot;
 
 use super::Model;
 use super::batch::Request;
 use super::node::Memory;
+use crate::util::time::Instant;
 
 #[derive(Debug)]
 pub(super) struct Pending<M: Model> {

@@ -23,7 +23,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -34,6 +34,7 @@ use crate::error::Result;
 use crate::path::ZnodePath;
 use crate::session::{Entry, Fault, Link, Refusal, Supervisor, Write};
 use crate::util::join::join_all;
+use crate::util::time::Instant;
 
 /// The number of session timeouts without a write after which a ledger gives up its record.
 pub(crate) const IDLE_TIMEOUTS: u32 = 4;

@@ -49,7 +49,8 @@ use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::Moment;
 use crate::session::parents::{ParentsError, make_parents};
-use crate::session::{BootInstant, Entry, Fault, Link, MultiFault, NodeMode, Refusal, Session, Write};
+use crate::session::{Entry, Fault, Link, MultiFault, NodeMode, Refusal, Session, Write};
+use crate::util::time::BootInstant;
 
 /// The outcome of one write.
 pub(super) enum WriteOutcome {

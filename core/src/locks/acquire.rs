@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join;
 use futures_util::{FutureExt, TryFutureExt};
@@ -15,6 +15,7 @@ use crate::locks::guard::Guard;
 use crate::op::{AcquireOptions, CallOptions, Deadline, OneAcquire, Op, Retry};
 use crate::path::ZnodePath;
 use crate::stats::Meters;
+use crate::util::time::Instant;
 
 /// The time for which a call that has timed out waits for the deletion of its nodes. Then it returns, and the deletion goes on
 /// in the background.
@@ -197,7 +198,7 @@ async fn end_of_try(context: &Context, deadline: Deadline) -> Result<()> {
         Deadline::Never | Deadline::Once => Instant::now() + session_timeout / TRIES_PER_SESSION_TIMEOUT,
     };
     if let Some(link) = link
-        && timeout_at(end.into(), link.ended()).await.is_err()
+        && timeout_at(end, link.ended()).await.is_err()
     {
         return Ok(());
     }

@@ -19,7 +19,7 @@ mod record_node;
 mod run;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use crate::context::{Context, SharedContext};
 use crate::error::{ArgumentValue, Error, ErrorCode, Result};
@@ -29,6 +29,7 @@ use crate::locks::{Guard, Mutex};
 use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
+use crate::util::time::Instant;
 
 use record::scheduled;
 pub(crate) use record::{Progress, Record};

@@ -1,7 +1,7 @@
 //! The deadline of a call, on the monotonic clock.
 
 use std::future::Future;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::sync::oneshot;
@@ -11,6 +11,7 @@ use super::Answer;
 use crate::error::{Error, ErrorCode, Result};
 
 use crate::runtime::Runtime;
+use crate::util::time::Instant;
 
 /// The time for which a call with timeout 0 waits for an answer if waiting is all that it does, like a close or a release.
 pub(crate) const ONE_ANSWER: Duration = Duration::from_millis(250);
@@ -98,7 +99,7 @@ impl Deadline {
             // A time that does not come, so that there is one kind of future.
             Deadline::Never | Deadline::Once => Instant::now() + CENTURY,
         };
-        timeout_at(end.into(), future).map(Result::ok)
+        timeout_at(end, future).map(Result::ok)
     }
 
     /// Returns an answer that is `answer`, or the error made by `timed_out` if the deadline passes first. `answer` is dropped

@@ -11,12 +11,13 @@ use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::FutureExt;
 
 use crate::error::{Error, Result};
 use crate::runtime::{ProcessBound, Runtime, callback};
+use crate::util::time::Instant;
 
 pub use acquire_options::AcquireOptions;
 pub(crate) use acquire_options::{CallOptions, OneAcquire};

@@ -17,7 +17,7 @@ use std::pin::{Pin, pin};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::{self, Thread};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::runtime::{Handle, Runtime as Tokio};
@@ -26,6 +26,7 @@ use tokio::time::timeout_at;
 
 use super::callback::WaitingForbidden;
 use super::park::{PollFn, park_until};
+use crate::util::time::Instant;
 
 /// A thread borrows the runtime if its last wait ended within this time.
 const MOMENT: Duration = Duration::from_millis(1);
@@ -98,7 +99,7 @@ impl Lending {
         if !self.is_lent.swap(true, Ordering::SeqCst) {
             self.wanted.notify_one();
         }
-        run_until(tokio, pin!(async { timeout_at(until.into(), poll_fn(poll)).await.is_ok() }))
+        run_until(tokio, pin!(async { timeout_at(until, poll_fn(poll)).await.is_ok() }))
     }
 }
 

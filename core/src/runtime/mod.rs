@@ -24,13 +24,13 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock, mpsc};
 use std::thread;
-use std::time::Instant;
 
 use arc_swap::ArcSwapOption;
 use tokio::runtime::{Builder, Runtime as Tokio};
 use tokio::task::JoinHandle;
 
 use crate::error::{Error, ErrorCode, Result};
+use crate::util::time::Instant;
 
 pub(crate) use computation::compute;
 #[cfg(test)]

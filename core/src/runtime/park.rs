@@ -5,10 +5,11 @@ use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
-use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex};
 use tokio::task::unconstrained;
+
+use crate::util::time::Instant;
 
 /// A thread that waits. `std::thread::park` would panic in the destructors of static objects: they run when the main thread has
 /// lost its `std::thread::current`.
@@ -48,7 +49,7 @@ pub(super) fn park_until(until: Option<Instant>, poll: PollFn<'_>) -> bool {
             match until {
                 None => own.changed.wait(&mut woken),
                 Some(until) => {
-                    if own.changed.wait_until(&mut woken, until).timed_out() && !*woken {
+                    if own.changed.wait_until(&mut woken, until.into_std()).timed_out() && !*woken {
                         return false;
                     }
                 }

@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::{Stream, StreamExt};
 use parking_lot::{Condvar, Mutex};
@@ -11,6 +11,7 @@ use tokio::task::AbortHandle;
 
 use super::{ProcessBound, Runtime, callback};
 use crate::error::{Error, ErrorCode, Result};
+use crate::util::time::Instant;
 
 /// A registered callback. Dropping it ends the calls: none begins after that. [`wait`](Subscription::wait) also waits for a call
 /// in progress.
@@ -132,7 +133,7 @@ impl Subscription {
         let until = Instant::now().checked_add(timeout);
         while state.is_running {
             let timed_out = match until {
-                Some(until) => self.calls.returned.wait_until(&mut state, until).timed_out(),
+                Some(until) => self.calls.returned.wait_until(&mut state, until.into_std()).timed_out(),
                 None => {
                     self.calls.returned.wait(&mut state);
                     false

@@ -102,8 +102,8 @@ fn pool() -> Arc<Pool> {
 
 #[cfg(test)]
 mod tests {
+    use crate::util::time::Instant;
     use std::sync::mpsc::channel;
-    use std::time::Instant;
 
     use super::*;
     use crate::runtime::callback::check_may_wait;

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::util::random;
+
 /// Computes the pause before the next attempt. The pauses grow, with jitter. The first is short, but not zero: all clients of a
 /// server that restarts lose their connections in the same moment, and must not come back in the same moment too.
 pub(super) struct Backoff {
@@ -31,10 +33,10 @@ impl Backoff {
         let failures = self.failures;
         self.failures += 1;
         if failures == 0 {
-            return self.max.mul_f64(fastrand::f64() / 2.0);
+            return self.max.mul_f64(random::fraction() / 2.0);
         }
         let pause = (Backoff::MIN * 2u32.saturating_pow(failures.min(16) - 1)).min(self.max);
-        pause.mul_f64(0.5 + fastrand::f64())
+        pause.mul_f64(0.5 + random::fraction())
     }
 }
 

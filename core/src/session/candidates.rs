@@ -7,6 +7,7 @@ use tokio::net::lookup_host;
 use tokio::time::timeout;
 
 use super::connect_string::ConnectString;
+use crate::util::random;
 
 /// The time in which a client gets through all of its servers, if all but the last one are silent.
 const ROUND: Duration = Duration::from_millis(1800);
@@ -33,7 +34,7 @@ pub(super) async fn resolve(hosts: &ConnectString, failures: u32) -> Vec<String>
             .collect()
     });
     let mut candidates = join_all(lookups).await.concat();
-    fastrand::shuffle(&mut candidates);
+    random::shuffle(&mut candidates);
     candidates
 }
 

@@ -19,11 +19,12 @@ use super::candidates;
 use super::create_support::too_old;
 use super::ephemerals::Ephemerals;
 use super::fault::Fault;
-use super::lease::{BootInstant, Lease};
+use super::lease::Lease;
 use super::link::Link;
 use super::options::ClientOptions;
 use super::parents::find_or_create_chroot;
 use super::spawner::capture_task;
+use crate::util::time::BootInstant;
 
 /// The bounds of a session timeout that a server may grant. Our transport has the same lower bound; the upper one is the largest
 /// that the protocol can express.

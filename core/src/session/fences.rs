@@ -19,9 +19,9 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::fault::Fault;
-use super::lease::BootInstant;
 use super::link::Link;
 use super::request::Entry;
+use crate::util::time::BootInstant;
 
 /// The number of unanswered fences above which further callers wait and share the next one.
 const MAX_IN_FLIGHT: usize = 4;

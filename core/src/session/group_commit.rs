@@ -32,14 +32,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
-use tokio::time::{Duration, Instant};
 
 use super::fault::Fault;
 use super::group_write::{Grouping, Member};
 use super::link::Link;
 use super::listing::Names;
 use super::pending_create::{PendingCreate, Progress};
+use crate::util::time::Instant;
 
 /// The longest time for which a patient create is held back: some hand-overs on a fast disk, and one on a slow one. With half of it, the
 /// threads of four processes got their common lock a tenth less often.

@@ -9,7 +9,6 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join};
-use uuid::Uuid;
 
 use super::fault::{Fault, Refusal};
 use super::group_commit::{MAX_MEMBERS, Reply};
@@ -17,6 +16,7 @@ use super::link::Link;
 use super::missing_directories::without_container;
 use super::pending_create::Progress;
 use super::request::{Created, NodeMode, Write, Written};
+use crate::util::uuids;
 
 /// The largest size of one `multi`, well below the packet size that a server accepts (1 MiB).
 pub(super) const MAX_BYTES: usize = 256 * 1024;
@@ -225,7 +225,7 @@ impl ZxidProbe {
         match first.filter(|_| link.tokens.need_witness()) {
             // It follows the first create, because a client that may create that node may create the probe beside it.
             Some((index, directory)) => ZxidProbe {
-                path: format!("{directory}/_zkcoord-{}", Uuid::new_v4().simple()),
+                path: format!("{directory}/_zkcoord-{}", uuids::random().simple()),
                 behind: Some(index),
             },
             None => ZxidProbe { path: String::new(), behind: None },

@@ -18,7 +18,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::timeout;
@@ -27,6 +27,7 @@ use uuid::Uuid;
 use super::{Fault, Link, Session};
 use crate::path::ZnodePath;
 use crate::runtime::spawn;
+use crate::util::time::Instant;
 
 /// Longer than any `syncLimit`, which is 10 seconds in ZooKeeper's sample configuration.
 const MAX_AGE: Duration = Duration::from_secs(600);

@@ -55,58 +55,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 
 use super::fault::{Fault, Refusal};
+use crate::util::time::BootInstant;
 
 /// Returns whether the outcome of a write proves that a quorum has committed it: it succeeded, or the leader refused it because of
 /// the state of a node. Such a refusal is proposed, logged and committed like a write that succeeds.
 pub(super) fn proves_commit(fault: Option<&Fault>) -> bool {
     use Refusal::{BadVersion, NoNode, NodeExists, NotEmpty};
     matches!(fault, None | Some(Fault::Refused(NoNode | NodeExists | NotEmpty | BadVersion)))
-}
-
-/// A point in time on a clock that also runs while the machine sleeps.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct BootInstant {
-    nanos: u64,
-}
-
-impl BootInstant {
-    const BOOT: BootInstant = BootInstant { nanos: 0 };
-
-    pub(crate) fn now() -> BootInstant {
-        // On Linux `Instant` stops during suspend, so a laptop that wakes up would treat expired leases as valid.
-        #[cfg(target_os = "linux")]
-        const CLOCK: ClockId = ClockId::Boottime;
-        #[cfg(not(target_os = "linux"))]
-        const CLOCK: ClockId = ClockId::Monotonic;
-        let time = clock_gettime(CLOCK);
-        BootInstant { nanos: time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64 }
-    }
-
-    pub(crate) fn as_micros(self) -> i64 {
-        (self.nanos / 1000) as i64
-    }
-
-    #[cfg(test)]
-    pub(crate) fn from_micros(micros: i64) -> BootInstant {
-        BootInstant { nanos: micros as u64 * 1000 }
-    }
-
-    /// Returns the time from `self` until `later`, or zero if `later` comes before `self`.
-    pub(crate) fn until(self, later: BootInstant) -> Duration {
-        Duration::from_nanos(later.nanos.saturating_sub(self.nanos))
-    }
-}
-
-impl std::ops::Add<Duration> for BootInstant {
-    type Output = BootInstant;
-
-    fn add(self, time: Duration) -> BootInstant {
-        BootInstant { nanos: self.nanos.saturating_add(time.as_nanos() as u64) }
-    }
 }
 
 /// The lease of one session. An answer only ever extends it. A shorter session timeout shortens it.
@@ -188,8 +146,8 @@ impl LeaseState {
 
     /// Returns the earliest time at which the last message before `time` was sent, if this process ran until then.
     fn last_message_before(&self, time: BootInstant) -> BootInstant {
-        let last_ping = time.nanos.saturating_sub(self.shortest.as_nanos() as u64 / 8);
-        self.last_request.max(BootInstant { nanos: last_ping })
+        let last_ping = time.as_nanos().saturating_sub(self.shortest.as_nanos() as u64 / 8);
+        self.last_request.max(BootInstant::from_nanos(last_ping))
     }
 
     /// Notes that this process runs, which it does every T/16 unless it is paused. Shorter pauses are left to the reserve.
@@ -224,7 +182,7 @@ impl Lease {
         state.silences.clear();
         if session_timeout < state.shortest {
             state.shortest = session_timeout;
-            self.end.fetch_min(state.end_from(sent).nanos, Ordering::AcqRel);
+            self.end.fetch_min(state.end_from(sent).as_nanos(), Ordering::AcqRel);
             self.shortened.notify_one();
         }
     }
@@ -238,7 +196,7 @@ impl Lease {
     pub(crate) fn extend(&self, sent: BootInstant) {
         let mut state = self.state.lock();
         state.sent = state.sent.max(sent);
-        self.end.fetch_max(state.end_from(sent).nanos, Ordering::AcqRel);
+        self.end.fetch_max(state.end_from(sent).as_nanos(), Ordering::AcqRel);
     }
 
     /// Notes that this process runs. To be called every T/16 while there is a connection, so that a pause shows.
@@ -282,7 +240,7 @@ impl Lease {
 
     /// Returns the time at which the lease ends unless it is extended.
     pub(crate) fn end(&self) -> BootInstant {
-        BootInstant { nanos: self.end.load(Ordering::Acquire) }
+        BootInstant::from_nanos(self.end.load(Ordering::Acquire))
     }
 
     /// Returns the time left until the lease ends.
@@ -323,7 +281,7 @@ mod tests {
         let sent = BootInstant::now();
         let lease = extended(T, sent);
         assert_eq!(end_of(&lease, sent), Duration::from_secs(5));
-        lease.extend(BootInstant { nanos: sent.nanos - 1 });
+        lease.extend(BootInstant::from_nanos(sent.as_nanos() - 1));
         assert_eq!(end_of(&lease, sent), Duration::from_secs(5));
         lease.extend(sent + Duration::from_secs(1));
         assert_eq!(end_of(&lease, sent), Duration::from_secs(6));
@@ -407,7 +365,7 @@ mod tests {
 
     #[test]
     fn an_expired_lease_is_invalid_and_has_no_time_left() {
-        let long_ago = BootInstant { nanos: 0 };
+        let long_ago = BootInstant::from_nanos(0);
         let lease = extended(Duration::from_millis(1), long_ago);
         assert!(!lease.is_valid());
         assert_eq!(lease.remaining(), Duration::ZERO);

@@ -20,8 +20,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::{BootInstant, Fault, Link, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent, hexadecimal};
+use super::{Fault, Link, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent, hexadecimal};
 use crate::runtime::{Runtime, restarted, spawn};
+use crate::util::time::BootInstant;
 
 /// The data that another client writes into a lock's node to ask for the lock. The first is written by Curator's `Revoker`,
 /// the second by the recipe in ZooKeeper's manual.

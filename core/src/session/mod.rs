@@ -81,7 +81,7 @@ pub(crate) use fault::{Fault, Refusal};
 pub(crate) use fences::Fence;
 pub(crate) use followed::Followed;
 pub(crate) use group_write::Grouping;
-pub(crate) use lease::{BootInstant, Lease};
+pub(crate) use lease::Lease;
 pub(crate) use lease_keeper::{LeaseKeeper, REVOCATIONS, Tenant, watch_over};
 pub(crate) use link::Link;
 pub(crate) use listing::{Look, Names};

@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::{BootInstant, Link, NodeMode, Write, Written};
+use super::{Link, NodeMode, Write, Written};
+use crate::util::time::BootInstant;
 
 /// Returns writes that create, write and delete a node. In one transaction no client sees the node, and the answer tells the
 /// leader's time.

@@ -2,7 +2,7 @@
 
 use std::future::pending;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -17,6 +17,7 @@ use super::spawner::OwnedTask;
 use super::{LinkState, Session, hexadecimal};
 use crate::error::{Error, ErrorCode, Result, shown};
 use crate::runtime::{restarted, spawn};
+use crate::util::time::Instant;
 
 /// The time that a close waits for a connection, if there is none, and then until the close request is sent.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -167,7 +168,7 @@ impl Supervisor {
         loop {
             let since = disconnected.wait_for(Option::is_some).await.ok().and_then(|since| *since);
             let Some(since) = since else { return pending().await };
-            if timeout_at((since + time).into(), disconnected.wait_for(Option::is_none)).await.is_err() {
+            if timeout_at(since + time, disconnected.wait_for(Option::is_none)).await.is_err() {
                 return;
             }
         }

@@ -1,6 +1,8 @@
 //! Small tools that know nothing of ZooKeeper.
 
 pub(crate) mod join;
+pub(crate) mod random;
 pub(crate) mod sort;
+pub(crate) mod time;
 pub(crate) mod uuids;
 pub(crate) mod weak_map;

@@ -1,8 +1,13 @@
-//! The uuids in the names of a client's nodes.
+//! The uuids in the names of nodes.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use uuid::Uuid;
+
+/// Returns a uuid from the system's random numbers. The thread's generator would repeat them in a child of fork().
+pub(crate) fn random() -> Uuid {
+    Uuid::new_v4()
+}
 
 /// A source of uuids: the first is random, and the others count up from it. So there is no system call for each, and yet
 /// none is repeated, not in a child of fork() either, where the client cannot be used.
@@ -16,7 +21,7 @@ pub(crate) struct Uuids {
 
 impl Default for Uuids {
     fn default() -> Uuids {
-        Uuids { first: Uuid::new_v4().as_u128(), given: AtomicU64::new(0) }
+        Uuids { first: random().as_u128(), given: AtomicU64::new(0) }
     }
 }
 
@@ -35,7 +40,7 @@ mod tests {
 
     #[test]
     fn uuids_are_not_repeated() {
-        for first in [0, 1, u64::MAX.into(), u128::MAX, Uuid::new_v4().as_u128()] {
+        for first in [0, 1, u64::MAX.into(), u128::MAX, random().as_u128()] {
             let uuids = Uuids { first, given: AtomicU64::new(0) };
             let given: HashSet<_> = (0..1000).map(|_| uuids.next()).collect();
             assert_eq!(given.len(), 1000);

@@ -2,7 +2,7 @@
 
 use std::future;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
@@ -15,6 +15,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::op::Answer;
 use crate::path::ZnodePath;
 use crate::runtime::{Task, restarted};
+use crate::util::time::Instant;
 
 /// The time after which a failed write is tried again.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -232,7 +233,7 @@ impl Adder {
                 Next::WaitUntil(due) => {
                     let due = async {
                         match due {
-                            Some(due) => tokio::time::sleep_until(due.into()).await,
+                            Some(due) => tokio::time::sleep_until(due).await,
                             None => future::pending().await,
                         }
                     };

@@ -23,7 +23,8 @@ use crate::counters::counter::CounterFormat;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::KEEP;
 use crate::op::{Op, Retry};
-use crate::session::{BootInstant, Fault, NodeMode, Refusal, Write};
+use crate::session::{Fault, NodeMode, Refusal, Write};
+use crate::util::time::BootInstant;
 
 impl StripedCounter {
     /// Returns the [`sum`](StripedCounter::sum) and subtracts it, so that the next sum starts at 0. Each add that was flushed is in the

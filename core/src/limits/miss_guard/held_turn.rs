@@ -1,7 +1,7 @@
 //! A turn to load a key that has not ended: steps 5 and 6.
 
 use std::sync::atomic::AtomicBool;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::key::{Key, LastRead, NodeVersion};
 use super::local_lookups::{Loaded, LocalLock, LocalLookup, SharedValue};
@@ -11,7 +11,8 @@ use super::{MissGuardState, Rules};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::guard::Guard;
 use crate::op::{Deadline, Op, Retry};
-use crate::session::{BootInstant, Fault, Link, Moment, Refusal, Write, Written};
+use crate::session::{Fault, Link, Moment, Refusal, Write, Written};
+use crate::util::time::{BootInstant, Instant};
 
 /// The time for which a record is kept longer than needed: its life is measured on this machine's clock, and its hold on the
 /// leader's.

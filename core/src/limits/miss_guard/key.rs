@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join;
 use sha2::{Digest, Sha256};
@@ -18,7 +18,8 @@ use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::Moment;
 use crate::session::parents::{ParentsError, make_parents};
-use crate::session::{BootInstant, Fault, Link, MultiFault, NodeMode, Refusal, Write, time_probe};
+use crate::session::{Fault, Link, MultiFault, NodeMode, Refusal, Write, time_probe};
+use crate::util::time::{BootInstant, Instant};
 
 /// The number of bytes of a key's SHA-256 in the name of its node.
 const NAME_BYTES: usize = 16;

@@ -5,13 +5,13 @@ use std::any::Any;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
 
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch};
 
 use super::key::{LastRead, NodeVersion};
 use crate::error::{Error, ErrorCode, Result};
+use crate::util::time::Instant;
 
 /// The keys that tasks of one client look up now, by their nodes.
 #[derive(Debug, Default)]

@@ -4,7 +4,6 @@
 //! processes may load the key at the same time.
 
 use std::future::Future;
-use std::time::Instant;
 
 use super::held_turn::{HeldTurn, Load};
 use super::key::{Key, LastRead, NodeVersion};
@@ -17,6 +16,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::limits::on_unreachable::{OnUnreachable, unreachable};
 use crate::op::Deadline;
 use crate::session::Moment;
+use crate::util::time::Instant;
 
 /// Returns the answer of `search`, or the one that the options choose if no server can be reached.
 pub(super) async fn search_or_choose(

@@ -1,7 +1,6 @@
 //! The lookup of a key: steps 1 to 4.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use futures_util::future::join;
 use tokio::sync::Notify;
@@ -20,6 +19,7 @@ use crate::locks::queue::LockAttempt;
 use crate::locks::queue::node_name::{Kind, Scheme};
 use crate::op::{Deadline, Retry};
 use crate::session::{Fault, Refusal};
+use crate::util::time::Instant;
 
 /// One caller's lookup. Dropping it leaves the queue, in the background.
 pub(super) struct Search {

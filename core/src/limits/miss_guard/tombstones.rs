@@ -12,7 +12,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -22,6 +22,7 @@ use crate::path::ZnodePath;
 use crate::runtime::{Task, restarted};
 use crate::session::{NodeMode, Session, Write};
 use crate::util::join::join_all;
+use crate::util::time::Instant;
 
 /// The maximum number of bytes of the tombstones' paths in a session. If the session has little room, they get a quarter of it.
 /// The rest is for locks.

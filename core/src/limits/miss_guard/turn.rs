@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
@@ -11,6 +11,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Answer, Deadline, Op, spawned};
 use crate::runtime::ProcessBound;
+use crate::util::time::Instant;
 
 /// The longest time for which a [`report`](LoadTurn::report) delays a value that was loaded.
 const REPORT_LIMIT: Duration = Duration::from_secs(1);

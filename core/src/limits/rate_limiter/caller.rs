@@ -1,12 +1,13 @@
 //! The callers that ask for permits, and their answers.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::sync::oneshot;
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::stats::Recorder;
+use crate::util::time::Instant;
 
 /// The receiver of an answer.
 #[derive(Debug)]

@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use super::limit::{Limit, LimitChange, MAX_SLOT_LENGTH};
 use super::request::micros;
-use crate::session::{BootInstant, Moment};
+use crate::session::Moment;
+use crate::util::time::BootInstant;
 
 /// The time for which a client may use its permits without another look at the node.
 pub(super) const KNOWN_FOR: Duration = Duration::from_secs(3);

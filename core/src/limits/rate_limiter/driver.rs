@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -20,7 +20,7 @@ use crate::ledger::Ledger;
 use crate::op::{Answer, Deadline};
 use crate::path::ZnodePath;
 use crate::runtime::guarded;
-use crate::session::BootInstant;
+use crate::util::time::{BootInstant, Instant};
 
 /// The longest time after which the driver notices that all waiters have gone, and the client with them.
 const MAX_SLEEP: Duration = Duration::from_secs(1);

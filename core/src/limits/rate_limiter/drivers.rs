@@ -12,7 +12,7 @@ use super::node::LimiterNode;
 use crate::context::{Context, PerClient};
 use crate::ledger::{Ledgers, when_idle};
 use crate::path::ZnodePath;
-use crate::session::BootInstant;
+use crate::util::time::BootInstant;
 
 type ByPath = HashMap<ZnodePath, Arc<Driver>>;
 

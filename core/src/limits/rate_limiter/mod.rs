@@ -40,7 +40,7 @@ mod scheduler;
 mod window;
 
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::sync::oneshot;
@@ -52,6 +52,7 @@ use crate::locks::acquire::try_once;
 use crate::op::{Answer, Deadline, Op, answered, spawned};
 use crate::path::ZnodePath;
 use crate::stats::{Recorder, WaitStats};
+use crate::util::time::Instant;
 
 use caller::{Caller, timed_out};
 pub use decision::Decision;

@@ -1,7 +1,7 @@
 //! The bytes of a limiter's node, and what a client's request changes in it.
 
 use std::borrow::Cow;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::sync::oneshot;
 
@@ -14,6 +14,7 @@ use crate::error::{Result, shown};
 use crate::format::{Format, Spelling};
 use crate::ledger::Model;
 use crate::session::Moment;
+use crate::util::time::Instant;
 
 /// Version 1 has two layouts, because two releases wrote this number: see [`with_offer`]. The later one is written, under the same
 /// number, because clients of that release refuse every other text and may share the node.

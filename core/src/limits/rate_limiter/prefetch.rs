@@ -17,7 +17,9 @@
 //! Where many clients compete, each writes too rarely for an estimate. So a caller that comes back as soon as permits were granted is
 //! taken to be in a loop, unless permits were lost lately. `reservations.rs` reserves the client's share for it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use crate::util::time::Instant;
 
 /// The number of permits asked for, within the length of a slot, for which one permit is prefetched.
 const ASKED_PER_PREFETCHED: f64 = 8.0;

@@ -1,10 +1,11 @@
 //! The requests of clients to the node of a limiter: the permits that they ask for, and their use of earlier ones.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::configuration::Offer;
 use super::reservations::Reservations;
 use crate::session::Moment;
+use crate::util::time::Instant;
 
 /// The longest delay of an answer that slots allow for. A longer one is an outage.
 const MAX_DELAY: Duration = Duration::from_millis(250);

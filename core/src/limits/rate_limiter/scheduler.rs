@@ -12,7 +12,7 @@ mod asking;
 mod known;
 
 use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::caller::{Caller, Verdict};
 use super::configuration::Offer;
@@ -23,6 +23,8 @@ use super::request::{Request, Reservation, Slot, WaitLimit, micros};
 use super::reservations::Reservations;
 use crate::error::{Error, ErrorCode, Result};
 use crate::session::Moment;
+use crate::util::random;
+use crate::util::time::Instant;
 
 /// The time for which the last known state of the node is taken to show that nothing is free. It does so until another client
 /// returns permits or changes the limit, or the node is deleted.
@@ -231,7 +233,7 @@ impl Scheduler {
                 slots.into_iter().for_each(|slot| self.permit_cache.insert(slot));
                 self.refuse(|waiter| refused.binary_search(&waiter.ticket).is_ok(), &mut verdicts);
                 let horizon = horizon(&self.limit);
-                self.lookahead = fastrand::i64(horizon / 2..=horizon);
+                self.lookahead = random::within(horizon / 2..=horizon);
                 let needed = Slot::shortest(instant.saturating_duration_since(decided));
                 self.slot_length = (self.slot_length * 31 / 32).max(self.limit.slot_length()).max(needed);
             }

@@ -10,7 +10,7 @@
 //! An idle lock does not keep its client: once everything made from the client has been dropped, its session is closed.
 
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join;
 
@@ -22,6 +22,7 @@ use crate::locks::queue::node_name::ContenderName;
 use crate::op::Deadline;
 use crate::runtime::guarded;
 use crate::session::{Loss, REVOCATIONS, Tenant, WatchEvent};
+use crate::util::time::Instant;
 
 /// The part of a local queue's state that is about lingering. Each node has its own.
 #[derive(Default)]

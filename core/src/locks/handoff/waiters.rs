@@ -3,7 +3,6 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::{self, Poll, ready};
-use std::time::Instant;
 
 use tokio::sync::oneshot;
 
@@ -13,6 +12,7 @@ use crate::locks::held::hold::HandoffOptions;
 use crate::locks::owner::role::Requester;
 use crate::op::{Answer, CallOptions, OneAcquire};
 use crate::stats::Meters;
+use crate::util::time::Instant;
 
 /// A pending acquire in a local queue.
 pub(crate) struct Waiter {

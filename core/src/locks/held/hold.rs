@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::fmt;
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::task::AbortHandle;
@@ -15,6 +15,7 @@ use crate::runtime::urgent::dispatch_at_once;
 use crate::runtime::{Runtime, callback};
 use crate::session::{Loss, Tenant};
 use crate::stats::Meters;
+use crate::util::time::Instant;
 
 pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
 

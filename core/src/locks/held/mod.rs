@@ -14,7 +14,7 @@ pub(crate) mod hold;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -22,6 +22,7 @@ use tokio::sync::Notify;
 use crate::error::Result;
 use crate::locks::succession::OwnPosition;
 use crate::session::{Loss, LossHandlers, Session, Tenant};
+use crate::util::time::Instant;
 
 use hold::Hold;
 

@@ -1,6 +1,6 @@
 //! Tests of the node's state: what it reserves, and that no window ever has too many permits.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::*;
 use crate::error::ErrorCode;
@@ -8,7 +8,7 @@ use crate::ledger::Model;
 use crate::limits::rate_limiter::limit::LimitChange;
 use crate::limits::rate_limiter::node::LimiterNode;
 use crate::limits::rate_limiter::request::{Demand, WaitLimit};
-use crate::session::BootInstant;
+use crate::util::time::{BootInstant, Instant};
 
 const SECOND: i64 = 1_000_000;
 

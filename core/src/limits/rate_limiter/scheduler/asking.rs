@@ -1,10 +1,11 @@
 //! The next request to the server, on behalf of the waiters and of callers still to come.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::{KNOWN_STATE_VALIDITY, Now, Scheduler, Waiter, horizon};
 use crate::limits::rate_limiter::caller::{Caller, Verdict};
 use crate::limits::rate_limiter::request::{Demand, Request, WaitLimit, micros};
+use crate::util::time::Instant;
 
 /// The number of demands that go into one write at most.
 const MAX_DEMANDS: usize = 4096;

@@ -1,7 +1,7 @@
 //! The knowledge that a client has of the node, with its consequences for permits and callers.
 
 use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::{KNOWN_STATE_VALIDITY, Now, Scheduler, Waiter, new_prefetch};
 use crate::limits::rate_limiter::caller::{Caller, Verdict};
@@ -11,6 +11,7 @@ use crate::limits::rate_limiter::permit_cache::PermitCache;
 use crate::limits::rate_limiter::request::{Request, Usage, micros};
 use crate::limits::rate_limiter::reservations::Reservations;
 use crate::session::Moment;
+use crate::util::time::Instant;
 
 impl Scheduler {
     /// Takes in the state of the node as it was at `decided`.

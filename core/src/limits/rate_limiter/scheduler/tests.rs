@@ -6,7 +6,7 @@ use super::*;
 use crate::error::Error;
 use crate::ledger::Model;
 use crate::limits::rate_limiter::node::LimiterNode;
-use crate::session::BootInstant;
+use crate::util::time::BootInstant;
 
 const MS: i64 = 1000;
 const START: i64 = 1_700_000_000_000 * MS;

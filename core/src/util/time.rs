@@ -1,0 +1,59 @@
+//! The two clocks of the core. Nothing else in it asks the system for the time.
+//!
+//! [`Instant`] is tokio's, so it follows tokio's timers if a test pauses them. Otherwise it is the standard library's, and needs no
+//! runtime: any thread may read it, also in a child of fork().
+
+use std::time::Duration;
+
+use rustix::time::{ClockId, clock_gettime};
+pub(crate) use tokio::time::Instant;
+
+/// A point in time on a clock that also runs while the machine sleeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BootInstant {
+    nanos: u64,
+}
+
+impl BootInstant {
+    pub(crate) const BOOT: BootInstant = BootInstant { nanos: 0 };
+
+    pub(crate) fn now() -> BootInstant {
+        // On Linux `Instant` stops during suspend, so a laptop that wakes up would treat expired leases as valid.
+        #[cfg(target_os = "linux")]
+        const CLOCK: ClockId = ClockId::Boottime;
+        #[cfg(not(target_os = "linux"))]
+        const CLOCK: ClockId = ClockId::Monotonic;
+        let time = clock_gettime(CLOCK);
+        BootInstant { nanos: time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64 }
+    }
+
+    pub(crate) fn from_nanos(nanos: u64) -> BootInstant {
+        BootInstant { nanos }
+    }
+
+    pub(crate) fn as_nanos(self) -> u64 {
+        self.nanos
+    }
+
+    pub(crate) fn as_micros(self) -> i64 {
+        (self.nanos / 1000) as i64
+    }
+
+    #[cfg(test)]
+    pub(crate) fn from_micros(micros: i64) -> BootInstant {
+        BootInstant { nanos: micros as u64 * 1000 }
+    }
+
+    /// Returns the time from `self` until `later`, or zero if `later` comes before `self`.
+    pub(crate) fn until(self, later: BootInstant) -> Duration {
+        Duration::from_nanos(later.nanos.saturating_sub(self.nanos))
+    }
+}
+
+impl std::ops::Add<Duration> for BootInstant {
+    type Output = BootInstant;
+
+    fn add(self, time: Duration) -> BootInstant {
+        BootInstant { nanos: self.nanos.saturating_add(time.as_nanos() as u64) }
+    }
+}
