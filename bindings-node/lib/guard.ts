@@ -104,7 +104,7 @@ export class Guard {
 
   /**
    * The time in milliseconds for which the lock is certainly held if no server answers from now on; `0` if it is not held any
-   * more. Costs no round trip. While servers answer, it stays above 3/8 of the session timeout.
+   * more. Costs no round trip. While servers commit writes promptly, it stays above 3/8 of the session timeout.
    *
    * @example
    * ```ts

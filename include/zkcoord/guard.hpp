@@ -63,7 +63,8 @@ public:
 
     /**
      * Returns how much longer the lock is held for certain if no server answers from now on; zero if it is not held any
-     * more. Costs no round trip. While servers answer, it stays between 3/8 and 5/8 of the session timeout.
+     * more. Costs no round trip. While servers commit writes promptly, it stays between 3/8 and 5/8 of the session
+     * timeout.
      */
     std::chrono::milliseconds lease_remaining() const noexcept {
         return std::chrono::milliseconds(zkcoord_guard_lease_remaining(capi()));

@@ -103,8 +103,8 @@ exported! {
 /// Returns for how many more milliseconds the lock is certainly held if no server answers from now on; 0 if it is no
 /// longer held, for NULL and in a child of fork(). Sends no request.
 ///
-/// While servers answer, it stays between 3/8 and 5/8 of the session timeout. When it reaches 0, the lock is lost. The
-/// deletion of the lock's node by someone else is not announced in this way.
+/// While servers commit writes promptly, it stays between 3/8 and 5/8 of the session timeout. When it reaches 0, the
+/// lock is lost. The deletion of the lock's node by someone else is not announced in this way.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_guard_lease_remaining(guard: Option<&zkcoord_guard>) -> i64 {
     let remaining = |guard: &zkcoord_guard| guard.guard.lease_remaining().map_or(0, milliseconds);

@@ -220,9 +220,9 @@ impl Guard {
     /// Returns how much longer the lock is certainly held if no server answers from now on; zero if it is not held any more.
     /// Costs no round trip.
     ///
-    /// While servers answer, it stays above 3/8 of the session timeout and never exceeds 5/8. When it reaches zero, the lock is
-    /// lost. It thus announces a loss, and says how much time is left to stop the protected work. If another program deletes the
-    /// lock's node, the lock is lost without such a warning.
+    /// It never exceeds 5/8 of the session timeout, and stays above 3/8 while servers commit writes promptly. When it reaches
+    /// zero, the lock is lost. It thus announces a loss, and says how much time is left to stop the protected work. If another
+    /// program deletes the lock's node, the lock is lost without such a warning.
     ///
     /// # Errors
     /// `FORKED` in a child of fork().
