@@ -1,6 +1,7 @@
 """The fixtures and helpers of all tests: one real server, and a separate chroot for every test."""
 
 import contextlib
+import gc
 import itertools
 import os
 import subprocess
@@ -17,23 +18,37 @@ import zkcoord
 
 sys.path.insert(0, str(Path(__file__).parents[2] / "tests/kit/python"))
 
-from zkcoord_testkit import Kit, Observer, ZooKeeper
+from zkcoord_testkit import Kit, Observer, Proxy, ZooKeeper
 
-# Long enough for the kit's ticks of 250 ms, and short enough to wait for its end.
-SESSION_TIMEOUT = 2.0
+# Whether tests take their long forms: all cases, more rounds, random seeds.
+FULL = os.environ.get("ZKCOORD_FULL") == "1"
+# So long that no stall of a loaded machine loses a lock.
+SESSION_TIMEOUT = 20.0
+# For the tests that wait for the end of a lease or of a session.
+SHORT_SESSION_TIMEOUT = 4.0
 # Longer than any operation of the tests takes, and short enough to notice a hang.
-TIMEOUT = 20.0
+TIMEOUT = 30.0
+# The seconds by which a loaded machine may miss a deadline.
+LATENESS = 5.0
+
+# Tests start hundreds of interpreters. Each takes three times as long if it has to compile the package.
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 
 _numbers = itertools.count()
 
 
+def pytest_collection_finish() -> None:
+    """Keeps the many objects of pytest out of the garbage collections that tests ask for."""
+    gc.freeze()
+
+
 def eventually(condition: Callable[[], bool], timeout: float = TIMEOUT) -> bool:
     """Returns whether the condition becomes true within the timeout in seconds."""
-    deadline = time.monotonic() + timeout
+    deadline, pause = time.monotonic() + timeout, 0.005
     while not condition():
         if time.monotonic() > deadline:
             return False
-        time.sleep(0.01)
+        time.sleep(pause := min(1.3 * pause, 0.1))
     return True
 
 
@@ -49,8 +64,8 @@ class Sandbox:
         self._clients: list[zkcoord.Client] = []
         self._processes: list[subprocess.Popen[Any]] = []
 
-    def client(self) -> zkcoord.Client:
-        client = zkcoord.connect(self.hosts, session_timeout=SESSION_TIMEOUT)
+    def client(self, session_timeout: float = SESSION_TIMEOUT) -> zkcoord.Client:
+        client = zkcoord.connect(self.hosts, session_timeout=session_timeout)
         self._clients.append(client)
         return client
 
@@ -59,6 +74,11 @@ class Sandbox:
 
     def await_children(self, path: str, count: int) -> None:
         assert eventually(lambda: len(self.children(path)) == count), self.children(path)
+
+    def expire_holder(self, path: str) -> None:
+        """Ends the session that holds a lock, so that a test need not wait for its timeout."""
+        nodes = [self.observer.exists(f"{self.root}{path}/{name}") for name in self.children(path)]
+        self.zookeeper.expire(min(filter(None, nodes), key=lambda node: node.czxid).ephemeral_owner)
 
     def run_python(self, program: str) -> subprocess.Popen[str]:
         """Starts a Python program, in which ``hosts`` is the connect string."""
@@ -95,6 +115,21 @@ class Sandbox:
             client.close()
 
 
+class Proxied(Sandbox):
+    """A sandbox whose clients reach the server through a proxy, with which the test makes outages."""
+
+    def __init__(self, zookeeper: ZooKeeper, proxy: Proxy) -> None:
+        super().__init__(zookeeper)
+        self.proxy = proxy
+        self.hosts = proxy.address + self.root
+
+    def close(self) -> None:
+        # A client without a server takes seconds to close.
+        for fault in (self.proxy.refuse, self.proxy.stall, self.proxy.hold_replies):
+            fault(False)
+        super().close()
+
+
 class Database:
     """A database in memory for miss guards, which records the keys that were looked up."""
 
@@ -123,6 +158,13 @@ class Background(threading.Thread):
         except BaseException as error:
             self._error = error
 
+    def await_waiting(self, client: zkcoord.Client) -> None:
+        """Returns when the thread waits in a call of the client, also one that servers know nothing of."""
+        stat = Path(f"/proc/self/task/{self.native_id}/stat")
+        assert eventually(lambda: stat.read_text().rpartition(")")[2].split()[0] == "S")
+        # The client begins its calls in order.
+        client.counter("/later").get()
+
     def finish(self) -> object:
         self.join(TIMEOUT)
         assert not self.is_alive(), "the thread is still running"
@@ -143,6 +185,13 @@ def zookeeper(kit: Kit) -> Iterator[ZooKeeper]:
         yield zookeeper
 
 
+@pytest.fixture(scope="session")
+def secure(kit: Kit) -> Iterator[ZooKeeper]:
+    """A server with a port for TLS."""
+    with kit.zookeeper(tls=True) as zookeeper:
+        yield zookeeper
+
+
 @pytest.fixture
 def sandbox(zookeeper: ZooKeeper) -> Iterator[Sandbox]:
     sandbox = Sandbox(zookeeper)
@@ -156,10 +205,9 @@ def client(sandbox: Sandbox) -> zkcoord.Client:
 
 
 @pytest.fixture
-def own_server(kit: Kit) -> Iterator[Sandbox]:
-    """A sandbox on a separate server, which the test may pause or stop."""
-    with kit.zookeeper() as zookeeper:
-        sandbox = Sandbox(zookeeper)
+def proxied(kit: Kit, zookeeper: ZooKeeper) -> Iterator[Proxied]:
+    with kit.proxy(zookeeper.hosts) as proxy:
+        sandbox = Proxied(zookeeper, proxy)
         yield sandbox
         sandbox.close()
 

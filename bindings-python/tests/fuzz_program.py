@@ -1,6 +1,6 @@
 """Calls everything that the package has with arguments that nobody should give. Started by test_fuzz.py.
 
-    python fuzz_program.py HOSTS SECONDS
+    python fuzz_program.py HOSTS SEED ROUNDS
 
 Every call must return, or raise an error of zkcoord that is not a bug, within a time. It prints each call before it is
 made, so that the last line names the one that ended the process.
@@ -10,10 +10,7 @@ import asyncio
 import enum
 import faulthandler
 import inspect
-import itertools
-import random
 import sys
-import time
 import warnings
 from collections.abc import Callable
 from decimal import Decimal
@@ -140,13 +137,16 @@ async def call(name: str, function: Callable[..., Any], arguments: dict[str, Any
     repr(result)
 
 
-def main(hosts: str, seconds: float) -> None:
-    """Makes such calls for as many seconds."""
+def main(hosts: str, seeds: range) -> None:
+    """Makes a hundred such calls for each seed."""
     # Objects that are thrown away warn, and so do coroutines of calls that were refused.
     warnings.simplefilter("ignore")
-    end = time.monotonic() + seconds
     with asyncio.Runner() as runner:
         targets = [each for module in (zkcoord, aio) for each in runner.run(functions(module, hosts))]
+
+        # A text only extends the chroot, because it might be the name of somebody's host.
+        servers = ANYTHING.map(lambda value: f"{hosts}/{value}" if isinstance(value, str) else value)
+        strategies = {"hosts": servers}
 
         @hypothesis.settings(
             max_examples=100, deadline=None, database=None, suppress_health_check=list(hypothesis.HealthCheck)
@@ -155,7 +155,9 @@ def main(hosts: str, seconds: float) -> None:
         def fuzz(data: st.DataObject) -> None:
             name, function = data.draw(st.sampled_from(targets), "function")
             arguments = {
-                one.name: data.draw(TIMEOUTS if "timeout" in one.name else ANYTHING, one.name)
+                one.name: data.draw(
+                    strategies.get(one.name, TIMEOUTS if "timeout" in one.name else ANYTHING), one.name
+                )
                 for one in inspect.signature(function).parameters.values()
                 if one.default is one.empty or data.draw(st.booleans(), f"with {one.name}")
             }
@@ -163,11 +165,10 @@ def main(hosts: str, seconds: float) -> None:
                 arguments.setdefault(limit, 0.01)
             runner.run(call(name, function, arguments))
 
-        for seed in itertools.count(random.randrange(2**32)):
-            if time.monotonic() > end:
-                break
+        for seed in seeds:
             hypothesis.seed(seed)(fuzz)()
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], float(sys.argv[2]))
+    seed, rounds = map(int, sys.argv[2:])
+    main(sys.argv[1], range(seed, seed + rounds))

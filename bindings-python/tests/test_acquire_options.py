@@ -6,9 +6,8 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Background, Sandbox, eventually
+from conftest import TIMEOUT, Background, Proxied, Sandbox, eventually
 from zkcoord import Client, aio
-from zkcoord_testkit import Kit
 
 LOCKS: dict[str, Callable[[Any], Any]] = {
     "mutex": lambda client: client.mutex("/lock"),
@@ -26,15 +25,17 @@ def test_options_bound_the_hold_and_the_queue_and_tell_the_position(
 ) -> None:
     lock, waiting, third = make(client), make(sandbox.client()), make(sandbox.client())
     positions: list[int] = []
-    hanging = lock.acquire(max_hold=0.5)
+    holder = lock.acquire()
     # A caller of a semaphore leaves the gate soon after it has got its permits, and counts as a waiter until then.
     sandbox.await_children("/lock/locks", 0)
-    waiter = Background(lambda: waiting.acquire(on_queued=positions.append))
+    waiter = Background(lambda: waiting.acquire(on_queued=positions.append).release())
     assert eventually(lambda: positions == [1])
     with pytest.raises(zkcoord.AcquireTimeout, match="at most 0 may"):
         third.acquire(max_waiters=0)
-    guard: Any = waiter.finish()
-    with guard:
+    holder.release()
+    waiter.finish()
+    hanging = lock.acquire(max_hold=0.05)
+    with waiting.acquire(timeout=TIMEOUT) as guard:
         assert hanging.lost.is_set()
         assert guard.token > hanging.token
 
@@ -123,20 +124,21 @@ def test_functions_and_options_that_do_not_fit_are_refused(client: Client) -> No
             client.mutex("/lock").acquire(**options)
 
 
-def test_threads_that_take_turns_without_options_send_few_requests(kit: Kit, sandbox: Sandbox) -> None:
-    server = sandbox.zookeeper.host(0)
-    with kit.proxy(server) as proxy, zkcoord.connect(sandbox.hosts.replace(server, proxy.address)) as client:
-        mutex = client.mutex("/lock")
+def test_threads_that_wait_without_options_do_not_ask_for_their_position(proxied: Proxied) -> None:
+    mutex = proxied.client().mutex("/lock")
 
-        def take_turns() -> None:
-            for _ in range(10):
-                mutex.acquire().release()
+    def reads(**options: Any) -> int:
+        """Returns how often the queue is read while eight threads take a turn each."""
+        threads = []
+        with mutex:
+            proxied.proxy.clear_frames()
+            for number in range(8):
+                threads.append(Background(lambda: mutex.acquire(**options).release()))
+                proxied.await_children("/lock", number + 2)
+        for thread in threads:
+            thread.finish()
+        return sum(
+            frame.direction == "request" and frame.op == "get_children" for frame in proxied.proxy.frames()
+        )
 
-        def cost_of_a_turn() -> float:
-            proxy.clear_frames()
-            for thread in [Background(take_turns) for _ in range(8)]:
-                thread.finish()
-            return sum(frame.direction == "request" for frame in proxy.frames()) / 80
-
-        # A waiter that needs its position sends more than four. On a busy machine, once is enough.
-        assert eventually(lambda: cost_of_a_turn() < 3), cost_of_a_turn()
+    assert reads() < reads(on_queued=id)

@@ -4,15 +4,15 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Background, Sandbox, eventually
+from conftest import LATENESS, TIMEOUT, Background, Proxied, Sandbox, eventually
 from zkcoord import Client
 from zkcoord_testkit import Kit
 
 
 def test_a_client_has_a_session_and_a_state(sandbox: Sandbox) -> None:
-    with zkcoord.connect(sandbox.hosts, session_timeout=2) as client:
+    with zkcoord.connect(sandbox.hosts, session_timeout=12) as client:
         assert client.session_id != 0
-        assert client.session_timeout == 2
+        assert client.session_timeout == 12
         assert str(client.state) == "connected"
         assert repr(client) == f"<zkcoord.Client {sandbox.hosts} session={client.session_id:#x} connected>"
     assert client.state == "closed"
@@ -107,17 +107,17 @@ def test_a_client_may_be_closed_again_after_a_failed_close(kit: Kit, sandbox: Sa
             assert client.state == "closed"
 
 
-def test_on_state_is_called_until_unsubscribed(own_server: Sandbox) -> None:
-    client = own_server.client()
+def test_on_state_is_called_until_unsubscribed(proxied: Proxied) -> None:
+    client = proxied.client()
     states: list[str] = []
     ended: list[str] = []
     client.on_state(states.append)
     unsubscribe = client.on_state(ended.append)
     unsubscribe()
     unsubscribe()
-    own_server.zookeeper.kill(0)
+    proxied.proxy.refuse()
     assert eventually(lambda: states == ["suspended"]), states
-    own_server.zookeeper.start_node(0)
+    proxied.proxy.refuse(False)
     assert eventually(lambda: states[-1] == "connected"), states
     client.close()
     assert eventually(lambda: states[-1] == "closed"), states
@@ -128,7 +128,7 @@ def test_access_names_what_is_refused(sandbox: Sandbox, client: Client) -> None:
     assert client.access("/a/b") == zkcoord.Access("/", {}, 0)
     with zkcoord.connect(sandbox.hosts, auth=("digest", "a:b"), acl="read") as owner:
         owner.mutex("/a/b").acquire().release()
-    found = client.access("/a/b", timeout=5)
+    found = client.access("/a/b", timeout=20)
     assert found.nearest == "/a/b"
     assert found.next_number == 1
     assert set(found.refusals) == {"create", "delete", "container"}
@@ -148,13 +148,13 @@ def test_connecting_without_a_server_raises_connection_lost() -> None:
     started = time.monotonic()
     with pytest.raises(zkcoord.ConnectionLost) as caught:
         zkcoord.connect("127.0.0.1:1", connect_timeout=0.3)
-    assert 0.3 <= time.monotonic() - started < 2
+    assert 0.3 <= time.monotonic() - started < 0.3 + LATENESS
     assert isinstance(caught.value, ConnectionError)
 
 
-def test_try_acquire_fails_at_once_without_a_connection(own_server: Sandbox) -> None:
-    client = own_server.client()
-    own_server.zookeeper.kill(0)
+def test_try_acquire_fails_at_once_without_a_connection(proxied: Proxied) -> None:
+    client = proxied.client()
+    proxied.proxy.refuse()
     assert eventually(lambda: client.state == "suspended")
     for operate in (
         client.mutex("/lock").try_acquire,

@@ -2,7 +2,7 @@ from typing import Literal
 
 import pytest
 import zkcoord
-from conftest import Background, Sandbox
+from conftest import Background, Proxied, Sandbox
 from zkcoord import Client
 
 LEAST, LARGEST = -(2**63), 2**63 - 1
@@ -27,13 +27,13 @@ def test_set_get_and_set_and_compare_and_set(client: Client) -> None:
     assert counter.get_and_set(9) == 7
     assert counter.compare_and_set(7, 1) is False
     assert counter.compare_and_set(9, LEAST) is True
-    assert counter.get(timeout=5) == LEAST
+    assert counter.get(timeout=20) == LEAST
 
 
 def test_a_saturating_add_ends_at_the_limit(client: Client) -> None:
     counter = client.counter("/n", min=0, max=10)
     assert counter.add(7, saturate=True) == 7
-    assert counter.add(7, saturate=True, timeout=5) == 10
+    assert counter.add(7, saturate=True, timeout=20) == 10
     assert counter.add(-25, saturate=True) == 0
     with pytest.raises(zkcoord.CounterOverflow):
         counter.add(11)
@@ -69,7 +69,7 @@ def test_a_repair_replaces_only_foreign_data(sandbox: Sandbox, client: Client) -
     with pytest.raises(zkcoord.CounterOverflow):
         counter.repair(-1)
     assert counter.repair(7) is True
-    assert counter.repair(8, timeout=5) is False
+    assert counter.repair(8, timeout=20) is False
     assert counter.get() == 7
 
 
@@ -78,7 +78,7 @@ def test_a_deleted_counter_starts_again(sandbox: Sandbox, client: Client) -> Non
     counter.delete()
     assert counter.increment() == 6
     assert sandbox.client().counter("/n").increment() == 7
-    assert counter.delete(timeout=5) is None  # type: ignore[func-returns-value]
+    assert counter.delete(timeout=20) is None  # type: ignore[func-returns-value]
     assert sandbox.observer.exists(sandbox.root + "/n") is None
     assert (counter.get(), counter.increment()) == (5, 6)
 
@@ -89,7 +89,7 @@ def test_threads_take_unique_numbers_from_one_block(client: Client) -> None:
     threads = [Background(lambda: [next(ids) for _ in range(100)]) for _ in range(4)]
     numbers = [number for thread in threads for number in thread.finish()]  # type: ignore[attr-defined]
     assert sorted(numbers) == list(range(1, 401))
-    assert ids.next(timeout=5) == 401
+    assert ids.next(timeout=20) == 401
     assert repr(ids) == "<zkcoord.UniqueNumbers /ids>"
     with pytest.raises(zkcoord.InvalidArgument, match="size"):
         counter.block(0)
@@ -106,17 +106,17 @@ def test_no_add_of_any_thread_is_lost(sandbox: Sandbox) -> None:
     assert clients[0].counter("/n").get() == 800
 
 
-def test_it_times_out_while_the_server_is_paused(own_server: Sandbox) -> None:
-    counter = own_server.client().counter("/n")
+def test_it_times_out_while_the_server_is_silent(proxied: Proxied) -> None:
+    counter = proxied.client().counter("/n")
     counter.set(1)
-    own_server.zookeeper.pause(0)
+    proxied.proxy.stall()
     try:
         with pytest.raises(zkcoord.AcquireTimeout):
             counter.get(timeout=0.2)
         with pytest.raises((zkcoord.Indeterminate, zkcoord.AcquireTimeout)):
             counter.add(1, timeout=0.2)
     finally:
-        own_server.zookeeper.resume(0)
+        proxied.proxy.stall(False)
     assert counter.get(timeout=20) in (1, 2)
 
 
@@ -162,7 +162,7 @@ def test_a_stale_get_includes_changes_of_the_same_client(client: Client) -> None
     counter = client.counter("/n", default=3)
     assert counter.get(stale=True) == 3
     counter.set(4)
-    assert counter.get(True, timeout=5) == 4
+    assert counter.get(True, timeout=20) == 4
 
 
 def test_versioned_returns_value_and_version(client: Client) -> None:
@@ -170,7 +170,7 @@ def test_versioned_returns_value_and_version(client: Client) -> None:
     assert counter.versioned() == (3, -1)
     counter.increment()
     counter.increment()
-    found = counter.versioned(timeout=5)
+    found = counter.versioned(timeout=20)
     assert (found.value, found.version) == (5, 1)
     assert isinstance(found, zkcoord.Versioned)
 
@@ -179,7 +179,7 @@ def test_reserved_numbers_are_unique(sandbox: Sandbox, client: Client) -> None:
     counter, other = client.counter("/n"), sandbox.client().counter("/n")
     assert counter.reserve(3) == range(1, 4)
     assert other.increment() == 4
-    assert other.reserve(1, timeout=5) == range(5, 6)
+    assert other.reserve(1, timeout=20) == range(5, 6)
     counter.set(LARGEST - 1)
     assert list(counter.reserve(1)) == [LARGEST]
     with pytest.raises(zkcoord.CounterOverflow):

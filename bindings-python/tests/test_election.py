@@ -118,6 +118,8 @@ def test_the_leaders_can_be_followed(sandbox: Sandbox, client: Client) -> None:
     with client.election("/leader").watch() as leaders:
         for leader in leaders:
             seen.append(leader.session_id if leader else None)
+            # A function that is called late hears only of the latest leader.
+            assert eventually(lambda: [one and one.session_id for one in reported] == seen)
             if len(seen) == 4:
                 break
             if len(seen) == 1:
@@ -129,7 +131,6 @@ def test_the_leaders_can_be_followed(sandbox: Sandbox, client: Client) -> None:
                 if len(seen) == 2:
                     guards.append(waiting.finish())  # type: ignore[arg-type]
     assert seen == [None, rivals[0].session_id, rivals[1].session_id, None]
-    assert eventually(lambda: [one and one.session_id for one in reported] == seen)
     unsubscribe()
     with contextlib.closing(client.election("/leader").watch()) as leaders:
         assert next(leaders) is None

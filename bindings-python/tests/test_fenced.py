@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import Sandbox, eventually
+from conftest import Proxied, Sandbox, eventually
 from zkcoord import Client, Guard
 from zkcoord_testkit import Kit
 
@@ -15,15 +15,15 @@ def test_a_holder_writes_and_a_former_holder_does_not(sandbox: Sandbox, client: 
     with client.mutex("/lock").acquire() as guard:
         guard.create("/data", b"1")
         guard.set_data("/data", b"2")
-        guard.set_data("/data", b"3", version=1, timeout=5)
+        guard.set_data("/data", b"3", version=1, timeout=20)
         assert _data(sandbox) == b"3"
         sandbox.observer.delete(sandbox.root + guard.node)
         _assert_cannot_write(guard)
         assert _data(sandbox) == b"3"
     with sandbox.client().mutex("/lock").acquire() as guard:
-        guard.delete("/data", 2, timeout=5)
+        guard.delete("/data", 2, timeout=20)
         assert sandbox.observer.exists(sandbox.root + "/data") is None
-        guard.create("/data", b"4", timeout=5)
+        guard.create("/data", b"4", timeout=20)
         guard.delete("/data")
         guard.create("/data", b"5")
     _assert_cannot_write(guard)
@@ -79,7 +79,7 @@ def test_refused_writes_name_the_reason(client: Client) -> None:
 
 def test_a_lost_reply_raises_indeterminate(kit: Kit, sandbox: Sandbox) -> None:
     with kit.proxy(sandbox.zookeeper.hosts) as proxy:
-        client = zkcoord.connect(proxy.address + sandbox.root, session_timeout=5)
+        client = zkcoord.connect(proxy.address + sandbox.root)
         with client, client.mutex("/lock").acquire() as guard:
             proxy.swallow_reply("multi")
             with pytest.raises(zkcoord.Indeterminate, match="/data"):
@@ -87,10 +87,10 @@ def test_a_lost_reply_raises_indeterminate(kit: Kit, sandbox: Sandbox) -> None:
             assert sandbox.observer.exists(sandbox.root + "/data") is not None
 
 
-def test_it_times_out_without_a_connection(own_server: Sandbox) -> None:
-    client = own_server.client()
+def test_it_times_out_without_a_connection(proxied: Proxied) -> None:
+    client = proxied.client()
     guard = client.mutex("/lock").acquire()
-    own_server.zookeeper.kill(0)
+    proxied.proxy.refuse()
     assert eventually(lambda: client.state == "suspended")
     with pytest.raises(zkcoord.ConnectionLost):
         guard.create("/data", b"", 0)

@@ -146,7 +146,7 @@ def test_a_child_that_leaves_blocks_of_its_parent_does_not_disturb_it(
 
 
 def test_a_child_that_deletes_objects_of_its_parent_does_not_disturb_it(sandbox: Sandbox) -> None:
-    clients = [zkcoord.connect(sandbox.hosts, session_timeout=2)]
+    clients = [zkcoord.connect(sandbox.hosts)]
     guards = [clients[0].mutex("/lock").acquire()]
 
     def work() -> None:
@@ -164,11 +164,11 @@ def test_a_child_can_connect_its_own_client(sandbox: Sandbox, client: Client) ->
     with client.mutex("/lock").acquire() as guard:
 
         def work() -> None:
-            with zkcoord.connect(sandbox.hosts, session_timeout=2) as own:
+            with zkcoord.connect(sandbox.hosts) as own:
                 assert own.session_id != 0
                 assert own.counter("/n").increment() == 2
                 assert own.mutex("/lock").try_acquire() is None
-                with own.mutex("/other").acquire(timeout=5) as mine:
+                with own.mutex("/other").acquire(timeout=20) as mine:
                     mine.check()
 
         client.counter("/n").increment()

@@ -1,20 +1,19 @@
-import os
+import random
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
-from conftest import Sandbox
-
-SECONDS = float(os.environ.get("ZKCOORD_FUZZ_SECONDS", "5"))
+from conftest import FULL, Sandbox
 
 
-@pytest.mark.timeout(SECONDS + 120)
+@pytest.mark.timeout(360)
 def test_no_argument_hangs_or_ends_the_process_or_is_a_bug(sandbox: Sandbox) -> None:
     """In a process of its own, which could otherwise take the other tests with it. See fuzz_program.py."""
     program = Path(__file__).with_name("fuzz_program.py")
-    command = [sys.executable, str(program), sandbox.hosts, str(SECONDS)]
-    ran = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS + 100)
+    seed, rounds = (random.randrange(2**32), 30) if FULL else (0, 3)
+    command = [sys.executable, str(program), sandbox.hosts, str(seed), str(rounds)]
+    ran = subprocess.run(command, capture_output=True, text=True, timeout=300)
     calls = ran.stdout.splitlines()
-    assert ran.returncode == 0, f"{ran.stderr[-5000:]}\nthe last call: {calls[-1:]}"
+    assert ran.returncode == 0, f"{ran.stderr[-5000:]}\nseed {seed}, the last call: {calls[-1:]}"
     assert len(calls) > 100

@@ -17,7 +17,7 @@ PRELUDE = """
 import sys, threading, time
 import zkcoord
 
-client = zkcoord.connect(sys.argv[1], session_timeout=2)
+client = zkcoord.connect(sys.argv[1])
 
 def run(*functions):
     threads = [threading.Thread(target=function) for function in functions]
@@ -44,23 +44,19 @@ def _run(sandbox: Sandbox, library: str, program: str) -> str:
     return ran.stdout
 
 
-def test_other_greenlets_run_while_one_waits(sandbox: Sandbox, client: Client, library: str) -> None:
+def test_other_greenlets_run_while_one_waits(sandbox: Sandbox, library: str) -> None:
     program = """
         def wait():
-            try:
-                client.mutex("/lock").acquire(timeout=0.5)
-            except zkcoord.AcquireTimeout:
-                waiting.clear()
-        def tick():
-            while waiting:
+            with client.mutex("/lock").acquire(timeout=20):
+                print("acquired")
+        def release():
+            while len(client.mutex("/lock").inspect()) < 2:
                 time.sleep(0.01)
-                ticks.append(1)
-        waiting, ticks = [1], []
-        run(wait, tick)
-        print(len(ticks) > 5)
+            guard.release()
+        guard = client.mutex("/lock").acquire()
+        run(wait, release)
     """
-    with client.mutex("/lock"):
-        assert _run(sandbox, library, program) == "True\n"
+    assert _run(sandbox, library, program) == "acquired\n"
     assert sandbox.children("/lock") == []
 
 

@@ -6,7 +6,7 @@ import time
 
 import pytest
 import zkcoord
-from conftest import SESSION_TIMEOUT, TIMEOUT, Background, Sandbox, eventually
+from conftest import SHORT_SESSION_TIMEOUT, TIMEOUT, Background, Proxied, Sandbox, eventually
 from zkcoord import Client
 
 
@@ -81,56 +81,55 @@ def test_deleting_the_node_loses_the_lock(sandbox: Sandbox, client: Client) -> N
     assert guard.lost.is_set()
 
 
-def test_a_stopped_server_loses_the_lock_before_the_session_can_end(own_server: Sandbox) -> None:
-    guard = own_server.client().mutex("/lock").acquire()
+def test_an_outage_loses_the_lock_before_the_session_ends(proxied: Proxied) -> None:
+    guard = proxied.client(SHORT_SESSION_TIMEOUT).mutex("/lock").acquire()
     called = threading.Event()
     guard.on_lost(called.set)
-    own_server.zookeeper.kill(0)
-    stopped = time.monotonic()
-    assert guard.lost.wait(SESSION_TIMEOUT)
-    assert time.monotonic() - stopped < SESSION_TIMEOUT
-    assert called.wait(1)
+    proxied.proxy.refuse()
+    proxied.await_children("/lock", 0)
+    assert guard.lost.is_set()
+    assert called.wait(TIMEOUT)
     with pytest.raises(zkcoord.LockLost):
         guard.check()
 
 
-def test_leaving_a_block_does_not_wait_for_a_dead_server(own_server: Sandbox) -> None:
-    mutex = own_server.client().mutex("/lock")
+def test_leaving_a_block_does_not_wait_for_a_dead_server(proxied: Proxied) -> None:
+    mutex = proxied.client(SHORT_SESSION_TIMEOUT).mutex("/lock")
     with pytest.raises(zkcoord.LockLost), mutex.acquire() as guard:
-        own_server.zookeeper.kill(0)
+        proxied.proxy.refuse()
         assert guard.lost.wait(TIMEOUT)
         left = time.monotonic()
         guard.check()
-    assert time.monotonic() - left < 3
+    assert time.monotonic() - left < SHORT_SESSION_TIMEOUT
 
 
-def test_releasing_a_lost_guard_does_not_wait_for_the_servers(own_server: Sandbox) -> None:
-    client = own_server.client()
+def test_releasing_a_lost_guard_does_not_wait_for_the_servers(proxied: Proxied) -> None:
+    client = proxied.client(SHORT_SESSION_TIMEOUT)
     guard = client.mutex("/lock").acquire()
-    own_server.zookeeper.pause(0)
+    proxied.proxy.stall()
     assert guard.lost.wait(TIMEOUT)
-    guard.release(timeout=0.5)
-    guard.release(timeout=0.5)
-    own_server.zookeeper.resume(0)
-    own_server.await_children("/lock", 0)
+    guard.release(timeout=1)
+    guard.release(timeout=1)
+    proxied.proxy.stall(False)
+    proxied.await_children("/lock", 0)
 
 
-def test_a_leader_that_keeps_its_lost_guards_is_elected_again(own_server: Sandbox) -> None:
-    client = zkcoord.connect(own_server.hosts, session_timeout=4)
+def test_a_leader_that_keeps_its_lost_guards_is_elected_again(proxied: Proxied) -> None:
+    client = proxied.client(SHORT_SESSION_TIMEOUT)
     session = client.session_id
     lost: list[zkcoord.Guard] = []
     for _ in range(2):
         guard = client.mutex("/election").acquire(timeout=TIMEOUT)
-        own_server.zookeeper.pause(0)
+        # The server still hears from the client, and keeps its session.
+        proxied.proxy.hold_replies()
         assert guard.lost.wait(TIMEOUT)
-        own_server.zookeeper.resume(0)
+        proxied.proxy.hold_replies(False)
         lost.append(guard)
     with client.mutex("/election").acquire(timeout=TIMEOUT) as guard:
         assert client.session_id == session, "the session lives"
         assert guard.is_held
         assert not any(before.is_held for before in lost)
-        assert len(own_server.children("/election")) == 1
-    client.close()
+        assert len(proxied.children("/election")) == 1
 
 
 def test_a_released_guard_makes_no_callbacks(client: Client) -> None:
@@ -146,7 +145,7 @@ def test_releasing_twice_is_fine(sandbox: Sandbox, client: Client) -> None:
     guard = client.mutex("/lock").acquire()
     guard.release()
     with client.mutex("/lock").acquire():
-        guard.release(timeout=5)
+        guard.release(timeout=20)
         assert len(sandbox.children("/lock")) == 1
 
 
@@ -218,14 +217,14 @@ def test_repr_shows_the_state(sandbox: Sandbox, client: Client) -> None:
     assert repr(other) == f"<zkcoord.Guard {other.node} token={other.token} not held>"
 
 
-def test_the_remaining_lease_shrinks_before_a_loss(own_server: Sandbox) -> None:
-    guard = own_server.client().mutex("/lock").acquire()
-    assert 0 < guard.lease_remaining <= SESSION_TIMEOUT * 5 / 8
-    own_server.zookeeper.pause(0)
-    assert eventually(lambda: guard.lease_remaining < SESSION_TIMEOUT / 4)
+def test_the_remaining_lease_shrinks_before_a_loss(proxied: Proxied) -> None:
+    guard = proxied.client(SHORT_SESSION_TIMEOUT).mutex("/lock").acquire()
+    assert 0 < guard.lease_remaining <= SHORT_SESSION_TIMEOUT * 5 / 8
+    proxied.proxy.stall()
+    assert eventually(lambda: guard.lease_remaining < SHORT_SESSION_TIMEOUT / 4)
     assert guard.lost.wait(TIMEOUT)
     assert guard.lease_remaining == 0
-    own_server.zookeeper.resume(0)
+    proxied.proxy.stall(False)
     guard.release()
 
 
@@ -234,7 +233,7 @@ def test_the_remaining_lease_shrinks_before_a_loss(own_server: Sandbox) -> None:
     [
         "mutex.acquire()",
         "mutex.try_acquire()",
-        "mutex.acquire(timeout=5)",
+        "mutex.acquire(timeout=20)",
         "if mutex.acquire(): pass",
         "if not mutex.try_acquire(): pass",
         "if mutex.try_acquire() is not None: pass",

@@ -8,18 +8,18 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import Background, Sandbox, eventually
+from conftest import TIMEOUT, Background, Proxied, Sandbox, eventually
 from zkcoord import Client, ObjectInfo, Queue, WaitStats
 
 
 def test_a_queue_lists_the_holder_and_the_waiter(sandbox: Sandbox, client: Client) -> None:
     mutex = client.mutex("/lock")
     assert mutex.inspect() == []
-    with zkcoord.connect(sandbox.hosts, session_timeout=5, identity="the holder") as holder:
+    with zkcoord.connect(sandbox.hosts, identity="the holder") as holder:
         guard = holder.mutex("/lock").acquire()
         waiter = Background(lambda: mutex.acquire(timeout=20).release())
         sandbox.await_children("/lock", 2)
-        queue = mutex.inspect(timeout=5)
+        queue = mutex.inspect(timeout=20)
         first, second = queue
         assert queue.warnings == []
         assert (first.node, first.identity) == (guard.node, "the holder")
@@ -73,10 +73,10 @@ def test_a_queue_is_a_list_of_frozen_contenders(client: Client) -> None:
         assert (made, made.warnings) == (queue, ["a warning"])
 
 
-def test_it_fails_in_time_without_a_connection(own_server: Sandbox) -> None:
-    client = own_server.client()
+def test_it_fails_in_time_without_a_connection(proxied: Proxied) -> None:
+    client = proxied.client()
     mutex = client.mutex("/lock")
-    own_server.zookeeper.kill(0)
+    proxied.proxy.refuse()
     assert eventually(lambda: client.state == "suspended")
     with pytest.raises(zkcoord.ConnectionLost):
         mutex.inspect(timeout=0)
@@ -87,7 +87,7 @@ def test_it_fails_in_time_without_a_connection(own_server: Sandbox) -> None:
 def test_all_objects_below_a_path_are_listed(sandbox: Sandbox, client: Client) -> None:
     with zkcoord.connect(sandbox.hosts, identity="me") as holder, holder.mutex("/app/report"):
         client.counter("/app/deep/runs").add(42)
-        mutex, counter = client.inspect_all("/app"), client.inspect_all("/app/deep", timeout=5)
+        mutex, counter = client.inspect_all("/app"), client.inspect_all("/app/deep", timeout=20)
         assert [(each.kind, each.path) for each in mutex] == [
             ("directory", "/app/deep"),
             ("mutex", "/app/report"),
@@ -105,17 +105,17 @@ def test_stats_count_waits_and_timeouts(client: Client) -> None:
     assert mutex.stats() == WaitStats(0, 0, 0.0, 0.0, 0.0, 0.0)
     for count in range(20):
         assert math.isnan(mutex.stats().success_probability(1)) == (count < 2)
-        with mutex.acquire(timeout=5):
+        with mutex.acquire(timeout=20):
             pass
     with mutex, pytest.raises(zkcoord.AcquireTimeout):
         mutex.acquire(timeout=0.05)
     stats = mutex.stats()
     assert (stats.count, stats.timeouts) == (21, 1)
-    assert 0 < stats.p50 <= stats.p99 < 5
-    assert 0 < stats.mean < 5
+    assert 0 < stats.p50 <= stats.p99 < TIMEOUT
+    assert 0 < stats.mean < TIMEOUT
     assert stats.stddev > 0
     assert stats.holds.count == 21
-    assert 0 < stats.holds.p50 <= stats.holds.p99 < 5
+    assert 0 < stats.holds.p50 <= stats.holds.p99 < TIMEOUT
     assert stats.holds.p99 > 0.05
     assert pickle.loads(pickle.dumps(stats)) == stats
     assert client.mutex("/lock").stats().count == 0

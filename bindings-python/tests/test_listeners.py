@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Sandbox, eventually
+from conftest import FULL, TIMEOUT, Sandbox, eventually
 from zkcoord import Client
 
 
@@ -33,7 +33,8 @@ def test_a_listener_is_called_although_its_lost_guard_is_not_used_any_more(
     sandbox: Sandbox, client: Client
 ) -> None:
     calls: list[int] = []
-    for number in range(50):
+    rounds = 50 if FULL else 8
+    for number in range(rounds):
         guard = client.mutex("/lock").acquire()
         guard.on_lost(lambda number=number: calls.append(number))  # type: ignore[misc]
         sandbox.observer.delete(sandbox.root + guard.node)
@@ -41,5 +42,5 @@ def test_a_listener_is_called_although_its_lost_guard_is_not_used_any_more(
         if number % 2:
             guard.release()
         del guard
-    assert eventually(lambda: len(calls) == 50), calls
-    assert sorted(calls) == list(range(50))
+    assert eventually(lambda: len(calls) == rounds), calls
+    assert sorted(calls) == list(range(rounds))

@@ -3,7 +3,7 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Sandbox, eventually
+from conftest import TIMEOUT, Proxied, Sandbox, eventually
 from zkcoord import Client
 
 
@@ -25,11 +25,11 @@ def test_a_loss_is_a_warning_of_the_logger_zkcoord(
     assert "deleted by somebody else" in message
 
 
-def test_connections_are_information(own_server: Sandbox, caplog: pytest.LogCaptureFixture) -> None:
+def test_connections_are_information(proxied: Proxied, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO, "zkcoord")
-    with zkcoord.connect(own_server.hosts) as client:
+    with zkcoord.connect(proxied.hosts) as client:
         session = client.session_id
-        own_server.zookeeper.kill(0)
+        proxied.proxy.refuse()
         for text in ("connected, with a new session", "the connection is lost; connecting again"):
             assert eventually(lambda text=text: text in caplog.text), text  # type: ignore[misc]
     assert {record.levelno for record in caplog.records} == {logging.INFO}
@@ -37,18 +37,16 @@ def test_connections_are_information(own_server: Sandbox, caplog: pytest.LogCapt
     assert caplog.text.count(f"session={session:#x}\n") == 2
 
 
-def test_no_line_contains_a_secret(own_server: Sandbox, caplog: pytest.LogCaptureFixture) -> None:
+def test_no_line_contains_a_secret(proxied: Proxied, caplog: pytest.LogCaptureFixture) -> None:
     """At the level with the most lines, and with everything that fails."""
     caplog.set_level(logging.DEBUG, "zkcoord")
-    client = zkcoord.connect(
-        own_server.hosts, auth=("digest", "user:S3CRET"), session_timeout=2, acl="creator"
-    )
+    client = zkcoord.connect(proxied.hosts, auth=("digest", "user:S3CRET"), acl="creator")
     client.mutex("/lock").acquire().release()
     bad: list[Any] = [("nothing", "user:S3CRET"), ("x509", b"S3CRET")]
     for auth in bad:
         with pytest.raises(zkcoord.ZkcoordError):
-            zkcoord.connect(own_server.hosts, auth=auth, connect_timeout=1)
-    own_server.zookeeper.kill(0)
+            zkcoord.connect(proxied.hosts, auth=auth, connect_timeout=1)
+    proxied.proxy.refuse()
     assert eventually(lambda: client.state == "suspended")
     assert eventually(lambda: any("could not reconnect" in line for line in caplog.messages))
     client.close()

@@ -2,7 +2,7 @@ import threading
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Background, Database, Sandbox, eventually
+from conftest import TIMEOUT, Background, Database, Proxied, Sandbox, eventually
 from zkcoord import Client
 
 
@@ -20,7 +20,7 @@ def test_a_key_missed_often_enough_is_absent_without_a_lookup(sandbox: Sandbox, 
     assert others.load("ghost", database.query, timeout=0) is None
     assert database.asked == ["ghost"] * 2
     others.forget("ghost")
-    assert misses.load("ghost", database.query, timeout=5) == "boo"
+    assert misses.load("ghost", database.query, timeout=20) == "boo"
 
 
 def test_a_key_is_looked_up_again_after_the_hold(client: Client) -> None:
@@ -113,12 +113,12 @@ def test_a_native_turn_takes_one_report(client: Client) -> None:
     turn.abandon()
 
 
-def test_a_value_is_returned_although_the_servers_are_gone(own_server: Sandbox) -> None:
-    misses = own_server.client().miss_guard("/misses")
+def test_a_value_is_returned_although_the_servers_are_gone(proxied: Proxied) -> None:
+    misses = proxied.client().miss_guard("/misses")
     misses.load("key", lambda _: None)
 
     def load(key: str) -> str:
-        own_server.zookeeper.kill(0)
+        proxied.proxy.refuse()
         return "the value"
 
     assert misses.load("key", load) == "the value"
@@ -154,24 +154,26 @@ def test_a_slow_lookup_lets_others_go_on(client: Client) -> None:
 
 
 def test_waiting_threads_share_a_found_value(client: Client) -> None:
-    misses = client.miss_guard("/misses")
+    misses, database = client.miss_guard("/misses"), Database(ada=["the value"])
+    waiters: list[Background] = []
 
-    def is_shared() -> bool:
-        database = Database(ada=["the value"])
-        threads = [Background(lambda: misses.load("ada", database.query)) for _ in range(8)]
-        values = [thread.finish() for thread in threads]
-        assert all(value is database.values["ada"] for value in values)
-        return len(database.asked) < 8
+    def query(key: str) -> object:
+        for _ in range(4):
+            waiters.append(Background(lambda: misses.load(key, database.query)))
+            waiters[-1].await_waiting(client)
+        return database.query(key)
 
-    assert eventually(is_shared)
+    value = misses.load("ada", query)
+    assert all(waiter.finish() is value for waiter in waiters)
+    assert database.asked == ["ada"]
 
 
-def test_without_servers_a_guard_does_what_was_chosen(own_server: Sandbox) -> None:
-    client = own_server.client()
+def test_without_servers_a_guard_does_what_was_chosen(proxied: Proxied) -> None:
+    client = proxied.client()
     guards = {
         choice: client.miss_guard("/misses", on_unreachable=choice) for choice in ("raise", "allow", "deny")
     }
-    own_server.zookeeper.kill(0)
+    proxied.proxy.refuse()
     assert eventually(lambda: client.state == "suspended")
     database = Database(ada="the value")
     assert guards["allow"].load("ada", database.query) == "the value"

@@ -1,12 +1,12 @@
 import pytest
 import zkcoord
-from conftest import Background, Sandbox
+from conftest import TIMEOUT, Background, Sandbox
 from zkcoord import Client
 
 
 def test_all_mutexes_are_acquired_and_released(sandbox: Sandbox, client: Client) -> None:
     both = client.multi_mutex(["/b", "/a", "/b"])
-    with both.acquire(timeout=5) as guard:
+    with both.acquire(timeout=20) as guard:
         assert guard.node.startswith("/a/")
         assert [len(sandbox.children(path)) for path in ("/a", "/b")] == [1, 1]
         nodes = [f"{path}/{sandbox.children(path)[0]}" for path in ("/a", "/b")]
@@ -46,7 +46,7 @@ def test_the_loss_of_one_mutex_loses_the_guard(sandbox: Sandbox, client: Client)
     with client.multi_mutex(["/a", "/b"], scheme="kazoo").acquire() as guard:
         assert "__lock__" in guard.node
         sandbox.observer.delete(f"{sandbox.root}/b/{sandbox.children('/b')[0]}")
-        assert guard.lost.wait(5)
+        assert guard.lost.wait(TIMEOUT)
         with pytest.raises(zkcoord.LockLost):
             guard.create("/data", b"")
     assert sandbox.children("/a") == []

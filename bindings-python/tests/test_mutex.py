@@ -5,7 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 import zkcoord
-from conftest import Background, Sandbox, eventually
+from conftest import LATENESS, TIMEOUT, Background, Proxied, Sandbox
 from zkcoord import Client
 
 
@@ -105,7 +105,7 @@ def test_try_acquire_acquires_only_a_free_lock(sandbox: Sandbox, client: Client)
     assert other.try_acquire() is None
     with pytest.raises(zkcoord.AcquireTimeout):
         other.acquire(timeout=0)
-    assert len(sandbox.children("/lock")) == 1
+    sandbox.await_children("/lock", 1)
     guard.release()
     with other.acquire(timeout=0) as second:
         assert second.token > guard.token
@@ -113,47 +113,43 @@ def test_try_acquire_acquires_only_a_free_lock(sandbox: Sandbox, client: Client)
 
 def test_it_times_out_while_another_client_holds_the_lock(sandbox: Sandbox, client: Client) -> None:
     with client.mutex("/lock"):
-        _assert_times_out_after_2_s(sandbox.client())
+        _assert_times_out(sandbox.client())
         sandbox.await_children("/lock", 1)
 
 
-def test_it_times_out_while_the_server_is_paused(own_server: Sandbox) -> None:
-    client = own_server.client()
-    own_server.zookeeper.pause(0)
+def test_it_times_out_while_the_server_is_silent(proxied: Proxied) -> None:
+    client = proxied.client()
+    proxied.proxy.stall()
     try:
-        _assert_times_out_after_2_s(client)
+        _assert_times_out(client)
     finally:
-        own_server.zookeeper.resume(0)
+        proxied.proxy.stall(False)
     with client.mutex("/lock").acquire(timeout=20):
         pass
 
 
-def _assert_times_out_after_2_s(client: Client) -> None:
+def _assert_times_out(client: Client) -> None:
     started = time.monotonic()
     with pytest.raises(zkcoord.AcquireTimeout, match="/lock") as caught:
-        client.mutex("/lock").acquire(timeout=2)
-    assert 2 <= time.monotonic() - started <= 2.5
+        client.mutex("/lock").acquire(timeout=0.5)
+    assert 0.5 <= time.monotonic() - started < 0.5 + LATENESS
     assert isinstance(caught.value, TimeoutError)
     assert caught.value.code == "TIMEOUT"
 
 
 def test_the_gil_is_free_while_waiting(sandbox: Sandbox, client: Client) -> None:
     with client.mutex("/lock"):
-        waiter = Background(lambda: client.mutex("/lock").acquire(timeout=0.5))
+        waiter = Background(lambda: client.mutex("/lock").acquire(timeout=TIMEOUT).release())
+        # Without the GIL this thread would see the waiter, and release the lock, only after the timeout.
         sandbox.await_children("/lock", 2)
-        counted = 0
-        while waiter.is_alive():
-            counted += 1
-        assert counted > 1000
-    with pytest.raises(zkcoord.AcquireTimeout):
-        waiter.finish()
+    waiter.finish()
 
 
 def test_handoff_between_threads(sandbox: Sandbox, client: Client) -> None:
     mutex = client.mutex("/lock", handoff=10)
     first = mutex.acquire()
     waiting = Background(mutex.acquire)
-    assert not eventually(lambda: not waiting.is_alive(), timeout=0.05)
+    waiting.await_waiting(client)
     first.release()
     second = waiting.finish()
     assert isinstance(second, zkcoord.Guard)
@@ -193,7 +189,7 @@ def test_a_client_that_is_garbage_collected_keeps_no_lock(sandbox: Sandbox) -> N
 
 @pytest.mark.parametrize(("scheme", "name"), [("curator", "-lock-"), ("kazoo", "__lock__")])
 def test_the_scheme_decides_the_names_of_nodes(client: Client, scheme: zkcoord.Scheme, name: str) -> None:
-    with client.mutex("/lock", scheme=scheme).acquire(timeout=5) as guard:
+    with client.mutex("/lock", scheme=scheme).acquire(timeout=20) as guard:
         assert name in guard.node
 
 

@@ -57,7 +57,7 @@ def test_a_client_that_stands_by_takes_over_from_a_process_that_dies(
     sandbox: Sandbox, client: Client
 ) -> None:
     program = """
-        client = zkcoord.connect(hosts, session_timeout=1)
+        client = zkcoord.connect(hosts)
         client.once("/job").run(lambda: (print("running", flush=True), time.sleep(60)))
     """
     running = sandbox.run_python(program)
@@ -67,6 +67,7 @@ def test_a_client_that_stands_by_takes_over_from_a_process_that_dies(
     assert job.run(_fail) is None
     standby = Background(lambda: job.run(lambda: "made up for", timeout=TIMEOUT))
     running.send_signal(signal.SIGKILL)
+    sandbox.expire_holder("/job/lock")
     assert standby.finish() == "made up for"
 
 

@@ -2,8 +2,7 @@ import time
 
 import pytest
 import zkcoord
-import zkcoord.testing
-from conftest import Sandbox
+from conftest import Proxied, Sandbox, eventually
 from zkcoord import Client
 
 
@@ -27,11 +26,12 @@ def test_a_call_that_cannot_succeed_in_time_fails(client: Client) -> None:
 
 def test_waiters_are_granted_permits_at_the_rate(client: Client) -> None:
     limiter = client.rate_limiter("/limit", permits=2, per=0.2)
+    started = time.monotonic()
     for _ in range(6):
         limiter.acquire(timeout=20)
     stats = limiter.stats()
     assert (stats.count, stats.timeouts) == (6, 0)
-    assert stats.p99 > 0.05
+    assert time.monotonic() - started > 0.3
 
 
 def test_the_burst_limits_the_permits_at_once(client: Client) -> None:
@@ -74,22 +74,18 @@ def test_a_fraction_of_a_permit_is_a_longer_period(client: Client) -> None:
     assert (decision.allowed, decision.limit, decision.per) == (True, 1, 10)
 
 
-def test_without_a_server_the_caller_chooses() -> None:
-    with (
-        zkcoord.testing.ZooKeeper() as zookeeper,
-        zkcoord.connect(zookeeper.hosts, session_timeout=2) as client,
-    ):
-        allow = client.rate_limiter("/limit", permits=1, per=3600, on_unreachable="allow")
-        deny = client.rate_limiter("/limit", permits=1, per=3600, on_unreachable="deny")
-        assert allow.try_acquire() is True
-        assert allow.try_acquire() is False
-        zookeeper.stop(0)
-        while client.state == "connected":
-            time.sleep(0.01)
-        assert (allow.check().allowed, deny.check().allowed) == (True, False)
-        allow.acquire()
-        with pytest.raises(zkcoord.AcquireTimeout):
-            deny.acquire()
+def test_without_a_server_the_caller_chooses(proxied: Proxied) -> None:
+    client = proxied.client()
+    allow = client.rate_limiter("/limit", permits=1, per=3600, on_unreachable="allow")
+    deny = client.rate_limiter("/limit", permits=1, per=3600, on_unreachable="deny")
+    assert allow.try_acquire() is True
+    assert allow.try_acquire() is False
+    proxied.proxy.refuse()
+    assert eventually(lambda: client.state == "suspended")
+    assert (allow.check().allowed, deny.check().allowed) == (True, False)
+    allow.acquire()
+    with pytest.raises(zkcoord.AcquireTimeout):
+        deny.acquire()
 
 
 def test_foreign_data_is_refused_and_left_unchanged(sandbox: Sandbox, client: Client) -> None:

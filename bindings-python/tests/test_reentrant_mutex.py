@@ -29,7 +29,7 @@ def test_other_threads_and_clients_do_not_acquire_it(sandbox: Sandbox, client: C
         with pytest.raises(zkcoord.AcquireTimeout, match="/lock"):
             other.mutex("/lock").acquire(timeout=0.1)
         assert [contender.node for contender in lock.inspect()] == [guard.node]
-    with other.mutex("/lock").acquire(timeout=5):
+    with other.mutex("/lock").acquire(timeout=20):
         assert lock.try_acquire() is None
 
 
@@ -53,7 +53,7 @@ def test_acquiring_again_through_another_lock_raises_would_deadlock(client: Clie
 
 
 def test_the_scheme_decides_the_names_of_nodes(client: Client) -> None:
-    with client.reentrant_mutex("/lock", scheme="kazoo").acquire(timeout=5) as guard:
+    with client.reentrant_mutex("/lock", scheme="kazoo").acquire(timeout=20) as guard:
         assert "__lock__" in guard.node
 
 

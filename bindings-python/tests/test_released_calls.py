@@ -11,7 +11,7 @@ from zkcoord import AcquireTimeout, Client, aio
 
 def test_a_semaphore_takes_permits_and_timeout_by_position(client: Client) -> None:
     semaphore = client.semaphore("/s", 5)
-    with semaphore.acquire(2), semaphore.acquire(2, 5.0):
+    with semaphore.acquire(2), semaphore.acquire(2, 20.0):
         assert len(semaphore.inspect()) == 4
         assert semaphore.try_acquire(2) is None
         with pytest.raises(AcquireTimeout):
@@ -21,7 +21,7 @@ def test_a_semaphore_takes_permits_and_timeout_by_position(client: Client) -> No
 async def test_an_awaited_semaphore_takes_them_by_position(sandbox: Sandbox) -> None:
     async with aio.connect(sandbox.hosts) as client:
         semaphore = client.semaphore("/s", 5)
-        async with semaphore.acquire(2), semaphore.acquire(2, 5.0):
+        async with semaphore.acquire(2), semaphore.acquire(2, 20.0):
             assert len(await semaphore.inspect()) == 4
             assert await semaphore.try_acquire(2) is None
             with pytest.raises(AcquireTimeout):

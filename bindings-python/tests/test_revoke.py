@@ -2,7 +2,7 @@ import threading
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Sandbox, eventually
+from conftest import TIMEOUT, Proxied, Sandbox, eventually
 from zkcoord import Client
 
 
@@ -11,7 +11,7 @@ def test_a_revoke_request_leaves_the_lock_held(sandbox: Sandbox, client: Client)
     with client.mutex("/lock").acquire() as guard:
         guard.on_revoke(lambda: calls.append("before"))
         assert guard.revoke_requested is False
-        assert sandbox.client().request_revoke(guard.node, timeout=5) is True
+        assert sandbox.client().request_revoke(guard.node, timeout=20) is True
         assert eventually(lambda: calls == ["before"])
         assert guard.revoke_requested is True
         guard.on_revoke(lambda: calls.append("after"))
@@ -52,9 +52,9 @@ def test_releasing_in_the_callback_is_refused(client: Client) -> None:
     guard.release()
 
 
-def test_it_fails_in_time_without_a_connection(own_server: Sandbox) -> None:
-    client = own_server.client()
-    own_server.zookeeper.kill(0)
+def test_it_fails_in_time_without_a_connection(proxied: Proxied) -> None:
+    client = proxied.client()
+    proxied.proxy.refuse()
     assert eventually(lambda: client.state == "suspended")
     with pytest.raises(zkcoord.ConnectionLost):
         client.request_revoke("/lock/lock-0000000001", timeout=0)

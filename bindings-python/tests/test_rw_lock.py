@@ -6,13 +6,13 @@ from zkcoord import Client
 
 def test_readers_share_and_a_writer_does_not(sandbox: Sandbox, client: Client) -> None:
     lock, other = client.rw_lock("/lock"), sandbox.client().rw_lock("/lock")
-    with lock.read.acquire(timeout=5) as first, other.read.acquire(timeout=5) as second:
+    with lock.read.acquire(timeout=20) as first, other.read.acquire(timeout=20) as second:
         assert second.token > first.token
         assert other.write.try_acquire() is None
         with pytest.raises(zkcoord.AcquireTimeout, match="/lock"):
             sandbox.client().rw_lock("/lock").write.acquire(timeout=0.1)
         sandbox.await_children("/lock", 2)
-    with lock.write.acquire(timeout=5) as third:
+    with lock.write.acquire(timeout=20) as third:
         assert third.token > second.token
         assert other.read.try_acquire() is None
         assert other.write.try_acquire() is None
@@ -50,11 +50,11 @@ def test_a_thread_acquires_a_side_again(sandbox: Sandbox, client: Client) -> Non
 def test_a_thread_can_downgrade_but_not_upgrade(sandbox: Sandbox, client: Client) -> None:
     lock, other = client.rw_lock("/lock"), sandbox.client().rw_lock("/lock")
     writing = lock.write.acquire()
-    with lock.read.acquire(timeout=5) as reading:
+    with lock.read.acquire(timeout=20) as reading:
         writing.release()
         assert reading.token == writing.token
         assert other.write.try_acquire() is None
-        with other.read.acquire(timeout=5), pytest.raises(zkcoord.WouldDeadlock, match="/lock"):
+        with other.read.acquire(timeout=20), pytest.raises(zkcoord.WouldDeadlock, match="/lock"):
             lock.write.acquire()
 
 

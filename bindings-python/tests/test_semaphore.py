@@ -3,19 +3,19 @@ import time
 
 import pytest
 import zkcoord
-from conftest import Background, Sandbox
+from conftest import TIMEOUT, Background, Sandbox
 from zkcoord import Client
 
 
 def test_no_more_than_the_permits_are_granted(sandbox: Sandbox, client: Client) -> None:
     semaphore, other = client.semaphore("/s", permits=3), sandbox.client().semaphore("/s", permits=3)
-    with semaphore.acquire(permits=2, timeout=5) as two, other.acquire() as one:
+    with semaphore.acquire(permits=2, timeout=20) as two, other.acquire() as one:
         assert one.token > two.token
         assert len(sandbox.children("/s/leases")) == 3
         assert other.try_acquire() is None
         with pytest.raises(zkcoord.AcquireTimeout, match="/s"):
             other.acquire(timeout=0.1)
-    with other.acquire(permits=3, timeout=5) as three:
+    with other.acquire(permits=3, timeout=20) as three:
         assert three.is_held
         assert semaphore.try_acquire() is None
     assert sandbox.children("/s/leases") == []
@@ -35,6 +35,7 @@ def test_a_request_for_many_permits_holds_none_while_it_waits(sandbox: Sandbox, 
 
 def test_concurrent_holders_never_exceed_the_permits(client: Client) -> None:
     inside, seen, figures = 0, set(), threading.Lock()
+    pair = threading.Barrier(2, timeout=TIMEOUT)
 
     def add(n: int) -> None:
         nonlocal inside
@@ -43,13 +44,13 @@ def test_concurrent_holders_never_exceed_the_permits(client: Client) -> None:
             seen.add(inside)
 
     def work() -> None:
-        for _ in range(3):
-            with client.semaphore("/s", permits=2):
-                add(1)
-                time.sleep(0.05)  # much longer than a grant takes, so that several hold permits at once
-                add(-1)
+        with client.semaphore("/s", permits=2):
+            add(1)
+            pair.wait()
+            time.sleep(0.05)  # an occasion for a third holder
+            add(-1)
 
-    for thread in [Background(work) for _ in range(5)]:
+    for thread in [Background(work) for _ in range(8)]:
         thread.finish()
     assert seen == {0, 1, 2}
 
@@ -57,7 +58,7 @@ def test_concurrent_holders_never_exceed_the_permits(client: Client) -> None:
 def test_the_loss_of_one_permit_loses_the_guard(sandbox: Sandbox, client: Client) -> None:
     with client.semaphore("/s", permits=2).acquire(permits=2) as guard:
         sandbox.observer.delete(f"{sandbox.root}/s/leases/{sandbox.children('/s/leases')[1]}")
-        assert guard.lost.wait(5)
+        assert guard.lost.wait(TIMEOUT)
         with pytest.raises(zkcoord.LockLost):
             guard.set_data("/s", b"")
 
@@ -68,7 +69,7 @@ def test_repr(client: Client) -> None:
 
 def test_the_first_try_gets_a_permit_and_waits_for_its_answer_only(sandbox: Sandbox, client: Client) -> None:
     for number in range(3):
-        with client.semaphore(f"/new{number}", 3).try_acquire(timeout=5) as guard:  # type: ignore[union-attr]
+        with client.semaphore(f"/new{number}", 3).try_acquire(timeout=20) as guard:  # type: ignore[union-attr]
             assert guard.is_held
     for call in (
         client.mutex("/m").try_acquire,
@@ -77,7 +78,7 @@ def test_the_first_try_gets_a_permit_and_waits_for_its_answer_only(sandbox: Sand
     ):
         with pytest.raises(zkcoord.InvalidArgument, match="timeout"):
             call(timeout=-1)
-    assert client.rate_limiter("/r", permits=1, per=60).try_acquire(timeout=5)
+    assert client.rate_limiter("/r", permits=1, per=60).try_acquire(timeout=20)
 
 
 def test_holders_and_waiters_are_listed_and_another_number_is_refused(
@@ -90,7 +91,7 @@ def test_holders_and_waiters_are_listed_and_another_number_is_refused(
         sandbox.await_children("/s/locks", 0)
         waiter = Background(lambda: sandbox.client().semaphore("/s", 3).acquire().release())
         sandbox.await_children("/s/locks", 1)
-        assert [one.role for one in semaphore.inspect(timeout=5)] == ["holder"] * 3 + ["waiter"]
+        assert [one.role for one in semaphore.inspect(timeout=20)] == ["holder"] * 3 + ["waiter"]
         with pytest.raises(zkcoord.AcquireTimeout, match="all are held by "):
             semaphore.acquire(timeout=0)
         with pytest.raises(zkcoord.InvalidArgument, match=r'permits "4": the semaphore /s has 3 permits'):
@@ -98,5 +99,5 @@ def test_holders_and_waiters_are_listed_and_another_number_is_refused(
         assert client.semaphore("/s", 4).inspect().warnings
     waiter.finish()
     client.counter("/s", format="i32").set(4)
-    with client.semaphore("/s", 4).acquire(permits=4, timeout=5):
+    with client.semaphore("/s", 4).acquire(permits=4, timeout=20):
         pass

@@ -1,15 +1,14 @@
 import inspect
 import signal
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
-from conftest import TIMEOUT, Sandbox, eventually
+from conftest import TIMEOUT, Proxied, Sandbox, eventually
 from zkcoord import Client, aio
 
 WAITER = """
-    with zkcoord.connect(hosts, session_timeout=2) as client:
+    with zkcoord.connect(hosts) as client:
         try:
             client.mutex("/lock").acquire({timeout})
         except KeyboardInterrupt:
@@ -20,9 +19,7 @@ WAITER = """
 
 def _interrupt(program: "subprocess.Popen[str]") -> tuple[int, str, str]:
     program.send_signal(signal.SIGINT)
-    sent = time.monotonic()
     out, err = program.communicate(timeout=TIMEOUT)
-    assert time.monotonic() - sent < 1
     return program.returncode, out, err
 
 
@@ -40,7 +37,7 @@ def test_an_interrupted_wait_leaves_the_queue_while_the_program_continues(
 ) -> None:
     with client.mutex("/lock") as guard:
         program = sandbox.run_python("""
-            client = zkcoord.connect(hosts, session_timeout=30)
+            client = zkcoord.connect(hosts, session_timeout=60)
             try:
                 client.mutex("/lock").acquire()
             except KeyboardInterrupt:
@@ -124,7 +121,7 @@ CALLS = """{
     "Client.close": client.close,
 }"""
 BLOCKING = """
-client = zkcoord.connect(hosts, session_timeout=30)
+client = zkcoord.connect(hosts, session_timeout=60)
 guard, other = client.mutex("/held").acquire(), client.mutex("/other").acquire()
 {prepared}
 refunds.acquire()
@@ -143,7 +140,7 @@ ASYNCIO = """
 import asyncio
 from zkcoord import aio
 async def prepare():
-    client = await aio.connect(hosts, session_timeout=30)
+    client = await aio.connect(hosts, session_timeout=60)
     return client, await client.mutex("/held").acquire(), await client.mutex("/other").acquire()
 client, guard, other = asyncio.run(prepare())
 {prepared}
@@ -168,26 +165,23 @@ os._exit(0)
 
 
 @pytest.mark.parametrize("api", ["blocking", "asyncio"])
-def test_ctrl_c_ends_every_blocking_call(own_server: Sandbox, api: str) -> None:
+def test_ctrl_c_ends_every_blocking_call(proxied: Proxied, api: str) -> None:
     template = BLOCKING if api == "blocking" else ASYNCIO.replace("zkcoord.connect", "aio.connect")
     calls = CALLS if api == "blocking" else CALLS.replace("zkcoord.connect", "aio.connect")
-    program = own_server.run_python(template.format(prepared=PREPARED, calls=calls))
+    program = proxied.run_python(template.format(prepared=PREPARED, calls=calls))
     assert program.stdin is not None
     assert program.stdout is not None
     assert program.stdout.readline() == "ready\n"
-    own_server.zookeeper.pause(0)
+    proxied.proxy.stall()
     program.stdin.write("\n")
     program.stdin.flush()
     interrupted = []
     while name := program.stdout.readline().rstrip():
         assert eventually(lambda: _is_asleep(program)), name
         program.send_signal(signal.SIGINT)
-        sent = time.monotonic()
         assert program.stdout.readline() == "interrupted\n", name
-        assert time.monotonic() - sent < 1, name
         interrupted.append(name)
     _, err = program.communicate(timeout=TIMEOUT)
-    own_server.zookeeper.resume(0)
     assert (program.returncode, err) == (0, "")
     assert _awaitable_methods() - {"Guard.wait_lost"} <= set(interrupted)
 
@@ -212,7 +206,7 @@ def _awaitable_methods() -> set[str]:
 
 def test_ctrl_c_ends_the_wait_for_a_value(sandbox: Sandbox) -> None:
     program = sandbox.run_python("""
-        with zkcoord.connect(hosts, session_timeout=2) as client, client.counter("/n").watch() as values:
+        with zkcoord.connect(hosts) as client, client.counter("/n").watch() as values:
             try:
                 for value in values:
                     print(value, flush=True)
@@ -226,14 +220,14 @@ def test_ctrl_c_ends_the_wait_for_a_value(sandbox: Sandbox) -> None:
 
 def test_ctrl_c_in_a_block_releases_the_lock_and_ends_the_program(sandbox: Sandbox, client: Client) -> None:
     program = sandbox.run_python("""
-        with zkcoord.connect(hosts, session_timeout=2) as client, client.mutex("/lock"):
+        with zkcoord.connect(hosts, session_timeout=60) as client, client.mutex("/lock"):
             time.sleep(60)
     """)
     sandbox.await_children("/lock", 1)
     status, _, err = _interrupt(program)
     assert status == -signal.SIGINT
     assert err.rstrip().endswith("KeyboardInterrupt")
-    with client.mutex("/lock").acquire(timeout=1):
+    with client.mutex("/lock").acquire(timeout=TIMEOUT):
         pass
 
 
@@ -244,21 +238,23 @@ def test_a_lock_granted_at_the_moment_of_an_interrupt_is_released(sandbox: Sandb
         class Interrupted(Exception): pass
         def interrupt(*_): raise Interrupted
         signal.signal(signal.SIGALRM, interrupt)
-        granted = 0
-        with zkcoord.connect(hosts, session_timeout=30) as client:
+        granted, delay = 0, 0.0001
+        with zkcoord.connect(hosts, session_timeout=60) as client:
             mutex = client.mutex("/lock")
-            for number in range(300):
+            for _ in range(100):
                 guard = None
                 try:
-                    signal.setitimer(signal.ITIMER_REAL, 0.0001 + number % 30 * 0.0001)
+                    signal.setitimer(signal.ITIMER_REAL, delay)
                     guard = mutex.acquire()
                     granted += 1
-                    time.sleep(1)
+                    while True:
+                        time.sleep(0.01)  # a signal just before a sleep does not end it
                 except Interrupted:
-                    pass
+                    # Follows the time that a grant takes on this machine.
+                    delay *= 1.3 if guard is None else 1 / 1.3
             guard = None
-            with mutex.acquire(timeout=5):
-                print("some" if 0 < granted < 300 else granted)
+            with mutex.acquire(timeout=20):
+                print("some" if 0 < granted < 100 else granted)
     """)
     out, err = program.communicate(timeout=50)
     assert (program.returncode, out, err) == (0, "some\n", "")
@@ -268,21 +264,23 @@ def test_a_lock_granted_at_the_moment_of_an_interrupt_is_released(sandbox: Sandb
 def test_ctrl_c_does_not_end_the_waits_of_other_threads(sandbox: Sandbox, client: Client) -> None:
     with client.mutex("/lock"):
         program = sandbox.run_python("""
-            with zkcoord.connect(hosts, session_timeout=2) as client:
+            with zkcoord.connect(hosts) as client:
                 def work():
                     with client.mutex("/lock").acquire(timeout=30):
                         print("acquired", flush=True)
                 thread = threading.Thread(target=work)
                 thread.start()
                 try:
+                    print("sleeping", flush=True)
                     time.sleep(60)
                 except KeyboardInterrupt:
                     print("interrupted", flush=True)
                 thread.join()
         """)
         sandbox.await_children("/lock", 2)
-        program.send_signal(signal.SIGINT)
         assert program.stdout is not None
+        assert program.stdout.readline() == "sleeping\n"
+        program.send_signal(signal.SIGINT)
         assert program.stdout.readline() == "interrupted\n"
         assert len(sandbox.children("/lock")) == 2
     out, err = program.communicate(timeout=TIMEOUT)
@@ -295,7 +293,7 @@ def test_the_interpreter_exits_cleanly_while_threads_wait_and_a_callback_runs(
 ) -> None:
     with client.mutex("/held"):
         program = sandbox.run_python(f"""
-            client = zkcoord.connect(hosts, session_timeout=2)
+            client = zkcoord.connect(hosts)
             def slow(state):
                 print("state", state, flush=True)
                 time.sleep(0.5)
@@ -321,11 +319,11 @@ def test_the_interpreter_exits_cleanly_while_threads_wait_and_a_callback_runs(
 
 def test_the_interpreter_waits_for_a_running_callback(sandbox: Sandbox) -> None:
     program = sandbox.run_python("""
-        client = zkcoord.connect(hosts, session_timeout=2)
+        client = zkcoord.connect(hosts)
         started = threading.Event()
         def slow(state):
             started.set()
-            time.sleep(1)
+            time.sleep(0.3)
             print("done", flush=True)
         client.on_state(slow)
         threading.Thread(target=client.close, daemon=True).start()

@@ -12,10 +12,10 @@ def test_flushed_additions_are_in_every_sum(sandbox: Sandbox, client: Client) ->
     other.add(-3)
     assert requests.sum() == 0
     requests.flush()
-    assert other.sum(timeout=5) == 10
-    other.flush(timeout=5)
+    assert other.sum(timeout=20) == 10
+    other.flush(timeout=20)
     assert requests.sum() == 7
-    assert other.sum_then_reset(timeout=5) == 7
+    assert other.sum_then_reset(timeout=20) == 7
     assert requests.sum_then_reset() == 0
 
 

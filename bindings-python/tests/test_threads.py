@@ -2,19 +2,21 @@ import statistics
 import time
 from collections.abc import Callable
 
-from conftest import Background, Sandbox
+from conftest import FULL, Background, Sandbox
 from zkcoord import Client
 
 WAITERS = 16
+# The seconds of one measurement.
+SAMPLE = 0.1 if FULL else 0.005
 
 
 def _counted_in_a_second() -> float:
     rates = []
     for _ in range(9):
-        until, counted = time.perf_counter() + 0.1, 0
+        until, counted = time.perf_counter() + SAMPLE, 0
         while time.perf_counter() < until:
             counted += 1
-        rates.append(counted * 10)
+        rates.append(counted / SAMPLE)
     return statistics.median(rates)
 
 

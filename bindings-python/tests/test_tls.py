@@ -1,22 +1,16 @@
 """Encrypted connections to a server that requires a client certificate."""
 
 import itertools
-from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
 import zkcoord
-from conftest import SESSION_TIMEOUT, TIMEOUT, Sandbox
+from conftest import LATENESS, SESSION_TIMEOUT, TIMEOUT, Background, Sandbox
 from zkcoord import Tls, aio
-from zkcoord_testkit import Kit, ZooKeeper
+from zkcoord_testkit import ZooKeeper
 
 _numbers = itertools.count()
-
-
-@pytest.fixture(scope="module")
-def secure(kit: Kit) -> Iterator[ZooKeeper]:
-    with kit.zookeeper(tls=True) as zookeeper:
-        yield zookeeper
 
 
 @pytest.fixture
@@ -32,9 +26,9 @@ def connect(hosts: str, tls: Tls | None) -> zkcoord.Client:
 
 
 def refused(hosts: str, tls: Tls | None) -> str:
-    """Returns the message of the failed connection."""
+    """Returns the message of the failed connection. Its timeout leaves a loaded server the time to refuse."""
     with pytest.raises(zkcoord.ConnectionLost) as caught:
-        zkcoord.connect(hosts, tls=tls, connect_timeout=1.0)
+        zkcoord.connect(hosts, tls=tls, connect_timeout=LATENESS)
     return str(caught.value)
 
 
@@ -50,11 +44,16 @@ def test_a_client_with_a_certificate_locks_and_counts(secure: ZooKeeper, accepte
 def test_errors_name_the_reason_of_a_failed_handshake(secure: ZooKeeper, accepted: Tls) -> None:
     hosts, ca = secure.tls["hosts"], secure.tls["ca"]
     untrusted = Tls(ca=secure.tls["stranger"], cert=accepted.cert, key=accepted.key)
-    assert "UnknownIssuer" in refused(hosts, untrusted)
-    assert "UnknownIssuer" in refused(hosts, Tls())
-    assert "it refused with" in refused(hosts, Tls(ca=ca))
-    assert "check whether its port expects TLS" in refused(hosts, None)
-    assert "check whether its port expects TLS" in refused(secure.hosts, accepted)
+    cases = [
+        (hosts, untrusted, "UnknownIssuer"),
+        (hosts, Tls(), "UnknownIssuer"),
+        (hosts, Tls(ca=ca), "it refused with"),
+        (hosts, None, "check whether its port expects TLS"),
+        (secure.hosts, accepted, "check whether its port expects TLS"),
+    ]
+    attempts = [(Background(partial(refused, hosts, tls)), reason) for hosts, tls, reason in cases]
+    for attempt, reason in attempts:
+        assert reason in str(attempt.finish())
 
 
 def test_host_name_verification_can_be_disabled(secure: ZooKeeper, accepted: Tls) -> None:
@@ -88,7 +87,7 @@ async def test_asyncio_connects_with_tls(secure: ZooKeeper, accepted: Tls) -> No
     async with aio.connect(secure.tls["hosts"], tls=accepted, connect_timeout=TIMEOUT) as client:
         assert await client.counter("/tls-aio/counter").add(1) == 1
     with pytest.raises(zkcoord.ConnectionLost, match="UnknownIssuer"):
-        await aio.connect(secure.tls["hosts"], tls=Tls(), connect_timeout=1.0)
+        await aio.connect(secure.tls["hosts"], tls=Tls(), connect_timeout=LATENESS)
 
 
 def test_a_child_of_fork_can_connect_with_tls(secure: ZooKeeper, accepted: Tls) -> None:

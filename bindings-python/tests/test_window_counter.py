@@ -9,9 +9,9 @@ def test_events_of_all_clients_count_together(sandbox: Sandbox, client: Client) 
     assert failures.count() == 0
     assert sandbox.observer.exists(sandbox.root + "/a/failures") is None
     assert failures.add() == 1
-    assert other.add(5, timeout=5) == 6
+    assert other.add(5, timeout=20) == 6
     assert failures.add(0) == 6
-    assert failures.count(timeout=5) == 6
+    assert failures.count(timeout=20) == 6
 
 
 def test_events_do_not_count_after_the_window(client: Client) -> None:

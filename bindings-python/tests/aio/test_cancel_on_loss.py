@@ -40,16 +40,12 @@ async def test_a_loss_cancels_the_body_and_raises_lock_lost(sandbox: Sandbox, gu
     await asyncio.sleep(0)
 
 
+@pytest.mark.timed  # without a listener, the loss is noticed after a second
 async def test_a_loss_at_once_after_the_grant_cancels_the_body(sandbox: Sandbox, client: aio.Client) -> None:
-    # Several locks, because a busy machine may need a second for one of them.
-    for _ in range(5):
-        with contextlib.suppress(zkcoord.LockLost):
-            async with client.mutex("/lock") as guard, guard.cancel_on_loss():
-                _lose(sandbox, guard)
-                await asyncio.sleep(0.9)
-            continue
-        return
-    pytest.fail("the task was never cancelled within the first second")
+    with pytest.raises(zkcoord.LockLost):
+        async with client.mutex("/lock") as guard, guard.cancel_on_loss():
+            _lose(sandbox, guard)
+            await asyncio.sleep(0.9)
 
 
 async def test_without_a_loss_nothing_is_cancelled(client: aio.Client, guard: aio.Guard) -> None:

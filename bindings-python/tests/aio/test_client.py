@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Background, Sandbox
+from conftest import TIMEOUT, Background, Proxied, Sandbox
 from conftest import eventually as eventually_sync
 from zkcoord import aio
 
@@ -15,13 +15,13 @@ from .conftest import await_children, eventually
 
 
 async def test_connect_can_be_awaited_or_entered(sandbox: Sandbox) -> None:
-    client = await aio.connect(sandbox.hosts, session_timeout=2)
+    client = await aio.connect(sandbox.hosts)
     assert str(client.state) == "connected"
     assert repr(client).startswith(f"<zkcoord.aio.Client {sandbox.hosts} session=0x")
     async with client as same:
         assert same is client
     assert client.state == "closed"
-    async with aio.connect(sandbox.hosts, session_timeout=2) as other:
+    async with aio.connect(sandbox.hosts) as other:
         assert other.session_id not in (0, client.session_id)
     assert other.state == "closed"
     await other.close()
@@ -81,7 +81,7 @@ async def test_a_closed_client_raises_closed_error(sandbox: Sandbox, client: aio
 
 
 def connect(sandbox: Sandbox) -> aio.Awaiting[aio.Client]:
-    return aio.connect(sandbox.hosts, session_timeout=2)
+    return aio.connect(sandbox.hosts)
 
 
 async def test_the_exception_of_a_block_is_raised(sandbox: Sandbox) -> None:
@@ -100,8 +100,8 @@ async def test_an_unreachable_client_is_closed_with_a_warning(sandbox: Sandbox) 
         gc.collect()
 
 
-async def test_on_state_is_called_in_the_loop_until_unsubscribed(own_server: Sandbox) -> None:
-    client = await connect(own_server)
+async def test_on_state_is_called_in_the_loop_until_unsubscribed(proxied: Proxied) -> None:
+    client = await connect(proxied)
     async with client:
         loop = asyncio.get_running_loop()
         states: list[str] = []
@@ -114,9 +114,9 @@ async def test_on_state_is_called_in_the_loop_until_unsubscribed(own_server: San
         client.on_state(record)
         unsubscribe = client.on_state(ended.append)
         unsubscribe()
-        own_server.zookeeper.kill(0)
+        proxied.proxy.refuse()
         assert await eventually(lambda: states[:1] == ["suspended"]), states
-        own_server.zookeeper.start_node(0)
+        proxied.proxy.refuse(False)
         assert await eventually(lambda: states[-1] == "connected"), states
     assert await eventually(lambda: states[-1] == "closed"), states
     assert ended == []

@@ -22,7 +22,7 @@ async def test_counter_methods(client: aio.Client) -> None:
     assert await counter.get(stale=True) in (40, 41, 42)
     assert await counter.versioned() == (42, 6)
     assert await counter.reserve(3) == range(43, 46)
-    assert await counter.get(timeout=5) == 45
+    assert await counter.get(timeout=20) == 45
     assert counter.stats().count == 9
     assert await client.counter("/a/n", max=50).add(9, saturate=True) == 50
     assert await counter.repair(1) is False
@@ -41,7 +41,7 @@ async def test_tasks_take_unique_numbers_from_one_block(client: aio.Client) -> N
 
 
 async def test_concurrent_adds_each_get_their_value(sandbox: Sandbox, client: aio.Client) -> None:
-    async with aio.connect(sandbox.hosts, session_timeout=2) as other:
+    async with aio.connect(sandbox.hosts) as other:
         counters = [each.counter("/n") for each in (client, other)]
         values = await asyncio.gather(*(counters[number % 2].increment() for number in range(1000)))
     assert sorted(values) == list(range(1, 1001))

@@ -10,14 +10,14 @@ from zkcoord import aio
 
 async def test_flushed_additions_are_in_every_sum(sandbox: Sandbox, client: aio.Client) -> None:
     requests = client.striped_counter("/a/requests", flush_interval=3600)
-    async with aio.connect(sandbox.hosts, session_timeout=2) as other:
+    async with aio.connect(sandbox.hosts) as other:
         theirs = other.striped_counter("/a/requests", flush_interval=3600)
         for _ in range(10):
             assert requests.add() is None  # type: ignore[func-returns-value]
         theirs.add(-3)
         assert await requests.sum() == 0
         await requests.flush()
-        assert await theirs.sum(timeout=5) == 10
+        assert await theirs.sum(timeout=20) == 10
     assert await requests.sum() == 7
     assert repr(requests) == "<zkcoord.aio.StripedCounter /a/requests>"
     await client.close()
@@ -58,8 +58,8 @@ async def test_events_within_the_window_count(client: aio.Client) -> None:
     failures = client.window_counter("/a/failures", window=60, buckets=6)
     assert await failures.count() == 0
     assert await failures.add() == 1
-    assert await failures.add(5, timeout=5) == 6
-    assert await failures.count(timeout=5) == 6
+    assert await failures.add(5, timeout=20) == 6
+    assert await failures.count(timeout=20) == 6
     assert repr(failures) == "<zkcoord.aio.WindowCounter /a/failures>"
     with pytest.raises(zkcoord.InvalidArgument, match="n -1"):
         await failures.add(-1)

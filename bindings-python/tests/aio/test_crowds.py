@@ -5,25 +5,18 @@ import gc
 import logging
 import random
 import time
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from conftest import TIMEOUT, Sandbox
+from conftest import FULL, TIMEOUT, Sandbox
 from zkcoord import aio
 from zkcoord.aio import _bridge
 
 from .conftest import await_children
 
-CROWD = 1000
-
-
-@pytest.fixture
-async def client(sandbox: Sandbox) -> AsyncIterator[aio.Client]:
-    # The session must not expire while the machine is busy.
-    async with aio.connect(sandbox.hosts, session_timeout=30) as client:
-        yield client
+CROWD = 1000 if FULL else 150
 
 
 class Blocks:
@@ -52,13 +45,9 @@ class Blocks:
 
 @contextmanager
 def blocks() -> Iterator[Blocks]:
-    # Exclude the objects of pytest from garbage collection.
-    gc.collect()
-    gc.freeze()
     measured = Blocks()
     yield measured
     measured.stop()
-    gc.unfreeze()
 
 
 def resident() -> int:
@@ -135,7 +124,7 @@ async def test_many_cancellations_leave_nothing_behind(
     caplog: pytest.LogCaptureFixture,
     lock: str,
 ) -> None:
-    seed = random.randrange(2**32)
+    seed = random.randrange(2**32) if FULL else 0
     chance = random.Random(seed)
     granted = 0
 

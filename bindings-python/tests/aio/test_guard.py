@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import SESSION_TIMEOUT, TIMEOUT, Sandbox
+from conftest import SESSION_TIMEOUT, SHORT_SESSION_TIMEOUT, TIMEOUT, Proxied, Sandbox
 from conftest import eventually as blocking_eventually
 from zkcoord import aio
 from zkcoord.aio import _bridge
@@ -70,15 +70,15 @@ async def test_callbacks_must_not_be_coroutine_functions(client: aio.Client) -> 
                 register(callback)
 
 
-async def test_releasing_a_lost_guard_does_not_wait_for_the_servers(own_server: Sandbox) -> None:
-    async with aio.connect(own_server.hosts, session_timeout=SESSION_TIMEOUT) as client:
+async def test_releasing_a_lost_guard_does_not_wait_for_the_servers(proxied: Proxied) -> None:
+    async with aio.connect(proxied.hosts, session_timeout=SHORT_SESSION_TIMEOUT) as client:
         guard = await client.mutex("/lock").acquire()
-        own_server.zookeeper.pause(0)
+        proxied.proxy.stall()
         assert await guard.wait_lost(TIMEOUT)
-        await guard.release(timeout=0.5)
-        await guard.release(timeout=0.5)
-        own_server.zookeeper.resume(0)
-        await await_children(own_server, "/lock", 0)
+        await guard.release(timeout=1)
+        await guard.release(timeout=1)
+        proxied.proxy.stall(False)
+        await await_children(proxied, "/lock", 0)
 
 
 async def test_a_loss_is_reported_while_a_blocking_callback_of_another_client_runs(
@@ -158,22 +158,22 @@ async def test_a_cancelled_release_still_releases(sandbox: Sandbox, client: aio.
     await await_children(sandbox, "/lock", 0)
 
 
-async def test_leaving_a_block_does_not_wait_for_a_dead_server(own_server: Sandbox) -> None:
-    async with aio.connect(own_server.hosts, session_timeout=SESSION_TIMEOUT) as client:
+async def test_leaving_a_block_does_not_wait_for_a_dead_server(proxied: Proxied) -> None:
+    async with aio.connect(proxied.hosts, session_timeout=SHORT_SESSION_TIMEOUT) as client:
         loop = asyncio.get_running_loop()
         with pytest.raises(zkcoord.LockLost):
             async with client.mutex("/lock") as guard:
-                own_server.zookeeper.kill(0)
+                proxied.proxy.refuse()
                 assert await guard.wait_lost(TIMEOUT)
                 left = loop.time()
                 guard.check()
-        assert loop.time() - left < 3
+        assert loop.time() - left < SHORT_SESSION_TIMEOUT
 
 
 async def test_a_holder_writes_and_a_former_holder_does_not(sandbox: Sandbox, client: aio.Client) -> None:
     async with client.mutex("/lock") as guard:
         await guard.create("/data", b"1")
-        await guard.set_data("/data", b"2", version=0, timeout=5)
+        await guard.set_data("/data", b"2", version=0, timeout=20)
         assert sandbox.observer.data(sandbox.root + "/data")[0] == b"2"  # type: ignore[index]
         with pytest.raises(zkcoord.InvalidArgument, match="another version"):
             await guard.set_data("/data", b"3", version=7)

@@ -10,10 +10,10 @@ from .conftest import await_children
 
 async def test_readers_share_and_a_writer_does_not(sandbox: Sandbox, client: aio.Client) -> None:
     lock = client.rw_lock("/lock")
-    async with lock.read.acquire(timeout=5) as first:
+    async with lock.read.acquire(timeout=20) as first:
 
         async def other() -> None:
-            async with lock.read.acquire(timeout=5) as second:
+            async with lock.read.acquire(timeout=20) as second:
                 assert second.token > first.token
                 assert await client.rw_lock("/lock").read.try_acquire() is not None
 
@@ -22,10 +22,10 @@ async def test_readers_share_and_a_writer_does_not(sandbox: Sandbox, client: aio
         assert await asyncio.create_task(lock.write.try_acquire()) is None
         with pytest.raises(zkcoord.WouldDeadlock, match="/lock"):
             await lock.write.acquire()
-    async with lock.write.acquire(timeout=5):
+    async with lock.write.acquire(timeout=20):
         # The owner is the task.
         assert await asyncio.create_task(lock.read.try_acquire()) is None
-        async with lock.read.acquire(timeout=5) as reading:
+        async with lock.read.acquire(timeout=20) as reading:
             assert reading.is_held
     await await_children(sandbox, "/lock", 0)
     assert repr(lock) == "<zkcoord.aio.RwLock /lock>"
@@ -63,7 +63,7 @@ async def test_a_new_task_is_not_mistaken_for_a_finished_one(client: aio.Client)
     lock, guards = client.reentrant_mutex("/lock"), []
 
     async def take() -> None:
-        guards.append(await lock.acquire(timeout=5))
+        guards.append(await lock.acquire(timeout=20))
 
     await asyncio.create_task(take())
     for _ in range(100):
@@ -74,13 +74,13 @@ async def test_a_new_task_is_not_mistaken_for_a_finished_one(client: aio.Client)
 
 async def test_no_more_than_the_permits_are_granted(sandbox: Sandbox, client: aio.Client) -> None:
     semaphore = client.semaphore("/s", permits=3)
-    async with semaphore.acquire(permits=2, timeout=5), semaphore as one:
+    async with semaphore.acquire(permits=2, timeout=20), semaphore as one:
         assert one.is_held
         assert len(sandbox.children("/s/leases")) == 3
         assert await semaphore.try_acquire() is None
         with pytest.raises(zkcoord.AcquireTimeout, match="/s"):
             await semaphore.acquire(timeout=0.1)
-    async with semaphore.acquire(permits=3, timeout=5):
+    async with semaphore.acquire(permits=3, timeout=20):
         pass
     assert sandbox.children("/s/leases") == []
     assert (semaphore.stats().count, semaphore.stats().timeouts) == (3, 1)
@@ -88,18 +88,18 @@ async def test_no_more_than_the_permits_are_granted(sandbox: Sandbox, client: ai
 
 
 async def test_concurrent_holders_never_exceed_the_permits(client: aio.Client) -> None:
-    inside, seen = 0, set()
+    inside, seen, pair = 0, set(), asyncio.Barrier(2)
 
     async def work() -> None:
         nonlocal inside
-        for _ in range(3):
-            async with client.semaphore("/s", permits=2):
-                inside += 1
-                seen.add(inside)
-                await asyncio.sleep(0.03)
-                inside -= 1
+        async with client.semaphore("/s", permits=2):
+            inside += 1
+            seen.add(inside)
+            await pair.wait()
+            await asyncio.sleep(0.03)  # an occasion for a third holder
+            inside -= 1
 
-    await asyncio.gather(*(work() for _ in range(6)))
+    await asyncio.gather(*(work() for _ in range(8)))
     assert seen == {1, 2}
 
 

@@ -26,7 +26,7 @@ async def test_a_key_missed_often_enough_is_absent_without_a_lookup(client: aio.
     assert await misses.load("ghost", query) is None
     assert database.asked == ["ghost", b"ghost"]
     await misses.forget("ghost")
-    assert await misses.load("ghost", query, timeout=5) == "boo"
+    assert await misses.load("ghost", query, timeout=20) == "boo"
     assert repr(misses) == "<zkcoord.aio.MissGuard /a/misses>"
 
 
@@ -44,7 +44,7 @@ async def test_a_value_is_returned_although_it_cannot_be_reported(sandbox: Sandb
 
 async def test_concurrent_loads_look_a_missing_key_up_once(sandbox: Sandbox, client: aio.Client) -> None:
     database = AsyncDatabase()
-    async with aio.connect(sandbox.hosts, session_timeout=2) as other:
+    async with aio.connect(sandbox.hosts) as other:
         guards = [each.miss_guard("/misses", threshold=1) for each in (client, other)]
         loads = (guards[number % 2].load("ghost", database.query_slowly) for number in range(100))
         assert await asyncio.gather(*loads) == [None] * 100

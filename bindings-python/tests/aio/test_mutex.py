@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Sandbox
+from conftest import FULL, LATENESS, SESSION_TIMEOUT, TIMEOUT, Proxied, Sandbox
 from zkcoord import aio
 from zkcoord.aio import _bridge
 
@@ -20,10 +20,10 @@ async def test_a_free_lock_is_acquired_and_released(sandbox: Sandbox, client: ai
         guard.check()
     assert not guard.is_held
     assert sandbox.children("/a/lock") == []
-    guard = await mutex.acquire(timeout=5)
+    guard = await mutex.acquire(timeout=20)
     assert guard.is_held
     await guard.release()
-    await guard.release(timeout=1)
+    await guard.release(timeout=20)
     assert sandbox.children("/a/lock") == []
 
 
@@ -99,7 +99,7 @@ async def test_try_acquire_acquires_only_a_free_lock(sandbox: Sandbox, client: a
     assert await other.try_acquire() is None
     with pytest.raises(zkcoord.AcquireTimeout):
         await other.acquire(timeout=0)
-    assert len(sandbox.children("/lock")) == 1
+    await await_children(sandbox, "/lock", 1)
     await guard.release()
     async with other.acquire(timeout=0) as second:
         assert second.token > guard.token
@@ -110,7 +110,7 @@ async def test_a_timeout_leaves_no_node(sandbox: Sandbox, client: aio.Client) ->
         started = time.monotonic()
         with pytest.raises(zkcoord.AcquireTimeout, match="/lock"):
             await client.mutex("/lock").acquire(timeout=0.5)
-        assert 0.5 <= time.monotonic() - started < 2
+        assert 0.5 <= time.monotonic() - started < 0.5 + LATENESS
         with pytest.raises(TimeoutError):
             async with asyncio.timeout(0.2):
                 await client.mutex("/lock").acquire()
@@ -123,45 +123,39 @@ async def test_a_timeout_leaves_no_node(sandbox: Sandbox, client: aio.Client) ->
     await guard.release()
 
 
-async def test_a_cancelled_wait_returns_at_once_and_leaves_the_queue(
-    own_server: Sandbox,
-) -> None:
-    async with (
-        aio.connect(own_server.hosts, session_timeout=20) as client,
-        aio.connect(own_server.hosts, session_timeout=20) as other,
-        other.mutex("/lock"),
-    ):
+async def test_a_cancelled_wait_returns_before_it_has_left_the_queue(proxied: Proxied) -> None:
+    async with aio.connect(proxied.hosts, session_timeout=SESSION_TIMEOUT) as client, client.mutex("/lock"):
         waiting = asyncio.create_task(client.mutex("/lock").acquire())
-        await await_children(own_server, "/lock", 2)
-        own_server.zookeeper.pause(0)
-        try:
-            waiting.cancel()
-            started = time.monotonic()
-            with pytest.raises(asyncio.CancelledError):
-                await waiting
-            assert time.monotonic() - started < 0.5
-        finally:
-            own_server.zookeeper.resume(0)
-        await await_children(own_server, "/lock", 1)
+        await await_children(proxied, "/lock", 2)
+        proxied.proxy.stall()
+        waiting.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await waiting
+        assert len(proxied.children("/lock")) == 2
+        proxied.proxy.stall(False)
+        await await_children(proxied, "/lock", 1)
 
 
 async def test_a_lock_granted_in_the_same_tick_as_its_cancellation_is_released(
     sandbox: Sandbox, client: aio.Client
 ) -> None:
     granted = cancelled = 0
-    mutex = client.mutex("/lock")
-    for number in range(300):
+    mutex, delay = client.mutex("/lock"), 0.0001
+    for _ in range(300 if FULL else 60):
         acquiring = asyncio.create_task(mutex.acquire())
-        until = time.perf_counter() + number % 30 * 0.0001
+        until = time.perf_counter() + delay
         while time.perf_counter() < until:
             await asyncio.sleep(0)
         acquiring.cancel()
         try:
             await (await acquiring).release()
             granted += 1
+            delay /= 1.5
         except asyncio.CancelledError:
             cancelled += 1
-    print(f"{granted} granted, {cancelled} cancelled")
+            # Follows the time that a grant takes on this machine.
+            delay *= 1.5
+    assert min(granted, cancelled) > 0
     async with mutex.acquire(timeout=20):
         pass
     await await_children(sandbox, "/lock", 0)
@@ -184,7 +178,7 @@ async def test_a_lock_granted_before_the_task_is_cancelled_is_released(
 async def test_inspect_and_stats(client: aio.Client) -> None:
     mutex = client.mutex("/lock")
     async with mutex as guard:
-        queue = await mutex.inspect(timeout=5)
+        queue = await mutex.inspect(timeout=20)
         assert [(one.node, one.role, one.library) for one in queue] == [(guard.node, "holder", "zkcoord")]
         assert queue.warnings == []
     stats = mutex.stats()
@@ -195,7 +189,10 @@ async def test_handoff_between_tasks(client: aio.Client) -> None:
     mutex = client.mutex("/lock", handoff=10)
     first = await mutex.acquire()
     waiting = asyncio.create_task(mutex.acquire())
-    assert (await asyncio.wait([waiting], timeout=0.05))[1]
+    await asyncio.sleep(0)
+    # The client begins its calls in order.
+    await client.counter("/later").get()
+    assert not waiting.done()
     await first.release()
     async with await waiting as second:
         assert second.token == first.token
@@ -219,7 +216,7 @@ async def test_a_lingering_lock_stays_with_its_client_until_another_one_wants_it
 
 
 async def test_the_scheme_decides_the_names_of_nodes(client: aio.Client) -> None:
-    async with client.mutex("/lock", scheme="kazoo").acquire(timeout=5) as guard:
+    async with client.mutex("/lock", scheme="kazoo").acquire(timeout=20) as guard:
         assert "__lock__" in guard.node
     assert repr(client.mutex("/a/lock")) == "<zkcoord.aio.Mutex /a/lock>"
 

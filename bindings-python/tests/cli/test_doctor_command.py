@@ -24,7 +24,10 @@ def test_a_healthy_lock_passes_and_is_not_changed(sandbox: Sandbox, client: Clie
     assert (ran.code, ran.err, ran.json()["path"]) == (0, "", "/lock")
     assert set(checks) == {"server", "ensemble", "session", "round trip", "permissions", "queue", "numbers"}
     assert ran.json()["status"] == "warn"
-    assert [name for name, check in checks.items() if check["status"] != "ok"] == ["ensemble"]
+    # A loaded machine may have slow round trips.
+    assert {name for name, check in checks.items() if check["status"] != "ok"} - {"round trip"} == {
+        "ensemble"
+    }
     assert checks["ensemble"]["advice"] == "run three or five servers in production"
     assert "standalone, ZooKeeper 3." in checks["server"]["message"]
     assert checks["numbers"]["message"] == "1 of 2,147,483,647 sequence numbers used"
@@ -62,10 +65,10 @@ def test_unreachable_servers_are_reported(sandbox: Sandbox) -> None:
 
 
 def test_a_session_timeout_that_was_not_granted_is_a_warning(sandbox: Sandbox) -> None:
-    ran = run(sandbox, "--session-timeout", "0.2", "doctor", "--json", "/lock")
+    ran = run(sandbox, "--session-timeout", "100", "doctor", "--json", "/lock")
     session = _checks(ran)["session"]
     assert session["status"] == "warn"
-    assert "requested a timeout of 0.2 s, granted 0.5 s" in session["message"]
+    assert "requested a timeout of 100 s, granted 60 s" in session["message"]
 
 
 def test_mixed_libraries_and_exhausted_numbers_are_warnings(sandbox: Sandbox) -> None:

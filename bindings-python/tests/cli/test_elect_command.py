@@ -2,10 +2,9 @@ import json
 import signal
 from pathlib import Path
 
-from conftest import Sandbox
+from conftest import Proxied, Sandbox
 from zkcoord import Client
-from zkcoord_command import Running, await_end, run
-from zkcoord_testkit import Kit
+from zkcoord_command import SHORT_SESSION, Running, await_end, run
 
 # Prints its fencing token, and exits with 0 on SIGTERM.
 LEADER = [
@@ -26,6 +25,7 @@ def test_the_command_runs_where_it_leads_and_nowhere_else(sandbox: Sandbox, clie
     assert second.process.stderr is not None
     assert json.loads(second.process.stderr.readline()) == {"event": "leader", "identity": leader.identity}
     first.signal(signal.SIGKILL)
+    sandbox.expire_holder("/leader")
     assert int(second.line()) > 0
     await_end(pid)
     second.signal(signal.SIGTERM)
@@ -58,16 +58,15 @@ def test_a_signal_during_a_loss_ends_the_candidacy(sandbox: Sandbox, tmp_path: P
     assert running.finish().code in (76, 137)  # killed if that takes longer than the grace
 
 
-def test_the_command_runs_again_after_an_outage_that_ended_it(sandbox: Sandbox, kit: Kit) -> None:
-    with kit.proxy(sandbox.zookeeper.host(0)) as proxy:
-        running = Running(sandbox, "elect", "--hosts", proxy.address + sandbox.root, "/leader", "--", *LEADER)
-        token = int(running.line())
-        proxy.stall()
-        assert running.line() == "ended"
-        proxy.stall(False)
-        assert int(running.line()) > token
-        running.signal(signal.SIGTERM)
-        assert running.finish().code == 0
+def test_the_command_runs_again_after_an_outage_that_ended_it(proxied: Proxied) -> None:
+    running = Running(proxied, "elect", *SHORT_SESSION, "/leader", "--", *LEADER)
+    token = int(running.line())
+    proxied.proxy.stall()
+    assert running.line() == "ended"
+    proxied.proxy.stall(False)
+    assert int(running.line()) > token
+    running.signal(signal.SIGTERM)
+    assert running.finish().code == 0
 
 
 def test_it_exits_as_the_command_and_a_candidate_leaves_at_a_signal(sandbox: Sandbox, client: Client) -> None:

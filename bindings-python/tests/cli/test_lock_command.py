@@ -51,7 +51,8 @@ def test_a_held_lock_times_out(sandbox: Sandbox, client: Client) -> None:
     with client.mutex("/lock"):
         for options, message in (
             (["--try"], "/lock is held by others"),
-            (["--timeout", "0.3"], "timed out acquiring lock /lock"),
+            # The timeout includes connecting.
+            (["--timeout", "3"], "timed out acquiring lock /lock"),
         ):
             ran = run(sandbox, "lock", *options, "/lock", "--", "echo", "ran")
             assert (ran.code, ran.out) == (75, "")
@@ -147,7 +148,7 @@ def test_verbose_shows_progress(sandbox: Sandbox, client: Client) -> None:
         line = waiting.process.stderr.readline()
         identity = client.mutex("/lock").inspect()[0].identity
         assert line.startswith(f"zkcoord: /lock: 1st in line, held by {identity} for ")
-        quiet = Running(sandbox, "lock", "--timeout", "1", "/lock", "--", "echo", "ran")
+        quiet = Running(sandbox, "lock", "--timeout", "3", "/lock", "--", "echo", "ran")
         ran = quiet.finish()
         assert ran.code == 75
         assert "in line" not in ran.err

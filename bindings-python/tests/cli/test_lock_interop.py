@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from conftest import TIMEOUT, Sandbox
+from conftest import FULL, TIMEOUT, Sandbox
 from zkcoord_command import Running, run
 
 PEERS = Path(__file__).parents[3] / "tests/peers"
@@ -39,7 +39,8 @@ class Peer:
         self._process.communicate(timeout=TIMEOUT)
 
 
-@pytest.fixture(params=["curator", "kazoo"])
+# The peer of Curator takes seconds to compile.
+@pytest.fixture(params=["curator", "kazoo"] if FULL else ["kazoo"])
 def peer(request: pytest.FixtureRequest, sandbox: Sandbox) -> Iterator[tuple[str, Peer]]:
     class_path = ":".join(f"/usr/share/java/{jar}.jar" for jar in JARS + MORE_JARS)
     fast = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]

@@ -1,68 +1,50 @@
 import json
 import signal
-import time
 
 import pytest
-from conftest import TIMEOUT, Sandbox, eventually
+from conftest import TIMEOUT, Proxied, Sandbox, eventually
 from zkcoord import Client
-from zkcoord_command import SIGNAL_PRINTER, Running, await_end, is_running, state
-from zkcoord_testkit import Kit
+from zkcoord_command import SHORT_SESSION, SIGNAL_PRINTER, Running, await_end, is_running, state
 
 EXITS_ON_SIGTERM = ["sh", "-c", "trap 'echo TERM; exit 0' TERM; echo began; while :; do sleep 0.02; done"]
 
 
-@pytest.mark.parametrize("fault", ["pause", "kill"])
-def test_an_outage_ends_the_command_before_others_can_hold_the_lock(own_server: Sandbox, fault: str) -> None:
-    running = Running(own_server, "lock", "--session-timeout", "4", "/lock", "--", *SIGNAL_PRINTER)
+@pytest.mark.parametrize("fault", ["stall", "refuse"])
+def test_an_outage_ends_the_command_before_others_can_hold_the_lock(proxied: Proxied, fault: str) -> None:
+    running = Running(proxied, "lock", *SHORT_SESSION, "/lock", "--", *SIGNAL_PRINTER)
     pid = int(running.line())
-    getattr(own_server.zookeeper, fault)(0)
-    silent = time.monotonic()
+    getattr(proxied.proxy, fault)()
     assert running.line() == "SIGTERM"
     await_end(pid)
-    # The server ends the session no earlier.
-    assert time.monotonic() - silent < 4
+    assert proxied.children("/lock"), "the session lives"
+    getattr(proxied.proxy, fault)(False)
     ran = running.finish()
     assert ran.code == 137
     assert "no server answers, the lock is about to be lost: the command gets SIGTERM" in ran.err
     assert "the command gets SIGKILL" in ran.err
 
 
-def test_a_command_that_exits_on_sigterm_keeps_its_exit_code(own_server: Sandbox) -> None:
-    running = Running(own_server, "lock", "/lock", "--", *EXITS_ON_SIGTERM)
+def test_a_command_that_exits_on_sigterm_keeps_its_exit_code(proxied: Proxied) -> None:
+    running = Running(proxied, "lock", *SHORT_SESSION, "/lock", "--", *EXITS_ON_SIGTERM)
     assert running.line() == "began"
-    own_server.zookeeper.pause(0)
+    proxied.proxy.stall()
     assert running.line() == "TERM"
     assert running.finish().code == 0
-    own_server.zookeeper.resume(0)
 
 
-def test_the_lock_is_kept_if_servers_answer_again_in_time(sandbox: Sandbox, kit: Kit) -> None:
-    with kit.proxy(sandbox.zookeeper.host(0)) as proxy:
-        hosts = proxy.address + sandbox.root
-        running = Running(
-            sandbox,
-            "lock",
-            "--hosts",
-            hosts,
-            "--session-timeout",
-            "4",
-            "--grace",
-            "1.5",
-            "/lock",
-            "--",
-            *SIGNAL_PRINTER,
-        )
-        running.line()
-        proxy.stall()
-        assert running.line() == "SIGTERM"
-        proxy.stall(False)
-        assert running.process.stderr is not None
-        assert "about to be lost" in running.process.stderr.readline()
-        assert "the servers answer again, the lock is kept" in running.process.stderr.readline()
-        running.signal(signal.SIGUSR1)
-        assert running.line() == "SIGUSR1"
-        running.process.kill()
-        running.finish()
+def test_the_lock_is_kept_if_servers_answer_again_in_time(proxied: Proxied) -> None:
+    running = Running(proxied, "lock", "--session-timeout", "12", "/lock", "--", *SIGNAL_PRINTER)
+    running.line()
+    proxied.proxy.stall()
+    assert running.line() == "SIGTERM"
+    proxied.proxy.stall(False)
+    assert running.process.stderr is not None
+    assert "about to be lost" in running.process.stderr.readline()
+    assert "the servers answer again, the lock is kept" in running.process.stderr.readline()
+    running.signal(signal.SIGUSR1)
+    assert running.line() == "SIGUSR1"
+    running.process.kill()
+    running.finish()
 
 
 def _delete_lock_node(sandbox: Sandbox) -> None:
@@ -71,7 +53,7 @@ def _delete_lock_node(sandbox: Sandbox) -> None:
 
 
 def test_the_loss_of_the_lock_ends_the_command(sandbox: Sandbox) -> None:
-    running = Running(sandbox, "lock", "--json", "/lock", "--", *SIGNAL_PRINTER)
+    running = Running(sandbox, "lock", "--json", "--grace", "2", "/lock", "--", *SIGNAL_PRINTER)
     running.line()
     _delete_lock_node(sandbox)
     assert running.line() == "SIGTERM"
@@ -107,7 +89,7 @@ def test_an_ended_session_ends_the_command(sandbox: Sandbox, client: Client) -> 
 
 
 def test_the_command_is_ended_at_once_after_zkcoord_was_stopped_too_long(sandbox: Sandbox) -> None:
-    running = Running(sandbox, "lock", "/lock", "--", "sh", "-c", "echo $$; exec sleep 60")
+    running = Running(sandbox, "lock", *SHORT_SESSION, "/lock", "--", "sh", "-c", "echo $$; exec sleep 60")
     pid = int(running.line())
     running.signal(signal.SIGSTOP)
     sandbox.await_children("/lock", 0)  # the server has ended the session

@@ -84,7 +84,8 @@ def test_the_command_is_killed_if_zkcoord_is_killed(sandbox: Sandbox) -> None:
     running.signal(signal.SIGKILL)
     running.finish()
     await_end(pid)
-    sandbox.await_children("/lock", 0)  # when its session has expired
+    sandbox.expire_holder("/lock")
+    sandbox.await_children("/lock", 0)
 
 
 def test_background_processes_of_a_finished_command_are_not_killed(sandbox: Sandbox) -> None:

@@ -5,7 +5,7 @@ import signal
 import pytest
 from conftest import TIMEOUT, Sandbox
 from zkcoord import Client
-from zkcoord_command import Running, run
+from zkcoord_command import SHORT_SESSION, Running, run
 from zkcoord_testkit import Kit
 
 JOB = ["once", "--every", "1d", "/job"]
@@ -36,6 +36,7 @@ def test_other_hosts_do_not_run_it_meanwhile_and_take_over_if_it_is_killed(sandb
     standby = Running(sandbox, *JOB, "--timeout", str(TIMEOUT), "--", "echo", "made up for")
     sandbox.await_children("/job/lock", 2)
     running.signal(signal.SIGKILL)
+    sandbox.expire_holder("/job/lock")
     assert standby.finish() == (0, "made up for\n", "")
 
 
@@ -61,7 +62,7 @@ def test_silent_servers_are_not_taken_for_another_host_that_runs_it(
 ) -> None:
     with client.once("/job", every=86400), kit.proxy(sandbox.zookeeper.host(0)) as proxy:
         hosts = ["--hosts", proxy.address + sandbox.root]
-        standby = Running(sandbox, *JOB, *hosts, "--timeout", "1.5", "--", "true")
+        standby = Running(sandbox, *JOB, *hosts, *SHORT_SESSION, "--timeout", "4", "--", "true")
         sandbox.await_children("/job/lock", 2)
         proxy.stall()
         assert standby.finish().code == 69

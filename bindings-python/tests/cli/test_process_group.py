@@ -6,18 +6,25 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import product
 
 import pytest
-from conftest import TIMEOUT, Sandbox, eventually
+from conftest import FULL, TIMEOUT, Sandbox, eventually
 from zkcoord import Client
-from zkcoord_command import SIGNAL_PRINTER, Running, await_end, environment, is_running, run, state, words
+from zkcoord_command import (
+    SHORT_SESSION,
+    SIGNAL_PRINTER,
+    Running,
+    await_end,
+    environment,
+    is_running,
+    run,
+    state,
+    words,
+)
 from zkcoord_testkit import Kit
 
-COMMANDS = pytest.mark.parametrize(
-    "command", [["lock", "/a"], ["elect", "/a"], ["once", "--key", "k", "/a"]], ids=lambda command: command[0]
-)
-# With the short session of other tests, a busy machine would lose the lock.
-PATIENT = ["--json", "--session-timeout", "5"]
+COMMANDS = [["lock", "/a"], ["elect", "/a"], ["once", "--key", "k", "/a"]]
 # A script that starts the program, and is ended by a signal at once. Its exit code is 137.
 CRASHES = '"$@" 2>&- & kill -KILL $$'
 # The same, and the program survives the SIGTERM of `elect`, also before it has set its handlers.
@@ -52,13 +59,13 @@ def is_held(client: Client) -> bool:
     return any(found.holder for found in client.inspect_all("/a", recursive=True))
 
 
-@COMMANDS
+@pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command[0])
 @pytest.mark.parametrize("end", ["crash", "SIGTERM", "SIGHUP", "SIGINT"])
 def test_the_lock_is_held_until_the_last_process_has_ended(
     sandbox: Sandbox, client: Client, pids: list[int], command: list[str], end: str
 ) -> None:
     running = Running(
-        sandbox, *command, *PATIENT, *shell(CRASHES_STUBBORN if end == "crash" else '"$@" & wait')
+        sandbox, *command, "--json", *shell(CRASHES_STUBBORN if end == "crash" else '"$@" & wait')
     )
     worker = started(running, pids)
     number = 0 if end == "crash" else signal.Signals[end]
@@ -73,18 +80,21 @@ def test_the_lock_is_held_until_the_last_process_has_ended(
     assert not is_held(client)
 
 
-@COMMANDS
+# Scripts, with their exit codes after an outage.
+SCRIPTS = [('"$@" & wait', 143), (CRASHES_STUBBORN, 137), ('trap "exit 0" TERM; "$@" & wait', 76)]
+
+
+# Each case waits for the end of a session.
 @pytest.mark.parametrize(
-    ("script", "code"),
-    [('"$@" & wait', 143), (CRASHES_STUBBORN, 137), ('trap "exit 0" TERM; "$@" & wait', 76)],
+    ("command", "script", "code"),
+    [(command, *script) for command, script in (product if FULL else zip)(COMMANDS, SCRIPTS)],
 )
 def test_an_outage_kills_the_whole_group(
     sandbox: Sandbox, client: Client, kit: Kit, pids: list[int], command: list[str], script: str, code: int
 ) -> None:
     with kit.proxy(sandbox.zookeeper.host(0)) as proxy:
-        running = Running(
-            sandbox, *command, *PATIENT, "--hosts", proxy.address + sandbox.root, *shell(script)
-        )
+        hosts = ["--hosts", proxy.address + sandbox.root]
+        running = Running(sandbox, *command, "--json", *SHORT_SESSION, *hosts, *shell(script))
         worker = started(running, pids)
         assert is_held(client)
         proxy.stall()
@@ -97,7 +107,7 @@ def test_an_outage_kills_the_whole_group(
 def test_the_lock_outlasts_the_group_of_a_script_that_handles_a_signal_and_exits(
     sandbox: Sandbox, pids: list[int], name: str
 ) -> None:
-    running = Running(sandbox, "lock", "/a", *PATIENT, *shell(f'trap "exit 1" {name}; "$@" 2>&- & wait'))
+    running = Running(sandbox, "lock", "/a", "--json", *shell(f'trap "exit 1" {name}; "$@" 2>&- & wait'))
     worker = started(running, pids)
     running.signal(signal.Signals[f"SIG{name}"])
     running.await_event("outlived")
@@ -106,7 +116,7 @@ def test_the_lock_outlasts_the_group_of_a_script_that_handles_a_signal_and_exits
 
 
 def test_a_deleted_lock_kills_the_whole_group(sandbox: Sandbox, pids: list[int]) -> None:
-    running = Running(sandbox, "lock", "/a", *PATIENT, *shell('"$@" & wait'))
+    running = Running(sandbox, "lock", "/a", "--grace", "0.5", *shell('"$@" & wait'))
     worker = started(running, pids)
     sandbox.observer.delete(f"{sandbox.root}/a/{sandbox.children('/a')[0]}")
     assert running.process.wait(TIMEOUT) == 143
@@ -120,7 +130,7 @@ def test_a_stderr_that_nobody_reads_does_not_delay_the_kill(sandbox: Sandbox, pi
         "while select.select([], [2], [], 0)[1]: os.write(2, b'.' * 4096)\n"
         "print(os.getpid()); signal.pause()"
     )
-    running = Running(sandbox, "lock", "/a", "--", *fill)
+    running = Running(sandbox, "lock", "/a", "--grace", "0.5", "--", *fill)
     worker = started(running, pids)
     sandbox.observer.delete(f"{sandbox.root}/a/{sandbox.children('/a')[0]}")
     await_end(worker)
@@ -128,7 +138,7 @@ def test_a_stderr_that_nobody_reads_does_not_delay_the_kill(sandbox: Sandbox, pi
 
 
 def test_the_rest_of_the_group_is_reported_and_dies_with_zkcoord(sandbox: Sandbox, pids: list[int]) -> None:
-    running = Running(sandbox, "lock", "/a", *PATIENT, *shell(CRASHES))
+    running = Running(sandbox, "lock", "/a", "--json", *shell(CRASHES))
     worker = started(running, pids)
     assert running.await_event("outlived") == {"event": "outlived", "group": os.getpgid(worker)}
     running.signal(signal.SIGKILL)
@@ -141,7 +151,7 @@ def test_the_command_is_guarded_from_its_first_instruction(sandbox: Sandbox, pid
 
 
 def test_a_stopped_process_is_woken_to_handle_sigterm(sandbox: Sandbox, pids: list[int]) -> None:
-    running = Running(sandbox, "lock", "/a", *PATIENT, "--", *SIGNAL_PRINTER)
+    running = Running(sandbox, "lock", "/a", "--json", "--", *SIGNAL_PRINTER)
     worker = started(running, pids)
     running.signal(signal.SIGUSR1)  # forwarded after the SIGCONT that every command gets at its start
     assert running.line() == "SIGUSR1"
@@ -153,7 +163,7 @@ def test_a_stopped_process_is_woken_to_handle_sigterm(sandbox: Sandbox, pids: li
 
 
 def test_no_process_works_on_while_zkcoord_is_stopped(sandbox: Sandbox, pids: list[int]) -> None:
-    running = Running(sandbox, "lock", "/a", *PATIENT, *shell('(trap "" TSTP; exec "$@") & wait'))
+    running = Running(sandbox, "lock", "/a", "--json", *shell('(trap "" TSTP; exec "$@") & wait'))
     worker = started(running, pids)
     running.signal(signal.SIGTSTP)
     assert eventually(lambda: state(running.process.pid) == state(worker) == "T")
@@ -182,7 +192,7 @@ def test_a_zombie_that_nobody_collects_is_not_waited_for(sandbox: Sandbox, pids:
 def test_a_process_that_only_looks_like_a_zombie_is_waited_for(sandbox: Sandbox, pids: list[int]) -> None:
     threaded = "threading.Thread(target=signal.pause).start(); ctypes.CDLL(None).pthread_exit(None)"
     program = python(NEGLECTS_ITS_CHILD + threaded)
-    running = Running(sandbox, "lock", "/a", *PATIENT, *shell(CRASHES, program))
+    running = Running(sandbox, "lock", "/a", "--json", *shell(CRASHES, program))
     started(running, pids)
     running.await_event("outlived")
     running.signal(signal.SIGTERM)

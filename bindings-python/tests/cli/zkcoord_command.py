@@ -9,9 +9,13 @@ from typing import Any, NamedTuple
 
 from conftest import SESSION_TIMEOUT, TIMEOUT, Sandbox, eventually
 
+# The options for tests that wait for the end of a lease. A stall of less than 1.75 s does not end the command.
+SHORT_SESSION = ["--session-timeout", "8", "--grace", "1.5"]
+
 # A command for ``zkcoord lock`` that prints the signals that it receives, and continues.
 SIGNAL_PRINTER = [
     sys.executable,
+    "-S",
     "-c",
     """
 import os, signal

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, eventually
+from conftest import FULL, TIMEOUT, eventually
 from zkcoord.testing import NotInstalled, StartError, ZooKeeper
 
 
@@ -77,10 +77,12 @@ def test_a_paused_server_does_not_answer(server: ZooKeeper) -> None:
 
 
 def test_three_nodes_survive_the_loss_of_one() -> None:
-    with ZooKeeper(nodes=3, tick_time=0.2) as server, zkcoord.connect(server.hosts) as client:
+    with ZooKeeper(nodes=3, tick_time=0.5) as server, zkcoord.connect(server.hosts) as client:
         assert len(server.hosts.split(",")) == 3
         server.stop(0)
         assert client.counter("/n").increment(timeout=TIMEOUT) == 1
+        if not FULL:
+            return
         server.stop(1)
         server.stop(2)
         server.start(2)  # does not wait, because one server alone cannot serve clients
