@@ -6,14 +6,12 @@ import {
   type AcquireOptions,
   AcquireTimeoutError,
   type Client,
-  connect,
   type Guard,
   InvalidArgumentError,
   LockLostError,
 } from 'zkcoord'
 
-import { Kit } from '../../tests/kit/node/testkit.mjs'
-import { aborted, eventually, scenario } from './support.js'
+import { aborted, eventually, proxied, scenario } from './support.js'
 
 interface Lock {
   acquire(options?: AcquireOptions): Promise<Guard>
@@ -58,9 +56,9 @@ for (const [name, make] of Object.entries(locks)) {
 scenario('the last limit of a hold counts', async ({ client }) => {
   const mutex = (await client()).mutex('/lock')
   await using guard = await mutex.acquire({ maxHold: 60_000 })
-  guard.maxHold(200)
+  guard.maxHold(2_000)
   guard.maxHold(Infinity)
-  await using limited = await (await client()).mutex('/other').acquire({ maxHold: 300 })
+  await using limited = await (await client()).mutex('/other').acquire({ maxHold: 2_100 })
   await aborted(limited.signal)
   assert(guard.isHeld)
 })
@@ -100,23 +98,17 @@ scenario('limits that are not valid are refused', async ({ client, children }) =
   assert.deepEqual(await children('/lock'), [])
 })
 
-scenario('tasks that take turns send few requests, also with maxHold', async ({ client, zookeeper, chroot }) => {
-  await client()
-  const kit = new Kit()
-  try {
-    const proxy = await kit.proxy(zookeeper.hosts)
-    await using own = await connect(proxy.address + chroot)
-    const mutex = own.mutex('/lock')
-    const costOfATurn = async (options?: AcquireOptions) => {
-      await proxy.clearFrames()
-      await Promise.all(Array.from({ length: 40 }, () => mutex.run(() => {}, options)))
-      return (await proxy.frames()).filter(({ direction }) => direction === 'request').length / 40
-    }
-    // A waiter that needs its position sends four. On a busy machine, once is enough.
-    for (const options of [undefined, { maxHold: 60_000 }]) {
-      await eventually(async () => (await costOfATurn(options)) < 3, 'a turn costs fewer than three requests')
-    }
-  } finally {
-    await kit.close()
+proxied('waiters ask for their position only if they have a listener', async ({ client, children, proxy }) => {
+  const mutex = (await client()).mutex('/lock')
+  /** Returns how often the queue is read while eight tasks take a turn each. */
+  const reads = async (options?: AcquireOptions) => {
+    const holder = await mutex.acquire()
+    await proxy.clearFrames()
+    const turns = Array.from({ length: 8 }, () => mutex.run(() => {}, options))
+    await eventually(async () => (await children('/lock')).length === 9, 'all tasks wait')
+    await Promise.all([holder.release(), ...turns])
+    return (await proxy.frames()).filter(({ direction, op }) => direction === 'request' && op === 'get_children').length
   }
+  const withListener = await reads({ onQueued: () => {} })
+  for (const options of [undefined, { maxHold: 60_000 }]) assert((await reads(options)) < withListener)
 })

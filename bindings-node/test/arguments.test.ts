@@ -7,7 +7,7 @@ import { inspect } from 'node:util'
 
 import { ConnectionLostError, connect, InvalidArgumentError } from 'zkcoord'
 
-import { scenario, timed } from './support.js'
+import { LATENESS, scenario, TIMEOUT, timed } from './support.js'
 
 /** Passes a value of any type as any other. */
 const any = (value: unknown) => value as never
@@ -113,7 +113,7 @@ test('connecting to a server that does not answer fails after connectTimeout', a
   try {
     for (const hosts of [`127.0.0.1:${port}`, '127.0.0.1:1']) {
       const took = await timed(() => assert.rejects(connect(hosts, { connectTimeout: 500 }), ConnectionLostError))
-      assert(took >= 450 && took < 1_500, `${hosts}: it took ${took} ms`)
+      assert(took >= 450 && took < 500 + LATENESS, `${hosts}: it took ${took} ms`)
     }
     const signal = AbortSignal.timeout(100)
     const attempt = connect(`127.0.0.1:${port}`, { connectTimeout: Infinity, signal })
@@ -317,7 +317,7 @@ scenario('invalid timeouts and signals of calls are refused', async ({ client, c
 
 scenario('unknown options are refused', async ({ client, hosts }) => {
   const own = await client()
-  const guard = await own.mutex('/lock').acquire({ timeout: 5_000, nothing: undefined } as never)
+  const guard = await own.mutex('/lock').acquire({ timeout: TIMEOUT, nothing: undefined } as never)
   const options = any({ timeuot: 5, timeout: 5 })
   const names = isInvalid('options.timeuot: there is no such option')
   for (const call of [

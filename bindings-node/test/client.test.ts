@@ -2,22 +2,22 @@ import assert from 'node:assert/strict'
 
 import { ClosedError, connect, NotAuthorizedError, type State } from 'zkcoord'
 
-import { eventually, scenario } from './support.js'
+import { eventually, proxied, scenario, TIMEOUT } from './support.js'
 
-scenario('each client has its own session', async ({ client, zookeeper, chroot }) => {
+scenario('each client has its own session', async ({ client, observer, chroot }) => {
   const [one, other] = [await client(), await client()]
   assert.equal(one.state, 'connected')
   assert.equal(typeof one.sessionId, 'bigint')
   assert.notEqual(one.sessionId, 0n)
   assert.notEqual(one.sessionId, other.sessionId)
   const guard = await one.mutex('/lock').acquire()
-  const stat = await zookeeper.observer.exists(chroot + guard.node)
+  const stat = await observer.exists(chroot + guard.node)
   assert.equal(stat?.ephemeralOwner, one.sessionId)
 })
 
-scenario('the identity is the data of the lock node', async ({ client, zookeeper, chroot }) => {
+scenario('the identity is the data of the lock node', async ({ client, observer, chroot }) => {
   const guard = await (await client({ identity: 'worker ü7' })).mutex('/lock').acquire()
-  const found = await zookeeper.observer.data(chroot + guard.node)
+  const found = await observer.data(chroot + guard.node)
   assert.equal(found?.data.toString(), 'worker ü7')
 })
 
@@ -28,7 +28,7 @@ scenario('close ends the session and all pending calls', async ({ client, childr
   const waiting = assert.rejects(mutex.acquire(), ClosedError)
   await eventually(async () => (await children('/lock')).length === 2, 'the waiter is in the queue')
   await Promise.all([own.close(), own.close()])
-  await own.close({ timeout: 1_000 })
+  await own.close({ timeout: TIMEOUT })
   await waiting
   assert.equal(own.state, 'closed')
   assert.equal(own.sessionId, 0n)
@@ -69,18 +69,15 @@ scenario('asyncDispose closes the client', async ({ hosts }) => {
   assert.equal(client.state, 'closed')
 })
 
-scenario('a listener is called with every new state until it is unsubscribed', async ({ client, zookeeper }) => {
-  const own = await client({ sessionTimeout: 2_000 })
+proxied('a listener is called with every new state until it is unsubscribed', async ({ client, proxy }) => {
+  const own = await client()
   const seen: State[] = []
   const unsubscribe = own.onState((state) => seen.push(state))
   const afterUnsubscribe: State[] = []
   own.onState((state) => afterUnsubscribe.push(state))()
-  await zookeeper.pause(0)
-  try {
-    await eventually(() => seen.includes('suspended'), 'suspended')
-  } finally {
-    await zookeeper.resume(0)
-  }
+  await proxy.refuse()
+  await eventually(() => seen.includes('suspended'), 'suspended')
+  await proxy.refuse(false)
   await eventually(() => seen.at(-1) === 'connected' && own.state === 'connected', 'connected again')
   unsubscribe()
   unsubscribe()

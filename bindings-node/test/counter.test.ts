@@ -4,7 +4,7 @@ import { Readable } from 'node:stream'
 
 import { BadDataError, ClosedError, CounterOverflowError, InvalidArgumentError } from 'zkcoord'
 
-import { scenario } from './support.js'
+import { proxied, scenario, TIMEOUT } from './support.js'
 
 const MAX = 2n ** 63n - 1n
 const MIN = -(2n ** 63n)
@@ -22,12 +22,12 @@ scenario('every operation returns the value that it promises', async ({ client }
   assert.equal(await counter.getAndSet(8n), 7n)
   assert.equal(await counter.compareAndSet(7n, 9n), false)
   assert.equal(await counter.compareAndSet(8, 9), true)
-  assert.equal(await counter.get({ timeout: 5_000 }), 9n)
+  assert.equal(await counter.get({ timeout: TIMEOUT }), 9n)
 })
 
-scenario('the node holds 8 bytes, big-endian', async ({ client, zookeeper, chroot }) => {
+scenario('the node holds 8 bytes, big-endian', async ({ client, observer, chroot }) => {
   await (await client()).counter('/counter').set(-258n)
-  const found = await zookeeper.observer.data(`${chroot}/counter`)
+  const found = await observer.data(`${chroot}/counter`)
   assert.equal(found?.data.readBigInt64BE(), -258n)
   assert.equal(found.data.length, 8)
 })
@@ -58,29 +58,25 @@ scenario('values cover 64 bits, and a change beyond them is refused', async ({ c
   assert.equal(await counter.get(), MIN)
 })
 
-scenario('data in another format is refused and not overwritten', async ({ client, zookeeper, chroot }) => {
+scenario('data in another format is refused and not overwritten', async ({ client, observer, chroot }) => {
   const counter = (await client()).counter('/counter')
-  await zookeeper.observer.create(`${chroot}/counter`, Uint8Array.of(1, 2, 3))
+  await observer.create(`${chroot}/counter`, Uint8Array.of(1, 2, 3))
   const calls = [counter.get(), counter.add(1n), counter.compareAndSet(0, 1)]
   await Promise.all(calls.map((call) => assert.rejects(call, BadDataError)))
-  assert.deepEqual([...(await zookeeper.observer.data(`${chroot}/counter`))!.data], [1, 2, 3])
+  assert.deepEqual([...(await observer.data(`${chroot}/counter`))!.data], [1, 2, 3])
 })
 
-scenario('an aborted change rejects with the reason of the signal', async ({ client, zookeeper }) => {
+proxied('an aborted change rejects with the reason of the signal', async ({ client, proxy }) => {
   const counter = (await client()).counter('/counter')
-  await zookeeper.pause(0)
-  try {
-    const controller = new AbortController()
-    const call = counter.add(1n, { signal: controller.signal })
-    controller.abort('enough')
-    await assert.rejects(call, (error) => error === 'enough')
-    await assert.rejects(counter.get({ timeout: 100 }), { code: 'ERR_ZKCOORD_TIMEOUT' })
-  } finally {
-    await zookeeper.resume(0)
-  }
+  await proxy.stall()
+  const controller = new AbortController()
+  const call = counter.add(1n, { signal: controller.signal })
+  controller.abort('enough')
+  await assert.rejects(call, (error) => error === 'enough')
+  await assert.rejects(counter.get({ timeout: 100 }), { code: 'ERR_ZKCOORD_TIMEOUT' })
 })
 
-scenario('each format writes its own bytes', async ({ client, zookeeper, chroot }) => {
+scenario('each format writes its own bytes', async ({ client, observer, chroot }) => {
   const own = await client()
   const formats = [
     ['i64', [0, 0, 0, 0, 0, 0, 1, 2]],
@@ -90,7 +86,7 @@ scenario('each format writes its own bytes', async ({ client, zookeeper, chroot 
   for (const [format, bytes] of formats) {
     const counter = own.counter(`/${format}`, { format })
     assert.equal(await counter.add(258n), 258n)
-    assert.deepEqual([...(await zookeeper.observer.data(`${chroot}/${format}`))!.data], bytes)
+    assert.deepEqual([...(await observer.data(`${chroot}/${format}`))!.data], bytes)
   }
   const small = own.counter('/i32', { format: 'i32' })
   await small.set(2n ** 31n - 1n)
@@ -105,7 +101,7 @@ scenario('default, min and max apply to this counter only', async ({ client }) =
   assert.equal(await counter.add(5n), 10n)
   await assert.rejects(counter.increment(), CounterOverflowError)
   assert.equal(await counter.add(7n, { saturate: true }), 10n)
-  assert.equal(await counter.add(-50, { saturate: true, timeout: 5_000 }), -1n)
+  assert.equal(await counter.add(-50, { saturate: true, timeout: TIMEOUT }), -1n)
   assert.equal(await counter.add(11), 10n)
   await assert.rejects(counter.add(1n, { saturate: 1 as never }), TypeError)
   await assert.rejects(counter.set(-2), CounterOverflowError)
@@ -129,8 +125,8 @@ scenario('reads can be stale, or include the version of the node', async ({ clie
   await counter.set(1)
   const { version } = await counter.versioned()
   await counter.set(2)
-  assert.deepEqual(await counter.versioned({ timeout: 5_000 }), { value: 2n, version: version + 1 })
-  assert.equal(await counter.get({ stale: true, timeout: 5_000 }), 2n)
+  assert.deepEqual(await counter.versioned({ timeout: TIMEOUT }), { value: 2n, version: version + 1 })
+  assert.equal(await counter.get({ stale: true, timeout: TIMEOUT }), 2n)
   assert.equal(await counter.get({ stale: false }), 2n)
 })
 
@@ -160,22 +156,22 @@ scenario('a source hands out each number once', async ({ client }) => {
     break
   }
   assert.deepEqual(await ids.next(), { value: 202n, done: false })
-  assert.equal(await ids.take({ timeout: 5_000 }), 203n)
+  assert.equal(await ids.take({ timeout: TIMEOUT }), 203n)
   assert.throws(() => counter.block(0), InvalidArgumentError)
 })
 
 scenario(
   'a deleted counter starts again, and a repair replaces only other data',
-  async ({ client, zookeeper, chroot }) => {
+  async ({ client, observer, chroot }) => {
     const counter = (await client()).counter('/counter')
     await counter.add(5)
     assert.equal(await counter.repair(7), false)
     assert.equal(await counter.delete(), undefined)
-    assert.equal(await zookeeper.observer.data(`${chroot}/counter`), null)
+    assert.equal(await observer.data(`${chroot}/counter`), null)
     assert.equal(await counter.get(), 0n)
-    await zookeeper.observer.create(`${chroot}/counter`, Uint8Array.of(1, 2, 3))
-    await assert.rejects(counter.delete({ timeout: 5_000 }), BadDataError)
-    assert.equal(await counter.repair(7n, { timeout: 5_000 }), true)
+    await observer.create(`${chroot}/counter`, Uint8Array.of(1, 2, 3))
+    await assert.rejects(counter.delete({ timeout: TIMEOUT }), BadDataError)
+    assert.equal(await counter.repair(7n, { timeout: TIMEOUT }), true)
     assert.equal(await counter.increment(), 8n)
   },
 )

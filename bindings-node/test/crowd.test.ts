@@ -3,7 +3,9 @@
 import assert from 'node:assert/strict'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 
-import { scenario } from './support.js'
+import { FULL, scenario } from './support.js'
+
+const CROWD = FULL ? 1_000 : 200
 
 /** Runs `work` `count` times concurrently, and prints the time that it took and the delays of the event loop. */
 async function concurrently<T>(name: string, count: number, work: (number: number) => Promise<T>): Promise<T[]> {
@@ -23,10 +25,10 @@ async function concurrently<T>(name: string, count: number, work: (number: numbe
   return results
 }
 
-scenario('1,000 concurrent acquires of one mutex', async ({ client, children }) => {
+scenario(`${CROWD} concurrent acquires of one mutex`, async ({ client, children }) => {
   const mutex = (await client()).mutex('/lock')
   let inside = 0
-  const tokens = await concurrently('1,000 acquires of one mutex', 1_000, async () => {
+  const tokens = await concurrently(`${CROWD} acquires of one mutex`, CROWD, async () => {
     const guard = await mutex.acquire()
     assert.equal(++inside, 1)
     await Promise.resolve()
@@ -34,26 +36,28 @@ scenario('1,000 concurrent acquires of one mutex', async ({ client, children }) 
     await guard.release()
     return guard.token
   })
-  assert.equal(new Set(tokens).size, 1_000)
+  assert.equal(new Set(tokens).size, CROWD)
   assert.deepEqual(await children('/lock'), [])
 })
 
-scenario('1,000 concurrent acquires of 1,000 mutexes', async ({ client, children }) => {
+scenario(`${CROWD} concurrent acquires of ${CROWD} mutexes`, async ({ client, children }) => {
   const own = await client()
-  const guards = await concurrently('1,000 acquires of 1,000 mutexes', 1_000, (n) => own.mutex(`/locks/${n}`).acquire())
+  const guards = await concurrently(`${CROWD} acquires of ${CROWD} mutexes`, CROWD, (n) =>
+    own.mutex(`/locks/${n}`).acquire(),
+  )
   for (const guard of guards) guard.check()
-  assert.equal((await children('/locks')).length, 1_000)
-  assert.equal((await own.locks.query()).held.length, 1_000)
-  await concurrently('1,000 releases', 1_000, (n) => guards[n]!.release())
+  assert.equal((await children('/locks')).length, CROWD)
+  assert.equal((await own.locks.query()).held.length, CROWD)
+  await concurrently(`${CROWD} releases`, CROWD, (n) => guards[n]!.release())
   assert.deepEqual(await own.locks.query(), { held: [], pending: [] })
 })
 
-scenario('10,000 concurrent adds to one counter', async ({ client }) => {
+scenario(`${10 * CROWD} concurrent adds to one counter`, async ({ client }) => {
   const counter = (await client()).counter('/counter')
   for (let round = 1; round <= 3; round++) {
-    const values = await concurrently('10,000 adds to one counter', 10_000, () => counter.add())
-    assert.equal(new Set(values).size, 10_000)
-    assert.equal(await counter.get(), BigInt(round) * 10_000n)
-    assert.deepEqual([values.length, Math.max(...values.map(Number))], [10_000, round * 10_000])
+    const values = await concurrently(`${10 * CROWD} adds to one counter`, 10 * CROWD, () => counter.add())
+    assert.equal(new Set(values).size, 10 * CROWD)
+    assert.equal(await counter.get(), BigInt(round * 10 * CROWD))
+    assert.deepEqual([values.length, Math.max(...values.map(Number))], [10 * CROWD, round * 10 * CROWD])
   }
 })

@@ -65,7 +65,7 @@ scenario('the HTTP server that refuses late writes', async ({ hosts, client }) =
   assert.equal((await server.ended).code, 0)
 })
 
-scenario('the program that prints warnings', async ({ hosts, zookeeper, chroot }) => {
+scenario('the program that prints warnings', async ({ hosts, observer, chroot }) => {
   const loses = `
     import { connect } from 'zkcoord'
     console.warn = (line) => { console.log(line); process.exit() }
@@ -75,7 +75,7 @@ scenario('the program that prints warnings', async ({ hosts, zookeeper, chroot }
     setInterval(() => {}, 1_000)`
   const { ended, output } = run(write('log.mjs', find(page, 'diagnostics_channel') + loses), hosts)
   await eventually(() => output().endsWith('\n'), 'it holds the lock')
-  await zookeeper.observer.delete(chroot + output().trim())
+  await observer.delete(chroot + output().trim())
   assert.match((await ended).output, /^zkcoord: lock lost node=\/lock\//m)
 })
 

@@ -22,14 +22,15 @@ scenario('candidates lead one after the other, and run ends as its function does
     assert(second.isLeader && !first.isLeader)
     throw broken
   })
+  const rejected = assert.rejects(failed, (error) => error === broken)
   assert.deepEqual([(await second.leader())?.identity, second.isLeader], ['a', false])
   end()
   assert((await led)! > 0n)
-  await assert.rejects(failed, (error) => error === broken)
+  await rejected
   assert.equal(await first.leader(), null)
 })
 
-scenario('a leader that is lost is elected again, until it resigns', async ({ client, zookeeper, chroot }) => {
+scenario('a leader that is lost is elected again, until it resigns', async ({ client, observer, chroot }) => {
   const election = (await client()).election('/leader')
   const terms: Guard[] = []
   const led = election.run(async (guard) => {
@@ -40,7 +41,7 @@ scenario('a leader that is lost is elected again, until it resigns', async ({ cl
   })
   for (const term of [1, 2]) {
     await eventually(() => terms.length === term, `term ${term}`)
-    await zookeeper.observer.delete(chroot + terms.at(-1)!.node)
+    await observer.delete(chroot + terms.at(-1)!.node)
   }
   await eventually(() => terms.length === 3, 'term 3')
   assert(terms[0]!.token < terms[1]!.token && terms[1]!.token < terms[2]!.token)
@@ -66,9 +67,11 @@ scenario('resign and an aborted signal end a candidacy, while it waits and while
   const leading = leader.run((guard) => aborted(guard.signal), { signal: controller.signal })
   await eventually(() => leader.isLeader, 'there is a leader')
   const waiting = other.run(() => assert.fail())
-  const cancelled = other.run(() => assert.fail(), { signal: AbortSignal.timeout(100) })
+  const withdrawal = new AbortController()
+  const cancelled = other.run(() => assert.fail(), { signal: withdrawal.signal })
   await eventually(async () => (await children('/leader')).length === 3, 'two candidates wait')
-  await assert.rejects(cancelled, { name: 'TimeoutError' })
+  withdrawal.abort()
+  await assert.rejects(cancelled, { name: 'AbortError' })
   assert.equal(other.resign(), false)
   assert.equal(await waiting, null)
   controller.abort('enough')

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import * as zkcoord from 'zkcoord'
 import { Kit } from '../../tests/kit/node/testkit.mjs'
 import native from '../native.cjs'
-import { aborted, scenario } from './support.js'
+import { aborted, proxied, scenario, TIMEOUT } from './support.js'
 
 type ErrorClass = new (message?: string) => zkcoord.ZkcoordError
 
@@ -107,9 +107,9 @@ scenario('CONNECTION_LOST', async () => {
   await rejectsWith(zkcoord.ConnectionLostError, 'ERR_ZKCOORD_CONNECTION_LOST', connecting)
 })
 
-scenario('LOCK_LOST', async ({ client, zookeeper, chroot }) => {
+scenario('LOCK_LOST', async ({ client, observer, chroot }) => {
   const guard = await (await client()).mutex('/lock').acquire()
-  await zookeeper.observer.delete(chroot + guard.node)
+  await observer.delete(chroot + guard.node)
   await aborted(guard.signal)
   await rejectsWith(zkcoord.LockLostError, 'ERR_ZKCOORD_LOCK_LOST', () => guard.check())
   await rejectsWith(zkcoord.LockLostError, 'ERR_ZKCOORD_LOCK_LOST', () => guard.create('/data', ''))
@@ -130,9 +130,9 @@ scenario('INVALID_ARGUMENT', async ({ client }) => {
   await rejectsWith(zkcoord.InvalidArgumentError, code, () => own.counter('/counter').reserve(0))
 })
 
-scenario('BAD_DATA', async ({ client, zookeeper, chroot }) => {
+scenario('BAD_DATA', async ({ client, observer, chroot }) => {
   const counter = (await client()).counter('/counter')
-  await zookeeper.observer.create(`${chroot}/counter`, 'three')
+  await observer.create(`${chroot}/counter`, 'three')
   await rejectsWith(zkcoord.BadDataError, 'ERR_ZKCOORD_BAD_DATA', () => counter.add())
 })
 
@@ -157,39 +157,30 @@ scenario('CLOSED', async ({ client }) => {
   await rejectsWith(zkcoord.ClosedError, 'ERR_ZKCOORD_CLOSED', () => own.counter('/counter').watch().next())
 })
 
-scenario('INDETERMINATE', async ({ zookeeper, chroot, client }) => {
-  await client()
-  const kit = new Kit()
-  try {
-    const proxy = await kit.proxy(zookeeper.hosts)
-    const own = await zkcoord.connect(proxy.address + chroot)
-    const counter = own.counter('/counter')
-    await counter.add()
-    await proxy.holdReplies()
-    const adding = () => counter.add(1, { timeout: 300 })
-    await rejectsWith(zkcoord.IndeterminateError, 'ERR_ZKCOORD_INDETERMINATE', adding)
-    await proxy.holdReplies(false)
-    await own.close({ timeout: 5_000 })
-  } finally {
-    await kit.close()
-  }
+proxied('INDETERMINATE', async ({ client, proxy }) => {
+  const counter = (await client()).counter('/counter')
+  await counter.add()
+  await proxy.holdReplies()
+  // The timeout leaves a loaded machine the time to send the change.
+  const adding = () => counter.add(1, { timeout: 2_000 })
+  await rejectsWith(zkcoord.IndeterminateError, 'ERR_ZKCOORD_INDETERMINATE', adding)
 })
 
-test('QUOTA', { timeout: 30_000 }, async () => {
+test('QUOTA', { timeout: 4 * TIMEOUT }, async () => {
   const kit = new Kit()
   try {
-    const zookeeper = await kit.zookeeper({ properties: { enforceQuota: 'true' } })
+    const { hosts, observer } = await kit.zookeeper({ properties: { enforceQuota: 'true' } })
     // Full already: the members of a transaction are each compared with the number of nodes before it.
     const limits = 'count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=1'
-    await zookeeper.observer.create('/full')
-    await zookeeper.observer.createAll('/zookeeper/quota/full')
-    await zookeeper.observer.create('/zookeeper/quota/full/zookeeper_limits', limits)
-    await zookeeper.observer.create('/zookeeper/quota/full/zookeeper_stats', 'count=1,bytes=0')
-    const own = await zkcoord.connect(zookeeper.hosts)
+    await observer.create('/full')
+    await observer.createAll('/zookeeper/quota/full')
+    await observer.create('/zookeeper/quota/full/zookeeper_limits', limits)
+    await observer.create('/zookeeper/quota/full/zookeeper_stats', 'count=1,bytes=0')
+    const own = await zkcoord.connect(hosts)
     await rejectsWith(zkcoord.QuotaExceededError, 'ERR_ZKCOORD_QUOTA', () =>
-      own.mutex('/full/lock').acquire({ timeout: 5_000 }),
+      own.mutex('/full/lock').acquire({ timeout: TIMEOUT }),
     )
-    await own.close({ timeout: 5_000 })
+    await own.close({ timeout: TIMEOUT })
   } finally {
     await kit.close()
   }

@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 
 import { endsWith, run } from './process.js'
-import { eventually, scenario, type TestContext, timed } from './support.js'
+import { eventually, FULL, LATENESS, proxied, SHORT_SESSION, scenario, type TestContext, timed } from './support.js'
 
 scenario('process.exit with pending calls ends the process normally', async ({ hosts, client }) => {
   const guard = await (await client()).mutex('/lock').acquire()
-  for (const delay of [0, 1, 5, 50]) {
+  for (const delay of FULL ? [0, 1, 5, 50] : [0, 5]) {
     const { ended } = run(
       hosts,
       `
@@ -33,25 +33,25 @@ async function endsBy(context: TestContext, code: string) {
     `
     await mutex.acquire()
     await client.semaphore('/limit', { permits: 1 }).acquire()
-    client.stripedCounter('/striped', { flushInterval: 3_600_000 }).add(5)
+    // After a first flush the exit has only one write to make, for which half a second is enough on a loaded machine.
+    const striped = client.stripedCounter('/striped', { flushInterval: 3_600_000 })
+    striped.add(2)
+    await striped.flush()
+    striped.add(3)
     client.mutex('/taken').acquire().catch(() => {})
     await client.counter('/counter').add()
     ${code}`,
   )
   const outcome = await ended
   // The time limit is well below the session timeout.
-  await eventually(
-    async () => {
-      const left = [
-        await context.children('/lock'),
-        await context.children('/limit/leases'),
-        await context.children('/taken'),
-      ]
-      return String(left.map(({ length }) => length)) === '0,0,1'
-    },
-    'nothing is left',
-    3_000,
-  )
+  await eventually(async () => {
+    const left = [
+      await context.children('/lock'),
+      await context.children('/limit/leases'),
+      await context.children('/taken'),
+    ]
+    return String(left.map(({ length }) => length)) === '0,0,1'
+  }, 'nothing is left')
   assert.equal(await (await context.client()).stripedCounter('/striped').sum(), 5n)
   guard.check()
   return outcome
@@ -81,31 +81,32 @@ scenario('a normal end of the process releases all locks at once', async ({ host
     process.on('exit', () => console.log('the end'))`,
   )
   assert.deepEqual(await ended, endsWith('the end\n'))
-  await eventually(async () => (await children('/lock')).length === 0, 'nothing is left', 3_000)
+  await eventually(async () => (await children('/lock')).length === 0, 'nothing is left')
 })
 
 scenario('a killed process loses its locks after the session timeout', async ({ hosts, children, client }) => {
+  const guard = await (await client()).mutex('/taken').acquire()
   const { child, ended, output } = run(
     hosts,
     `
-    await mutex.acquire()
-    client.mutex('/taken').acquire()
+    const brief = await connect(hosts, ${JSON.stringify(SHORT_SESSION)})
+    const guard = await brief.mutex('/lock').acquire()
+    brief.mutex('/taken').acquire()
     console.log('held')
     setInterval(() => {}, 1_000)`,
   )
-  const guard = await (await client()).mutex('/taken').acquire()
   await eventually(
     async () => output() === 'held\n' && (await children('/taken')).length === 2,
     'the process holds and waits',
   )
   child.kill('SIGKILL')
   assert.equal((await ended).signal, 'SIGKILL')
-  await eventually(async () => (await children('/lock')).length === 0, 'nothing is left', 12_000)
-  await eventually(async () => (await children('/taken')).length === 1, 'nothing is left', 12_000)
+  await eventually(async () => (await children('/lock')).length === 0, 'nothing is left')
+  await eventually(async () => (await children('/taken')).length === 1, 'nothing is left')
   guard.check()
 })
 
-scenario('a silent server delays the end of a process by half a second', async ({ hosts, zookeeper }) => {
+proxied('a silent server delays the end of a process by half a second', async ({ hosts, proxy }) => {
   const { child, ended, output } = run(
     hosts,
     `
@@ -115,19 +116,15 @@ scenario('a silent server delays the end of a process by half a second', async (
     setInterval(() => {}, 1_000)`,
   )
   await eventually(() => output() === 'held\n', 'the process holds the lock')
-  await zookeeper.pause(0)
-  try {
-    const took = await timed(async () => {
-      child.kill('SIGUSR2')
-      assert.deepEqual(await ended, endsWith('held\n', 3))
-    })
-    assert(took < 10_000, `it took ${took} ms`)
-  } finally {
-    await zookeeper.resume(0)
-  }
+  await proxy.stall()
+  const took = await timed(async () => {
+    child.kill('SIGUSR2')
+    assert.deepEqual(await ended, endsWith('held\n', 3))
+  })
+  assert(took < 500 + LATENESS, `it took ${took} ms`)
 })
 
-scenario('a process without a connection ends without a delay', async ({ hosts, zookeeper }) => {
+proxied('a process without a connection ends without a delay', async ({ hosts, proxy }) => {
   const { child, ended, output } = run(
     hosts,
     `
@@ -137,12 +134,8 @@ scenario('a process without a connection ends without a delay', async ({ hosts, 
     console.log('ready')`,
   )
   await eventually(() => output() === 'ready\n', 'the process is ready')
-  await zookeeper.pause(0)
-  try {
-    await eventually(() => output() === 'ready\nsuspended\n', 'the process has lost the server')
-    child.kill('SIGUSR2')
-    assert.equal((await ended).code, 3)
-  } finally {
-    await zookeeper.resume(0)
-  }
+  await proxy.refuse()
+  await eventually(() => output() === 'ready\nsuspended\n', 'the process has lost the server')
+  child.kill('SIGUSR2')
+  assert.equal((await ended).code, 3)
 })

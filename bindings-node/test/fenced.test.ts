@@ -4,20 +4,20 @@ import assert from 'node:assert/strict'
 
 import { ClosedError, type Guard, IndeterminateError, InvalidArgumentError, LockLostError } from 'zkcoord'
 
-import { scenario } from './support.js'
+import { proxied, scenario, TIMEOUT } from './support.js'
 
-scenario('a holder can write and a former holder cannot', async ({ client, zookeeper, chroot }) => {
-  const read = async () => (await zookeeper.observer.data(`${chroot}/data`))?.data.toString()
+scenario('a holder can write and a former holder cannot', async ({ client, observer, chroot }) => {
+  const read = async () => (await observer.data(`${chroot}/data`))?.data.toString()
   const guard = await (await client()).mutex('/lock').acquire()
   assert.equal(await guard.create('/data', 'ü\0'), undefined)
   assert.equal(await read(), 'ü\0')
-  await guard.setData('/data', Uint8Array.of(50), { timeout: 5_000 })
+  await guard.setData('/data', Uint8Array.of(50), { timeout: TIMEOUT })
   assert.equal(await read(), '2')
   await guard.setData('/data', Buffer.from('xx3xx').subarray(2, 3), { version: 1 })
   assert.equal(await read(), '3')
   await guard.setData('/data', '')
   assert.equal(await read(), '')
-  await zookeeper.observer.delete(chroot + guard.node)
+  await observer.delete(chroot + guard.node)
   const writes = [guard.setData('/data', '4'), guard.create('/more', ''), guard.delete('/data')]
   await Promise.all(writes.map((write) => assert.rejects(write, LockLostError)))
   assert.equal(await read(), '')
@@ -80,7 +80,7 @@ scenario('invalid arguments are refused', async ({ client, children }) => {
   assert.deepEqual((await children('')).sort(), ['data', 'lock'])
 })
 
-scenario('an aborted write rejects with the reason, a lost reply is indeterminate', async ({ client, zookeeper }) => {
+proxied('an aborted write rejects with the reason, a lost reply is indeterminate', async ({ client, proxy }) => {
   const own = await client()
   const guard = await own.mutex('/lock').acquire()
   await guard.create('/data', '1')
@@ -92,16 +92,14 @@ scenario('an aborted write rejects with the reason, a lost reply is indeterminat
   ]) {
     await assert.rejects(write(), (error) => error === 'no')
   }
-  await zookeeper.pause(0)
-  try {
-    const controller = new AbortController()
-    const write = guard.setData('/data', '2', { signal: controller.signal })
-    controller.abort('enough')
-    await assert.rejects(write, (error) => error === 'enough')
-    await assert.rejects(guard.setData('/data', '2', { timeout: 100 }), IndeterminateError)
-  } finally {
-    await zookeeper.resume(0)
-  }
+  await proxy.stall()
+  const controller = new AbortController()
+  const write = guard.setData('/data', '2', { signal: controller.signal })
+  controller.abort('enough')
+  await assert.rejects(write, (error) => error === 'enough')
+  // The timeout leaves a loaded machine the time to send the write.
+  await assert.rejects(guard.setData('/data', '2', { timeout: 2_000 }), IndeterminateError)
+  await proxy.stall(false)
   await own.close()
   await assert.rejects(guard.delete('/data'), (error) => error instanceof ClosedError || error instanceof LockLostError)
 })

@@ -1,5 +1,4 @@
 // Calls every public method with arbitrary arguments. It may refuse them in words, but not crash, hang or fail in any other way.
-// ZKCOORD_FUZZ_RUNS sets the number of calls of each method; the default takes a few seconds.
 
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -8,11 +7,13 @@ import { inspect } from 'node:util'
 import fc from 'fast-check'
 import { connect, InternalError, ZkcoordError } from 'zkcoord'
 
-import { scenario } from './support.js'
+import { FULL, scenario, TIMEOUT } from './support.js'
 
 type Method = (...args: unknown[]) => unknown
 
-const numRuns = Number(process.env.ZKCOORD_FUZZ_RUNS ?? 12)
+// The calls of each method. fast-check prints the seed of a run that fails.
+const numRuns = FULL ? 100 : 12
+if (!FULL) fc.configureGlobal({ seed: 0 })
 
 const oneValue = fc.oneof(
   fc.constantFrom('/a', '/a/b', '/', '', 'a', '/a/../b', '/\0', '\ud800', 'curator', 'i32', 'shared', undefined, null),
@@ -54,14 +55,14 @@ const someArguments = fc.array(fc.oneof(oneValue, oneOptions), { maxLength: 4 })
 /** Makes one call, ends what it began, and fails if the call fails in a way that is not documented. */
 async function tryCall(call: () => unknown, description: () => string): Promise<void> {
   const waiting = new AbortController()
-  const hung = sleep(10_000, undefined, { signal: waiting.signal }).then(
+  const hung = sleep(TIMEOUT, undefined, { signal: waiting.signal }).then(
     () => assert.fail(`${description()} does not return`),
     () => {},
   )
   const called = (async () => {
     const result = (await call()) as { release?: unknown; return?: Method } | undefined | null
     // A lock refuses `release`, because only its guard has it.
-    if (result?.constructor?.name === 'Guard') await (result.release as Method).call(result, { timeout: 5_000 })
+    if (result?.constructor?.name === 'Guard') await (result.release as Method).call(result, { timeout: TIMEOUT })
     if (typeof result === 'object' && result && Symbol.asyncIterator in result) await result.return?.()
   })().catch((error: unknown) => {
     const isDocumented = error instanceof ZkcoordError || error instanceof DOMException
@@ -105,12 +106,13 @@ scenario('arbitrary arguments are accepted or refused in words', async ({ client
   await guard.release()
 })
 
-scenario('arbitrary arguments of connect are accepted or refused in words', async () => {
+scenario('arbitrary arguments of connect are accepted or refused in words', async (context) => {
   const options = ['sessionTimeout', 'identity', 'auth', 'acl', 'tls', 'locksPath', 'signal']
   const given = fc.dictionary(fc.constantFrom(...options), oneValue, { maxKeys: 3 })
-  const property = fc.asyncProperty(fc.oneof(oneValue, fc.constant('127.0.0.1:1')), given, async (hosts, options) => {
-    // No server listens there.
-    const call = () => connect(hosts as never, { connectTimeout: 1, ...options } as never)
+  // A text only extends the chroot, because it might be the name of somebody's host.
+  const servers = oneValue.map((value) => (typeof value === 'string' ? `${context.hosts}/${value}` : value))
+  const property = fc.asyncProperty(fc.oneof(servers, fc.constant(context.hosts)), given, async (hosts, options) => {
+    const call = async () => (await connect(hosts as never, { connectTimeout: 1, ...options } as never)).close()
     await tryCall(call, () => `connect(${inspect(hosts)}, ${inspect(options)})`)
   })
   await fc.assert(property, { numRuns: 10 * numRuns })

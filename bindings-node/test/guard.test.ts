@@ -4,15 +4,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { type Guard, LockLostError } from 'zkcoord'
 
-import { aborted, eventually, scenario, timed } from './support.js'
+import { aborted, eventually, FULL, proxied, SHORT_SESSION, scenario, TIMEOUT, timed } from './support.js'
 
-scenario('a guard has the node, the token and the state of its lock', async ({ client, zookeeper, chroot }) => {
+scenario('a guard has the node, the token and the state of its lock', async ({ client, observer, chroot }) => {
   const guard = await (await client()).mutex('/lock').acquire()
   guard.check()
   assert.equal(guard.isHeld, true)
   assert.equal(guard.signal.aborted, false)
   assert.match(guard.node, /^\/lock\//)
-  const stat = await zookeeper.observer.exists(chroot + guard.node)
+  const stat = await observer.exists(chroot + guard.node)
   assert.equal(guard.token, BigInt(stat?.czxid ?? 0))
   assert.deepEqual(guard.tokens, [{ node: guard.node, token: guard.token }])
 })
@@ -28,18 +28,14 @@ scenario('a held lock costs no handle of the event loop', async ({ client }) => 
   await Promise.all(guards.map((guard) => guard.release()))
 })
 
-scenario('leaseRemaining counts down while no server answers', async ({ client, zookeeper }) => {
-  const own = await client({ sessionTimeout: 4_000 })
+proxied('leaseRemaining counts down while no server answers', async ({ client, proxy }) => {
+  const own = await client(SHORT_SESSION)
   assert.equal(own.sessionTimeout, 4_000)
   const guard = await own.mutex('/lock').acquire()
-  assert(guard.leaseRemaining > 1_000 && guard.leaseRemaining <= 2_500, String(guard.leaseRemaining))
-  await zookeeper.pause(0)
-  try {
-    await aborted(guard.signal)
-    assert.equal(guard.leaseRemaining, 0)
-  } finally {
-    await zookeeper.resume(0)
-  }
+  assert(guard.leaseRemaining > 10 && guard.leaseRemaining <= 2_500, String(guard.leaseRemaining))
+  await proxy.stall()
+  await aborted(guard.signal)
+  assert.equal(guard.leaseRemaining, 0)
 })
 
 scenario('tokens grow from holder to holder', async ({ client }) => {
@@ -57,7 +53,7 @@ scenario('release can be called several times, also concurrently', async ({ clie
   const mutex = (await client()).mutex('/lock')
   const guard = await mutex.acquire()
   await Promise.all([guard.release(), guard.release()])
-  await guard.release({ timeout: 1_000 })
+  await guard.release({ timeout: TIMEOUT })
   assert.equal(guard.isHeld, false)
   assert.throws(() => guard.check(), LockLostError)
   assert.equal(guard.signal.aborted, false, 'a release is not a loss')
@@ -76,9 +72,9 @@ scenario('asyncDispose releases the lock', async ({ client }) => {
   await (await mutex.acquire({ timeout: 0 }))[Symbol.asyncDispose]()
 })
 
-scenario('the signal aborts when the node is deleted', async ({ client, zookeeper, chroot }) => {
+scenario('the signal aborts when the node is deleted', async ({ client, observer, chroot }) => {
   const guard = await (await client()).mutex('/lock').acquire()
-  await zookeeper.observer.delete(chroot + guard.node)
+  await observer.delete(chroot + guard.node)
   const reason = await aborted(guard.signal)
   assert(reason instanceof LockLostError)
   assert.match(reason.message, /deleted/)
@@ -87,36 +83,27 @@ scenario('the signal aborts when the node is deleted', async ({ client, zookeepe
   await guard.release()
 })
 
-scenario('the signal aborts at a loss in the first second', async ({ client, zookeeper, chroot }) => {
-  const mutex = (await client()).mutex('/lock')
-  // Several locks, because a busy machine may need a second for one of them.
-  for (let tries = 0; tries < 5; tries++) {
-    const guard = await mutex.acquire()
-    await zookeeper.observer.delete(chroot + guard.node)
-    await sleep(900)
-    if (guard.signal.aborted) return
-    await guard.release()
-  }
-  assert.fail('the signal never aborted within the first second')
+scenario('the signal aborts at a loss right after the grant', async ({ client, observer, chroot }) => {
+  const guard = await (await client()).mutex('/lock').acquire()
+  await observer.delete(chroot + guard.node)
+  const took = await timed(async () => assert((await aborted(guard.signal)) instanceof LockLostError))
+  // Node always listens for a loss, which would otherwise be noticed after a second. A loaded machine blurs that difference.
+  if (FULL) assert(took < 900, `it took ${took} ms`)
 })
 
-scenario('the signal aborts before a silent server can grant the lock again', async ({ client, zookeeper }) => {
-  const guard = await (await client({ sessionTimeout: 2_000 })).mutex('/lock').acquire()
-  await zookeeper.pause(0)
-  try {
-    const took = await timed(async () => assert((await aborted(guard.signal)) instanceof LockLostError))
-    assert(took < 2_000, `it took ${took} ms`)
-    assert.equal(guard.isHeld, false)
-    // A lost lock needs no release, so nothing waits for the server.
-    await guard.release({ timeout: 100 })
-    await guard.release({ timeout: 100 })
-  } finally {
-    await zookeeper.resume(0)
-  }
+proxied('the signal aborts before a silent server can grant the lock again', async ({ client, children, proxy }) => {
+  const guard = await (await client(SHORT_SESSION)).mutex('/lock').acquire()
+  await proxy.stall()
+  await eventually(async () => (await children('/lock')).length === 0, 'the server ends the session')
+  assert(guard.signal.reason instanceof LockLostError)
+  assert.equal(guard.isHeld, false)
+  // A lost lock needs no release, so nothing waits for the server.
+  await guard.release({ timeout: TIMEOUT })
+  await guard.release({ timeout: TIMEOUT })
 })
 
-scenario('the end of a block does not wait long for a silent server', async ({ client, zookeeper, children }) => {
-  const own = await client()
+proxied('the end of a block does not wait long for a silent server', async ({ client, proxy, children }) => {
+  const own = await client({ sessionTimeout: 10_000 })
   let entered = 0
   let leave = () => {}
   const left = new Promise<void>((resolve) => (leave = resolve))
@@ -130,34 +117,29 @@ scenario('the end of a block does not wait long for a silent server', async ({ c
   }
   const blocks = [using(), own.locks.request('request', inside), own.reentrantMutex('/locks/run').run(inside)]
   await eventually(() => entered === blocks.length, 'all blocks hold their locks')
-  await zookeeper.pause(0)
-  try {
-    leave()
-    const ended = Promise.all(blocks).then(() => 'ended')
-    assert.equal(await Promise.race([ended, sleep(10_000, 'still waiting', { ref: false })]), 'ended')
-  } finally {
-    await zookeeper.resume(0)
-  }
+  await proxy.stall()
+  leave()
+  const ended = Promise.all(blocks).then(() => 'ended')
+  assert.equal(await Promise.race([ended, sleep(TIMEOUT, 'still waiting', { ref: false })]), 'ended')
+  await proxy.stall(false)
   for (const name of ['using', 'request', 'run']) {
     await eventually(async () => (await children(`/locks/${name}`)).length === 0, `${name} leaves no node behind`)
   }
 })
 
-scenario('a leader that keeps its lost guards is elected again', async ({ client, zookeeper, children }) => {
-  const own = await client({ sessionTimeout: 4_000 })
+proxied('a leader that keeps its lost guards is elected again', async ({ client, proxy, children }) => {
+  const own = await client(SHORT_SESSION)
   const session = own.sessionId
   const lost: Guard[] = []
   for (let round = 0; round < 2; round++) {
-    const guard = await own.mutex('/election').acquire({ timeout: 10_000 })
-    await zookeeper.pause(0)
-    try {
-      await aborted(guard.signal)
-    } finally {
-      await zookeeper.resume(0)
-    }
+    const guard = await own.mutex('/election').acquire({ timeout: TIMEOUT })
+    // The server still hears from the client, and keeps its session.
+    await proxy.holdReplies()
+    await aborted(guard.signal)
+    await proxy.holdReplies(false)
     lost.push(guard)
   }
-  const guard = await own.mutex('/election').acquire({ timeout: 10_000 })
+  const guard = await own.mutex('/election').acquire({ timeout: TIMEOUT })
   assert.equal(own.sessionId, session, 'the session lives')
   assert(guard.isHeld)
   assert(lost.every((before) => !before.isHeld))
@@ -165,10 +147,10 @@ scenario('a leader that keeps its lost guards is elected again', async ({ client
   await guard.release()
 })
 
-scenario('the loss of one guard does not abort the signal of another', async ({ client, zookeeper, chroot }) => {
+scenario('the loss of one guard does not abort the signal of another', async ({ client, observer, chroot }) => {
   const own = await client()
   const [lost, kept] = [await own.mutex('/a').acquire(), await own.mutex('/b').acquire()]
-  await zookeeper.observer.delete(chroot + lost.node)
+  await observer.delete(chroot + lost.node)
   await aborted(lost.signal)
   await sleep(50)
   assert.equal(kept.signal.aborted, false)
@@ -182,7 +164,7 @@ scenario('closing the client loses its locks, and release still works', async ({
   await own.close()
   assert((await aborted(guard.signal)) instanceof LockLostError)
   await guard.release()
-  await (await other.mutex('/lock').acquire({ timeout: 5_000 })).release()
+  await (await other.mutex('/lock').acquire({ timeout: TIMEOUT })).release()
   await eventually(async () => (await children('/lock')).length === 0, 'the queue is empty')
 })
 

@@ -4,25 +4,24 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 
-import { scenario } from './support.js'
+import { FULL, LATENESS, scenario, TIMEOUT } from './support.js'
 
 // The worst attacks of the test kit. Without checks they abort the process, panic, or take its memory.
-const attacks = [
-  'handshake of 2 GiB',
-  'handshake of 1 GiB that arrives',
-  'timeout 1 ms',
-  'timeout of 24 days',
-  'frame of 2 GiB',
-  'frame of 1 GiB that arrives',
-  'answer to another request',
-  'create in another directory',
-  'czxid below 0',
-  'data of 3 bytes',
-  'list of 2^31-1 names',
-  'list of 2^21 names that arrive',
-  'multi without results',
-  'pings only',
-]
+const attacks = ['handshake of 2 GiB', 'frame of 1 GiB that arrives', 'list of 2^31-1 names', 'multi without results']
+if (FULL) {
+  attacks.push(
+    'handshake of 1 GiB that arrives',
+    'timeout 1 ms',
+    'timeout of 24 days',
+    'frame of 2 GiB',
+    'answer to another request',
+    'create in another directory',
+    'czxid below 0',
+    'data of 3 bytes',
+    'list of 2^21 names that arrive',
+    'pings only',
+  )
+}
 
 const program = `
 import assert from 'node:assert/strict'
@@ -30,7 +29,7 @@ import { connect, ZkcoordError } from 'zkcoord'
 
 const timeout = 4_000
 const before = process.resourceUsage().maxRSS
-const client = await connect(process.argv[1], { sessionTimeout: 2_000 })
+const client = await connect(process.argv[1], { sessionTimeout: 4_000 })
 for (let number = 0; number < 4; number++) {
   const start = performance.now()
   try {
@@ -41,11 +40,11 @@ for (let number = 0; number < 4; number++) {
   } catch (error) {
     assert(error instanceof ZkcoordError, error)
   }
-  assert(performance.now() - start < 3 * timeout + 2_000, 'a call missed its deadline')
+  assert(performance.now() - start < 3 * timeout + ${LATENESS}, 'a call missed its deadline')
 }
-const guard = await client.mutex('/after').acquire({ timeout: 10_000 })
+const guard = await client.mutex('/after').acquire({ timeout: ${TIMEOUT} })
 assert(guard.token > 0n)
-assert.equal(await client.counter('/after-count').add(1, { timeout: 10_000 }), 1n)
+assert.equal(await client.counter('/after-count').add(1, { timeout: ${TIMEOUT} }), 1n)
 await guard.release()
 await client.close()
 const grown = process.resourceUsage().maxRSS - before
@@ -54,21 +53,18 @@ console.log('whole')
 `
 
 for (const attack of attacks) {
-  scenario(
-    `a forged answer neither ends nor cripples the process: ${attack}`,
-    async ({ zookeeper, chroot, client, hostile }) => {
-      // Creates the chroot.
-      await client()
-      const server = await hostile(zookeeper.host(0), attack)
-      try {
-        const options = ['--input-type=module', '--eval', program, server.address + chroot]
-        const { stdout, stderr } = await promisify(execFile)(process.execPath, options, { timeout: 25_000 })
-        assert.equal(stdout, 'whole\n')
-        assert(!stderr.includes('panicked'), stderr)
-        assert(await server.fired())
-      } finally {
-        await server.close()
-      }
-    },
-  )
+  scenario(`a forged answer neither ends nor cripples the process: ${attack}`, async ({ chroot, client, hostile }) => {
+    // Creates the chroot.
+    await client()
+    const server = await hostile(attack)
+    try {
+      const options = ['--input-type=module', '--eval', program, server.address + chroot]
+      const { stdout, stderr } = await promisify(execFile)(process.execPath, options, { timeout: 3 * TIMEOUT })
+      assert.equal(stdout, 'whole\n')
+      assert(!stderr.includes('panicked'), stderr)
+      assert(await server.fired())
+    } finally {
+      await server.close()
+    }
+  })
 }

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { AcquireTimeoutError, ClosedError, InvalidArgumentError } from 'zkcoord'
 
-import { eventually, scenario } from './support.js'
+import { eventually, proxied, scenario, TIMEOUT } from './support.js'
 
 scenario('a queue shows the holder and the waiters', async ({ client, children }) => {
   const [holder, waiter] = [await client({ identity: 'the holder' }), await client()]
@@ -16,7 +16,7 @@ scenario('a queue shows the holder and the waiters', async ({ client, children }
   const guard = await holder.mutex('/lock').acquire()
   const waiting = mutex.acquire()
   await eventually(async () => (await children('/lock')).length === 2, 'the waiter is in the queue')
-  const queue = await mutex.inspect({ timeout: 5_000 })
+  const queue = await mutex.inspect({ timeout: TIMEOUT })
   assert(Array.isArray(queue) && queue.length === 2)
   assert.deepEqual(queue.warnings, [])
   const [first, second] = queue
@@ -38,7 +38,7 @@ scenario('a queue shows the holder and the waiters', async ({ client, children }
   await (await waiting).release()
 })
 
-scenario('readers share the lock, mixed libraries give a warning', async ({ client, children, zookeeper, chroot }) => {
+scenario('readers share the lock, mixed libraries give a warning', async ({ client, children, observer, chroot }) => {
   const lock = (await client()).rwLock('/lock')
   await lock.read.acquire()
   await lock.read.acquire()
@@ -49,7 +49,7 @@ scenario('readers share the lock, mixed libraries give a warning', async ({ clie
   assert.deepEqual(seen, ['read holder', 'read holder', 'write waiter'])
   controller.abort('enough')
   await writing
-  await zookeeper.observer.create(`${chroot}/lock/0123456789ab4def0123456789abcdef__lock__0000000009`, 'kazoo')
+  await observer.create(`${chroot}/lock/0123456789ab4def0123456789abcdef__lock__0000000009`, 'kazoo')
   const queue = await lock.read.inspect()
   const { sessionId, library, identity } = queue.at(-1)!
   assert.deepEqual([sessionId, library, identity], [0n, 'kazoo', 'kazoo'])
@@ -57,21 +57,18 @@ scenario('readers share the lock, mixed libraries give a warning', async ({ clie
   assert.match(queue.warnings[0]!, /kazoo's locks do not see each other/)
 })
 
-scenario('inspect and requestRevoke can be aborted and time out', async ({ client, zookeeper }) => {
+proxied('inspect and requestRevoke can be aborted and time out', async ({ client, proxy }) => {
   const own = await client()
   const mutex = own.mutex('/lock')
   await assert.rejects(mutex.inspect({ signal: AbortSignal.abort('no') }), (error) => error === 'no')
-  await zookeeper.pause(0)
-  try {
-    const controller = new AbortController()
-    const inspecting = mutex.inspect({ signal: controller.signal })
-    controller.abort('enough')
-    await assert.rejects(inspecting, (error) => error === 'enough')
-    await assert.rejects(mutex.inspect({ timeout: 100 }), AcquireTimeoutError)
-    await assert.rejects(own.requestRevoke('/lock/lock-0000000001', { timeout: 100 }), AcquireTimeoutError)
-  } finally {
-    await zookeeper.resume(0)
-  }
+  await proxy.stall()
+  const controller = new AbortController()
+  const inspecting = mutex.inspect({ signal: controller.signal })
+  controller.abort('enough')
+  await assert.rejects(inspecting, (error) => error === 'enough')
+  await assert.rejects(mutex.inspect({ timeout: 100 }), AcquireTimeoutError)
+  await assert.rejects(own.requestRevoke('/lock/lock-0000000001', { timeout: 100 }), AcquireTimeoutError)
+  await proxy.stall(false)
   await own.close()
   await assert.rejects(mutex.inspect(), ClosedError)
   await assert.rejects(own.requestRevoke('/lock/lock-0000000001'), ClosedError)
@@ -86,7 +83,7 @@ scenario('a holder is notified of a requested release', async ({ client }) => {
   guard.onRevoke(listener)
   assert.equal(guard.revokeRequested, false)
   const [holder] = await other.mutex('/lock').inspect()
-  assert.equal(await other.requestRevoke(holder!.node, { timeout: 5_000 }), true)
+  assert.equal(await other.requestRevoke(holder!.node, { timeout: TIMEOUT }), true)
   await eventually(() => calls.length === 2, 'both listeners are called')
   assert.equal(guard.revokeRequested, true)
   guard.check()
@@ -163,7 +160,7 @@ scenario('all objects below a path are listed', async ({ client }) => {
   const holder = await client({ identity: 'me' })
   await holder.counter('/app/deep/runs').add(42)
   const guard = await holder.mutex('/app/report').acquire()
-  const found = await holder.inspectAll('/', { recursive: true, timeout: 5_000 })
+  const found = await holder.inspectAll('/', { recursive: true, timeout: TIMEOUT })
   assert.deepEqual(found[0], {
     path: '/app/deep/runs',
     kind: 'counter',

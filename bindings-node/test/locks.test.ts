@@ -13,7 +13,7 @@ import {
   type LockOptions,
 } from 'zkcoord'
 
-import { aborted, eventually, scenario } from './support.js'
+import { aborted, eventually, scenario, TIMEOUT } from './support.js'
 
 const notSupported = (error: unknown) => error instanceof DOMException && error.name === 'NotSupportedError'
 
@@ -126,7 +126,7 @@ scenario('ifAvailable calls back with null or with the lock', async ({ client })
       /without it/,
     )
   })
-  assert.equal(await other.request('a', { ifAvailable: true, timeout: 5_000 }, (lock) => lock?.name), 'a')
+  assert.equal(await other.request('a', { ifAvailable: true, timeout: TIMEOUT }, (lock) => lock?.name), 'a')
   await one.request('a', { mode: 'shared' }, async () => {
     assert.equal(await other.request('a', { ifAvailable: true, mode: 'shared' }, (lock) => lock?.mode), 'shared')
   })
@@ -274,7 +274,10 @@ scenario('query returns the locks of all clients', async ({ client }) => {
   await eventually(async () => (await one.locks.query()).held.length === 1, 'the lock is held')
   requests.push(other.locks.request('a', { mode: 'shared' }, () => opened))
   requests.push(other.locks.request('b', { mode: 'shared' }, () => opened))
-  await eventually(async () => (await one.locks.query({ timeout: 5_000 })).pending.length === 1, 'the request waits')
+  await eventually(async () => {
+    const { held, pending } = await one.locks.query({ timeout: TIMEOUT })
+    return held.length === 2 && pending.length === 1
+  }, 'one request holds and one waits')
   const { held, pending } = await one.locks.query()
   const id = ({ sessionId }: { sessionId: bigint }) => `0x${BigInt.asUintN(64, sessionId).toString(16)}`
   assert.deepEqual(held, [
@@ -314,11 +317,11 @@ scenario('a request is not reentrant, also within asOwner', async ({ client }) =
   )
 })
 
-scenario('the signal of a lock aborts when the lock is lost', async ({ client, zookeeper, chroot, children }) => {
+scenario('the signal of a lock aborts when the lock is lost', async ({ client, observer, chroot, children }) => {
   const { locks } = await client()
   const outcome = await locks.request('a', async (lock) => {
     const [node] = await children('/locks/a')
-    await zookeeper.observer.delete(`${chroot}/locks/a/${node}`)
+    await observer.delete(`${chroot}/locks/a/${node}`)
     assert((await aborted(lock.signal)) instanceof LockLostError)
     return 'notified'
   })
@@ -326,8 +329,8 @@ scenario('the signal of a lock aborts when the lock is lost', async ({ client, z
   await assert.rejects(
     locks.request('a', async (lock: Lock) => {
       const [node] = await children('/locks/a')
-      await zookeeper.observer.delete(`${chroot}/locks/a/${node}`)
-      await sleep(10_000, undefined, { signal: lock.signal }).catch(({ cause }) => {
+      await observer.delete(`${chroot}/locks/a/${node}`)
+      await sleep(TIMEOUT, undefined, { signal: lock.signal }).catch(({ cause }) => {
         throw cause
       })
     }),

@@ -6,14 +6,14 @@ import type { LogMessage } from 'zkcoord'
 import { run } from './process.js'
 import { aborted, eventually, scenario } from './support.js'
 
-scenario('the log is published on the diagnostics channel zkcoord', async ({ client, zookeeper, chroot }) => {
+scenario('the log is published on the diagnostics channel zkcoord', async ({ client, observer, chroot }) => {
   const messages: LogMessage[] = []
   const listener = (message: unknown) => void messages.push(message as LogMessage)
   subscribe('zkcoord', listener)
   try {
     const own = await client({ auth: ['digest', 'user:a secret'] })
     const guard = await own.mutex('/lock').acquire()
-    await zookeeper.observer.delete(chroot + guard.node)
+    await observer.delete(chroot + guard.node)
     await aborted(guard.signal)
     const isLoss = ({ level, message }: LogMessage) =>
       level === 'warn' && message.includes(`lock lost node=${guard.node}`)
@@ -26,16 +26,16 @@ scenario('the log is published on the diagnostics channel zkcoord', async ({ cli
   }
 })
 
-scenario('NODE_DEBUG=zkcoord prints the log', async ({ hosts, zookeeper, chroot }) => {
+scenario('NODE_DEBUG=zkcoord prints the log', async ({ hosts, observer, chroot }) => {
   const program = `
     const guard = await mutex.acquire()
     console.log(guard.node)
-    guard.signal.addEventListener('abort', () => setTimeout(() => process.exit(), 500))
     setInterval(() => {}, 1_000)`
   process.env.NODE_DEBUG = 'zkcoord'
-  const { ended, output } = run(hosts, program)
+  const { child, output, errors } = run(hosts, program)
   delete process.env.NODE_DEBUG
   await eventually(() => output().endsWith('\n'), 'the child holds the lock')
-  await zookeeper.observer.delete(chroot + output().trim())
-  assert.match((await ended).errors, /^ZKCOORD \d+: warn: lock lost node=\/lock\//m)
+  await observer.delete(chroot + output().trim())
+  await eventually(() => /^ZKCOORD \d+: warn: lock lost node=\/lock\//m.test(errors()), 'the loss is printed')
+  child.kill()
 })

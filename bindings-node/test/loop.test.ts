@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { endsWith, run } from './process.js'
-import { eventually, scenario } from './support.js'
+import { eventually, scenario, TIMEOUT } from './support.js'
 
 scenario('an idle client and a held guard do not keep a process alive', async ({ hosts }) => {
   const { ended } = run(
@@ -65,17 +65,19 @@ scenario('a guard that is garbage collected releases its lock, with a warning', 
     hosts,
     `
     import { setTimeout as sleep } from 'node:timers/promises'
-    process.on('warning', ({ name, code, message }) => console.log(name, code, message.includes('/lock/')))
+    let warning
+    process.on('warning', (emitted) => (warning = emitted))
     await (async () => {
       const guard = await mutex.acquire()
       guard.onRevoke(() => guard.release())
       guard.signal.addEventListener('abort', () => guard.release())
     })()
-    for (let n = 0; n < 100; n++) {
+    while (!warning) {
       await sleep(10)
       gc()
     }
-    await (await mutex.acquire({ timeout: 5_000 })).release()
+    console.log(warning.name, warning.code, warning.message.includes('/lock/'))
+    await (await mutex.acquire({ timeout: ${TIMEOUT} })).release()
     console.log('free')`,
     '--expose-gc',
     '--no-warnings',
@@ -84,13 +86,13 @@ scenario('a guard that is garbage collected releases its lock, with a warning', 
   await (await (await client()).mutex('/lock').acquire({ timeout: 0 })).release()
 })
 
-scenario('a guard of which only the signal is kept holds its lock', async ({ hosts, zookeeper, chroot }) => {
+scenario('a guard of which only the signal is kept holds its lock', async ({ hosts, observer, chroot }) => {
   const { ended, output } = run(
     hosts,
     `
     import { setTimeout as sleep } from 'node:timers/promises'
     const { node, signal } = await mutex.acquire()
-    for (let n = 0; n < 20; n++) {
+    for (let n = 0; n < 5; n++) {
       await sleep(10)
       gc()
     }
@@ -101,7 +103,7 @@ scenario('a guard of which only the signal is kept holds its lock', async ({ hos
   )
   await eventually(() => output() !== '', 'the child has run its garbage collections')
   const node = output().trim()
-  await zookeeper.observer.delete(chroot + node)
+  await observer.delete(chroot + node)
   assert.deepEqual(await ended, endsWith(`${node}\nERR_ZKCOORD_LOCK_LOST\n`))
 })
 
@@ -135,7 +137,7 @@ scenario('a listener of onRevoke is not collected before its guard', async ({ ho
     import { setTimeout as sleep } from 'node:timers/promises'
     const guard = await mutex.acquire()
     guard.onRevoke(() => guard.release().then(() => console.log('released')))
-    for (let n = 0; n < 20; n++) {
+    for (let n = 0; n < 5; n++) {
       await sleep(10)
       gc()
     }
@@ -157,7 +159,7 @@ scenario('a released or lost guard is garbage collected without a warning', asyn
     await (async () => (await mutex.acquire()).release())()
     await (async () => void (await mutex.acquire()))()
     await client.close()
-    for (let n = 0; n < 20; n++) {
+    for (let n = 0; n < 5; n++) {
       await sleep(10)
       gc()
     }
@@ -174,7 +176,8 @@ scenario('a pending call survives a garbage collection', async ({ hosts, client,
     `
     import { setTimeout as sleep } from 'node:timers/promises'
     const waiting = mutex.acquire().then(() => console.log('got it'), (error) => console.log(error.code))
-    for (let n = 0; n < 20; n++) {
+    while ((await mutex.inspect()).length < 2) await sleep(10)
+    for (let n = 0; n < 5; n++) {
       await sleep(10)
       gc()
     }
@@ -189,12 +192,15 @@ scenario('a pending call survives a garbage collection', async ({ hosts, client,
 })
 
 scenario('a callback of client.locks that never ends keeps its lock', async ({ hosts, client, children }) => {
+  const guard = await (await client()).mutex('/lock').acquire()
   const { ended, output } = run(
     hosts,
     `
     import { setTimeout as sleep } from 'node:timers/promises'
-    client.locks.request('leader', () => new Promise(() => {}))
-    for (let n = 0; n < 40; n++) {
+    let leads = false
+    client.locks.request('leader', () => new Promise(() => (leads = true)))
+    while (!leads) await sleep(10)
+    for (let n = 0; n < 5; n++) {
       await sleep(10)
       gc()
     }
@@ -202,7 +208,6 @@ scenario('a callback of client.locks that never ends keeps its lock', async ({ h
     await mutex.acquire()`,
     '--expose-gc',
   )
-  const guard = await (await client()).mutex('/lock').acquire()
   await eventually(() => output() === 'leads\n', 'the child has run its garbage collections')
   assert.equal((await children('/locks/leader')).length, 1)
   await guard.release()

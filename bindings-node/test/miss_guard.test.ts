@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { AcquireTimeoutError, BadDataError, ClosedError, ConnectionLostError, WouldDeadlockError } from 'zkcoord'
 
 import { endsWith, run } from './process.js'
-import { eventually, scenario } from './support.js'
+import { eventually, proxied, scenario, TIMEOUT } from './support.js'
 
 scenario('a key with too many misses is answered without a load', async ({ client }) => {
   const [guard, other] = [await client(), await client()].map((own) => own.missGuard('/misses', { threshold: 2 }))
@@ -16,9 +16,9 @@ scenario('a key with too many misses is answered without a load', async ({ clien
   }
   assert.equal(await other!.load('user-42', missingLater), null)
   assert.equal(await guard!.load('user-42', () => assert.fail('it was loaded')), null)
-  assert.equal(await other!.load('user-42', () => assert.fail('it was loaded'), { timeout: 5_000 }), null)
+  assert.equal(await other!.load('user-42', () => assert.fail('it was loaded'), { timeout: TIMEOUT }), null)
   assert.deepEqual(asked, ['user-42', 'user-42'])
-  await other!.forget('user-42', { timeout: 5_000 })
+  await other!.forget('user-42', { timeout: TIMEOUT })
   assert.equal(await guard!.load('user-42', () => 'Ann'), 'Ann')
 })
 
@@ -51,7 +51,7 @@ scenario('an exception passes through, and lets the next caller load', async ({ 
     guard.load('key', async () => throwing()),
     (error) => error === broken,
   )
-  assert.equal(await guard.load('key', () => 1, { timeout: 5_000 }), 1)
+  assert.equal(await guard.load('key', () => 1, { timeout: TIMEOUT }), 1)
 })
 
 scenario('a value is returned although it cannot be reported', async ({ client }) => {
@@ -154,7 +154,7 @@ scenario('a value is not kept for a load that never ends', async ({ hosts }) => 
       for (const value of await Promise.all([load(), load()])) values.push(new WeakRef(value))
     }
     for (let n = 0; n < 5; n++) await loadTwice()
-    for (let n = 0; n < 20; n++) {
+    for (let n = 0; n < 5; n++) {
       await sleep(10)
       gc()
     }
@@ -181,21 +181,17 @@ scenario('an exception reaches one caller, and a slow load lets others go on', a
   assert.equal(await slow, 'late')
 })
 
-scenario('without servers a guard does what was chosen', async ({ client, zookeeper }) => {
-  const own = await client({ sessionTimeout: 2_000 })
+proxied('without servers a guard does what was chosen', async ({ client, proxy }) => {
+  const own = await client()
   const [raising, allowing, denying] = (['raise', 'allow', 'deny'] as const).map((onUnreachable) =>
     own.missGuard('/misses', { onUnreachable }),
   )
-  await zookeeper.pause(0)
-  try {
-    await eventually(async () => own.state === 'suspended', 'the connection is lost')
-    assert.equal(await allowing!.load('key', () => 'Ann'), 'Ann')
-    assert.equal(await denying!.load('key', () => assert.fail('it was loaded')), null)
-    await assert.rejects(
-      raising!.load('key', () => 'Ann', { timeout: 0 }),
-      ConnectionLostError,
-    )
-  } finally {
-    await zookeeper.resume(0)
-  }
+  await proxy.refuse()
+  await eventually(async () => own.state === 'suspended', 'the connection is lost')
+  assert.equal(await allowing!.load('key', () => 'Ann'), 'Ann')
+  assert.equal(await denying!.load('key', () => assert.fail('it was loaded')), null)
+  await assert.rejects(
+    raising!.load('key', () => 'Ann', { timeout: 0 }),
+    ConnectionLostError,
+  )
 })

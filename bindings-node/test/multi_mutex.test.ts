@@ -2,12 +2,12 @@ import assert from 'node:assert/strict'
 
 import { AcquireTimeoutError, LockLostError } from 'zkcoord'
 
-import { aborted, eventually, scenario } from './support.js'
+import { aborted, eventually, scenario, TIMEOUT } from './support.js'
 
 scenario('all locks are acquired, or none', async ({ client, children }) => {
   const [own, other] = [await client(), await client()]
   const both = own.multiMutex(['/b', '/a'])
-  const guard = await both.acquire({ timeout: 5_000 })
+  const guard = await both.acquire({ timeout: TIMEOUT })
   assert.match(guard.node, /^\/a\//)
   const [first, second] = guard.tokens
   assert.deepEqual(first, { node: guard.node, token: guard.token })
@@ -31,7 +31,7 @@ scenario('paths in any order do not deadlock', async ({ client }) => {
   let inside = 0
   const worker = async (mutex: (typeof mutexes)[number]) => {
     for (let round = 0; round < 10; round++) {
-      await using guard = await mutex.acquire({ timeout: 20_000 })
+      await using guard = await mutex.acquire({ timeout: TIMEOUT })
       guard.check()
       assert.equal(++inside, 1)
       await new Promise(setImmediate)
@@ -55,11 +55,11 @@ scenario('an aborted acquire holds no lock and rejects with the reason', async (
   holder.check()
 })
 
-scenario('the guard is lost when one of the locks is lost', async ({ client, children, zookeeper, chroot }) => {
+scenario('the guard is lost when one of the locks is lost', async ({ client, children, observer, chroot }) => {
   const guard = await (await client()).multiMutex(['/a', '/b'], { scheme: 'kazoo' }).acquire()
   const [name] = await children('/b')
   assert.match(name!, /__lock__/)
-  await zookeeper.observer.delete(`${chroot}/b/${name}`)
+  await observer.delete(`${chroot}/b/${name}`)
   assert((await aborted(guard.signal)) instanceof LockLostError)
   assert.equal(guard.isHeld, false)
   await guard.release()

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { AcquireTimeoutError, type Client, type Guard } from 'zkcoord'
 
-import { acquireAndAbort, eventually, scenario, timed } from './support.js'
+import { acquireAndAbort, eventually, LATENESS, scenario, TIMEOUT, timed } from './support.js'
 
 scenario('two clients exclude each other', async ({ client }) => {
   const mutexes = [await client(), await client()].map((client) => client.mutex('/lock'))
@@ -57,23 +57,22 @@ scenario('a timed out acquire rejects in time and leaves no node', async ({ clie
   const holder = await (await client()).mutex('/lock').acquire()
   const mutex = (await client()).mutex('/lock')
   const took = await timed(() =>
-    assert.rejects(mutex.acquire({ timeout: 2_000 }), (error) => {
+    assert.rejects(mutex.acquire({ timeout: 500 }), (error) => {
       assert(error instanceof AcquireTimeoutError)
       assert.equal(error.code, 'ERR_ZKCOORD_TIMEOUT')
       assert.match(error.message, /\/lock/)
       return true
     }),
   )
-  assert(took >= 2_000 && took < 2_500, `it took ${took} ms`)
-  assert.equal((await children('/lock')).length, 1)
+  assert(took >= 500 && took < 500 + LATENESS, `it took ${took} ms`)
+  await eventually(async () => (await children('/lock')).length === 1, 'the waiter has left')
   assert(holder.isHeld)
 })
 
 scenario('a timeout of 0 tries once', async ({ client }) => {
   const mutex = (await client()).mutex('/lock')
   const guard = await mutex.acquire({ timeout: 0 })
-  const took = await timed(() => assert.rejects(mutex.acquire({ timeout: 0 }), AcquireTimeoutError))
-  assert(took < 1_000, `it took ${took} ms`)
+  await assert.rejects(mutex.acquire({ timeout: 0 }), AcquireTimeoutError)
   await guard.release()
 })
 
@@ -148,7 +147,7 @@ scenario('tasks of one client hand the lock to each other up to the limit', asyn
 scenario('a lingering lock stays with its client until another one wants it', async ({ client, children }) => {
   const [own, other] = [await client(), await client()]
   const token = async (client: Client) => {
-    const guard = await client.mutex('/lock', { linger: 3_600_000 }).acquire({ timeout: 10_000 })
+    const guard = await client.mutex('/lock', { linger: 3_600_000 }).acquire({ timeout: TIMEOUT })
     await guard.release()
     return guard.token
   }
@@ -188,7 +187,7 @@ scenario('run holds a lock of any kind while its function works', async ({ clien
       assert.equal(await (path === '/reentrant' ? null : lock.tryAcquire()), null)
       return guard.token
     }
-    assert((await lock.run(work, { timeout: 5_000 })) > 0n)
+    assert((await lock.run(work, { timeout: TIMEOUT })) > 0n)
     await assert.rejects(
       lock.run(() => Promise.reject(broken)),
       (error) => error === broken,

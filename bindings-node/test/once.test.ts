@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 
 import { InvalidArgumentError, LockLostError, type Once } from 'zkcoord'
 
-import { scenario } from './support.js'
+import { scenario, TIMEOUT } from './support.js'
 
 const HOUR = 3_600_000
 
@@ -29,7 +29,7 @@ scenario('a client does not wait for a run that is under way, or takes over if i
   assert(failing.guard?.isHeld && failing.why === undefined)
   assert.equal(await other.run(() => assert.fail()), null)
   assert.equal((await other.begin()).why, 'running')
-  const standby = other.run(() => 'taken over', { timeout: 20_000 })
+  const standby = other.run(() => 'taken over', { timeout: TIMEOUT })
   await failing[Symbol.asyncDispose]()
   assert.equal(await standby, 'taken over')
   assert.equal((await mine.begin()).why, 'done')
@@ -49,10 +49,10 @@ scenario('a run that throws is made up for, unless it counts from its start', as
   assert.equal(await started.run(() => 1), null)
 })
 
-scenario('a run whose lock is lost has not succeeded', async ({ client, zookeeper, chroot }) => {
+scenario('a run whose lock is lost has not succeeded', async ({ client, observer, chroot }) => {
   const job = (await client()).once('/job')
   const run = job.run(async (guard) => {
-    await zookeeper.observer.delete(chroot + guard.node)
+    await observer.delete(chroot + guard.node)
   })
   await assert.rejects(run, LockLostError)
   const turn = await job.begin()
@@ -73,6 +73,6 @@ scenario('an aborted report goes on in the background', async ({ client }) => {
       controller.abort('too late')
       await assert.rejects(report, (error) => error === 'too late')
     }
-    assert.equal((await job.begin({ timeout: 10_000 })).why, 'done')
+    assert.equal((await job.begin({ timeout: TIMEOUT })).why, 'done')
   }
 })

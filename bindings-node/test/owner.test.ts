@@ -5,12 +5,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { AcquireTimeoutError, asOwner, WouldDeadlockError } from 'zkcoord'
 
-import { scenario } from './support.js'
+import { scenario, TIMEOUT } from './support.js'
 
 scenario('only the owner of a reentrant mutex acquires it again', async ({ client, children }) => {
   const [lock, other] = [await client(), await client()].map((own) => own.reentrantMutex('/lock'))
   const value = await lock!.run(async (outer) => {
-    await lock!.run((inner) => assert.equal(inner.token, outer.token), { timeout: 5_000 })
+    await lock!.run((inner) => assert.equal(inner.token, outer.token), { timeout: TIMEOUT })
     const third = await lock!.tryAcquire()
     assert.equal(third?.node, outer.node)
     await third.release()
@@ -81,8 +81,8 @@ scenario('a writer can acquire the read side, a reader not the write side', asyn
   const lock = (await client()).rwLock('/lock')
   await asOwner(async () => {
     const writing = await lock.write.acquire()
-    const again = await lock.write.acquire({ timeout: 5_000 })
-    const reading = await lock.read.acquire({ timeout: 5_000 })
+    const again = await lock.write.acquire({ timeout: TIMEOUT })
+    const reading = await lock.read.acquire({ timeout: TIMEOUT })
     assert.equal(reading.token, writing.token)
     await Promise.all([writing.release(), again.release()])
     reading.check()

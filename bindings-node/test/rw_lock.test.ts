@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 
 import { AcquireTimeoutError, LockLostError } from 'zkcoord'
 
-import { aborted, eventually, scenario } from './support.js'
+import { aborted, eventually, scenario, TIMEOUT } from './support.js'
 
 scenario('readers share the lock, and a writer holds it alone', async ({ client, children }) => {
   const [lock, other] = [(await client()).rwLock('/lock'), (await client()).rwLock('/lock')]
@@ -10,7 +10,7 @@ scenario('readers share the lock, and a writer holds it alone', async ({ client,
   assert.equal(await other.write.tryAcquire(), null)
   await assert.rejects(lock.write.acquire({ timeout: 50 }), AcquireTimeoutError)
   await Promise.all(readers.map((guard) => guard.release()))
-  const writer = await other.write.acquire({ timeout: 5_000 })
+  const writer = await other.write.acquire({ timeout: TIMEOUT })
   assert(readers.every((guard) => guard.token < writer.token))
   assert.equal(await lock.read.tryAcquire(), null)
   assert.equal(await lock.write.tryAcquire(), null)
@@ -77,10 +77,10 @@ scenario('the nodes of a mutex can have the names of kazoo', async ({ client }) 
   assert.equal(await other.rwLock('/lock', { scheme: 'kazoo' }).read.tryAcquire(), null)
 })
 
-scenario('a guard of one side is lost with its node', async ({ client, zookeeper, chroot }) => {
+scenario('a guard of one side is lost with its node', async ({ client, observer, chroot }) => {
   const lock = (await client()).rwLock('/lock')
   const [lost, kept] = [await lock.read.acquire(), await lock.read.acquire()]
-  await zookeeper.observer.delete(chroot + lost.node)
+  await observer.delete(chroot + lost.node)
   assert((await aborted(lost.signal)) instanceof LockLostError)
   kept.check()
 })

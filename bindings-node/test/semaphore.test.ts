@@ -3,7 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { AcquireTimeoutError, InvalidArgumentError, LockLostError } from 'zkcoord'
 
-import { aborted, acquireAndAbort, eventually, scenario } from './support.js'
+import { aborted, acquireAndAbort, eventually, scenario, type TestContext, TIMEOUT } from './support.js'
+
+/** Waits for a number of callers at the gate of `/limit`. A caller leaves it soon after it has got its permits. */
+const atTheGate = (children: TestContext['children'], count: number) =>
+  eventually(async () => (await children('/limit/locks')).length === count, `${count} callers are at the gate`)
 
 scenario('no more permits are granted than exist', async ({ client, children }) => {
   const [semaphore, other] = [await client(), await client()].map((own) => own.semaphore('/limit', { permits: 3 }))
@@ -14,7 +18,7 @@ scenario('no more permits are granted than exist', async ({ client, children }) 
   await assert.rejects(other!.acquire({ timeout: 50 }), AcquireTimeoutError)
   await two.release()
   assert.equal(await other!.tryAcquire({ permits: 3 }), null)
-  const again = await other!.tryAcquire({ permits: 2, timeout: 5_000 })
+  const again = await other!.tryAcquire({ permits: 2, timeout: TIMEOUT })
   assert(again && again.token > one.token && one.isHeld)
   await Promise.all([one.release(), again.release()])
   assert.deepEqual(await children('/limit/leases'), [])
@@ -43,8 +47,9 @@ scenario('concurrent tasks never hold more than the permits', async ({ client })
 scenario('a waiter for many permits is not overtaken', async ({ client, children }) => {
   const semaphore = (await client()).semaphore('/limit', { permits: 2 })
   const one = await semaphore.acquire()
+  await atTheGate(children, 0)
   const waiting = semaphore.acquire({ permits: 2 })
-  await eventually(async () => (await children('/limit/locks')).length === 1, 'the waiter is in the queue')
+  await atTheGate(children, 1)
   assert.equal(await semaphore.tryAcquire(), null)
   await one.release()
   await (await waiting).release()
@@ -54,11 +59,12 @@ scenario('an aborted acquire leaves no nodes and rejects with the reason', async
   const semaphore = (await client()).semaphore('/limit', { permits: 1 })
   const holder = await semaphore.acquire()
   const controller = new AbortController()
+  await atTheGate(children, 0)
   const waiting = semaphore.acquire({ signal: controller.signal })
-  await eventually(async () => (await children('/limit/locks')).length === 1, 'the waiter is in the queue')
+  await atTheGate(children, 1)
   controller.abort('enough')
   await assert.rejects(waiting, (error) => error === 'enough')
-  await eventually(async () => (await children('/limit/locks')).length === 0, 'the waiter has left')
+  await atTheGate(children, 0)
   await holder.release()
   for (let round = 0; round < 40; round++) {
     await acquireAndAbort((options) => semaphore.acquire(options), round % 8)
@@ -66,10 +72,10 @@ scenario('an aborted acquire leaves no nodes and rejects with the reason', async
   await eventually(async () => (await children('/limit/leases')).length === 0, 'all permits are released')
 })
 
-scenario('a guard is lost when one of its permits is lost', async ({ client, zookeeper, chroot }) => {
+scenario('a guard is lost when one of its permits is lost', async ({ client, observer, chroot }) => {
   const guard = await (await client()).semaphore('/limit', { permits: 3 }).acquire({ permits: 3 })
   assert.match(guard.node, /^\/limit\/leases\//)
-  await zookeeper.observer.delete(chroot + guard.node)
+  await observer.delete(chroot + guard.node)
   assert((await aborted(guard.signal)) instanceof LockLostError)
   assert.throws(() => guard.check(), LockLostError)
   await guard.release()
@@ -96,12 +102,13 @@ scenario('the first try gets a permit; holders and waiters are listed', async ({
   const own = await client()
   const semaphore = own.semaphore('/limit', { permits: 3 })
   assert.deepEqual([...(await semaphore.inspect())], [])
-  const first = await semaphore.tryAcquire({ timeout: 5_000 })
+  const first = await semaphore.tryAcquire({ timeout: TIMEOUT })
   assert(first)
   const rest = await semaphore.acquire({ permits: 2 })
+  await atTheGate(children, 0)
   const waiting = semaphore.acquire()
-  await eventually(async () => (await children('/limit/locks')).length === 1, 'the waiter is in the queue')
-  const queue = await semaphore.inspect({ timeout: 5_000 })
+  await atTheGate(children, 1)
+  const queue = await semaphore.inspect({ timeout: TIMEOUT })
   assert.deepEqual(
     queue.map(({ role }) => role),
     ['holder', 'holder', 'holder', 'waiter'],

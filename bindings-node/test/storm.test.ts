@@ -1,4 +1,4 @@
-// Many calls that are aborted at random moments and must leave nothing. The printed figures are for information.
+// Many calls that are aborted at various moments and must leave nothing. The printed figures are for information.
 
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
@@ -6,9 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { Guard } from 'zkcoord'
 
-import { eventually, scenario } from './support.js'
+import { eventually, FULL, scenario, TIMEOUT } from './support.js'
 
-const CALLS = 1_000
+const CALLS = FULL ? 1_000 : 200
 
 const warnings: Error[] = []
 process.on('warning', (warning) => warnings.push(warning))
@@ -35,12 +35,12 @@ const memory = () => Math.round(process.memoryUsage.rss() / 2 ** 20)
 
 const storms = [
   // `within` is the time in which they are aborted, about as long as it takes to serve all of them.
-  { name: 'one mutex', pathOf: () => '/lock', within: 1_500 },
-  { name: 'mutexes of their own', pathOf: (number: number) => `/locks/${number}`, within: 150 },
+  { name: 'one mutex', pathOf: () => '/lock', within: 1.5 * CALLS },
+  { name: 'mutexes of their own', pathOf: (number: number) => `/locks/${number}`, within: 0.15 * CALLS },
 ]
 
 for (const { name, pathOf, within } of storms) {
-  scenario(`${CALLS} acquires of ${name}, each aborted at a random moment`, async ({ client, children }) => {
+  scenario(`${CALLS} acquires of ${name}, aborted at various moments`, async ({ client, children }) => {
     const own = await client()
     // A first round without aborts, so that the directories exist.
     assert.equal(await storm((number) => own.mutex(pathOf(number)).acquire(), undefined), 0)
@@ -52,13 +52,13 @@ for (const { name, pathOf, within } of storms) {
         const abort = () => controller.abort('enough')
         // Some are aborted at once, because a busy machine may run all timers too late.
         if (number % 4 === 0) setImmediate(abort)
-        else setTimeout(abort, Math.random() * within)
+        else setTimeout(abort, (((number * 37) % 100) / 100) * within)
         return own.mutex(pathOf(number)).acquire({ signal: controller.signal })
       }, 'enough')
     }
     for (let number = 0; number < CALLS; number += name === 'one mutex' ? CALLS : 50) {
       await eventually(async () => (await children(pathOf(number))).length === 0, 'no node is left')
-      await (await own.mutex(pathOf(number)).acquire({ timeout: 5_000 })).release()
+      await (await own.mutex(pathOf(number)).acquire({ timeout: TIMEOUT })).release()
     }
     console.log(`${name}: ${aborted} of ${3 * CALLS} aborted; memory ${before} MiB before, ${memory()} MiB after`)
     assert.deepEqual(warnings, [])

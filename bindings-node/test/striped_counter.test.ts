@@ -2,17 +2,17 @@ import assert from 'node:assert/strict'
 
 import { ClosedError, CounterOverflowError } from 'zkcoord'
 
-import { eventually, scenario } from './support.js'
+import { eventually, scenario, TIMEOUT } from './support.js'
 
 scenario('the sum includes the adds of two clients', async ({ client }) => {
   const [counter, other] = [await client(), await client()].map((own) => own.stripedCounter('/requests'))
   for (let n = 0; n < 1_000; n++) counter!.add()
   other!.add(-3)
   other!.add(2n ** 40n)
-  await Promise.all([counter!.flush(), other!.flush({ timeout: 10_000 })])
+  await Promise.all([counter!.flush(), other!.flush({ timeout: TIMEOUT })])
   const total = 997n + 2n ** 40n
-  assert.deepEqual(await Promise.all([counter!.sum(), other!.sum({ timeout: 10_000 })]), [total, total])
-  const taken = await Promise.all([counter!.sumThenReset(), other!.sumThenReset({ timeout: 10_000 })])
+  assert.deepEqual(await Promise.all([counter!.sum(), other!.sum({ timeout: TIMEOUT })]), [total, total])
+  const taken = await Promise.all([counter!.sumThenReset(), other!.sumThenReset({ timeout: TIMEOUT })])
   assert.deepEqual(taken.sort(), [0n, total])
 })
 

@@ -1,4 +1,5 @@
-// Shared by all tests: one real server for each file, and for each test its own chroot and clients.
+// Shared by all tests: one real server, and for each test its own chroot and clients. The server is that of ZKCOORD_HOSTS, as
+// `zkcoord-testkit run` sets it. Without that variable each file starts its own.
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
@@ -7,11 +8,20 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { type Client, type ConnectOptions, connect, type Guard } from 'zkcoord'
 
-import { type HostileServer, Kit, type ZooKeeper } from '../../tests/kit/node/testkit.mjs'
+import { type HostileServer, Kit, type Proxy as KitProxy, type Observer } from '../../tests/kit/node/testkit.mjs'
+
+/** Whether tests take their long forms: all cases, more rounds, random seeds. */
+export const FULL = process.env.ZKCOORD_FULL === '1'
+/** Longer than any step of a test takes on a loaded machine, in milliseconds. */
+export const TIMEOUT = 30_000
+/** The milliseconds by which a loaded machine may miss a deadline. */
+export const LATENESS = 5_000
+/** The options of a client whose test waits for the end of a lease. */
+export const SHORT_SESSION = { sessionTimeout: 4_000 }
 
 /** The server, the chroot and the clients of one test. */
 export interface TestContext {
-  zookeeper: ZooKeeper
+  observer: Observer
   /** The address and the chroot, for code that connects by itself. */
   hosts: string
   chroot: string
@@ -19,66 +29,77 @@ export interface TestContext {
   client(options?: ConnectOptions): Promise<Client>
   /** Returns the names of the children of a path below the chroot; none if it is missing. */
   children(path: string): Promise<string[]>
-  /** Starts a server that forges one answer of `upstream`. */
-  hostile(upstream: string, attack: string): Promise<HostileServer>
+  /** Starts a server that forges one answer of the real one. */
+  hostile(attack: string): Promise<HostileServer>
 }
 
-let kit: Kit | undefined
-let shared: Promise<ZooKeeper> | undefined
+const kit = new Kit()
+let started: Promise<string> | undefined
 
-after(() => kit?.close())
+after(() => kit.close())
 
-function theKit(): Kit {
-  kit ??= new Kit()
-  return kit
+async function server(): Promise<string> {
+  if (process.env.ZKCOORD_HOSTS) return process.env.ZKCOORD_HOSTS
+  started ??= kit.zookeeper().then(({ hosts }) => hosts)
+  return await started
 }
 
-function server(): Promise<ZooKeeper> {
-  shared ??= theKit().zookeeper({ tickMs: 250 })
-  return shared
+/** Runs a test whose clients connect to `address`, and closes them. */
+async function withContext(address: string, run: (context: TestContext) => Promise<void>): Promise<void> {
+  const upstream = await server()
+  const observer = kit.observer(upstream)
+  const chroot = `/test-${randomUUID()}`
+  const hosts = address + chroot
+  const clients: Client[] = []
+  const client = async (options?: ConnectOptions) => {
+    const client = await connect(hosts, { sessionTimeout: 20_000, ...options })
+    clients.push(client)
+    return client
+  }
+  const children = async (path: string) => (await observer.children(chroot + path)) ?? []
+  const hostile = (attack: string) => kit.hostileServer(upstream, attack)
+  try {
+    await run({ observer, hosts, chroot, client, children, hostile })
+  } finally {
+    await Promise.all(clients.map((client) => client.close({ timeout: TIMEOUT })))
+  }
 }
 
-/** Defines a test with its own chroot and clients, bounded by 30 s. */
+/** Defines a test with its own chroot and clients. */
 export function scenario(name: string, run: (context: TestContext) => Promise<void>): void {
-  test(name, { timeout: 30_000 }, async () => {
-    const zookeeper = await server()
-    const chroot = `/test-${randomUUID()}`
-    const hosts = zookeeper.hosts + chroot
-    const clients: Client[] = []
-    const client = async (options?: ConnectOptions) => {
-      const client = await connect(hosts, options)
-      clients.push(client)
-      return client
-    }
-    const children = async (path: string) => (await zookeeper.observer.children(chroot + path)) ?? []
-    const hostile = (upstream: string, attack: string) => theKit().hostileServer(upstream, attack)
-    try {
-      await run({ zookeeper, hosts, chroot, client, children, hostile })
-    } finally {
-      await Promise.all(clients.map((client) => client.close({ timeout: 5_000 })))
-    }
+  test(name, { timeout: 4 * TIMEOUT }, async () => withContext(await server(), run))
+}
+
+/** Defines a test whose clients reach the server through a proxy, with which it makes outages. */
+export function proxied(name: string, run: (context: TestContext & { proxy: KitProxy }) => Promise<void>): void {
+  test(name, { timeout: 4 * TIMEOUT }, async () => {
+    const proxy = await kit.proxy(await server())
+    await withContext(proxy.address, async (context) => {
+      try {
+        await run({ ...context, proxy })
+      } finally {
+        // A client without a server takes seconds to close.
+        await Promise.all([proxy.refuse(false), proxy.stall(false), proxy.holdReplies(false)])
+      }
+    })
   })
 }
 
 /** Polls until `condition` holds, for changes that nothing notifies of. */
-export async function eventually(
-  condition: () => boolean | Promise<boolean>,
-  expected: string,
-  timeout = 10_000,
-): Promise<void> {
-  const end = Date.now() + timeout
-  while (!(await condition())) {
-    assert(Date.now() < end, `not within ${timeout} ms: ${expected}`)
-    await sleep(10)
+export async function eventually(condition: () => boolean | Promise<boolean>, expected: string): Promise<void> {
+  const end = Date.now() + TIMEOUT
+  for (let pause = 5; !(await condition()); pause = Math.min(1.3 * pause, 100)) {
+    assert(Date.now() < end, `not within ${TIMEOUT} ms: ${expected}`)
+    await sleep(pause)
   }
 }
 
 /** Waits until the signal has aborted, and returns its reason. */
 export function aborted(signal: AbortSignal): Promise<unknown> {
   return new Promise((resolve) => {
-    if (signal.aborted) resolve(signal.reason)
+    if (signal.aborted) return resolve(signal.reason)
     // The timer keeps the process alive, which the client does not.
-    const timer = setTimeout(() => resolve(new Error('not aborted within 10 s')), 10_000)
+    const timer = setTimeout(() => resolve(new Error(`not aborted within ${TIMEOUT} ms`)), TIMEOUT)
     signal.addEventListener('abort', () => {
       clearTimeout(timer)
       resolve(signal.reason)

@@ -7,6 +7,7 @@ import { pathToFileURL } from 'node:url'
 import { ConnectionLostError, connect, InvalidArgumentError, type TlsOptions } from 'zkcoord'
 
 import { Kit, type Tls, type ZooKeeper } from '../../tests/kit/node/testkit.mjs'
+import { LATENESS, TIMEOUT } from './support.js'
 
 const kit = new Kit()
 let zookeeper: ZooKeeper
@@ -23,16 +24,16 @@ before(async () => {
 })
 after(() => kit.close())
 
-/** Expects that connecting fails for this reason. */
+/** Expects that connecting fails for this reason. The timeout leaves a loaded server the time to refuse. */
 async function expectRefusal(hosts: string, tls: TlsOptions | undefined, reason: string) {
-  await assert.rejects(connect(hosts, { tls, connectTimeout: 1_000 }), (error: unknown) => {
+  await assert.rejects(connect(hosts, { tls, connectTimeout: LATENESS }), (error: unknown) => {
     assert(error instanceof ConnectionLostError, String(error))
     assert(error.message.includes(reason), error.message)
     return true
   })
 }
 
-test('a client with a certificate can lock and count', { timeout: 30_000 }, async () => {
+test('a client with a certificate can lock and count', { timeout: 4 * TIMEOUT }, async () => {
   const client = await connect(secure.hosts, { tls: { ...valid, ca: pathToFileURL(valid.ca) } })
   const guard = await client.mutex('/tls/lock').acquire()
   assert.equal(await client.counter('/tls/counter').add(3), 3n)
@@ -40,21 +41,25 @@ test('a client with a certificate can lock and count', { timeout: 30_000 }, asyn
   await client.close()
 })
 
-test('a client or server without a valid certificate is refused with the reason', { timeout: 60_000 }, async () => {
-  await expectRefusal(secure.hosts, { ...valid, ca: secure.stranger }, 'UnknownIssuer')
-  await expectRefusal(secure.hosts, {}, 'UnknownIssuer')
-  await expectRefusal(secure.hosts, { ca: valid.ca }, 'it refused with')
-  await expectRefusal(otherName, valid, 'not valid for name')
-  await expectRefusal(secure.hosts, undefined, 'check whether its port expects TLS')
-  await expectRefusal(zookeeper.hosts, valid, 'check whether its port expects TLS')
+test('a client or server without a valid certificate is refused with the reason', {
+  timeout: 4 * TIMEOUT,
+}, async () => {
+  await Promise.all([
+    expectRefusal(secure.hosts, { ...valid, ca: secure.stranger }, 'UnknownIssuer'),
+    expectRefusal(secure.hosts, {}, 'UnknownIssuer'),
+    expectRefusal(secure.hosts, { ca: valid.ca }, 'it refused with'),
+    expectRefusal(otherName, valid, 'not valid for name'),
+    expectRefusal(secure.hosts, undefined, 'check whether its port expects TLS'),
+    expectRefusal(zookeeper.hosts, valid, 'check whether its port expects TLS'),
+  ])
 })
 
-test('verifyHostname: false accepts another host name', { timeout: 30_000 }, async () => {
+test('verifyHostname: false accepts another host name', { timeout: 4 * TIMEOUT }, async () => {
   const client = await connect(otherName, { tls: { ...valid, verifyHostname: false } })
   await client.close()
 })
 
-test('an invalid file is named in the error', { timeout: 30_000 }, async () => {
+test('an invalid file is named in the error', { timeout: 4 * TIMEOUT }, async () => {
   for (const name of ['ca', 'cert', 'key'] as const) {
     for (const bad of ['/nowhere/file.pem', '/', '/dev/null']) {
       await assert.rejects(connect(secure.hosts, { tls: { ...valid, [name]: bad } }), (error: unknown) => {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 
 import type { Guard } from 'zkcoord'
 
-import { eventually, scenario } from './support.js'
+import { eventually, scenario, TIMEOUT } from './support.js'
 
 scenario('release, check and close can be passed as callbacks', async ({ client, children }) => {
   const own = await client()
@@ -33,7 +33,7 @@ scenario('what a promise or an event passes to release or close is ignored', asy
     new Event('abort'),
     Object.assign(new Map(), { timeout: 'a' }),
   ]) {
-    const guard = await own.mutex('/lock').acquire({ timeout: 5_000 })
+    const guard = await own.mutex('/lock').acquire({ timeout: TIMEOUT })
     await Promise.resolve(value).then(release(guard))
     assert.equal(guard.isHeld, false)
   }

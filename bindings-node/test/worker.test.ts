@@ -4,7 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 
 import { endsWith, run } from './process.js'
-import { eventually, scenario } from './support.js'
+import { eventually, FULL, scenario, TIMEOUT } from './support.js'
+
+const ROUNDS = FULL ? 5 : 2
 
 const script = new URL('./worker.js', import.meta.url)
 const start = (hosts: string, task: string) => new Worker(script, { workerData: { hosts, task } })
@@ -18,34 +20,34 @@ scenario('two workers can run at once', async ({ hosts, client }) => {
 
 scenario('a worker that is terminated while it waits leaves the queue', async ({ hosts, client, children }) => {
   const guard = await (await client()).mutex('/lock').acquire()
-  for (let round = 0; round < 5; round++) {
+  for (let round = 0; round < ROUNDS; round++) {
     const worker = start(hosts, 'wait')
     await once(worker, 'message')
     await eventually(async () => (await children('/lock')).length === 2, 'the worker waits')
     await worker.terminate()
     // The time limit is well below the session timeout.
-    await eventually(async () => (await children('/lock')).length === 1, 'the worker has left the queue', 3_000)
+    await eventually(async () => (await children('/lock')).length === 1, 'the worker has left the queue')
   }
   guard.check()
 })
 
 scenario('the locks of a terminated worker are released', async ({ hosts, client }) => {
   const mutex = (await client()).mutex('/lock')
-  for (let round = 0; round < 5; round++) {
+  for (let round = 0; round < ROUNDS; round++) {
     const worker = start(hosts, 'hold')
     await once(worker, 'message')
     await worker.terminate()
-    await (await mutex.acquire({ timeout: 3_000 })).release()
+    await (await mutex.acquire({ timeout: TIMEOUT })).release()
   }
 })
 
-scenario('a lock that is lost while its worker is terminated does no harm', async ({ hosts, zookeeper, chroot }) => {
-  for (let round = 0; round < 10; round++) {
+scenario('a lock that is lost while its worker is terminated does no harm', async ({ hosts, observer, chroot }) => {
+  for (let round = 0; round < 2 * ROUNDS; round++) {
     const worker = start(hosts, 'lose')
     worker.on('error', () => {})
     const [node] = (await once(worker, 'message')) as [string]
     // The node may be gone already, because the end of the worker releases the lock.
-    const deleted = zookeeper.observer.delete(chroot + node).catch(() => {})
+    const deleted = observer.delete(chroot + node).catch(() => {})
     await Promise.all([deleted, worker.terminate()])
   }
 })
@@ -61,7 +63,7 @@ scenario('process.exit or an exception in a worker releases its locks at once', 
     worker.on('error', (error) => errors.push(error.message))
     assert.equal(await new Promise((resolve) => worker.once('exit', resolve)), code)
     assert.deepEqual(errors, task === 'throw' ? ['broken'] : [])
-    await (await mutex.acquire({ timeout: 3_000 })).release()
+    await (await mutex.acquire({ timeout: TIMEOUT })).release()
   }
 })
 
@@ -77,7 +79,7 @@ scenario('workers that are terminated with many pending calls leave no nodes', a
   const own = await client()
   await own.counter('/counter').add()
   for (let n = 0; n < 10; n++) {
-    await (await own.mutex(`/storm/${n}`).acquire({ timeout: 10_000 })).release()
+    await (await own.mutex(`/storm/${n}`).acquire({ timeout: TIMEOUT })).release()
     await eventually(async () => (await children(`/storm/${n}`)).length === 0, 'the queue is empty')
   }
 })
@@ -97,5 +99,5 @@ import { Worker } from 'node:worker_threads'
   )
   assert.deepEqual(await ended, endsWith('', 5))
   const own = await client()
-  for (let n = 0; n < 10; n++) await (await own.mutex(`/storm/${n}`).acquire({ timeout: 15_000 })).release()
+  for (let n = 0; n < 10; n++) await (await own.mutex(`/storm/${n}`).acquire({ timeout: TIMEOUT })).release()
 })

@@ -9,7 +9,8 @@ const { hosts, task } = workerData as {
   task: 'count' | 'wait' | 'hold' | 'lose' | 'exit' | 'throw' | 'storm'
 }
 
-const client = await connect(hosts, { sessionTimeout: 5_000 })
+// A session that outlasts its test shows that the locks are released at once. A storm may leave that to the session's end.
+const client = await connect(hosts, { sessionTimeout: task === 'storm' ? 10_000 : 60_000 })
 const mutex = client.mutex('/lock')
 client.onState(() => {})
 
@@ -31,7 +32,7 @@ if (task === 'count') {
   throw new Error('broken')
 } else if (task === 'storm') {
   const counter = client.counter('/counter')
-  for (let n = 0; n < 300; n++) {
+  for (let n = 0; n < 100; n++) {
     client
       .mutex(`/storm/${n % 10}`)
       .acquire()
