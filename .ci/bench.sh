@@ -2,6 +2,8 @@
 # Builds the contestants and runs the benchmarks against real ZooKeepers. See benches/README.md.
 #
 #     .ci/bench.sh [WORKLOAD]...       prints a table of these workloads, and writes the numbers to .build/bench/
+#     .ci/bench.sh goals               prints the shares of the limits that zkcoord reaches, beside its goals
+#     .ci/bench.sh counts              counts instructions and allocations, and publishes them
 #     .ci/bench.sh publish [PART]...   measures these parts of docs/performance.md, or all, and draws its charts
 #     .ci/bench.sh profile ...         see "Profiling" in benches/README.md
 set -euo pipefail
@@ -16,11 +18,15 @@ mkdir -p "$out/classes"
 cargo build --quiet --release --package zkcoord-bench
 program=$(realpath "${CARGO_TARGET_DIR:-target}/release/zkcoord-bench")
 parts=()
-if [ "${1:-}" = publish ]; then
+case ${1:-} in
+publish)
     shift
     [ $# -gt 0 ] || mapfile -t parts < <("$program" parts)
     parts+=("$@")
-fi
+    ;;
+counts) parts=(counts) ;;
+goals) export BENCH_ROUNDS=${BENCH_ROUNDS:-19} ;;
+esac
 # Release builds of the packages too. They remain, and differ only in speed.
 if [[ $# = 0 || " $*" =~ " "(overhead|languages|others) ]]; then
     PYTHON_BUILD=--release .ci/python.sh build
@@ -31,14 +37,21 @@ if [[ $# = 0 || " $*" =~ " "(overhead|languages|others) ]]; then
         -Wl,-rpath,"$PWD/$out/c/lib"
 fi
 # The newest Curator that `make matrix` tests with, and its ZooKeeper, whose server is that of the part `newest`.
-fetch_jars 3.9.4
 newest="$cache/3.9.4/*:$jars/slf4j-api.jar:$jars/slf4j-nop.jar"
 export BENCH_CLASSPATH="$PWD/$out/classes:$newest"
-javac -nowarn -d "$out/classes" -cp "$BENCH_CLASSPATH" benches/peers/CuratorPeer.java
+if [ "${parts[*]}" != counts ]; then
+    fetch_jars 3.9.4
+    javac -nowarn -d "$out/classes" -cp "$BENCH_CLASSPATH" benches/peers/CuratorPeer.java
+fi
 
-# Prints the versions of the libraries and programs that take part in every part.
+# versions NAME: prints the versions of the libraries and programs that take part in the run of that name.
 versions() {
-    basename "$jars"/zookeeper-[0-9]*.jar .jar
+    if [ "$1" = newest ]; then echo zookeeper-3.9.4; else basename "$jars"/zookeeper-[0-9]*.jar .jar; fi
+    if [ "$1" = counts ]; then
+        rustc --version | cut -d ' ' -f 1,2
+        env | sed -n 's/^CARGO_PROFILE_RELEASE_//p' | sort
+        return
+    fi
     basename "$cache"/3.9.4/curator-recipes-[0-9]*.jar .jar
     "$BENCH_PYTHON" -c 'import kazoo, platform; print(f"kazoo {kazoo.__version__}\nPython {platform.python_version()}")'
     java -version 2>&1 | head -n 1
@@ -47,14 +60,14 @@ versions() {
 
 BENCH_COMMIT=$(git describe --always --dirty)
 BENCH_MACHINE="$(nproc) CPUs ($(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -n 1)), Linux $(uname -r)"
-BENCH_VERSIONS=$(versions | paste -s -d , | sed 's/,/, /g')
-export BENCH_COMMIT BENCH_MACHINE BENCH_VERSIONS
+export BENCH_COMMIT BENCH_MACHINE
 
 # run NAME COMMAND...: runs the benchmark, which writes its results to files with that name.
 run() {
     BENCH_DATE=$(date -u +%Y-%m-%dT%H:%M:%SZ)
     BENCH_OUT=$PWD/$out/${BENCH_DATE//:/}-$BENCH_COMMIT-$1
-    export BENCH_DATE BENCH_OUT
+    BENCH_VERSIONS=$(versions "$1" | paste -s -d , | sed 's/,/, /g')
+    export BENCH_DATE BENCH_OUT BENCH_VERSIONS
     "${@:2}"
 }
 
@@ -65,7 +78,7 @@ fi
 for part in "${parts[@]}"; do
     case $part in
     others) with=(benches/peers/stores.sh) ;;
-    newest) with=(env ZOOKEEPER_CLASSPATH="$newest" BENCH_VERSIONS="zookeeper-3.9.4, ${BENCH_VERSIONS#*, }") ;;
+    newest) with=(env ZOOKEEPER_CLASSPATH="$newest") ;;
     *) with=() ;;
     esac
     run "$part" "${with[@]}" "$program" part "$part"

@@ -236,6 +236,16 @@ def memory(part: Result) -> str:
     return table(["object", *labels], lines)
 
 
+def counts(part: Result) -> str:
+    """Returns a table of the instructions and allocations of an operation."""
+    lines = [
+        [workload["title"], f"{row['instructions']:,.0f}", f"{row['allocations']:.1f}"]
+        for workload in part["workloads"]
+        for row in workload["rows"]
+    ]
+    return table(["workload", "instructions", "allocations"], lines)
+
+
 def origins(parts: dict[str, Result]) -> str:
     """Returns the machine and its software, and a table of the parts that were measured on each commit."""
     machines = dict.fromkeys(part["machine"] for part in parts.values())
@@ -257,6 +267,7 @@ def page(text: str, parts: dict[str, Result]) -> str:
         "setups": setups(parts),
         "languages": relative(parts["languages"]),
         "others": relative(parts["others"]),
+        "counts": counts(parts["counts"]),
         "memory": memory(parts["memory"]),
     }
     found = re.compile(r"<!-- (\S+) -->\n.*?<!-- end -->", re.DOTALL)

@@ -2,9 +2,13 @@
 
 use std::fmt;
 
+use crate::workload::OURS;
+
 /// A goal for one contestant of a workload.
 #[derive(Debug)]
 pub(crate) enum Goal {
+    /// zkcoord reaches at least this share of the rate of the limit with that label.
+    Limit(f64, &'static str),
     /// The first contestant is at least so many times as fast as the second one.
     Times(&'static str, f64, &'static str),
     /// The contestant does at least so many operations per second.
@@ -17,7 +21,8 @@ pub(crate) enum Goal {
 
 impl Goal {
     pub(crate) fn at_least(&self) -> f64 {
-        let (Goal::Times(_, least, _)
+        let (Goal::Limit(least, _)
+        | Goal::Times(_, least, _)
         | Goal::Rate(_, least)
         | Goal::Scale(_, least, _)
         | Goal::Share(_, least)) = self;
@@ -28,6 +33,7 @@ impl Goal {
 impl fmt::Display for Goal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Goal::Limit(least, limit) => write!(f, "{OURS}: at least {least} x {limit}"),
             Goal::Times(label, least, other) => write!(f, "{label}: at least {least} x {other}"),
             Goal::Rate(label, least) => write!(f, "{label}: at least {least} ops/s"),
             Goal::Scale(label, least, name) => {

@@ -4,11 +4,12 @@
 //! - `part.rs`, `delay.rs`: the parts of the published results, their servers, and the network before these
 //! - `race.rs`, `program.rs`, `usage.rs`: the contestants' processes, the slices, and what these use
 //! - `report.rs`, `median.rs`: medians, ratios, the table and the files
-//! - `memory.rs`, `permits.rs`: the parts that do not measure speed
+//! - `counts.rs`, `memory.rs`, `permits.rs`: the parts that do not measure time
 //! - `contestant/`: the contestants written in Rust, each in its own process; the others are in `peers/`
 //! - `job.rs`, `laps.rs`: the jobs of a contestant and its scores
 
 mod contestant;
+mod counts;
 mod delay;
 mod goal;
 mod job;
@@ -33,6 +34,8 @@ fn main() -> ExitCode {
     let outcome = match words.as_slice() {
         ["contestant", name, hosts] => contestant::serve(name, hosts),
         ["profile", name, job @ ..] => race::profile(name, job),
+        ["repeat", name, hosts] => counts::repeat(name, hosts),
+        ["goals"] => part::run_goals(),
         ["parts"] => {
             part::PARTS.iter().for_each(|part| println!("{}", part.name));
             Ok(())

@@ -5,7 +5,7 @@ use std::time::Duration;
 use zkcoord_testkit::ZooKeeper;
 
 use crate::workload::{WORKLOADS, Workload};
-use crate::{Result, delay, memory, permits, race};
+use crate::{Result, counts, delay, memory, permits, race};
 
 /// Some workloads, and the servers that they run on.
 #[derive(Debug)]
@@ -20,6 +20,8 @@ pub(crate) struct Part {
 enum Measures {
     /// The speed of the workloads with these names, or first words of names, on these servers.
     Speed(Servers, &'static [&'static str]),
+    /// The instructions and allocations of an operation.
+    Counts,
     /// The memory of a client and of what it is used for.
     Memory,
     /// The permits of a rate limiter over time.
@@ -63,6 +65,7 @@ pub(crate) const PARTS: &[Part] = &[
     speed("no-fsync", "One server with forceSync=no", NO_FSYNC, SOME),
     // `.ci/bench.sh` names its jars.
     speed("newest", "ZooKeeper 3.9.4", NEAR, &["lock-8", "lock-4x4", "locks", "readers"]),
+    Part { name: "counts", title: "Instructions and allocations", measures: Measures::Counts },
     Part { name: "memory", title: "Memory", measures: Measures::Memory },
     Part { name: "permits", title: "Permits over time", measures: Measures::Permits },
 ];
@@ -80,7 +83,8 @@ impl Part {
     /// Measures this part.
     pub(crate) fn run(&self) -> Result<()> {
         match self.measures {
-            Measures::Speed(servers, names) => race::run(self.title, servers, &workloads(names)?),
+            Measures::Speed(servers, names) => run_speed(self.title, servers, names),
+            Measures::Counts => counts::run(self.title),
             Measures::Memory => memory::run(self.title),
             Measures::Permits => permits::run(self.title),
         }
@@ -90,7 +94,20 @@ impl Part {
 /// Measures the chosen workloads, or without filters all that compare zkcoord with others, on a server that is near.
 pub(crate) fn run_filtered(filters: &[&str]) -> Result<()> {
     let quick: &[&str] = &["lock", "locks", "add", "permits", "overhead"];
-    race::run("quick", NEAR, &workloads(if filters.is_empty() { quick } else { filters })?)
+    run_speed("quick", NEAR, if filters.is_empty() { quick } else { filters })
+}
+
+fn run_speed(title: &str, servers: Servers, names: &[&str]) -> Result<()> {
+    let workloads = workloads(names)?;
+    print!("{}", race::run(title, servers, &workloads)?.table(&workloads)?);
+    Ok(())
+}
+
+/// Measures the workloads whose goal is a share of their limit, and prints only what they reached.
+pub(crate) fn run_goals() -> Result<()> {
+    let workloads: Vec<_> = WORKLOADS.iter().filter(|workload| workload.main_goal().is_some()).collect();
+    print!("{}", race::run("goals", NEAR, &workloads)?.summary(&workloads)?);
+    Ok(())
 }
 
 /// Returns the part of that name.

@@ -18,8 +18,8 @@ use crate::workload::{Entry, Kind, Workload};
 /// The processes of each program, as many as any workload needs.
 type Contestants = HashMap<Program, Vec<Contestant>>;
 
-/// Runs the workloads on servers of their own, and prints and saves their results.
-pub(crate) fn run(title: &str, servers: Servers, workloads: &[&'static Workload]) -> Result<()> {
+/// Runs the workloads on servers of their own, and saves their results.
+pub(crate) fn run(title: &str, servers: Servers, workloads: &[&'static Workload]) -> Result<Report> {
     let rounds: usize = setting("BENCH_ROUNDS", 9)?;
     let slice = Duration::try_from_secs_f64(setting("BENCH_SECONDS", 0.35)?)?;
     let warm_up = Duration::try_from_secs_f64(setting("BENCH_WARM_UP", 10.0)?)?;
@@ -50,8 +50,8 @@ pub(crate) fn run(title: &str, servers: Servers, workloads: &[&'static Workload]
         }
     }
     workloads.iter().try_for_each(|workload| audit(&observer, workload, &mut report))?;
-    report.print(workloads)?;
-    report.save(title, servers.round_trip, workloads)
+    report.save(title, servers.round_trip, workloads)?;
+    Ok(report)
 }
 
 /// Runs one job of a contestant in this process, for profilers.

@@ -10,7 +10,7 @@ use crate::goal::Goal;
 use crate::job::Score;
 use crate::median::{interval, median};
 use crate::usage::Usage;
-use crate::workload::{Entry, OURS, Workload};
+use crate::workload::{Entry, OURS, PEERS, Workload};
 
 /// The outcome of one slice. Round 0 is the warm-up.
 #[derive(Debug)]
@@ -64,11 +64,6 @@ impl Report {
         ));
     }
 
-    pub(crate) fn print(&self, workloads: &[&'static Workload]) -> Result<()> {
-        print!("{}", self.table(workloads)?);
-        Ok(())
-    }
-
     /// Writes the table, the slices and the medians to files.
     pub(crate) fn save(
         &self,
@@ -86,11 +81,35 @@ impl Report {
             "workloads": workloads.iter().map(|workload| self.medians(workload)).collect::<Vec<_>>(),
         });
         publish(title, result)?;
-        println!("\nThe table was written to {out}.txt, every slice to {out}.tsv");
+        eprintln!("bench: the table was written to {out}.txt, every slice to {out}.tsv");
         Ok(())
     }
 
-    fn table(&self, workloads: &[&'static Workload]) -> Result<String> {
+    /// Returns a table in Markdown with a line for each workload: the share of its limit that zkcoord reached, and zkcoord's rate
+    /// divided by that of each peer.
+    pub(crate) fn summary(&self, workloads: &[&'static Workload]) -> Result<String> {
+        let mut text = format!("| workload | limit | goal | share | {} | met |\n", PEERS.join(" | "));
+        writeln!(text, "|{}", " --- |".repeat(5 + PEERS.len()))?;
+        for workload in workloads {
+            let Some(goal @ Goal::Limit(least, limit)) = workload.main_goal() else { continue };
+            let rounds = self.measured(workload, goal);
+            write!(text, "| {} | {limit} | {least} | {} |", workload.title, with_interval(rounds.clone()))?;
+            let mut is_met = median(rounds) >= *least;
+            for peer in PEERS {
+                if workload.entries.iter().any(|entry| entry.label == peer) {
+                    let times = self.quotient((workload.name, OURS), (workload.name, peer));
+                    is_met &= times > 1.0;
+                    write!(text, " {times:.2}")?;
+                }
+                write!(text, " |")?;
+            }
+            writeln!(text, " {} |", if is_met { "yes" } else { "no" })?;
+        }
+        Ok(text)
+    }
+
+    /// Returns the medians of all contestants, and what each goal reached.
+    pub(crate) fn table(&self, workloads: &[&'static Workload]) -> Result<String> {
         let mut text = String::new();
         writeln!(text, "zkcoord {}", origin())?;
         writeln!(
@@ -101,15 +120,7 @@ impl Report {
         for workload in workloads {
             writeln!(text, "\n{} [{}]", workload.title, workload.name)?;
             for goal in workload.goals {
-                let rounds = self.measured(workload, goal);
-                write!(text, "  goal: {goal}; measured: {:.2}", median(rounds.clone()))?;
-                if let Some([low, high]) = interval(rounds) {
-                    write!(text, " ({low:.2} to {high:.2})")?;
-                }
-                match self.possible(workload, goal) {
-                    Some(possible) => writeln!(text, "; possible: {possible:.2}")?,
-                    None => writeln!(text)?,
-                }
+                writeln!(text, "  goal: {goal}; measured: {}", with_interval(self.measured(workload, goal)))?;
             }
             let (ops, split) = ("ops/s", "fewest/most");
             writeln!(
@@ -145,7 +156,7 @@ impl Report {
             let rounds = self.measured(workload, goal);
             json!({
                 "goal": goal.to_string(), "at_least": goal.at_least(), "measured": rounded(median(rounds.clone())),
-                "interval": interval(rounds).map(|ends| ends.map(rounded)), "possible": self.possible(workload, goal).map(rounded),
+                "interval": interval(rounds).map(|ends| ends.map(rounded)),
             })
         };
         json!({
@@ -164,22 +175,11 @@ impl Report {
                 .collect()
         };
         match goal {
+            Goal::Limit(_, limit) => self.quotients((workload.name, OURS), (workload.name, limit)),
             Goal::Times(label, _, other) => self.quotients((workload.name, label), (workload.name, other)),
             Goal::Scale(label, _, other) => self.quotients((workload.name, label), (other, label)),
             Goal::Rate(label, _) => each(label, Score::rate),
             Goal::Share(label, _) => each(label, |score| score.fewest as f64 / score.most as f64),
-        }
-    }
-
-    /// Returns what the workload's limit reaches of a goal for speed, unless the goal is a share of this limit.
-    fn possible(&self, workload: &Workload, goal: &Goal) -> Option<f64> {
-        let limit = workload.limit()?.label;
-        match goal {
-            Goal::Times(OURS, _, other) if *other != limit => {
-                Some(self.quotient((workload.name, limit), (workload.name, other)))
-            }
-            Goal::Rate(OURS, _) => Some(self.row(workload, limit).map_or(f64::NAN, |row| row.rate)),
-            _ => None,
         }
     }
 
@@ -288,6 +288,12 @@ impl std::fmt::Display for Row {
     }
 }
 
+/// Returns the median of the rounds as text, with its confidence interval if there are enough of them.
+fn with_interval(rounds: Vec<f64>) -> String {
+    let ends = interval(rounds.clone()).map(|[low, high]| format!(" ({low:.2} to {high:.2})"));
+    format!("{:.2}{}", median(rounds), ends.unwrap_or_default())
+}
+
 /// Writes a published result to a file, with its origin. `.ci/bench.sh` sets the variables.
 pub(crate) fn publish(title: &str, mut result: Value) -> Result<()> {
     let Ok(out) = std::env::var("BENCH_OUT") else { return Ok(()) };
@@ -350,9 +356,17 @@ mod tests {
     }
 
     #[test]
-    fn a_goal_is_compared_with_the_limit_unless_it_is_a_share_of_it() {
-        let report = report(&[("zkcoord", [1; 4]), ("Curator", [10; 4]), ("limit", [15; 4])]);
-        let possible = |other| report.possible(&WORKLOADS[0], &Goal::Times(OURS, 2.0, other));
-        assert_eq!((possible("Curator"), possible("limit")), (Some(1.5), None));
+    fn a_goal_is_met_with_the_share_of_the_limit_and_ahead_of_every_peer() {
+        let line = |limit, kazoo| {
+            let peers = [("Curator", [50; 4]), ("kazoo", [kazoo; 4]), ("crate", [80; 4])];
+            let report = report(&[&[("zkcoord", [100; 4]), ("limit", [limit; 4])], &peers[..]].concat());
+            report.summary(&[&WORKLOADS[0]]).unwrap().lines().last().unwrap().to_owned()
+        };
+        assert_eq!(
+            line(105, 25),
+            "| 1 thread, a free mutex | limit | 0.92 | 0.95 | 2.00 | 4.00 | 1.25 | yes |"
+        );
+        assert!(line(125, 25).ends_with("| 0.80 | 2.00 | 4.00 | 1.25 | no |"));
+        assert!(line(105, 200).ends_with("| 0.95 | 2.00 | 0.50 | 1.25 | no |"));
     }
 }

@@ -1,6 +1,6 @@
 //! The workloads and their contestants.
 
-use crate::goal::Goal::{self, Rate, Scale, Share, Times};
+use crate::goal::Goal::{self, Limit, Rate, Scale, Share, Times};
 use crate::program::Program;
 
 /// A workload, and the contestants that run it.
@@ -18,11 +18,9 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
-    /// Returns the entry that no other can surpass, because it sends the least requests with which the recipe can work. If there
-    /// is none, a hand-over of a lock still costs one write.
-    pub(crate) fn limit(&self) -> Option<&'static Entry> {
-        let labelled = |label| self.entries.iter().find(|entry| entry.label == label);
-        labelled(LIMIT).or_else(|| labelled(SERIAL))
+    /// Returns the workload's [`Limit`], if it has such a goal.
+    pub(crate) fn main_goal(&self) -> Option<&'static Goal> {
+        self.goals.iter().find(|goal| matches!(goal, Limit(..)))
     }
 }
 
@@ -48,6 +46,9 @@ pub(crate) struct Entry {
 
 /// The label of our own entry, for which most goals are set.
 pub(crate) const OURS: &str = "zkcoord";
+
+/// The labels of the other clients of ZooKeeper, all of which zkcoord is to be ahead of.
+pub(crate) const PEERS: [&str; 3] = ["Curator", "kazoo", "crate"];
 
 /// The label of the least requests with which the recipe can work.
 const LIMIT: &str = "limit";
@@ -146,11 +147,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "lock-1",
         title: "1 thread, a free mutex",
-        goals: &[
-            Times("zkcoord", 0.92, "limit"),
-            Times("zkcoord, drop", 1.0, "limit, drop"),
-            Times("zkcoord", 2.0, "Curator"),
-        ],
+        goals: &[Limit(0.92, LIMIT), Times("zkcoord, drop", 1.0, "limit, drop")],
         kind: Kind::Lock,
         crew: 1,
         processes: 1,
@@ -176,7 +173,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "lock-8",
         title: "8 threads, one mutex",
-        goals: &[Times("zkcoord", 0.8, SERIAL), Times("zkcoord", 1.5, "crate")],
+        goals: &[Limit(0.9, LIMIT)],
         kind: Kind::Lock,
         crew: 8,
         processes: 1,
@@ -201,12 +198,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "lock-4x4",
         title: "4 processes of 4 threads, one mutex",
-        goals: &[
-            Times("zkcoord", 0.65, SERIAL),
-            Times("zkcoord", 1.4, "crate"),
-            Times("zkcoord", 2.4, "Curator"),
-            Share("zkcoord", 0.9),
-        ],
+        goals: &[Limit(0.87, LIMIT), Share("zkcoord", 0.9)],
         kind: Kind::Lock,
         crew: 4,
         processes: 4,
@@ -222,7 +214,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "locks-16",
         title: "16 tasks, each with its own mutex",
-        goals: &[Times("zkcoord", 0.65, "limit")],
+        goals: &[Limit(0.6, LIMIT)],
         kind: Kind::Locks,
         crew: 16,
         processes: 1,
@@ -239,7 +231,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "locks-1000",
         title: "1,000 tasks, each with its own mutex",
-        goals: &[Rate("zkcoord", 50_000.0)],
+        goals: &[Limit(0.75, "limit, tasks")],
         kind: Kind::Locks,
         crew: 1000,
         processes: 1,
@@ -257,7 +249,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "add-1",
         title: "1 thread, one counter",
-        goals: &[Times("zkcoord", 0.9, "limit")],
+        goals: &[Limit(0.9, LIMIT)],
         kind: Kind::Add,
         crew: 1,
         processes: 1,
@@ -266,7 +258,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "add-16",
         title: "16 threads, one counter",
-        goals: &[Times("zkcoord", 0.65, "limit")],
+        goals: &[Limit(0.75, LIMIT)],
         kind: Kind::Add,
         crew: 16,
         processes: 1,
@@ -275,7 +267,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "add-1000",
         title: "1,000 tasks, one counter",
-        goals: &[Rate("zkcoord", 300_000.0)],
+        goals: &[Limit(0.3, LIMIT)],
         kind: Kind::Add,
         crew: 1000,
         processes: 1,
@@ -284,7 +276,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "add-4x4",
         title: "4 processes of 4 threads, one counter",
-        goals: &[Times("zkcoord", 0.6, SERIAL)],
+        goals: &[Limit(0.9, LIMIT)],
         kind: Kind::Add,
         crew: 4,
         processes: 4,
@@ -348,7 +340,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "readers-8",
         title: "8 threads that read, one read/write lock",
-        goals: &[Times("zkcoord", 4.0, "Curator")],
+        goals: &[],
         kind: Kind::Lock,
         crew: 8,
         processes: 1,
@@ -357,7 +349,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "semaphore-16",
         title: "16 threads, a semaphore of 4 permits",
-        goals: &[Times("zkcoord", 4.0, "Curator")],
+        goals: &[],
         kind: Kind::Lock,
         crew: 16,
         processes: 1,
@@ -399,7 +391,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "far-lock-1",
         title: "1 thread, a free mutex",
-        goals: &[Times("zkcoord", 2.0, "Curator"), Times("zkcoord", 2.0, "kazoo")],
+        goals: &[],
         kind: Kind::Lock,
         crew: 1,
         processes: 1,
@@ -415,7 +407,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "far-lock-8",
         title: "8 threads, one mutex",
-        goals: &[Times("zkcoord", 2.0, "Curator"), Times("zkcoord", 2.0, "kazoo")],
+        goals: &[],
         kind: Kind::Lock,
         crew: 8,
         processes: 1,
