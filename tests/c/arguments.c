@@ -180,7 +180,7 @@ static void bad_striped_and_window_counters(void) {
     OK(zkcoord_striped_counter_options_set_flush_interval(options, INT64_MAX, &err)); /* then only flush() writes */
     OK(zkcoord_striped_counter_new_with_options(client, "/striped", options, &striped, &err));
     OK(zkcoord_striped_counter_add(striped, 1, &err));
-    OK(zkcoord_striped_counter_flush(striped, 5000, &err));
+    OK(zkcoord_striped_counter_flush(striped, TIMEOUT_MS, &err));
     zkcoord_striped_counter_free(striped);
     zkcoord_striped_counter_options_free(options);
 }

@@ -3,17 +3,14 @@
 
 static zkcoord_client *client, *other;
 
-/* Returns how often to repeat a step: a tenth under valgrind, where each takes long. */
-static int repetitions(int count) { return getenv("ZKCOORD_FEWER") ? count / 10 : count; }
-
-static void ten_thousand_adds_complete_once(void) {
+static void many_adds_complete_once(void) {
     static record seen[10000];
     static bool returned[10001];
     const int count = repetitions(10000);
     zkcoord_counter *counter = new_counter(client, "/adds");
     for (int i = 0; i < count; i++) OK(zkcoord_counter_add_async(counter, 1, 60000, CALLBACK(on_int64, seen[i])));
     for (int i = 0; i < count; i++) {
-        OK(zkcoord_op_wait(seen[i].op, 30000, &err));
+        OK(zkcoord_op_wait(seen[i].op, TIMEOUT_MS, &err));
         zkcoord_op_free(seen[i].op);
     }
     int failures = 0;
@@ -26,7 +23,7 @@ static void ten_thousand_adds_complete_once(void) {
     }
     CHECK(failures == 0);
     int64_t value = 0;
-    OK(zkcoord_counter_get(counter, 5000, &value, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == count);
     zkcoord_counter_free(counter);
 }
@@ -34,7 +31,7 @@ static void ten_thousand_adds_complete_once(void) {
 /* Returns how many contenders hold the lock or wait for it. */
 static size_t queue_length(zkcoord_mutex *mutex) {
     zkcoord_queue *queue = NULL;
-    OK(zkcoord_mutex_inspect(mutex, 5000, &queue, &err));
+    OK(zkcoord_mutex_inspect(mutex, TIMEOUT_MS, &queue, &err));
     size_t count = zkcoord_queue_count(queue);
     zkcoord_queue_free(queue);
     return count;
@@ -75,21 +72,22 @@ static void *cancel_in_thread(void *op) {
 
 static void a_cancel_during_the_grant_leaves_no_node(void) {
     zkcoord_mutex *mine = new_mutex(client, "/at"), *theirs = new_mutex(other, "/at");
-    int granted = 0, cancelled = 0;
+    int granted = 0, cancelled = 0, delay = 0;
     for (int i = 0; i < repetitions(100); i++) {
         zkcoord_guard *guard = acquire(theirs);
         record seen = {0};
         pthread_t canceller;
         OK(zkcoord_mutex_acquire_async(mine, -1, CALLBACK(on_guard, seen)));
         zkcoord_guard_free(guard);
-        pause_ms(i % 5); /* so that the lock is granted before the cancel in some rounds only */
+        pause_ms(delay);
         CHECK(pthread_create(&canceller, NULL, cancel_in_thread, seen.op) == 0);
         pthread_join(canceller, NULL);
-        OK(zkcoord_op_wait(seen.op, 10000, &err));
+        OK(zkcoord_op_wait(seen.op, TIMEOUT_MS, &err));
         zkcoord_op_free(seen.op);
         CHECK(seen.done == 1 && seen.destroyed == 1);
         CHECK(seen.object ? seen.status == ZKCOORD_STATUS_OK : seen.status == ZKCOORD_STATUS_CANCELLED);
         *(seen.object ? &granted : &cancelled) += 1;
+        delay = seen.object ? delay / 2 : 2 * delay + 1; /* follows the time that a grant takes on this machine */
         zkcoord_guard_free(seen.object);
     }
     fprintf(stderr, "cancelled at the grant: %d granted, %d cancelled\n", granted, cancelled);
@@ -104,7 +102,7 @@ static void an_immediate_cancel_on_a_free_lock_leaves_no_node(void) {
         record seen = {0};
         OK(zkcoord_mutex_acquire_async(mutex, -1, CALLBACK(on_guard, seen)));
         zkcoord_op_cancel(seen.op);
-        OK(zkcoord_op_wait(seen.op, 10000, &err));
+        OK(zkcoord_op_wait(seen.op, TIMEOUT_MS, &err));
         zkcoord_op_free(seen.op);
         CHECK((seen.object != NULL) == (seen.status == ZKCOORD_STATUS_OK));
         zkcoord_guard_free(seen.object);
@@ -116,8 +114,8 @@ static void an_immediate_cancel_on_a_free_lock_leaves_no_node(void) {
 static void a_cancel_after_the_grant_has_no_effect(void) {
     zkcoord_mutex *mutex = new_mutex(client, "/after");
     record seen = {0};
-    OK(zkcoord_mutex_acquire_async(mutex, 5000, CALLBACK(on_guard, seen)));
-    OK(zkcoord_op_wait(seen.op, 10000, &err));
+    OK(zkcoord_mutex_acquire_async(mutex, TIMEOUT_MS, CALLBACK(on_guard, seen)));
+    OK(zkcoord_op_wait(seen.op, TIMEOUT_MS, &err));
     zkcoord_op_cancel(seen.op);
     COMPLETED(OK, seen);
     OK(zkcoord_guard_check(seen.object, &err));
@@ -134,7 +132,7 @@ static void a_timeout_and_a_close_reach_the_callback(void) {
     COMPLETES(TIMEOUT, zkcoord_mutex_acquire_async(mine, 50, CALLBACK(on_guard, timed_out)), timed_out);
     CHECK(timed_out.object == NULL && strstr(timed_out.message, "/reported") != NULL);
     OK(zkcoord_mutex_acquire_async(mine, -1, CALLBACK(on_guard, closed)));
-    OK(zkcoord_client_close(closing, 5000, &err));
+    OK(zkcoord_client_close(closing, TIMEOUT_MS, &err));
     COMPLETED(CLOSED, closed);
     COMPLETES(CLOSED, zkcoord_mutex_acquire_async(mine, -1, CALLBACK(on_guard, after_close)), after_close);
     zkcoord_guard_free(guard);
@@ -237,15 +235,15 @@ static void asynchronous_acquires_exclude_each_other(void) {
     OK(zkcoord_rw_lock_new(client, "/tasks-rw", &lock, &err));
     OK(zkcoord_rw_lock_write(lock, &writing, &err));
     record first = {0}, refused = {0}, writer = {0}, other_writer = {0}, task = {0}, again = {0};
-    COMPLETES(OK, zkcoord_reentrant_mutex_acquire_async(mutex, 5000, CALLBACK(on_guard, first)), first);
+    COMPLETES(OK, zkcoord_reentrant_mutex_acquire_async(mutex, TIMEOUT_MS, CALLBACK(on_guard, first)), first);
     COMPLETES(TIMEOUT, zkcoord_reentrant_mutex_acquire_async(mutex, 200, CALLBACK(on_guard, refused)), refused);
     zkcoord_guard_free(first.object);
-    COMPLETES(OK, zkcoord_mutex_acquire_async(writing, 5000, CALLBACK(on_guard, writer)), writer);
+    COMPLETES(OK, zkcoord_mutex_acquire_async(writing, TIMEOUT_MS, CALLBACK(on_guard, writer)), writer);
     COMPLETES(TIMEOUT, zkcoord_mutex_acquire_async(writing, 200, CALLBACK(on_guard, other_writer)), other_writer);
     zkcoord_guard_free(writer.object);
     CHECK(zkcoord_set_thread_owner(7) == 0); /* a scheduler turns to a task */
-    COMPLETES(OK, zkcoord_mutex_acquire_async(writing, 5000, CALLBACK(on_guard, task)), task);
-    COMPLETES(OK, zkcoord_mutex_acquire_async(writing, 5000, CALLBACK(on_guard, again)), again);
+    COMPLETES(OK, zkcoord_mutex_acquire_async(writing, TIMEOUT_MS, CALLBACK(on_guard, task)), task);
+    COMPLETES(OK, zkcoord_mutex_acquire_async(writing, TIMEOUT_MS, CALLBACK(on_guard, again)), again);
     CHECK(zkcoord_guard_token(task.object) == zkcoord_guard_token(again.object));
     CHECK(zkcoord_set_thread_owner(0) == 7);
     zkcoord_guard *none = NULL;
@@ -264,7 +262,7 @@ static void a_thread_can_own_what_it_acquires_asynchronously(void) {
     record seen = {0};
     zkcoord_guard *again = NULL;
     zkcoord_set_thread_owner(-1);
-    COMPLETES(OK, zkcoord_reentrant_mutex_acquire_async(mutex, 5000, CALLBACK(on_guard, seen)), seen);
+    COMPLETES(OK, zkcoord_reentrant_mutex_acquire_async(mutex, TIMEOUT_MS, CALLBACK(on_guard, seen)), seen);
     zkcoord_set_thread_owner(0);
     OK(zkcoord_reentrant_mutex_acquire(mutex, 0, &again, &err));
     CHECK(zkcoord_guard_token(again) == zkcoord_guard_token(seen.object));
@@ -277,7 +275,7 @@ int main(void) {
     set_up("async");
     client = new_client();
     other = new_client();
-    RUN(ten_thousand_adds_complete_once);
+    RUN(many_adds_complete_once);
     RUN(a_cancel_before_the_grant_leaves_no_node);
     RUN(a_cancel_during_the_grant_leaves_no_node);
     RUN(an_immediate_cancel_on_a_free_lock_leaves_no_node);

@@ -14,7 +14,7 @@ struct record {
     pthread_t thread;
     zkcoord_status status;
     bool has_error, same_status;
-    char message[256];
+    char message[512];
     int64_t value;
     int32_t version;
     bool flag;
@@ -90,7 +90,7 @@ static inline void destroy(void *user_data) {
 static inline void check_completed(zkcoord_status expected, record *seen, const char *call, const char *file,
                                    int line) {
     char description[1024];
-    zkcoord_status waited = zkcoord_op_wait(seen->op, 10000, NULL);
+    zkcoord_status waited = zkcoord_op_wait(seen->op, TIMEOUT_MS, NULL);
     zkcoord_op_free(seen->op);
     seen->op = NULL;
     bool error_as_status = seen->has_error == (expected != ZKCOORD_STATUS_OK) && seen->same_status;

@@ -46,19 +46,20 @@ static void calls_of_a_mutex(void) {
     zkcoord_guard *guard = guard_of(&seen);
     COMPLETES(OK, zkcoord_mutex_try_acquire_async(theirs, CALLBACK(on_guard, seen)), seen);
     check_no_object(&seen);
-    COMPLETES(OK, zkcoord_mutex_inspect_async(theirs, 5000, CALLBACK(on_queue, seen)), seen);
+    COMPLETES(OK, zkcoord_mutex_inspect_async(theirs, TIMEOUT_MS, CALLBACK(on_queue, seen)), seen);
     CHECK(zkcoord_queue_count(seen.object) == 1 && zkcoord_queue_is_holder(seen.object, 0));
     zkcoord_queue_free(seen.object);
     seen = (record){0};
-    COMPLETES(OK, zkcoord_client_inspect_all_async(other, "/", true, 5000, CALLBACK(on_objects, seen)), seen);
+    COMPLETES(OK, zkcoord_client_inspect_all_async(other, "/", true, TIMEOUT_MS, CALLBACK(on_objects, seen)), seen);
     CHECK(zkcoord_objects_count(seen.object) >= 1);
     zkcoord_objects_free(seen.object);
     seen = (record){0};
-    COMPLETES(OK, zkcoord_client_request_revoke_async(other, zkcoord_guard_node(guard), 5000, CALLBACK(on_bool, seen)),
-              seen);
+    COMPLETES(
+        OK, zkcoord_client_request_revoke_async(other, zkcoord_guard_node(guard), TIMEOUT_MS, CALLBACK(on_bool, seen)),
+        seen);
     CHECK(seen.flag);
     seen = (record){0};
-    COMPLETES(OK, zkcoord_guard_release_async(guard, 5000, CALLBACK(on_done, seen)), seen);
+    COMPLETES(OK, zkcoord_guard_release_async(guard, TIMEOUT_MS, CALLBACK(on_done, seen)), seen);
     zkcoord_guard_free(guard);
     seen = (record){0};
     COMPLETES(OK, zkcoord_mutex_try_acquire_async(theirs, CALLBACK(on_guard, seen)), seen);
@@ -113,7 +114,7 @@ static void calls_of_a_reentrant_mutex(void) {
     CHECK(zkcoord_guard_token(outer) == zkcoord_guard_token(inner));
     COMPLETES(OK, zkcoord_reentrant_mutex_try_acquire_async(theirs, CALLBACK(on_guard, seen)), seen);
     check_no_object(&seen);
-    COMPLETES(OK, zkcoord_reentrant_mutex_inspect_async(mutex, 5000, CALLBACK(on_queue, seen)), seen);
+    COMPLETES(OK, zkcoord_reentrant_mutex_inspect_async(mutex, TIMEOUT_MS, CALLBACK(on_queue, seen)), seen);
     CHECK(zkcoord_queue_count(seen.object) == 1);
     zkcoord_queue_free(seen.object);
     zkcoord_guard_free(outer);
@@ -194,7 +195,7 @@ static void calls_of_a_counter(void) {
     zkcoord_counter *counter = new_counter(client, "/counter");
     record seen = {0};
     RETURNS(5, zkcoord_counter_add_async, 5, -1);
-    RETURNS(6, zkcoord_counter_increment_async, 5000);
+    RETURNS(6, zkcoord_counter_increment_async, TIMEOUT_MS);
     RETURNS(5, zkcoord_counter_decrement_async, -1);
     RETURNS(5, zkcoord_counter_get_async, -1);
     RETURNS(5, zkcoord_counter_get_stale_async, -1);
@@ -222,7 +223,7 @@ static void calls_of_a_counter(void) {
     seen = (record){0};
     COMPLETES(OK, zkcoord_counter_delete_async(counter, -1, CALLBACK(on_done, seen)), seen);
     RETURNS(0, zkcoord_counter_get_async, -1);
-    OK(zkcoord_counter_set(counter, INT64_MAX, 5000, &err));
+    OK(zkcoord_counter_set(counter, INT64_MAX, TIMEOUT_MS, &err));
     seen = (record){.value = 1};
     COMPLETES(OVERFLOW, zkcoord_counter_increment_async(counter, -1, CALLBACK(on_int64, seen)), seen);
     CHECK(seen.value == 0);
@@ -247,7 +248,7 @@ static void calls_of_the_other_counters(void) {
     CHECK(seen.value == 0);
     seen = (record){0};
     OK(zkcoord_counter_watch_next_async(watch, -1, CALLBACK(on_int64, seen)));
-    OK(zkcoord_counter_set(followed, 7, 5000, &err));
+    OK(zkcoord_counter_set(followed, 7, TIMEOUT_MS, &err));
     COMPLETED(OK, seen);
     CHECK(seen.value == 7);
     zkcoord_counter_watch_free(watch);

@@ -45,7 +45,7 @@ static void a_loss_is_reported_once(void) {
     CHECK(!pthread_equal(first.thread, pthread_self()));
     EXPECT(LOCK_LOST, zkcoord_guard_check(guard, &err));
     CHECK(message_has("deleted"));
-    OK(zkcoord_guard_release(guard, 5000, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     zkcoord_guard_free(guard);
     pause_ms(100);
     CHECK(first.called == 1 && first.destroyed == 1 && !first.called_after_destroy);
@@ -63,7 +63,7 @@ static void be_slow(void *user_data) {
 /* Asks the guard's holder to release the lock. */
 static void request_revoke(zkcoord_guard *guard) {
     bool requested = false;
-    OK(zkcoord_client_request_revoke(client, zkcoord_guard_node(guard), 5000, &requested, &err));
+    OK(zkcoord_client_request_revoke(client, zkcoord_guard_node(guard), TIMEOUT_MS, &requested, &err));
     CHECK(requested);
     EVENTUALLY(zkcoord_guard_is_revoke_requested(guard));
 }
@@ -82,11 +82,11 @@ static void a_revoke_request_is_reported_once(void) {
     request_revoke(guard);
     pause_ms(100);
     CHECK(before.called == 1 && after.called == 1 && !pthread_equal(before.thread, pthread_self()));
-    OK(zkcoord_guard_release(guard, 5000, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     EVENTUALLY(loss.destroyed == 1);
     CHECK(loss.called == 0 && before.destroyed == 1 && after.destroyed == 1);
     bool requested = true;
-    OK(zkcoord_client_request_revoke(client, zkcoord_guard_node(guard), 5000, &requested, &err));
+    OK(zkcoord_client_request_revoke(client, zkcoord_guard_node(guard), TIMEOUT_MS, &requested, &err));
     CHECK(!requested);
     zkcoord_guard_free(guard);
 }
@@ -99,7 +99,7 @@ static void the_user_data_of_unrevoked_guards_is_destroyed(void) {
     EXPECT(INVALID_ARGUMENT, zkcoord_guard_on_revoke(guard, NULL, &no_function, destroy, &err));
     EVENTUALLY(no_guard.destroyed == 1 && no_function.destroyed == 1);
     CHECK(released.destroyed == 0);
-    OK(zkcoord_guard_release(guard, 5000, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     EVENTUALLY(released.destroyed == 1);
     zkcoord_guard_free(guard);
     guard = acquire(mutex);
@@ -137,7 +137,7 @@ static void a_release_destroys_user_data_without_a_call(void) {
     record before = {0}, after = {0};
     zkcoord_guard *guard = acquire(mutex);
     OK(zkcoord_guard_on_lost(guard, on_event, &before, destroy, &err));
-    OK(zkcoord_guard_release(guard, 5000, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     OK(zkcoord_guard_on_lost(guard, on_event, &after, destroy, &err));
     EVENTUALLY(before.destroyed == 1 && after.destroyed == 1);
     zkcoord_guard_free(guard);
@@ -197,7 +197,7 @@ static void a_close_reports_the_loss_to_guards(void) {
     zkcoord_mutex *own = new_mutex(closing, "/closing");
     zkcoord_guard *guard = acquire(own);
     OK(zkcoord_guard_on_lost(guard, on_event, &seen, destroy, &err));
-    OK(zkcoord_client_close(closing, 5000, &err));
+    OK(zkcoord_client_close(closing, TIMEOUT_MS, &err));
     EVENTUALLY(seen.destroyed == 1);
     CHECK(seen.called == 1);
     zkcoord_guard_free(guard);

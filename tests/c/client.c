@@ -40,9 +40,9 @@ static void every_call_after_close_is_refused(void) {
     zkcoord_miss_guard *misses = NULL;
     zkcoord_load_turn *turn = NULL, *no_turn = NULL;
     OK(zkcoord_miss_guard_new(client, "/closed-misses", &misses, &err));
-    OK(zkcoord_miss_guard_begin(misses, NULL, 0, 5000, &turn, &err));
-    OK(zkcoord_client_close(client, 5000, &err));
-    OK(zkcoord_client_close(client, 5000, &err));
+    OK(zkcoord_miss_guard_begin(misses, NULL, 0, TIMEOUT_MS, &turn, &err));
+    OK(zkcoord_client_close(client, TIMEOUT_MS, &err));
+    OK(zkcoord_client_close(client, TIMEOUT_MS, &err));
     zkcoord_state state = ZKCOORD_STATE_CONNECTED;
     OK(zkcoord_client_state(client, &state, &err));
     CHECK(state == ZKCOORD_STATE_CLOSED);
@@ -50,7 +50,7 @@ static void every_call_after_close_is_refused(void) {
     bool written = true;
     CHECK(!zkcoord_guard_is_held(guard));
     EXPECT(LOCK_LOST, zkcoord_guard_check(guard, &err));
-    EXPECT(CLOSED, zkcoord_mutex_acquire(mutex, 5000, &none, &err));
+    EXPECT(CLOSED, zkcoord_mutex_acquire(mutex, TIMEOUT_MS, &none, &err));
     CHECK(none == NULL);
     EXPECT(CLOSED, zkcoord_mutex_acquire(mutex, 0, &none, &err));
     EXPECT(CLOSED, zkcoord_mutex_acquire(mutex, -1, &none, &err));
@@ -79,12 +79,12 @@ static void every_call_after_close_is_refused(void) {
     EXPECT(CLOSED, zkcoord_counter_versioned(counter, -1, &value, &version, &err));
     EXPECT(CLOSED, zkcoord_counter_reserve(counter, 1, -1, &value, &err));
     EXPECT(CLOSED, zkcoord_counter_add(counter, 1, -1, &value, &err));
-    EXPECT(CLOSED, zkcoord_counter_increment(counter, 5000, &value, &err));
+    EXPECT(CLOSED, zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
     EXPECT(CLOSED, zkcoord_counter_decrement(counter, 0, &value, &err));
-    EXPECT(CLOSED, zkcoord_counter_set(counter, 1, 5000, &err));
-    EXPECT(CLOSED, zkcoord_counter_get_and_set(counter, 1, 5000, &value, &err));
-    EXPECT(CLOSED, zkcoord_counter_compare_and_set(counter, 1, 2, 5000, &written, &err));
-    OK(zkcoord_guard_release(guard, 5000, &err));
+    EXPECT(CLOSED, zkcoord_counter_set(counter, 1, TIMEOUT_MS, &err));
+    EXPECT(CLOSED, zkcoord_counter_get_and_set(counter, 1, TIMEOUT_MS, &value, &err));
+    EXPECT(CLOSED, zkcoord_counter_compare_and_set(counter, 1, 2, TIMEOUT_MS, &written, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     zkcoord_guard_free(guard);
     zkcoord_window_counter_free(window);
     zkcoord_rate_limiter_free(limiter);
@@ -130,7 +130,7 @@ static void objects_are_freed_in_any_order(void) {
             }
         }
         int64_t value = 0;
-        OK(zkcoord_counter_increment(counter, 5000, &value, &err));
+        OK(zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
         CHECK(value == order + 1);
         zkcoord_counter_free(counter);
     }
@@ -182,7 +182,7 @@ static void ephemeral_paths_are_limited(void) {
     memset(path + 1, 'x', sizeof path - 2);
     zkcoord_mutex *mutex = new_mutex(client, path);
     zkcoord_guard *guard = NULL;
-    EXPECT(QUOTA, zkcoord_mutex_acquire(mutex, 10000, &guard, &err));
+    EXPECT(QUOTA, zkcoord_mutex_acquire(mutex, TIMEOUT_MS, &guard, &err));
     zkcoord_mutex_free(mutex);
     zkcoord_client_free(client);
     zkcoord_options_free(options);
@@ -197,9 +197,9 @@ static void acls_keep_other_identities_out(void) {
     OK(zkcoord_client_connect(hosts, options, &owner, &err));
     zkcoord_counter *own = new_counter(owner, "/private"), *foreign = new_counter(stranger, "/private");
     int64_t value = 0;
-    OK(zkcoord_counter_increment(own, 5000, &value, &err));
-    EXPECT(NOT_AUTHORIZED, zkcoord_counter_get(foreign, 5000, &value, &err));
-    EXPECT(NOT_AUTHORIZED, zkcoord_counter_increment(foreign, 5000, &value, &err));
+    OK(zkcoord_counter_increment(own, TIMEOUT_MS, &value, &err));
+    EXPECT(NOT_AUTHORIZED, zkcoord_counter_get(foreign, TIMEOUT_MS, &value, &err));
+    EXPECT(NOT_AUTHORIZED, zkcoord_counter_increment(foreign, TIMEOUT_MS, &value, &err));
     zkcoord_counter_free(own);
     zkcoord_counter_free(foreign);
     zkcoord_client_free(owner);

@@ -6,24 +6,24 @@ static void every_operation_returns_its_value(void) {
     zkcoord_counter *counter = new_counter(client, "/ops");
     int64_t value = -1;
     bool written = false;
-    OK(zkcoord_counter_get(counter, 5000, &value, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 0); /* there is no node yet */
-    OK(zkcoord_counter_add(counter, 5, 5000, &value, &err));
+    OK(zkcoord_counter_add(counter, 5, TIMEOUT_MS, &value, &err));
     CHECK(value == 5);
-    OK(zkcoord_counter_increment(counter, 5000, &value, &err));
+    OK(zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 6);
-    OK(zkcoord_counter_decrement(counter, 5000, &value, &err));
+    OK(zkcoord_counter_decrement(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 5);
-    OK(zkcoord_counter_add(counter, -12, 5000, &value, &err));
+    OK(zkcoord_counter_add(counter, -12, TIMEOUT_MS, &value, &err));
     CHECK(value == -7);
-    OK(zkcoord_counter_set(counter, 40, 5000, &err));
-    OK(zkcoord_counter_get_and_set(counter, 41, 5000, &value, &err));
+    OK(zkcoord_counter_set(counter, 40, TIMEOUT_MS, &err));
+    OK(zkcoord_counter_get_and_set(counter, 41, TIMEOUT_MS, &value, &err));
     CHECK(value == 40);
-    OK(zkcoord_counter_compare_and_set(counter, 41, 42, 5000, &written, &err));
+    OK(zkcoord_counter_compare_and_set(counter, 41, 42, TIMEOUT_MS, &written, &err));
     CHECK(written);
-    OK(zkcoord_counter_compare_and_set(counter, 41, 43, 5000, &written, &err));
+    OK(zkcoord_counter_compare_and_set(counter, 41, 43, TIMEOUT_MS, &written, &err));
     CHECK(!written);
-    OK(zkcoord_counter_get(counter, 5000, &value, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 42);
     zkcoord_counter_free(counter);
     zkcoord_client_free(client);
@@ -33,20 +33,20 @@ static void overflow_writes_nothing(void) {
     zkcoord_client *client = new_client();
     zkcoord_counter *counter = new_counter(client, "/overflow");
     int64_t value = 1;
-    OK(zkcoord_counter_set(counter, INT64_MAX, 5000, &err));
-    EXPECT(OVERFLOW, zkcoord_counter_increment(counter, 5000, &value, &err));
+    OK(zkcoord_counter_set(counter, INT64_MAX, TIMEOUT_MS, &err));
+    EXPECT(OVERFLOW, zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 0);
-    EXPECT(OVERFLOW, zkcoord_counter_add(counter, INT64_MAX, 5000, &value, &err));
-    OK(zkcoord_counter_get(counter, 5000, &value, &err));
+    EXPECT(OVERFLOW, zkcoord_counter_add(counter, INT64_MAX, TIMEOUT_MS, &value, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == INT64_MAX);
-    OK(zkcoord_counter_add_saturating(counter, 1, 5000, &value, &err));
+    OK(zkcoord_counter_add_saturating(counter, 1, TIMEOUT_MS, &value, &err));
     CHECK(value == INT64_MAX);
     OK(zkcoord_counter_add_saturating(counter, -7, -1, &value, &err));
     CHECK(value == INT64_MAX - 7);
-    OK(zkcoord_counter_set(counter, INT64_MIN, 5000, &err));
-    EXPECT(OVERFLOW, zkcoord_counter_decrement(counter, 5000, &value, &err));
-    EXPECT(OVERFLOW, zkcoord_counter_add(counter, INT64_MIN, 5000, &value, &err));
-    OK(zkcoord_counter_get(counter, 5000, &value, &err));
+    OK(zkcoord_counter_set(counter, INT64_MIN, TIMEOUT_MS, &err));
+    EXPECT(OVERFLOW, zkcoord_counter_decrement(counter, TIMEOUT_MS, &value, &err));
+    EXPECT(OVERFLOW, zkcoord_counter_add(counter, INT64_MIN, TIMEOUT_MS, &value, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == INT64_MIN);
     zkcoord_counter_free(counter);
     zkcoord_client_free(client);
@@ -58,11 +58,11 @@ static void three_bytes_are_bad_data(void) {
     int64_t value = 1;
     bool written = true;
     CHECK(observe("create", "/bad", "abc") == 0);
-    EXPECT(BAD_DATA, zkcoord_counter_get(counter, 5000, &value, &err));
+    EXPECT(BAD_DATA, zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 0 && message_has("/bad"));
-    EXPECT(BAD_DATA, zkcoord_counter_add(counter, 1, 5000, &value, &err));
-    EXPECT(BAD_DATA, zkcoord_counter_get_and_set(counter, 1, 5000, &value, &err));
-    EXPECT(BAD_DATA, zkcoord_counter_compare_and_set(counter, 0, 1, 5000, &written, &err));
+    EXPECT(BAD_DATA, zkcoord_counter_add(counter, 1, TIMEOUT_MS, &value, &err));
+    EXPECT(BAD_DATA, zkcoord_counter_get_and_set(counter, 1, TIMEOUT_MS, &value, &err));
+    EXPECT(BAD_DATA, zkcoord_counter_compare_and_set(counter, 0, 1, TIMEOUT_MS, &written, &err));
     CHECK(!written);
     zkcoord_counter_free(counter);
     zkcoord_client_free(client);
@@ -90,7 +90,7 @@ static void concurrent_adds_all_count(void) {
         CHECK(failures == NULL);
     }
     int64_t value = 0;
-    OK(zkcoord_counter_get(counters[0], 5000, &value, &err));
+    OK(zkcoord_counter_get(counters[0], TIMEOUT_MS, &value, &err));
     CHECK(value == THREADS * ADDS);
     for (int i = 0; i < 2; i++) {
         zkcoord_counter_free(counters[i]);
@@ -127,11 +127,11 @@ static void a_format_determines_the_data_of_the_node(void) {
     zkcoord_counter *small = new_counter_of(client, "/i32", "i32"), *large = new_counter_of(client, "/i32", "i64");
     zkcoord_counter *text = new_counter_of(client, "/text", "text");
     int64_t value = 0;
-    OK(zkcoord_counter_set(text, -12, 5000, &err));
+    OK(zkcoord_counter_set(text, -12, TIMEOUT_MS, &err));
     CHECK(observe("holds", "/text", "-12") == 0);
-    OK(zkcoord_counter_set(small, INT32_MAX, 5000, &err));
-    EXPECT(OVERFLOW, zkcoord_counter_increment(small, 5000, &value, &err));
-    EXPECT(BAD_DATA, zkcoord_counter_get(large, 5000, &value, &err));
+    OK(zkcoord_counter_set(small, INT32_MAX, TIMEOUT_MS, &err));
+    EXPECT(OVERFLOW, zkcoord_counter_increment(small, TIMEOUT_MS, &value, &err));
+    EXPECT(BAD_DATA, zkcoord_counter_get(large, TIMEOUT_MS, &value, &err));
     CHECK(message_has("4 bytes") && message_has("i64"));
     zkcoord_counter_free(text);
     zkcoord_counter_free(large);
@@ -149,15 +149,15 @@ static void bounds_and_default_apply(void) {
     OK(zkcoord_counter_options_set_max(options, 8, &err));
     OK(zkcoord_counter_options_set_exactly_once(options, false, &err));
     OK(zkcoord_counter_new_with_options(client, "/bounds", options, &counter, &err));
-    OK(zkcoord_counter_get(counter, 5000, &value, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 7 && observe("holds", "/bounds", "") != 0); /* there is no node yet */
-    OK(zkcoord_counter_increment(counter, 5000, &value, &err));
+    OK(zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 8 && observe("count", "/bounds", "") == 0); /* no child, because exactly_once is off */
-    EXPECT(OVERFLOW, zkcoord_counter_increment(counter, 5000, &value, &err));
+    EXPECT(OVERFLOW, zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
     CHECK(message_has("max 8"));
-    EXPECT(OVERFLOW, zkcoord_counter_set(counter, 4, 5000, &err));
+    EXPECT(OVERFLOW, zkcoord_counter_set(counter, 4, TIMEOUT_MS, &err));
     CHECK(message_has("min 5"));
-    OK(zkcoord_counter_get(counter, 5000, &value, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 8);
     zkcoord_counter_free(counter);
     zkcoord_counter_options_free(options);
@@ -168,7 +168,7 @@ static void a_change_creates_a_child_that_resolves_lost_replies(void) {
     zkcoord_client *client = new_client();
     zkcoord_counter *counter = new_counter(client, "/once");
     int64_t value = 0;
-    OK(zkcoord_counter_increment(counter, 5000, &value, &err));
+    OK(zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
     CHECK(observe("count", "/once", "") == 1);
     zkcoord_counter_free(counter);
     zkcoord_client_free(client);
@@ -179,17 +179,17 @@ static void a_value_is_read_with_its_version(void) {
     zkcoord_counter *counter = new_counter(client, "/version");
     int64_t value = 7;
     int32_t version = 7;
-    OK(zkcoord_counter_versioned(counter, 5000, &value, &version, &err));
+    OK(zkcoord_counter_versioned(counter, TIMEOUT_MS, &value, &version, &err));
     CHECK(value == 0 && version == -1); /* there is no node yet */
-    OK(zkcoord_counter_set(counter, 5, 5000, &err));
-    OK(zkcoord_counter_versioned(counter, 5000, &value, &version, &err));
+    OK(zkcoord_counter_set(counter, 5, TIMEOUT_MS, &err));
+    OK(zkcoord_counter_versioned(counter, TIMEOUT_MS, &value, &version, &err));
     CHECK(value == 5 && version == 0);
-    OK(zkcoord_counter_set(counter, 6, 5000, &err));
+    OK(zkcoord_counter_set(counter, 6, TIMEOUT_MS, &err));
     OK(zkcoord_counter_versioned(counter, 0, &value, &version, &err));
     CHECK(value == 6 && version == 1);
     CHECK(observe("create", "/version-bad", "abc") == 0);
     zkcoord_counter *bad = new_counter(client, "/version-bad");
-    EXPECT(BAD_DATA, zkcoord_counter_versioned(bad, 5000, &value, &version, &err));
+    EXPECT(BAD_DATA, zkcoord_counter_versioned(bad, TIMEOUT_MS, &value, &version, &err));
     CHECK(value == 0 && version == 0);
     zkcoord_counter_free(bad);
     zkcoord_counter_free(counter);
@@ -200,9 +200,9 @@ static void a_stale_value_is_that_of_the_connected_server(void) {
     zkcoord_client *client = new_client();
     zkcoord_counter *counter = new_counter(client, "/stale");
     int64_t value = 7;
-    OK(zkcoord_counter_get_stale(counter, 5000, &value, &err));
+    OK(zkcoord_counter_get_stale(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 0);
-    OK(zkcoord_counter_set(counter, 5, 5000, &err));
+    OK(zkcoord_counter_set(counter, 5, TIMEOUT_MS, &err));
     OK(zkcoord_counter_get_stale(counter, -1, &value, &err));
     CHECK(value == 5); /* the connected server has written it */
     zkcoord_counter_free(counter);
@@ -213,19 +213,19 @@ static void reserved_numbers_are_unique(void) {
     zkcoord_client *client = new_client();
     zkcoord_counter *counter = new_counter(client, "/ids");
     int64_t first = 0, value = 0;
-    OK(zkcoord_counter_reserve(counter, 100, 5000, &first, &err));
+    OK(zkcoord_counter_reserve(counter, 100, TIMEOUT_MS, &first, &err));
     CHECK(first == 1);
-    OK(zkcoord_counter_increment(counter, 5000, &value, &err));
+    OK(zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 101);
-    OK(zkcoord_counter_reserve(counter, 1, 5000, &first, &err));
+    OK(zkcoord_counter_reserve(counter, 1, TIMEOUT_MS, &first, &err));
     CHECK(first == 102);
     const int64_t impossible[] = {0, -1, INT64_MIN};
     for (size_t i = 0; i < sizeof impossible / sizeof *impossible; i++) {
-        EXPECT(INVALID_ARGUMENT, zkcoord_counter_reserve(counter, impossible[i], 5000, &first, &err));
+        EXPECT(INVALID_ARGUMENT, zkcoord_counter_reserve(counter, impossible[i], TIMEOUT_MS, &first, &err));
         CHECK(first == 0 && message_has("n "));
     }
-    EXPECT(OVERFLOW, zkcoord_counter_reserve(counter, INT64_MAX, 5000, &first, &err));
-    OK(zkcoord_counter_get(counter, 5000, &value, &err));
+    EXPECT(OVERFLOW, zkcoord_counter_reserve(counter, INT64_MAX, TIMEOUT_MS, &first, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 102);
     zkcoord_counter_free(counter);
     zkcoord_client_free(client);
@@ -238,10 +238,10 @@ static void a_source_hands_out_each_number_once(void) {
     int64_t value = 0;
     OK(zkcoord_counter_block(counter, 10, &numbers, &err));
     OK(zkcoord_counter_block(counter, 10, &others, &err));
-    OK(zkcoord_unique_numbers_next(others, 5000, &value, &err));
+    OK(zkcoord_unique_numbers_next(others, TIMEOUT_MS, &value, &err));
     CHECK(value == 1);
     for (int64_t last = 10; last < 40; last = value) {
-        OK(zkcoord_unique_numbers_next(numbers, 5000, &value, &err));
+        OK(zkcoord_unique_numbers_next(numbers, TIMEOUT_MS, &value, &err));
         CHECK(value == last + 1);
     }
     zkcoord_unique_numbers_free(numbers);
@@ -256,11 +256,11 @@ static void a_deleted_counter_starts_again(void) {
     zkcoord_client *client = new_client();
     zkcoord_counter *counter = new_counter(client, "/deleted");
     int64_t value = 0;
-    OK(zkcoord_counter_delete(counter, 5000, &err)); /* there is no node yet */
-    OK(zkcoord_counter_add(counter, 5, 5000, &value, &err));
-    OK(zkcoord_counter_delete(counter, 5000, &err));
+    OK(zkcoord_counter_delete(counter, TIMEOUT_MS, &err)); /* there is no node yet */
+    OK(zkcoord_counter_add(counter, 5, TIMEOUT_MS, &value, &err));
+    OK(zkcoord_counter_delete(counter, TIMEOUT_MS, &err));
     CHECK(observe("holds", "/deleted", "") != 0); /* there is no node */
-    OK(zkcoord_counter_increment(counter, 5000, &value, &err));
+    OK(zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 1);
     zkcoord_counter_free(counter);
     zkcoord_client_free(client);
@@ -272,11 +272,11 @@ static void a_repair_replaces_only_bad_data(void) {
     int64_t value = 0;
     bool repaired = false;
     CHECK(observe("create", "/repaired", "abc") == 0);
-    OK(zkcoord_counter_repair(counter, 7, 5000, &repaired, &err));
+    OK(zkcoord_counter_repair(counter, 7, TIMEOUT_MS, &repaired, &err));
     CHECK(repaired);
-    OK(zkcoord_counter_repair(counter, 8, 5000, &repaired, &err));
+    OK(zkcoord_counter_repair(counter, 8, TIMEOUT_MS, &repaired, &err));
     CHECK(!repaired);
-    OK(zkcoord_counter_get(counter, 5000, &value, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 7);
     zkcoord_counter_free(counter);
     zkcoord_client_free(client);
@@ -287,8 +287,8 @@ static void changes_are_counted_in_the_statistics(void) {
     zkcoord_counter *counter = new_counter(client, "/measured");
     zkcoord_stats *stats = NULL;
     int64_t value = 0;
-    for (int i = 0; i < 3; i++) OK(zkcoord_counter_increment(counter, 5000, &value, &err));
-    OK(zkcoord_counter_get(counter, 5000, &value, &err)); /* changes nothing */
+    for (int i = 0; i < 3; i++) OK(zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err)); /* changes nothing */
     OK(zkcoord_counter_stats(counter, &stats, &err));
     CHECK(zkcoord_stats_count(stats) == 3 && zkcoord_stats_timeouts(stats) == 0);
     CHECK(zkcoord_stats_mean(stats) > 0 && zkcoord_stats_success_probability(stats, 60000) > 0.99);
@@ -314,19 +314,19 @@ static void a_watch_follows_the_value(void) {
     zkcoord_counter_watch *watch = new_watch(mine);
     zkcoord_counter_free(mine); /* the watch lives on */
     int64_t value = 7;
-    OK(zkcoord_counter_watch_next(watch, 5000, &value, &err));
+    OK(zkcoord_counter_watch_next(watch, TIMEOUT_MS, &value, &err));
     CHECK(value == 0); /* there is no node yet */
     EXPECT(TIMEOUT, zkcoord_counter_watch_next(watch, 200, &value, &err));
     EXPECT(TIMEOUT, zkcoord_counter_watch_next(watch, 0, &value, &err));
-    OK(zkcoord_counter_set(theirs, 1, 5000, &err));
-    OK(zkcoord_counter_watch_next(watch, 5000, &value, &err));
+    OK(zkcoord_counter_set(theirs, 1, TIMEOUT_MS, &err));
+    OK(zkcoord_counter_watch_next(watch, TIMEOUT_MS, &value, &err));
     CHECK(value == 1);
     pthread_t thread;
     CHECK(pthread_create(&thread, NULL, set_to_two, theirs) == 0);
     OK(zkcoord_counter_watch_next(watch, -1, &value, &err));
     CHECK(value == 2);
     pthread_join(thread, NULL);
-    OK(zkcoord_client_close(one, 5000, &err));
+    OK(zkcoord_client_close(one, TIMEOUT_MS, &err));
     EXPECT(CLOSED, zkcoord_counter_watch_next(watch, -1, &value, &err));
     zkcoord_counter_watch_free(watch);
     zkcoord_counter_free(theirs);
@@ -340,11 +340,11 @@ static void a_watch_reports_bad_data_once(void) {
     zkcoord_counter_watch *watch = new_watch(counter);
     int64_t value = 7;
     CHECK(observe("create", "/watched-bad", "abc") == 0);
-    EXPECT(BAD_DATA, zkcoord_counter_watch_next(watch, 5000, &value, &err));
+    EXPECT(BAD_DATA, zkcoord_counter_watch_next(watch, TIMEOUT_MS, &value, &err));
     CHECK(value == 0);
     EXPECT(TIMEOUT, zkcoord_counter_watch_next(watch, 200, &value, &err));
     CHECK(observe("delete", "/watched-bad", "") == 0);
-    OK(zkcoord_counter_watch_next(watch, 5000, &value, &err));
+    OK(zkcoord_counter_watch_next(watch, TIMEOUT_MS, &value, &err));
     CHECK(value == 0);
     zkcoord_counter_watch_free(watch);
     zkcoord_counter_free(counter);

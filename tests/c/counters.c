@@ -14,7 +14,7 @@ static zkcoord_striped_counter *new_striped(zkcoord_client *client, const char *
 
 static int64_t sum_of(zkcoord_striped_counter *counter) {
     int64_t sum = 0;
-    OK(zkcoord_striped_counter_sum(counter, 5000, &sum, &err));
+    OK(zkcoord_striped_counter_sum(counter, TIMEOUT_MS, &sum, &err));
     return sum;
 }
 
@@ -24,7 +24,7 @@ static void flushed_adds_are_in_every_sum(void) {
     for (int i = 0; i < 1000; i++) OK(zkcoord_striped_counter_add(mine, 1, &err));
     OK(zkcoord_striped_counter_add(mine, -10, &err));
     CHECK(sum_of(mine) == 0); /* nothing is written before the interval ends */
-    OK(zkcoord_striped_counter_flush(mine, 5000, &err));
+    OK(zkcoord_striped_counter_flush(mine, TIMEOUT_MS, &err));
     OK(zkcoord_striped_counter_flush(mine, 0, &err));
     CHECK(sum_of(theirs) == 990);
     OK(zkcoord_striped_counter_add(theirs, 5, &err));
@@ -50,7 +50,7 @@ static void a_free_and_a_close_flush(void) {
     zkcoord_striped_counter_free(freed);
     EVENTUALLY(sum_of(watching) == 1);
     OK(zkcoord_striped_counter_add(closed, 2, &err));
-    OK(zkcoord_client_close(closing, 10000, &err));
+    OK(zkcoord_client_close(closing, TIMEOUT_MS, &err));
     CHECK(sum_of(watching) == 3);
     EXPECT(CLOSED, zkcoord_striped_counter_add(closed, 1, &err));
     zkcoord_striped_counter_free(watching);
@@ -63,10 +63,10 @@ static void a_sum_may_overflow(void) {
     int64_t sum = 1;
     OK(zkcoord_striped_counter_add(mine, INT64_MAX, &err));
     EXPECT(OVERFLOW, zkcoord_striped_counter_add(mine, 1, &err));
-    OK(zkcoord_striped_counter_flush(mine, 5000, &err));
+    OK(zkcoord_striped_counter_flush(mine, TIMEOUT_MS, &err));
     OK(zkcoord_striped_counter_add(theirs, 1, &err));
-    OK(zkcoord_striped_counter_flush(theirs, 5000, &err));
-    EXPECT(OVERFLOW, zkcoord_striped_counter_sum(mine, 5000, &sum, &err));
+    OK(zkcoord_striped_counter_flush(theirs, TIMEOUT_MS, &err));
+    EXPECT(OVERFLOW, zkcoord_striped_counter_sum(mine, TIMEOUT_MS, &sum, &err));
     CHECK(sum == 0);
     zkcoord_striped_counter_free(theirs);
     zkcoord_striped_counter_free(mine);
@@ -81,7 +81,7 @@ static zkcoord_window_counter *new_window(zkcoord_client *client, const char *pa
 
 static int64_t count_of(zkcoord_window_counter *counter) {
     int64_t count = -1;
-    OK(zkcoord_window_counter_count(counter, 5000, &count, &err));
+    OK(zkcoord_window_counter_count(counter, TIMEOUT_MS, &count, &err));
     return count;
 }
 
@@ -90,15 +90,15 @@ static void events_of_the_window_are_counted(void) {
                            *theirs = new_window(two, "/window", 60000, 60);
     int64_t count = -1;
     CHECK(count_of(mine) == 0);
-    OK(zkcoord_window_counter_add(mine, 1, 5000, &count, &err));
+    OK(zkcoord_window_counter_add(mine, 1, TIMEOUT_MS, &count, &err));
     CHECK(count == 1);
     OK(zkcoord_window_counter_add(theirs, 4, -1, &count, &err));
     CHECK(count == 5);
-    OK(zkcoord_window_counter_add(mine, 0, 5000, &count, &err));
+    OK(zkcoord_window_counter_add(mine, 0, TIMEOUT_MS, &count, &err));
     CHECK(count == 5 && count_of(theirs) == 5);
-    EXPECT(INVALID_ARGUMENT, zkcoord_window_counter_add(mine, -1, 5000, &count, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_window_counter_add(mine, -1, TIMEOUT_MS, &count, &err));
     CHECK(count == 0 && message_has("n \"-1\""));
-    OK(zkcoord_window_counter_add(mine, INT64_MAX, 5000, &count, &err));
+    OK(zkcoord_window_counter_add(mine, INT64_MAX, TIMEOUT_MS, &count, &err));
     CHECK(count == INT64_MAX); /* which stands for more as well */
     zkcoord_window_counter_free(theirs);
     zkcoord_window_counter_free(mine);
@@ -107,7 +107,7 @@ static void events_of_the_window_are_counted(void) {
 static void events_expire(void) {
     zkcoord_window_counter *counter = new_window(one, "/forgotten", 500, 5);
     int64_t count = -1;
-    OK(zkcoord_window_counter_add(counter, 3, 5000, &count, &err));
+    OK(zkcoord_window_counter_add(counter, 3, TIMEOUT_MS, &count, &err));
     EVENTUALLY(count_of(counter) == 0);
     zkcoord_window_counter_free(counter);
 }
@@ -115,13 +115,13 @@ static void events_expire(void) {
 static void clients_must_give_the_same_window(void) {
     zkcoord_window_counter *mine = new_window(one, "/alike", 1000, 10), *theirs = new_window(two, "/alike", 2000, 10);
     int64_t count = -1;
-    OK(zkcoord_window_counter_add(mine, 3, 5000, &count, &err));
-    EXPECT(INVALID_ARGUMENT, zkcoord_window_counter_add(theirs, 3, 5000, &count, &err));
+    OK(zkcoord_window_counter_add(mine, 3, TIMEOUT_MS, &count, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_window_counter_add(theirs, 3, TIMEOUT_MS, &count, &err));
     CHECK(count == 0 && message_has("window ") && message_has("/alike"));
-    EXPECT(INVALID_ARGUMENT, zkcoord_window_counter_count(theirs, 5000, &count, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_window_counter_count(theirs, TIMEOUT_MS, &count, &err));
     CHECK(observe("create", "/no-window", "abc") == 0);
     zkcoord_window_counter *bad = new_window(one, "/no-window", 1000, 10);
-    EXPECT(BAD_DATA, zkcoord_window_counter_count(bad, 5000, &count, &err));
+    EXPECT(BAD_DATA, zkcoord_window_counter_count(bad, TIMEOUT_MS, &count, &err));
     zkcoord_window_counter_free(bad);
     zkcoord_window_counter_free(theirs);
     zkcoord_window_counter_free(mine);

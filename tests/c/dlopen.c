@@ -52,15 +52,15 @@ static holder acquire_lock(const char *path) {
     holder held = {NULL, NULL, NULL};
     CHECK(zk.client_connect(hosts, NULL, &held.client, NULL) == ZKCOORD_STATUS_OK);
     CHECK(zk.mutex_new(held.client, path, &held.mutex, NULL) == ZKCOORD_STATUS_OK);
-    CHECK(zk.mutex_acquire(held.mutex, 10000, &held.guard, NULL) == ZKCOORD_STATUS_OK);
+    CHECK(zk.mutex_acquire(held.mutex, TIMEOUT_MS, &held.guard, NULL) == ZKCOORD_STATUS_OK);
     CHECK(zk.guard_token(held.guard) != 0);
     CHECK(zk.guard_on_lost(held.guard, nothing, NULL, nothing, NULL) == ZKCOORD_STATUS_OK);
     return held;
 }
 
 static void release(holder held, bool wait) {
-    if (wait) CHECK(zk.guard_release(held.guard, 10000, NULL) == ZKCOORD_STATUS_OK);
-    if (wait) CHECK(zk.client_close(held.client, 10000, NULL) == ZKCOORD_STATUS_OK);
+    if (wait) CHECK(zk.guard_release(held.guard, TIMEOUT_MS, NULL) == ZKCOORD_STATUS_OK);
+    if (wait) CHECK(zk.client_close(held.client, TIMEOUT_MS, NULL) == ZKCOORD_STATUS_OK);
     zk.guard_free(held.guard);
     zk.mutex_free(held.mutex);
     zk.client_free(held.client);
@@ -84,7 +84,7 @@ static void a_program_may_exit_with_a_lock_after_dlclose(void) {
 }
 
 static void the_library_is_loaded_and_unloaded_repeatedly(void) {
-    for (int turn = 0; turn < TURNS; turn++) {
+    for (int turn = 0; turn < repetitions(TURNS); turn++) {
         void *library = load();
         release(acquire_lock("/plugin"), turn % 2);
         CHECK(dlclose(library) == 0);

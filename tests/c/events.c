@@ -60,7 +60,7 @@ static void a_clients_states_are_reported(void) {
     CHECK(subscription != NULL && dropped_subscription != NULL);
     zkcoord_subscription_free(dropped_subscription);
     EVENTUALLY(dropped.destroyed == 1);
-    OK(zkcoord_client_close(own, 5000, &err));
+    OK(zkcoord_client_close(own, TIMEOUT_MS, &err));
     EVENTUALLY(closed.destroyed == 1 && no_subscription.destroyed == 1); /* the last state ends the subscription */
     CHECK(closed.called == 1 && closed.state == ZKCOORD_STATE_CLOSED && no_subscription.called == 1);
     CHECK(dropped.called == 0 && !closed.called_after_destroy);
@@ -79,7 +79,7 @@ static void a_counters_values_are_reported(void) {
     OK(zkcoord_counter_on_change(counter, on_value, &seen, destroy, &subscription, &err));
     EVENTUALLY(seen.called == 1);
     CHECK(seen.value == 0);
-    OK(zkcoord_counter_set(counter, 7, 5000, &err));
+    OK(zkcoord_counter_set(counter, 7, TIMEOUT_MS, &err));
     EVENTUALLY(seen.value == 7);
     CHECK(observe("set", "/followed", "x") == 0);
     EVENTUALLY(seen.status == ZKCOORD_STATUS_BAD_DATA);
@@ -88,7 +88,7 @@ static void a_counters_values_are_reported(void) {
     EVENTUALLY(seen.status == ZKCOORD_STATUS_OK && seen.value == 0x6569676874206279);
     int called = seen.called;
     zkcoord_subscription_free(subscription);
-    OK(zkcoord_counter_set(counter, 8, 5000, &err));
+    OK(zkcoord_counter_set(counter, 8, TIMEOUT_MS, &err));
     EVENTUALLY(seen.destroyed == 1);
     CHECK(seen.called == called && !seen.called_after_destroy);
     zkcoord_counter_free(counter);
@@ -102,7 +102,7 @@ static void a_subscription_can_end_in_its_callback_or_with_the_client(void) {
     OK(zkcoord_counter_on_change(counter, on_value, &closed, destroy, NULL, &err));
     EVENTUALLY(ended.destroyed == 1 && closed.called == 1);
     CHECK(ended.called == 1);
-    OK(zkcoord_client_close(own, 5000, &err));
+    OK(zkcoord_client_close(own, TIMEOUT_MS, &err));
     EVENTUALLY(closed.destroyed == 1);
     CHECK(closed.called == 2 && closed.status == ZKCOORD_STATUS_CLOSED);
     zkcoord_counter_free(counter);

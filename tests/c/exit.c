@@ -1,5 +1,5 @@
 /* The end of a process releases its locks at once, and not a session timeout later. The program runs itself as a process that
- * ends in one of the ways below. ZKCOORD_EXITS is the number of processes for each of them. */
+ * ends in one of the ways below. */
 #include <spawn.h>
 #include <stdatomic.h>
 
@@ -15,11 +15,11 @@ static zkcoord_guard *guard;
 
 static void hold(void) {
     zkcoord_options *options = zkcoord_options_new();
-    MUST(!zkcoord_options_set_session_timeout(options, 30000, NULL));
+    MUST(!zkcoord_options_set_session_timeout(options, 60000, NULL));
     MUST(!zkcoord_client_connect(hosts, options, &client, NULL));
     zkcoord_options_free(options);
     MUST(!zkcoord_mutex_new(client, "/lock", &mutex, NULL));
-    MUST(!zkcoord_mutex_acquire(mutex, 10000, &guard, NULL));
+    MUST(!zkcoord_mutex_acquire(mutex, TIMEOUT_MS, &guard, NULL));
 }
 
 static int free_everything(void) {
@@ -44,7 +44,7 @@ static int exit_in_a_callback(void) {
     hold();
     zkcoord_counter *counter = NULL;
     MUST(!zkcoord_counter_new(client, "/counter", &counter, NULL));
-    MUST(!zkcoord_counter_increment_async(counter, 10000, exit_now, NULL, NULL, NULL, NULL));
+    MUST(!zkcoord_counter_increment_async(counter, TIMEOUT_MS, exit_now, NULL, NULL, NULL, NULL));
     pause_ms(30000);
     return 1;
 }
@@ -56,7 +56,7 @@ static void *work(void *unused) {
     MUST(!zkcoord_mutex_new(client, "/other", &other, NULL));
     for (;; rounds++) {
         zkcoord_guard *held = NULL;
-        (void)!zkcoord_mutex_acquire(other, 10000, &held, NULL);
+        (void)!zkcoord_mutex_acquire(other, TIMEOUT_MS, &held, NULL);
         zkcoord_guard_free(held);
     }
     return unused;
@@ -74,8 +74,8 @@ static void use_the_guard(void) {
     int64_t state = 0;
     MUST(zkcoord_guard_is_held(guard));
     MUST(!zkcoord_client_session_id(client, &state, NULL) && state != 0);
-    MUST(!zkcoord_guard_release(guard, 10000, NULL));
-    MUST(!zkcoord_mutex_acquire(mutex, 10000, &guard, NULL));
+    MUST(!zkcoord_guard_release(guard, TIMEOUT_MS, NULL));
+    MUST(!zkcoord_mutex_acquire(mutex, TIMEOUT_MS, &guard, NULL));
 }
 
 static int use_locks_in_an_exit_handler(void) {
@@ -130,18 +130,17 @@ static bool succeeds(const char *way) {
 }
 
 static void no_lock_outlives_its_process(void) {
-    const char *count = getenv("ZKCOORD_EXITS");
     client = new_client();
     mutex = new_mutex(client, "/lock");
     for (int way = 0; way < WAYS; way++) {
-        int left = 0, failures = 0, processes = count ? atoi(count) : 3;
+        int left = 0, failures = 0, processes = repetitions(10);
         for (int i = 0; i < processes; i++) {
-            alarm(60);
+            alarm(120);
             failures += !succeeds(ways[way].name);
-            /* The session timeout is 30 s. */
+            /* The session timeout is 60 s. */
             zkcoord_guard *free_again = NULL;
-            left += zkcoord_mutex_acquire(mutex, 10000, &free_again, NULL) != ZKCOORD_STATUS_OK;
-            zkcoord_guard_release(free_again, 10000, NULL);
+            left += zkcoord_mutex_acquire(mutex, TIMEOUT_MS, &free_again, NULL) != ZKCOORD_STATUS_OK;
+            zkcoord_guard_release(free_again, TIMEOUT_MS, NULL);
             zkcoord_guard_free(free_again);
         }
         fprintf(stderr, "%s: %d of %d left their lock, %d failed\n", ways[way].name, left, processes, failures);

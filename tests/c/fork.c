@@ -35,9 +35,9 @@ static void check_parent_is_unaffected(void) {
     OK(zkcoord_mutex_try_acquire(theirs, &none, &err));
     CHECK(none == NULL);
     int64_t value = 0;
-    OK(zkcoord_counter_increment(counter, 5000, &value, &err));
+    OK(zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
     OK(zkcoord_striped_counter_add(striped, 1, &err));
-    OK(zkcoord_striped_counter_flush(striped, 5000, &err));
+    OK(zkcoord_striped_counter_flush(striped, TIMEOUT_MS, &err));
     zkcoord_mutex_free(theirs);
     zkcoord_client_free(other);
 }
@@ -155,9 +155,9 @@ static void connect_again(void) {
     CHECK(taken == NULL); /* the parent holds it */
     zkcoord_guard *held = acquire(other);
     int64_t value = 0;
-    OK(zkcoord_counter_increment(numbers, 5000, &value, &err));
-    OK(zkcoord_guard_release(held, 5000, &err));
-    OK(zkcoord_client_close(own, 5000, &err));
+    OK(zkcoord_counter_increment(numbers, TIMEOUT_MS, &value, &err));
+    OK(zkcoord_guard_release(held, TIMEOUT_MS, &err));
+    OK(zkcoord_client_close(own, TIMEOUT_MS, &err));
     zkcoord_guard_free(held);
     zkcoord_counter_free(numbers);
     zkcoord_mutex_free(other);
@@ -197,18 +197,18 @@ int main(void) {
     semaphore = new_semaphore(client, "/fork-permits", 3);
     int64_t value = 0;
     OK(zkcoord_counter_watch_new(counter, &watch, &err));
-    OK(zkcoord_counter_watch_next(watch, 5000, &value, &err)); /* from now on the server has a watch */
+    OK(zkcoord_counter_watch_next(watch, TIMEOUT_MS, &value, &err)); /* from now on the server has a watch */
     OK(zkcoord_reentrant_mutex_new(client, "/fork-again", &reentrant, &err));
-    OK(zkcoord_reentrant_mutex_acquire(reentrant, 5000, &reentrant_guard, &err));
+    OK(zkcoord_reentrant_mutex_acquire(reentrant, TIMEOUT_MS, &reentrant_guard, &err));
     OK(zkcoord_striped_counter_new(client, "/fork-striped", &striped, &err));
     OK(zkcoord_striped_counter_add(striped, 1, &err));
     OK(zkcoord_window_counter_new(client, "/fork-window", 60000, 60, &window, &err));
-    OK(zkcoord_window_counter_add(window, 1, 5000, &value, &err));
+    OK(zkcoord_window_counter_add(window, 1, TIMEOUT_MS, &value, &err));
     OK(zkcoord_rate_limiter_new(client, "/fork-limit", 3, 1000, &limiter, &err));
-    OK(zkcoord_rate_limiter_acquire(limiter, 1, 5000, &err));
+    OK(zkcoord_rate_limiter_acquire(limiter, 1, TIMEOUT_MS, &err));
     OK(zkcoord_miss_guard_new(client, "/fork-misses", &misses, &err));
-    OK(zkcoord_miss_guard_begin(misses, NULL, 0, 5000, &turn, &err));
-    OK(zkcoord_miss_guard_begin(misses, (const uint8_t *)"key", 3, 5000, &other_turn, &err));
+    OK(zkcoord_miss_guard_begin(misses, NULL, 0, TIMEOUT_MS, &turn, &err));
+    OK(zkcoord_miss_guard_begin(misses, (const uint8_t *)"key", 3, TIMEOUT_MS, &other_turn, &err));
     OK(zkcoord_rw_lock_new(client, "/fork-rw", &rw_lock, &err));
     OK(zkcoord_multi_mutex_new(client, (const char *const[]){"/fork-1", "/fork-2"}, 2, &multi, &err));
     OK(zkcoord_guard_on_lost(guard, nothing, NULL, NULL, &err));
@@ -219,7 +219,7 @@ int main(void) {
     RUN(a_child_can_connect_and_free);
     RUN(a_child_may_exit);
     RUN(a_grandchild_can_connect_and_free);
-    OK(zkcoord_guard_release(guard, 5000, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     free_everything();
     return finish();
 }

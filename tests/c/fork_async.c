@@ -145,7 +145,7 @@ static void check_parent_is_unaffected(void) {
     OK(zkcoord_guard_check(guard, &err));
     CHECK(zkcoord_load_turn_is_held(turn) && zkcoord_load_turn_is_held(other_turn));
     int64_t value = 0;
-    OK(zkcoord_counter_increment(counter, 5000, &value, &err));
+    OK(zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
     EVENTUALLY(followed.value == value);
 }
 
@@ -164,7 +164,7 @@ static void a_childs_log_is_its_own(void) {
 }
 
 static void a_running_call_of_the_parent_goes_on(void) {
-    OK(zkcoord_guard_release(guard, 5000, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     COMPLETED(OK, waiting);
     zkcoord_guard_free(waiting.object);
 }
@@ -183,8 +183,8 @@ int main(void) {
     OK(zkcoord_window_counter_new(client, "/fork-window", 60000, 60, &window, &err));
     OK(zkcoord_rate_limiter_new(client, "/fork-limit", 3, 1000, &limiter, &err));
     OK(zkcoord_miss_guard_new(client, "/fork-misses", &misses, &err));
-    OK(zkcoord_miss_guard_begin(misses, NULL, 0, 5000, &turn, &err));
-    OK(zkcoord_miss_guard_begin(misses, (const uint8_t *)"key", 3, 5000, &other_turn, &err));
+    OK(zkcoord_miss_guard_begin(misses, NULL, 0, TIMEOUT_MS, &turn, &err));
+    OK(zkcoord_miss_guard_begin(misses, (const uint8_t *)"key", 3, TIMEOUT_MS, &other_turn, &err));
     OK(zkcoord_client_on_state(client, on_state, NULL, NULL, &states, &err));
     OK(zkcoord_counter_on_change(counter, on_int64, &followed, destroy, &values, &err));
     OK(zkcoord_mutex_acquire_async(mutex, -1, CALLBACK(on_guard, waiting)));

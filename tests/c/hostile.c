@@ -6,11 +6,10 @@
 #include "async.h"
 
 enum {
-    GUESTS = 4, /* at the same time */
+    GUESTS = 7, /* at the same time */
     CALL = 3000,
-    PATIENT = 10000,
-    SLACK = 2000, /* by which a call may miss its deadline on a busy machine */
-    GUEST_TIMEOUT = 60,
+    SLACK = 5000, /* by which a call may miss its deadline on a busy machine */
+    GUEST_TIMEOUT = 120,
     MAX_MEMORY = 100 * 1024, /* in KiB */
     LOCKS = 4,
 };
@@ -138,16 +137,16 @@ static void *write_shared(void *unused) {
     return unused;
 }
 
-/* Requires that everything works, within PATIENT each. */
+/* Requires that everything works, within TIMEOUT_MS each. */
 static void require_whole(const char *lock, const char *number) {
     zkcoord_mutex *mutex = new_mutex(guest, lock);
     zkcoord_counter *counter = new_counter(guest, number);
     zkcoord_guard *guard = NULL;
     int64_t value = 0;
-    OK(zkcoord_mutex_acquire(mutex, PATIENT, &guard, &err));
+    OK(zkcoord_mutex_acquire(mutex, TIMEOUT_MS, &guard, &err));
     CHECK(zkcoord_guard_token(guard) - 1 < INT64_MAX);
-    OK(zkcoord_guard_release(guard, PATIENT, &err));
-    OK(zkcoord_counter_add(counter, 1, PATIENT, &value, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
+    OK(zkcoord_counter_add(counter, 1, TIMEOUT_MS, &value, &err));
     CHECK(value >= 1 && value < 100);
     zkcoord_guard_free(guard);
     zkcoord_counter_free(counter);
@@ -159,10 +158,10 @@ static int visit(const char *root) {
     zkcoord_options *options = zkcoord_options_new();
     int64_t start = now_ms();
     snprintf(hosts, sizeof hosts, "%.400s%s", getenv("ZKCOORD_HOSTS"), root);
-    OK(zkcoord_options_set_session_timeout(options, 2000, &err));
-    OK(zkcoord_options_set_connect_timeout(options, PATIENT, &err));
+    OK(zkcoord_options_set_session_timeout(options, 4000, &err));
+    OK(zkcoord_options_set_connect_timeout(options, TIMEOUT_MS, &err));
     OK(zkcoord_client_connect(hosts, options, &guest, &err));
-    require_in_time(start, PATIENT, "connect", NULL);
+    require_in_time(start, TIMEOUT_MS, "connect", NULL);
     zkcoord_options_free(options);
     if (guest) {
         enum { VISITORS = 7 };
@@ -173,7 +172,7 @@ static int visit(const char *root) {
         for (int i = 0; i < VISITORS; i++) pthread_join(threads[i], NULL);
         require_whole("/lock", "/count");
         require_whole("/after", "/after-count");
-        OK(zkcoord_client_close(guest, PATIENT, &err));
+        OK(zkcoord_client_close(guest, TIMEOUT_MS, &err));
         zkcoord_client_free(guest);
     }
     getrusage(RUSAGE_SELF, &usage);
@@ -209,7 +208,7 @@ static int attack_count;
 static atomic_int next_attack, visits_failed;
 static const char *program;
 
-/* Fills `attacks`: all that the test kit has, or the worst. */
+/* Fills `attacks`: the worst, or in the long form all that the test kit has. */
 static void choose_attacks(void) {
     char command[512];
     snprintf(command, sizeof command, "%.400s attacks", getenv("ZKCOORD_TESTKIT"));
@@ -220,7 +219,7 @@ static void choose_attacks(void) {
         name[strcspn(name, "\n")] = '\0';
     }
     CHECK(names && pclose(names) == 0 && attack_count >= 60);
-    if (getenv("ZKCOORD_FEWER") == NULL) return;
+    if (is_full()) return;
     attack_count = sizeof worst / sizeof *worst;
     for (int i = 0; i < attack_count; i++) snprintf(attacks[i], sizeof attacks[0], "%s", worst[i]);
 }

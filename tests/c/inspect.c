@@ -7,7 +7,7 @@ static zkcoord_client *one, *two;
 
 static zkcoord_queue *inspect(zkcoord_mutex *mutex) {
     zkcoord_queue *queue = NULL;
-    OK(zkcoord_mutex_inspect(mutex, 5000, &queue, &err));
+    OK(zkcoord_mutex_inspect(mutex, TIMEOUT_MS, &queue, &err));
     return queue;
 }
 
@@ -76,9 +76,9 @@ static void all_objects_below_a_path_are_listed(void) {
     zkcoord_counter *counter = NULL;
     OK(zkcoord_counter_new(one, "/all/deep/runs", &counter, &err));
     int64_t value = 0;
-    OK(zkcoord_counter_add(counter, 42, 5000, &value, &err));
+    OK(zkcoord_counter_add(counter, 42, TIMEOUT_MS, &value, &err));
     zkcoord_objects *all = NULL, *children = NULL;
-    OK(zkcoord_client_inspect_all(two, "/all", true, 5000, &all, &err));
+    OK(zkcoord_client_inspect_all(two, "/all", true, TIMEOUT_MS, &all, &err));
     CHECK(zkcoord_objects_count(all) == 2);
     CHECK(is_equal("/all/deep/runs", zkcoord_objects_path(all, 0)) &&
           is_equal("counter", zkcoord_objects_kind(all, 0)));
@@ -87,7 +87,7 @@ static void all_objects_below_a_path_are_listed(void) {
     CHECK(is_equal("mutex", zkcoord_objects_kind(all, 1)) && is_equal("the first", zkcoord_objects_holder(all, 1)));
     CHECK(llabs((int64_t)time(NULL) * 1000 - zkcoord_objects_since(all, 1)) < 60000);
     CHECK(zkcoord_objects_path(all, 2) == NULL);
-    OK(zkcoord_client_inspect_all(two, "/all", false, 5000, &children, &err));
+    OK(zkcoord_client_inspect_all(two, "/all", false, TIMEOUT_MS, &children, &err));
     CHECK(zkcoord_objects_count(children) == 2 && is_equal("directory", zkcoord_objects_kind(children, 0)));
     zkcoord_objects_free(children);
     zkcoord_objects_free(all);
@@ -163,7 +163,7 @@ static void waits_are_counted_in_the_statistics(void) {
             zkcoord_stats_free(once);
         }
         if (i == 4) EXPECT(TIMEOUT, zkcoord_mutex_acquire(mutex, 50, &none_yet, &err));
-        OK(zkcoord_guard_release(guard, 5000, &err));
+        OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
         zkcoord_guard_free(guard);
     }
     zkcoord_stats *stats = stats_of(mutex);

@@ -26,7 +26,7 @@ static bool is_free(zkcoord_mutex *mutex) {
     zkcoord_guard *guard = NULL;
     OK(zkcoord_mutex_try_acquire(mutex, &guard, &err));
     bool was_free = guard != NULL;
-    if (was_free) OK(zkcoord_guard_release(guard, 5000, &err));
+    if (was_free) OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     zkcoord_guard_free(guard);
     return was_free;
 }
@@ -56,9 +56,9 @@ static void readers_share_and_a_writer_does_not(void) {
     EXPECT(WOULD_DEADLOCK, zkcoord_mutex_acquire(my_write, -1, &none, &err)); /* this thread holds the read side */
     CHECK(none == NULL && message_has("/rw"));
     uint64_t before = zkcoord_guard_token(reading_too);
-    OK(zkcoord_guard_release(reading, 5000, &err));
+    OK(zkcoord_guard_release(reading, TIMEOUT_MS, &err));
     EXPECT(TIMEOUT, zkcoord_mutex_acquire(my_write, 300, &none, &err));
-    OK(zkcoord_guard_release(reading_too, 5000, &err));
+    OK(zkcoord_guard_release(reading_too, TIMEOUT_MS, &err));
     zkcoord_guard *writing = acquire(my_write);
     CHECK(zkcoord_guard_token(writing) > before);
     CHECK(!is_free(their_read) && !is_free(their_write));
@@ -90,7 +90,7 @@ static void a_multi_mutex_acquires_all_or_none(void) {
     zkcoord_multi_mutex *mine = new_multi(one, forth, 2), *theirs = new_multi(two, back, 3);
     zkcoord_mutex *first = new_mutex(two, forth[0]), *second = new_mutex(two, forth[1]);
     zkcoord_guard *both = NULL, *none = NULL;
-    OK(zkcoord_multi_mutex_acquire(mine, 10000, &both, &err));
+    OK(zkcoord_multi_mutex_acquire(mine, TIMEOUT_MS, &both, &err));
     CHECK(zkcoord_guard_is_held(both) && zkcoord_guard_token(both) > 0);
     CHECK(zkcoord_guard_token_count(both) == 2);
     CHECK(zkcoord_guard_node_at(both, 0) == zkcoord_guard_node(both));
@@ -102,15 +102,15 @@ static void a_multi_mutex_acquires_all_or_none(void) {
     none = both;
     OK(zkcoord_multi_mutex_try_acquire(theirs, &none, &err));
     CHECK(none == NULL);
-    OK(zkcoord_guard_release(both, 5000, &err));
+    OK(zkcoord_guard_release(both, TIMEOUT_MS, &err));
     zkcoord_guard_free(both);
 
     zkcoord_guard *only_second = acquire(second);
     EXPECT(TIMEOUT, zkcoord_multi_mutex_acquire(theirs, 500, &none, &err));
     CHECK(none == NULL && message_has("/multi-1, /multi-2"));
-    CHECK(is_free(first)); /* released again */
+    EVENTUALLY(is_free(first)); /* released again */
     zkcoord_guard_free(only_second);
-    OK(zkcoord_multi_mutex_acquire(theirs, 10000, &both, &err));
+    OK(zkcoord_multi_mutex_acquire(theirs, TIMEOUT_MS, &both, &err));
     CHECK(observe("delete", zkcoord_guard_node(both), "") == 0);
     EVENTUALLY(!zkcoord_guard_is_held(both)); /* lost when one of its locks is */
     zkcoord_guard_free(both);
@@ -169,7 +169,7 @@ static void multi_mutexes_do_not_deadlock(void) {
 /* Returns whether the semaphore shows three permits that are held and nobody waiting. A timed out acquire leaves in the background. */
 static bool all_permits_are_held(zkcoord_semaphore *semaphore) {
     zkcoord_queue *queue = NULL;
-    OK(zkcoord_semaphore_inspect(semaphore, 5000, &queue, &err));
+    OK(zkcoord_semaphore_inspect(semaphore, TIMEOUT_MS, &queue, &err));
     const bool held = zkcoord_queue_count(queue) == 3 && zkcoord_queue_is_holder(queue, 2);
     zkcoord_queue_free(queue);
     return held;
@@ -178,23 +178,23 @@ static bool all_permits_are_held(zkcoord_semaphore *semaphore) {
 static void permits_are_counted(void) {
     zkcoord_semaphore *mine = new_semaphore(one, "/permits", 3), *theirs = new_semaphore(two, "/permits", 3);
     zkcoord_guard *two_of_them = NULL, *last = NULL, *none = NULL;
-    OK(zkcoord_semaphore_acquire(mine, 2, 10000, &two_of_them, &err));
+    OK(zkcoord_semaphore_acquire(mine, 2, TIMEOUT_MS, &two_of_them, &err));
     OK(zkcoord_semaphore_try_acquire(theirs, 2, &none, &err));
     CHECK(none == NULL);
     EXPECT(TIMEOUT, zkcoord_semaphore_acquire(theirs, 2, 500, &none, &err));
     CHECK(none == NULL && message_has("2 of 3 permits of /permits"));
-    OK(zkcoord_semaphore_acquire(theirs, 1, 10000, &last, &err));
+    OK(zkcoord_semaphore_acquire(theirs, 1, TIMEOUT_MS, &last, &err));
     CHECK(zkcoord_guard_token(last) > zkcoord_guard_token(two_of_them));
     EVENTUALLY(all_permits_are_held(mine));
     zkcoord_semaphore *other = new_semaphore(one, "/permits", 4);
-    EXPECT(INVALID_ARGUMENT, zkcoord_semaphore_try_acquire_for(other, 1, 5000, &none, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_semaphore_try_acquire_for(other, 1, TIMEOUT_MS, &none, &err));
     CHECK(none == NULL && message_has("has 3 permits"));
     zkcoord_semaphore_free(other);
     CHECK(observe("count", "/permits/leases", "") == 3);
-    OK(zkcoord_guard_release(two_of_them, 5000, &err));
+    OK(zkcoord_guard_release(two_of_them, TIMEOUT_MS, &err));
     CHECK(observe("count", "/permits/leases", "") == 1 && zkcoord_guard_is_held(last));
     zkcoord_guard_free(two_of_them);
-    OK(zkcoord_semaphore_acquire(mine, 2, 10000, &two_of_them, &err));
+    OK(zkcoord_semaphore_acquire(mine, 2, TIMEOUT_MS, &two_of_them, &err));
     zkcoord_guard_free(two_of_them);
     zkcoord_guard_free(last);
     zkcoord_stats *stats = NULL;

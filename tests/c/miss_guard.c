@@ -19,7 +19,7 @@ static zkcoord_miss_guard *new_guard(zkcoord_client *client, const char *path, i
 
 static zkcoord_load_turn *begin_turn(zkcoord_miss_guard *guard, const char *key) {
     zkcoord_load_turn *turn = NULL;
-    OK(zkcoord_miss_guard_begin(guard, (const uint8_t *)key, strlen(key), 10000, &turn, &err));
+    OK(zkcoord_miss_guard_begin(guard, (const uint8_t *)key, strlen(key), TIMEOUT_MS, &turn, &err));
     return turn;
 }
 
@@ -27,7 +27,7 @@ static zkcoord_load_turn *begin_turn(zkcoord_miss_guard *guard, const char *key)
 static bool miss(zkcoord_miss_guard *guard, const char *key) {
     zkcoord_load_turn *turn = begin_turn(guard, key);
     bool loaded = turn != NULL;
-    if (loaded) OK(zkcoord_load_turn_missed(turn, 5000, &err));
+    if (loaded) OK(zkcoord_load_turn_missed(turn, TIMEOUT_MS, &err));
     zkcoord_load_turn_free(turn);
     return loaded;
 }
@@ -38,7 +38,7 @@ static void misses_make_a_key_absent_for_all(void) {
     CHECK(miss(theirs, "key"));
     CHECK(!miss(mine, "key") && !miss(theirs, "key"));
     CHECK(miss(mine, "another key"));
-    OK(zkcoord_miss_guard_forget(theirs, (const uint8_t *)"key", 3, 5000, &err));
+    OK(zkcoord_miss_guard_forget(theirs, (const uint8_t *)"key", 3, TIMEOUT_MS, &err));
     CHECK(miss(mine, "key"));
     zkcoord_miss_guard_free(theirs);
     zkcoord_miss_guard_free(mine);
@@ -47,7 +47,7 @@ static void misses_make_a_key_absent_for_all(void) {
 static void a_thread_does_not_wait_for_its_own_turn(void) {
     zkcoord_miss_guard *guard = new_guard(one, "/nested", 1, 60000);
     zkcoord_load_turn *turn = begin_turn(guard, "key"), *again = NULL;
-    EXPECT(WOULD_DEADLOCK, zkcoord_miss_guard_begin(guard, (const uint8_t *)"key", 3, 10000, &again, &err));
+    EXPECT(WOULD_DEADLOCK, zkcoord_miss_guard_begin(guard, (const uint8_t *)"key", 3, TIMEOUT_MS, &again, &err));
     zkcoord_load_turn_free(turn);
     zkcoord_miss_guard_free(guard);
 }
@@ -55,8 +55,7 @@ static void a_thread_does_not_wait_for_its_own_turn(void) {
 static void a_hold_ends(void) {
     zkcoord_miss_guard *guard = new_guard(one, "/short", 1, 300);
     CHECK(miss(guard, "key"));
-    bool again = false;
-    EVENTUALLY(again = again || miss(guard, "key"));
+    EVENTUALLY(miss(guard, "key"));
     zkcoord_miss_guard_free(guard);
 }
 
@@ -73,7 +72,7 @@ static void a_key_that_is_found_is_loaded_again(void) {
     CHECK(miss(guard, "key"));
     for (int i = 0; i < 3; i++) {
         zkcoord_load_turn *turn = begin_turn(guard, "key");
-        OK(zkcoord_load_turn_found(turn, 5000, &err));
+        OK(zkcoord_load_turn_found(turn, TIMEOUT_MS, &err));
         zkcoord_load_turn_free(turn);
     }
     CHECK(miss(guard, "key")); /* the load that found the key has cleared the miss before */
@@ -142,7 +141,7 @@ static void *ask(void *unused) {
 
 static void any_thread_may_use_a_turn(void) {
     zkcoord_miss_guard *guard = new_guard(one, "/threads", 1000, 60000);
-    for (int i = 0; i < 50; i++) {
+    for (int i = 0; i < repetitions(50); i++) {
         pthread_t threads[3];
         asked_turn = begin_turn(guard, "key");
         stop_asking = false;
@@ -150,7 +149,7 @@ static void any_thread_may_use_a_turn(void) {
         for (int t = 0; t < 3; t++) CHECK(pthread_create(&threads[t], NULL, ask, NULL) == 0);
         for (int t = 0; t < 1000; t++) CHECK(zkcoord_load_turn_is_held(asked_turn));
         CHECK(refusals == 0);
-        OK(zkcoord_load_turn_found(asked_turn, 5000, &err));
+        OK(zkcoord_load_turn_found(asked_turn, TIMEOUT_MS, &err));
         stop_asking = true;
         for (int t = 0; t < 3; t++) pthread_join(threads[t], NULL);
         zkcoord_load_turn_free(asked_turn);
@@ -171,9 +170,9 @@ static void keys_are_any_bytes(void) {
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         for (int again = 0; again < 2; again++) {
             zkcoord_load_turn *turn = NULL;
-            OK(zkcoord_miss_guard_begin(guard, keys[i].key, keys[i].len, 5000, &turn, &err));
+            OK(zkcoord_miss_guard_begin(guard, keys[i].key, keys[i].len, TIMEOUT_MS, &turn, &err));
             CHECK((turn == NULL) == (again == 1));
-            if (turn) OK(zkcoord_load_turn_missed(turn, 5000, &err));
+            if (turn) OK(zkcoord_load_turn_missed(turn, TIMEOUT_MS, &err));
             zkcoord_load_turn_free(turn);
         }
     }
@@ -208,7 +207,7 @@ static void waiting_calls_in_a_callback_are_refused(void) {
     EVENTUALLY(((volatile call_results *)&seen)->guard == NULL);
     CHECK(seen.begin == ZKCOORD_STATUS_WOULD_DEADLOCK && seen.found == ZKCOORD_STATUS_WOULD_DEADLOCK);
     CHECK(zkcoord_load_turn_is_held(seen.turn)); /* the turn still takes a verdict of another thread */
-    OK(zkcoord_load_turn_found(seen.turn, 5000, &err));
+    OK(zkcoord_load_turn_found(seen.turn, TIMEOUT_MS, &err));
     CHECK(!zkcoord_load_turn_is_held(seen.turn));
     zkcoord_load_turn_free(seen.turn);
     CHECK(miss(guard, "key"));

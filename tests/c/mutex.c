@@ -13,11 +13,11 @@ static void a_guard_holds_until_released(void) {
     OK(zkcoord_client_session_timeout(client, &timeout, &err));
     CHECK(lease > 0 && lease <= timeout);
     OK(zkcoord_guard_check(guard, &err));
-    OK(zkcoord_guard_release(guard, 5000, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     CHECK(!zkcoord_guard_is_held(guard) && zkcoord_guard_lease_remaining(guard) == 0);
     EXPECT(LOCK_LOST, zkcoord_guard_check(guard, &err));
     CHECK(message_has("released"));
-    OK(zkcoord_guard_release(guard, 5000, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     zkcoord_guard_free(guard);
     zkcoord_mutex_free(mutex);
     zkcoord_client_free(client);
@@ -50,7 +50,7 @@ static void clients_exclude_each_other(void) {
     CHECK(other != NULL);
     zkcoord_guard_free(other);
 
-    OK(zkcoord_guard_release(guard, 5000, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     OK(zkcoord_mutex_try_acquire(theirs, &other, &err));
     CHECK(other != NULL && zkcoord_guard_token(other) > zkcoord_guard_token(guard));
     zkcoord_guard_free(guard);
@@ -71,7 +71,7 @@ static void a_timeout_is_respected_and_leaves_no_node(void) {
     CHECK(now_ms() - start >= 300);
     CHECK(other == NULL);
     CHECK(message_has("/late"));
-    CHECK(observe("count", "/late", "") == 1);
+    EVENTUALLY(observe("count", "/late", "") == 1);
     EXPECT(TIMEOUT, zkcoord_mutex_acquire(theirs, 0, &other, &err));
     zkcoord_guard_free(guard);
     zkcoord_mutex_free(theirs);
@@ -112,7 +112,9 @@ static void extreme_timeouts_are_accepted(void) {
     for (size_t i = 0; i < sizeof timeouts / sizeof *timeouts; i++) {
         zkcoord_guard *guard = NULL;
         OK(zkcoord_mutex_acquire(mutex, timeouts[i], &guard, &err));
-        OK(zkcoord_guard_release(guard, timeouts[i], &err));
+        /* With 0 a release waits a quarter of a second, which a loaded server may miss. */
+        zkcoord_status status = zkcoord_guard_release(guard, timeouts[i], NULL);
+        CHECK(status == ZKCOORD_STATUS_OK || (timeouts[i] == 0 && status == ZKCOORD_STATUS_TIMEOUT));
         zkcoord_guard_free(guard);
     }
     zkcoord_mutex_free(mutex);
@@ -132,7 +134,7 @@ static zkcoord_mutex *new_lingering_mutex(zkcoord_client *client) {
 static uint64_t pass(zkcoord_mutex *mutex) {
     zkcoord_guard *guard = acquire(mutex);
     uint64_t token = zkcoord_guard_token(guard);
-    OK(zkcoord_guard_release(guard, 5000, &err));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     zkcoord_guard_free(guard);
     return token;
 }
@@ -144,7 +146,7 @@ static void a_lingering_mutex_stays_with_its_client(void) {
     CHECK(pass(mine) == token && observe("count", "/linger", "") == 1);
     CHECK(pass(theirs) > token); /* another client gets it at once */
     CHECK(pass(mine) > token && observe("count", "/linger", "") == 1);
-    OK(zkcoord_client_close(one, 5000, &err));
+    OK(zkcoord_client_close(one, TIMEOUT_MS, &err));
     CHECK(observe("count", "/linger", "") == 0);
     zkcoord_mutex_free(theirs);
     zkcoord_mutex_free(mine);

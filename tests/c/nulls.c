@@ -328,7 +328,7 @@ static void null_for_a_counter(void) {
     REFUSED("out", zkcoord_counter_stats, counter, NULL);
     zkcoord_counter_free(NULL);
     /* No refused call had an effect. */
-    OK(zkcoord_counter_get(counter, 5000, &number, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &number, &err));
     CHECK(number == 0);
 }
 

@@ -117,7 +117,7 @@ static void null_for_counters(void) {
     OBJECT_AND_DONE("counter", window, zkcoord_window_counter_add_async, on_int64, 1, 1000);
     OBJECT_AND_DONE("counter", window, zkcoord_window_counter_count_async, on_int64, 1000);
     int64_t value = 1;
-    OK(zkcoord_counter_get(counter, 5000, &value, &err));
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 0);
 }
 
@@ -146,7 +146,7 @@ static void null_for_a_job(void) {
     OBJECT_AND_DONE("once", job, zkcoord_once_begin_async, on_turn_to_run, 1000);
     OBJECT_AND_DONE("once", job, zkcoord_once_forget_async, on_done, 1000);
     OBJECT_AND_DONE("turn", turn_to_run, zkcoord_turn_succeed_async, on_done, 1000);
-    OK(zkcoord_turn_succeed(turn_to_run, 5000, &err)); /* it was not over */
+    OK(zkcoord_turn_succeed(turn_to_run, TIMEOUT_MS, &err)); /* it was not over */
 }
 
 static void null_for_an_election(void) {
@@ -221,9 +221,9 @@ int main(void) {
     OK(zkcoord_window_counter_new(client, "/window", 60000, 60, &window, &err));
     OK(zkcoord_rate_limiter_new(client, "/limit", 3, 1000, &limiter, &err));
     OK(zkcoord_miss_guard_new(client, "/misses", &misses, &err));
-    OK(zkcoord_miss_guard_begin(misses, NULL, 0, 5000, &turn, &err));
+    OK(zkcoord_miss_guard_begin(misses, NULL, 0, TIMEOUT_MS, &turn, &err));
     OK(zkcoord_once_new(client, "/job", &job, &err));
-    OK(zkcoord_once_begin(job, 5000, &turn_to_run, &err));
+    OK(zkcoord_once_begin(job, TIMEOUT_MS, &turn_to_run, &err));
     OK(zkcoord_election_new(client, "/leader", &election, &err));
     OK(zkcoord_leader_watch_new(election, &leaders, &err));
     RUN(null_for_a_client);

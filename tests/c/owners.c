@@ -11,7 +11,7 @@ static zkcoord_reentrant_mutex *new_reentrant(zkcoord_client *client, const char
 
 static zkcoord_guard *acquire_reentrant(zkcoord_reentrant_mutex *mutex) {
     zkcoord_guard *guard = NULL;
-    OK(zkcoord_reentrant_mutex_acquire(mutex, 10000, &guard, &err));
+    OK(zkcoord_reentrant_mutex_acquire(mutex, TIMEOUT_MS, &guard, &err));
     return guard;
 }
 
@@ -46,7 +46,7 @@ static void an_owner_acquires_again_at_once(void) {
     OK(zkcoord_reentrant_mutex_try_acquire(theirs, &other, &err)); /* this thread, but another client */
     CHECK(other == NULL);
     CHECK(on_another_thread(try_acquire_in_thread, mine) == NULL);
-    OK(zkcoord_guard_release(outer, 5000, &err));
+    OK(zkcoord_guard_release(outer, TIMEOUT_MS, &err));
     CHECK(!zkcoord_guard_is_held(outer) && zkcoord_guard_is_held(inner));
     CHECK(on_another_thread(try_acquire_in_thread, mine) == NULL);
     on_another_thread(free_in_thread, inner); /* the last guard releases the lock, on any thread */
@@ -75,7 +75,7 @@ static void a_reentrant_mutex_is_inspected(void) {
     zkcoord_guard *outer = acquire_reentrant(mutex), *inner = acquire_reentrant(mutex);
     zkcoord_queue *queue = NULL;
     zkcoord_stats *stats = NULL;
-    OK(zkcoord_reentrant_mutex_inspect(mutex, 5000, &queue, &err));
+    OK(zkcoord_reentrant_mutex_inspect(mutex, TIMEOUT_MS, &queue, &err));
     CHECK(zkcoord_queue_count(queue) == 1 && zkcoord_queue_is_holder(queue, 0));
     OK(zkcoord_reentrant_mutex_stats(mutex, &stats, &err));
     CHECK(zkcoord_stats_count(stats) == 2);
@@ -127,7 +127,7 @@ static void a_writer_can_downgrade_to_reading(void) {
     zkcoord_guard_free(again);
     OK(zkcoord_mutex_acquire(read, 0, &reading, &err));
     CHECK(zkcoord_guard_token(reading) == zkcoord_guard_token(writing));
-    OK(zkcoord_guard_release(writing, 5000, &err));
+    OK(zkcoord_guard_release(writing, TIMEOUT_MS, &err));
     CHECK(zkcoord_guard_is_held(reading));
     EXPECT(WOULD_DEADLOCK, zkcoord_mutex_acquire(write, -1, &none, &err)); /* there is no way back */
     CHECK(none == NULL && message_has("/over"));

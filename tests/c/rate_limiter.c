@@ -27,7 +27,7 @@ static bool try_acquire(zkcoord_rate_limiter *limiter, int64_t permits) {
 static void permits_are_for_all_clients_together(void) {
     zkcoord_rate_limiter *mine = new_limiter(one, "/limit", 3, 3600000),
                          *theirs = new_limiter(two, "/limit", 3, 3600000);
-    OK(zkcoord_rate_limiter_acquire(mine, 1, 5000, &err));
+    OK(zkcoord_rate_limiter_acquire(mine, 1, TIMEOUT_MS, &err));
     CHECK(try_acquire(theirs, 2));
     CHECK(!try_acquire(mine, 1) && !try_acquire(theirs, 1));
     EXPECT(TIMEOUT, zkcoord_rate_limiter_acquire(theirs, 1, 200, &err));
@@ -62,16 +62,16 @@ static void a_burst_limits_the_permits_at_once(void) {
 static void a_decision_tells_what_is_left_and_when_to_come_back(void) {
     zkcoord_rate_limiter *limiter = new_limiter(one, "/decision", 3, 3600000);
     zkcoord_decision *decision = NULL;
-    OK(zkcoord_rate_limiter_check(limiter, 2, 5000, &decision, &err));
+    OK(zkcoord_rate_limiter_check(limiter, 2, TIMEOUT_MS, &decision, &err));
     CHECK(zkcoord_decision_allowed(decision) && zkcoord_decision_remaining(decision) == 1);
     CHECK(zkcoord_decision_limit(decision) == 3 && zkcoord_decision_per_ms(decision) == 3600000);
     CHECK(zkcoord_decision_retry_after_ms(decision) == 0 && zkcoord_decision_reset_after_ms(decision) > 3000000);
     zkcoord_decision_free(decision);
-    OK(zkcoord_rate_limiter_peek(limiter, 2, 5000, &decision, &err));
+    OK(zkcoord_rate_limiter_peek(limiter, 2, TIMEOUT_MS, &decision, &err));
     CHECK(!zkcoord_decision_allowed(decision) && zkcoord_decision_remaining(decision) == 1);
     CHECK(zkcoord_decision_retry_after_ms(decision) > 3000000);
     zkcoord_decision_free(decision);
-    OK(zkcoord_rate_limiter_refund(limiter, 1, 5000, &err));
+    OK(zkcoord_rate_limiter_refund(limiter, 1, TIMEOUT_MS, &err));
     CHECK(try_acquire(limiter, 2) && !try_acquire(limiter, 1));
     zkcoord_rate_limiter_free(limiter);
 }
@@ -80,13 +80,13 @@ static void the_newest_limit_applies_until_it_is_updated(void) {
     zkcoord_rate_limiter *mine = new_limiter(one, "/change", 3, 3600000),
                          *theirs = new_limiter(two, "/change", 4, 3600000);
     CHECK(try_acquire(mine, 3) && try_acquire(theirs, 1) && !try_acquire(mine, 1));
-    OK(zkcoord_rate_limiter_update(mine, 6, 0, 0, 5000, &err));
+    OK(zkcoord_rate_limiter_update(mine, 6, 0, 0, TIMEOUT_MS, &err));
     CHECK(try_acquire(mine, 2) && !try_acquire(mine, 1));
-    EXPECT(INVALID_ARGUMENT, zkcoord_rate_limiter_update(mine, -1, 0, 0, 5000, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_rate_limiter_update(mine, -1, 0, 0, TIMEOUT_MS, &err));
     CHECK(message_has("permits \"-1\""));
     CHECK(observe("create", "/no-limiter", "abc") == 0);
     zkcoord_rate_limiter *bad = new_limiter(one, "/no-limiter", 3, 1000);
-    EXPECT(BAD_DATA, zkcoord_rate_limiter_acquire(bad, 1, 5000, &err));
+    EXPECT(BAD_DATA, zkcoord_rate_limiter_acquire(bad, 1, TIMEOUT_MS, &err));
     zkcoord_rate_limiter_free(bad);
     zkcoord_rate_limiter_free(theirs);
     zkcoord_rate_limiter_free(mine);

@@ -35,7 +35,7 @@ static void a_job_runs_once_for_each_key(void) {
     zkcoord_once *mine = new_job(one, "/job", "may", "success"), *theirs = new_job(two, "/job", "may", "success");
     zkcoord_once *june = new_job(two, "/job", "june", "success");
     zkcoord_turn *turn = NULL, *no_turn = NULL;
-    OK(zkcoord_once_begin(mine, 5000, &turn, &err));
+    OK(zkcoord_once_begin(mine, TIMEOUT_MS, &turn, &err));
     zkcoord_guard *guard = zkcoord_turn_guard(turn);
     CHECK(zkcoord_guard_is_held(guard) && zkcoord_guard_token(guard) > 0 && zkcoord_guard_token_count(guard) == 1);
     CHECK(zkcoord_turn_why(turn) == NULL && zkcoord_turn_by(turn) == NULL && zkcoord_turn_since(turn) == 0);
@@ -43,16 +43,16 @@ static void a_job_runs_once_for_each_key(void) {
     OK(zkcoord_once_begin(theirs, 0, &no_turn, &err));
     CHECK(zkcoord_turn_guard(no_turn) == NULL && strcmp(zkcoord_turn_why(no_turn), "running") == 0);
     CHECK(strcmp(zkcoord_turn_by(no_turn), "one") == 0 && zkcoord_turn_since(no_turn) > INT64_C(1600000000000));
-    EXPECT(INVALID_ARGUMENT, zkcoord_turn_succeed(no_turn, 5000, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_turn_succeed(no_turn, TIMEOUT_MS, &err));
     CHECK(message_has("another client"));
     zkcoord_turn_free(no_turn);
     CHECK(strcmp(ask(june), "") == 0);
 
-    OK(zkcoord_turn_succeed(turn, 5000, &err));
+    OK(zkcoord_turn_succeed(turn, TIMEOUT_MS, &err));
     CHECK(!zkcoord_guard_is_held(guard));
-    EXPECT(INVALID_ARGUMENT, zkcoord_turn_succeed(turn, 5000, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_turn_succeed(turn, TIMEOUT_MS, &err));
     CHECK(strcmp(ask(theirs), "done") == 0);
-    OK(zkcoord_once_forget(theirs, 5000, &err));
+    OK(zkcoord_once_forget(theirs, TIMEOUT_MS, &err));
     CHECK(strcmp(ask(theirs), "") == 0);
     zkcoord_guard_free(guard);
     zkcoord_turn_free(turn);
@@ -66,9 +66,9 @@ static void a_failed_run_is_repeated_unless_its_start_counts(void) {
     zkcoord_once *starts = new_job(one, "/fails", "2", "start");
     zkcoord_turn *turn = NULL;
     record seen = {0};
-    OK(zkcoord_once_begin(fails, 5000, &turn, &err));
+    OK(zkcoord_once_begin(fails, TIMEOUT_MS, &turn, &err));
     zkcoord_guard *guard = zkcoord_turn_guard(turn);
-    OK(zkcoord_once_begin_async(standby, 10000, CALLBACK(on_turn_to_run, seen)));
+    OK(zkcoord_once_begin_async(standby, TIMEOUT_MS, CALLBACK(on_turn_to_run, seen)));
     zkcoord_turn_free(turn);
     CHECK(zkcoord_guard_is_held(guard)); /* the guard still holds the lock */
     zkcoord_guard_free(guard);
@@ -76,11 +76,11 @@ static void a_failed_run_is_repeated_unless_its_start_counts(void) {
     turn = seen.object;
     CHECK(turn != NULL && zkcoord_turn_why(turn) == NULL);
     seen = (record){0};
-    COMPLETES(OK, zkcoord_turn_succeed_async(turn, 5000, CALLBACK(on_done, seen)), seen);
+    COMPLETES(OK, zkcoord_turn_succeed_async(turn, TIMEOUT_MS, CALLBACK(on_done, seen)), seen);
     zkcoord_turn_free(turn);
     CHECK(strcmp(ask(fails), "done") == 0);
     seen = (record){0};
-    COMPLETES(OK, zkcoord_once_forget_async(fails, 5000, CALLBACK(on_done, seen)), seen);
+    COMPLETES(OK, zkcoord_once_forget_async(fails, TIMEOUT_MS, CALLBACK(on_done, seen)), seen);
     CHECK(strcmp(ask(fails), "") == 0);
     CHECK(strcmp(ask(starts), "") == 0 && strcmp(ask(starts), "done") == 0);
     zkcoord_once_free(starts);
@@ -138,20 +138,20 @@ static void the_next_candidate_leads_when_the_leader_resigns(void) {
     zkcoord_guard *guard = NULL;
     record seen = {0}, followed = {0};
     OK(zkcoord_leader_watch_new(theirs, &leaders, &err));
-    OK(zkcoord_leader_watch_next(leaders, 5000, &leader, &err));
+    OK(zkcoord_leader_watch_next(leaders, TIMEOUT_MS, &leader, &err));
     CHECK(leader == NULL && !zkcoord_election_is_leader(mine) && !zkcoord_election_resign(mine));
 
-    OK(zkcoord_election_campaign(mine, 5000, NULL, &guard, &err));
+    OK(zkcoord_election_campaign(mine, TIMEOUT_MS, NULL, &guard, &err));
     CHECK(zkcoord_guard_is_held(guard) && zkcoord_election_is_leader(mine) && !zkcoord_election_is_leader(theirs));
-    OK(zkcoord_election_leader(theirs, 5000, &leader, &err));
+    OK(zkcoord_election_leader(theirs, TIMEOUT_MS, &leader, &err));
     CHECK(zkcoord_queue_count(leader) == 1 && zkcoord_queue_is_holder(leader, 0) && is_led_by("one", leader));
-    OK(zkcoord_leader_watch_next(leaders, 5000, &leader, &err));
+    OK(zkcoord_leader_watch_next(leaders, TIMEOUT_MS, &leader, &err));
     CHECK(is_led_by("one", leader));
     EXPECT(TIMEOUT, zkcoord_leader_watch_next(leaders, 50, &leader, &err));
     OK(zkcoord_election_on_change(theirs, on_leader, &followed, destroy, &subscription, &err));
     EVENTUALLY(followed.done == 1);
 
-    OK(zkcoord_election_campaign_async(theirs, 10000, NULL, CALLBACK(on_guard, seen)));
+    OK(zkcoord_election_campaign_async(theirs, TIMEOUT_MS, NULL, CALLBACK(on_guard, seen)));
     CHECK(zkcoord_election_resign(mine) && !zkcoord_guard_is_held(guard));
     COMPLETED(OK, seen);
     CHECK(zkcoord_election_is_leader(theirs) && zkcoord_guard_token(seen.object) > zkcoord_guard_token(guard));
@@ -159,10 +159,10 @@ static void the_next_candidate_leads_when_the_leader_resigns(void) {
     guard = seen.object;
     EVENTUALLY(followed.value);
     seen = (record){0};
-    COMPLETES(OK, zkcoord_leader_watch_next_async(leaders, 5000, CALLBACK(on_queue, seen)), seen);
+    COMPLETES(OK, zkcoord_leader_watch_next_async(leaders, TIMEOUT_MS, CALLBACK(on_queue, seen)), seen);
     CHECK(is_led_by("two", seen.object));
     seen = (record){0};
-    COMPLETES(OK, zkcoord_election_leader_async(mine, 5000, CALLBACK(on_queue, seen)), seen);
+    COMPLETES(OK, zkcoord_election_leader_async(mine, TIMEOUT_MS, CALLBACK(on_queue, seen)), seen);
     CHECK(is_led_by("two", seen.object));
     zkcoord_subscription_free(subscription);
     EVENTUALLY(followed.destroyed == 1);
@@ -178,8 +178,8 @@ static void an_election_with_an_owner_does_not_wait_for_itself(void) {
     zkcoord_guard *guard = NULL, *again = NULL;
     OK(zkcoord_mutex_options_set_owner(options, 7, &err));
     OK(zkcoord_election_new_with_options(one, "/leader", options, &election, &err));
-    OK(zkcoord_election_campaign(election, 5000, NULL, &guard, &err));
-    EXPECT(WOULD_DEADLOCK, zkcoord_election_campaign(election, 5000, NULL, &again, &err));
+    OK(zkcoord_election_campaign(election, TIMEOUT_MS, NULL, &guard, &err));
+    EXPECT(WOULD_DEADLOCK, zkcoord_election_campaign(election, TIMEOUT_MS, NULL, &again, &err));
     zkcoord_guard_free(guard);
     zkcoord_election_free(election);
     zkcoord_mutex_options_free(options);
@@ -193,8 +193,8 @@ static void an_election_uses_kazoos_names(void) {
     OK(zkcoord_mutex_options_set_scheme(options, "kazoo", &err));
     OK(zkcoord_election_new_with_options(one, "/leader-kazoo", options, &election, &err));
     OK(zkcoord_acquire_options_set_max_hold(refused, 0, &err));
-    EXPECT(INVALID_ARGUMENT, zkcoord_election_campaign(election, 5000, refused, &guard, &err));
-    OK(zkcoord_election_campaign(election, 5000, NULL, &guard, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_election_campaign(election, TIMEOUT_MS, refused, &guard, &err));
+    OK(zkcoord_election_campaign(election, TIMEOUT_MS, NULL, &guard, &err));
     CHECK(strstr(zkcoord_guard_node(guard), "__lock__") != NULL);
     zkcoord_guard_free(guard);
     zkcoord_election_free(election);

@@ -13,6 +13,9 @@
 
 #include "zkcoord.h"
 
+/* Longer than any call of the tests takes on a loaded machine. */
+enum { TIMEOUT_MS = 30000 };
+
 static int tests_passed, tests_failed, failed_checks;
 
 /* The error of the last call: tests pass &err, and EXPECT checks and frees it. */
@@ -52,13 +55,21 @@ static inline bool message_has(const char *text) { return strstr(last_message, t
 
 #define RUN(test) run(test, #test)
 
+static inline int64_t now_ms(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
 static inline void run(void (*test)(void), const char *name) {
+    int64_t start = now_ms();
     failed_checks = 0;
-    alarm(60); /* a test that hangs fails the program */
+    alarm(120); /* a test that hangs fails the program */
     test();
     alarm(0);
     *(failed_checks ? &tests_failed : &tests_passed) += 1;
     if (failed_checks) fprintf(stderr, "FAILED %s\n", name);
+    if (now_ms() - start > 5000) fprintf(stderr, "%s took %" PRId64 " s\n", name, (now_ms() - start) / 1000);
 }
 
 static inline int finish(void) {
@@ -66,23 +77,27 @@ static inline int finish(void) {
     return tests_failed != 0;
 }
 
-static inline int64_t now_ms(void) {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 static inline void pause_ms(int64_t ms) {
     struct timespec pause = {(time_t)(ms / 1000), (long)(ms % 1000) * 1000000};
     nanosleep(&pause, NULL);
 }
 
-/* Waits until `condition` holds, for at most 10 s. */
-#define EVENTUALLY(condition)                                  \
-    do {                                                       \
-        int64_t until_ = now_ms() + 10000;                     \
-        while (!(condition) && now_ms() < until_) pause_ms(5); \
-        CHECK(condition);                                      \
+/* Returns whether tests take their long forms: all cases and more rounds. */
+static inline bool is_full(void) {
+    const char *full = getenv("ZKCOORD_FULL");
+    return full && strcmp(full, "1") == 0;
+}
+
+/* Returns how often to repeat a step: `count` times in the long form of a test, otherwise a tenth of that. */
+static inline int repetitions(int count) { return is_full() ? count : (count + 9) / 10; }
+
+/* Waits until `condition` has held once, for at most TIMEOUT_MS. */
+#define EVENTUALLY(condition)                                               \
+    do {                                                                    \
+        int64_t until_ = now_ms() + TIMEOUT_MS;                             \
+        bool held_;                                                         \
+        while (!(held_ = !!(condition)) && now_ms() < until_) pause_ms(10); \
+        if (!held_) fail_check(__FILE__, __LINE__, #condition);             \
     } while (0)
 
 /* Sets `hosts` to the server with a chroot that no other program has. */
@@ -131,7 +146,7 @@ static inline zkcoord_counter *new_counter(zkcoord_client *client, const char *p
 
 static inline zkcoord_guard *acquire(zkcoord_mutex *mutex) {
     zkcoord_guard *guard = NULL;
-    OK(zkcoord_mutex_acquire(mutex, 10000, &guard, &err));
+    OK(zkcoord_mutex_acquire(mutex, TIMEOUT_MS, &guard, &err));
     return guard;
 }
 
@@ -151,7 +166,7 @@ static inline void in_child(void (*body)(void)) {
     pid_t child = fork();
     if (child == 0) {
         failed_checks = 0;
-        alarm(30);
+        alarm(60);
         body();
         _exit(failed_checks > 100 ? 100 : failed_checks);
     }

@@ -14,7 +14,7 @@ void __tsan_release(void *address);
 #define RELEASING(lock) ((void)(lock))
 #endif
 
-enum { THREADS = 16, ROUNDS = 125 }; /* 2,000 in all */
+enum { THREADS = 16, ROUNDS = 125 }; /* of each thread, in the long form */
 
 static zkcoord_client *client;
 static zkcoord_mutex *mutex;
@@ -28,7 +28,7 @@ static int failures[THREADS];
 
 static void *lock_and_add(void *own_failures) {
     int *failed = own_failures;
-    for (int i = 0; i < ROUNDS; i++) {
+    for (int i = 0; i < repetitions(ROUNDS); i++) {
         zkcoord_guard *guard = NULL;
         zkcoord_error *error = NULL;
         int64_t value = 0;
@@ -60,10 +60,10 @@ static void sixteen_threads_share_a_client(void) {
         pthread_join(threads[i], NULL);
         CHECK(failures[i] == 0);
     }
-    CHECK(protected_by_mutex == THREADS * ROUNDS);
+    CHECK(protected_by_mutex == THREADS * repetitions(ROUNDS));
     int64_t value = 0;
-    OK(zkcoord_counter_get(counter, 5000, &value, &err));
-    CHECK(value == THREADS * ROUNDS);
+    OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
+    CHECK(value == THREADS * repetitions(ROUNDS));
     zkcoord_counter_free(counter);
     zkcoord_mutex_free(mutex);
     zkcoord_client_free(client);

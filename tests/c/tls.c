@@ -1,5 +1,5 @@
 /* Encrypted connections to a server that requires client certificates. */
-#include "support.h"
+#include "async.h"
 
 static char secure[512], misnamed[512];
 
@@ -13,14 +13,25 @@ static zkcoord_options *accepted_options(void) {
     return options;
 }
 
-/* Returns whether a client fails to connect for this reason. Takes ownership of the options. */
-static bool refused(const char *where, zkcoord_options *options, const char *reason) {
-    zkcoord_client *client = NULL;
-    OK(zkcoord_options_set_connect_timeout(options, 3000, &err));
-    EXPECT(CONNECTION_LOST, zkcoord_client_connect(where, options, &client, &err));
-    if (!message_has(reason)) fprintf(stderr, "%s\n", last_message);
-    zkcoord_options_free(options);
-    return client == NULL && message_has(reason);
+/* An attempt to connect that must fail for a reason. */
+typedef struct {
+    const char *where;
+    zkcoord_options *options;
+    const char *reason;
+    record seen;
+} refusal;
+
+/* Makes the attempts at the same time, because each lasts until its timeout. Takes ownership of their options. */
+static void check_refusals(refusal *attempts, size_t count) {
+    for (refusal *one = attempts; one < attempts + count; one++) {
+        OK(zkcoord_options_set_connect_timeout(one->options, 5000, &err));
+        OK(zkcoord_client_connect_async(one->where, one->options, CALLBACK(on_client, one->seen)));
+        zkcoord_options_free(one->options);
+    }
+    for (refusal *one = attempts; one < attempts + count; one++) {
+        COMPLETED(CONNECTION_LOST, one->seen);
+        if (!strstr(one->seen.message, one->reason)) fail_check(__FILE__, __LINE__, one->seen.message);
+    }
 }
 
 static void a_client_with_a_certificate_locks_and_counts(void) {
@@ -32,7 +43,7 @@ static void a_client_with_a_certificate_locks_and_counts(void) {
     zkcoord_mutex *mutex = new_mutex(client, "/lock");
     zkcoord_counter *counter = new_counter(client, "/counter");
     zkcoord_guard *guard = acquire(mutex);
-    OK(zkcoord_counter_add(counter, 3, 5000, &value, &err));
+    OK(zkcoord_counter_add(counter, 3, TIMEOUT_MS, &value, &err));
     CHECK(value == 3 && zkcoord_guard_is_held(guard));
     zkcoord_guard_free(guard);
     zkcoord_counter_free(counter);
@@ -41,18 +52,19 @@ static void a_client_with_a_certificate_locks_and_counts(void) {
 }
 
 static void an_untrusted_connection_is_refused_with_a_reason(void) {
-    zkcoord_options *options = accepted_options();
-    OK(zkcoord_options_set_tls_ca(options, getenv("ZKCOORD_TLS_STRANGER"), &err));
-    CHECK(refused(secure, options, "UnknownIssuer"));
-    CHECK(refused(misnamed, accepted_options(), "not valid for name"));
-    options = zkcoord_options_new();
-    OK(zkcoord_options_set_tls_ca(options, getenv("ZKCOORD_TLS_CA"), &err));
-    CHECK(refused(secure, options, "it refused with"));
-    options = zkcoord_options_new();
-    OK(zkcoord_options_set_tls(options, true, &err));
-    CHECK(refused(secure, options, "UnknownIssuer"));
-    CHECK(refused(secure, zkcoord_options_new(), "check whether its port expects TLS"));
-    CHECK(refused(hosts, accepted_options(), "check whether its port expects TLS"));
+    zkcoord_options *stranger = accepted_options(), *anonymous = zkcoord_options_new(), *system = zkcoord_options_new();
+    OK(zkcoord_options_set_tls_ca(stranger, getenv("ZKCOORD_TLS_STRANGER"), &err));
+    OK(zkcoord_options_set_tls_ca(anonymous, getenv("ZKCOORD_TLS_CA"), &err));
+    OK(zkcoord_options_set_tls(system, true, &err));
+    refusal attempts[] = {
+        {secure, stranger, "UnknownIssuer", {0}},
+        {misnamed, accepted_options(), "not valid for name", {0}},
+        {secure, anonymous, "it refused with", {0}},
+        {secure, system, "UnknownIssuer", {0}},
+        {secure, zkcoord_options_new(), "check whether its port expects TLS", {0}},
+        {hosts, accepted_options(), "check whether its port expects TLS", {0}},
+    };
+    check_refusals(attempts, sizeof attempts / sizeof *attempts);
 }
 
 static void host_names_need_not_be_verified(void) {
@@ -62,7 +74,7 @@ static void host_names_need_not_be_verified(void) {
     OK(zkcoord_client_connect(misnamed, options, &client, &err));
     zkcoord_client_free(client);
     OK(zkcoord_options_set_tls_verify_hostname(options, true, &err));
-    CHECK(refused(misnamed, options, "not valid for name"));
+    check_refusals(&(refusal){misnamed, options, "not valid for name", {0}}, 1);
 }
 
 static void a_password_goes_through_tls(void) {
@@ -78,10 +90,10 @@ static void a_password_goes_through_tls(void) {
     zkcoord_counter *own = new_counter(owner, "/private"), *too = new_counter(same, "/private");
     zkcoord_counter *foreign = new_counter(stranger, "/private");
     int64_t value = 0;
-    OK(zkcoord_counter_increment(own, 5000, &value, &err));
-    OK(zkcoord_counter_increment(too, 5000, &value, &err));
+    OK(zkcoord_counter_increment(own, TIMEOUT_MS, &value, &err));
+    OK(zkcoord_counter_increment(too, TIMEOUT_MS, &value, &err));
     CHECK(value == 2);
-    EXPECT(NOT_AUTHORIZED, zkcoord_counter_increment(foreign, 5000, &value, &err));
+    EXPECT(NOT_AUTHORIZED, zkcoord_counter_increment(foreign, TIMEOUT_MS, &value, &err));
     zkcoord_counter_free(own);
     zkcoord_counter_free(too);
     zkcoord_counter_free(foreign);

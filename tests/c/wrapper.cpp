@@ -32,7 +32,7 @@ static void a_guard_lives_for_its_scope() {
     auto theirs = other.mutex("/scope");
     std::uint64_t token = 0;
     {
-        auto guard = mutex.acquire(5s);
+        auto guard = mutex.acquire(30s);
         token = guard.token();
         CHECK(token > 0 && guard.is_held() && guard.node().rfind("/scope/", 0) == 0);
         guard.check();
@@ -40,7 +40,7 @@ static void a_guard_lives_for_its_scope() {
         auto moved = std::move(guard);
         CHECK(moved.is_held() && moved.token() == token);
     }
-    auto next = theirs.acquire(5s);
+    auto next = theirs.acquire(30s);
     CHECK(next.token() > token);
     next.release();
     next.release(1s);
@@ -111,18 +111,18 @@ static void arguments_are_checked() {
         return Client::connect(hosts, zkcoord::Options().max_ephemeral_bytes(max));
     };
     CHECK(throws(Status::invalid_argument, [&] { (void)limited(0); }));
-    CHECK(throws(Status::quota, [&] { (void)limited(1024).mutex("/" + std::string(1024, 'x')).acquire(10s); }));
+    CHECK(throws(Status::quota, [&] { (void)limited(1024).mutex("/" + std::string(1024, 'x')).acquire(30s); }));
 }
 
 static void options_apply_and_a_state_is_returned() {
     auto options = zkcoord::Options();
-    options.session_timeout(4s).connect_timeout(5s).identity("w\xc3\xb6rker").auth("digest", "a:b").acl("read");
+    options.session_timeout(4s).connect_timeout(30s).identity("w\xc3\xb6rker").auth("digest", "a:b").acl("read");
     auto client = Client::connect(hosts, options);
     CHECK(client.state() == zkcoord::State::connected);
     CHECK(client.session_id() != 0);
     CHECK(client.session_timeout() >= 500ms && client.session_timeout() <= 40s);
     auto mutex = client.mutex("/state");
-    client.close(5s);
+    client.close(30s);
     client.close();
     CHECK(client.state() == zkcoord::State::closed);
     CHECK(throws(Status::closed, [&] { (void)mutex.acquire(); }));
@@ -146,7 +146,7 @@ static void the_standards_locks_work() {
     auto mutex = client.mutex("/lockable"), theirs = other.mutex("/lockable");
     auto second = client.mutex("/lockable-2");
     {
-        std::unique_lock lock{mutex, 5s};
+        std::unique_lock lock{mutex, 30s};
         CHECK(lock.owns_lock() && mutex.locked() != nullptr && mutex.locked()->is_held());
         CHECK(throws(Status::would_deadlock, [&] { mutex.lock(); }));
         CHECK(!mutex.try_lock() && !mutex.try_lock_for(1s));
@@ -161,7 +161,7 @@ static void the_standards_locks_work() {
         std::scoped_lock both{theirs, second};
         CHECK(!mutex.try_lock());
     }
-    CHECK(mutex.try_lock_for(5s));
+    CHECK(mutex.try_lock_for(30s));
     mutex.unlock();
     mutex.unlock();  // has no effect, because nothing is locked
 }
@@ -187,7 +187,7 @@ static void threads_share_a_mutex() {
 static void a_loss_is_reported() {
     auto client = Client::connect(hosts);
     auto mutex = client.mutex("/loss");
-    auto guard = mutex.acquire(5s);
+    auto guard = mutex.acquire(30s);
     std::atomic<int> calls{0};
     auto owned = std::make_shared<int>(0);
     guard.on_lost([&calls, owned] { calls++; });
@@ -212,18 +212,18 @@ static void schemes_determine_the_node_names() {
     const auto named = [](zkcoord::Guard guard, const char *text) {
         return guard.node().find(text) != std::string::npos;
     };
-    CHECK(named(client.mutex("/s-1").acquire(5s), "-lock-"));
-    CHECK(named(client.mutex("/s-2", zkcoord::Scheme::kazoo).acquire(5s), "__lock__"));
-    CHECK(named(client.rw_lock("/s-3").read().acquire(5s), "__READ__"));
-    CHECK(named(client.rw_lock("/s-4", zkcoord::Scheme::kazoo).read().acquire(5s), "__rlock__"));
-    CHECK(named(client.multi_mutex({"/s-5"}, zkcoord::Scheme::kazoo).acquire(5s), "__lock__"));
+    CHECK(named(client.mutex("/s-1").acquire(30s), "-lock-"));
+    CHECK(named(client.mutex("/s-2", zkcoord::Scheme::kazoo).acquire(30s), "__lock__"));
+    CHECK(named(client.rw_lock("/s-3").read().acquire(30s), "__READ__"));
+    CHECK(named(client.rw_lock("/s-4", zkcoord::Scheme::kazoo).read().acquire(30s), "__rlock__"));
+    CHECK(named(client.multi_mutex({"/s-5"}, zkcoord::Scheme::kazoo).acquire(30s), "__lock__"));
 }
 
 static void an_owner_acquires_again_at_once() {
     auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mine = client.reentrant_mutex("/again"), theirs = other.reentrant_mutex("/again", zkcoord::Scheme::kazoo);
     {
-        auto outer = mine.acquire(5s), inner = mine.acquire(0s);
+        auto outer = mine.acquire(30s), inner = mine.acquire(0s);
         CHECK(inner.token() == outer.token() && mine.inspect().contenders.size() == 1);
         outer.release();
         CHECK(inner.is_held() && mine.try_acquire() && !theirs.try_acquire());
@@ -231,13 +231,13 @@ static void an_owner_acquires_again_at_once() {
         CHECK(mine.stats().count() == 2);
     }
     {
-        std::unique_lock outer{theirs, 5s}, inner{theirs};
+        std::unique_lock outer{theirs, 30s}, inner{theirs};
         CHECK(outer && inner && theirs.locked() != nullptr && theirs.try_lock_for(0s));
         theirs.unlock();
         inner.unlock();
         CHECK(theirs.locked() != nullptr && !mine.try_lock());
     }
-    CHECK(theirs.locked() == nullptr && mine.try_lock_for(5s));
+    CHECK(theirs.locked() == nullptr && mine.try_lock_for(30s));
     mine.unlock();
 }
 
@@ -245,15 +245,15 @@ static void readers_share_and_a_writer_does_not() {
     auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mine = client.rw_lock("/rw"), theirs = other.rw_lock("/rw");
     {
-        auto reading = mine.read().acquire(5s), reading_too = theirs.read().acquire(5s);
+        auto reading = mine.read().acquire(30s), reading_too = theirs.read().acquire(30s);
         CHECK(!theirs.write().try_acquire());
         CHECK(throws(Status::would_deadlock, [&] { (void)mine.write().acquire(); }));
         reading_too.release();
         CHECK(throws(Status::timeout, [&] { (void)theirs.write().acquire(200ms); }));
-        reading_too = theirs.read().acquire(5s);
+        reading_too = theirs.read().acquire(30s);
         CHECK(mine.read().inspect().contenders.size() == 2 && mine.read().inspect().contenders[1].is_reader);
     }
-    std::unique_lock writing{mine.write(), 5s};
+    std::unique_lock writing{mine.write(), 30s};
     CHECK(writing.owns_lock() && !theirs.read().try_lock());
     CHECK(mine.write().stats().count() == 1 && theirs.write().stats().timeouts() == 1);
     auto moved = std::move(mine);
@@ -261,7 +261,7 @@ static void readers_share_and_a_writer_does_not() {
     writing.release();
     CHECK(moved.read().try_lock() && !theirs.read().try_lock());
     moved.write().unlock();
-    CHECK(theirs.read().try_lock_for(5s) && !theirs.write().try_lock());
+    CHECK(theirs.read().try_lock_for(30s) && !theirs.write().try_lock());
     moved.read().unlock();
     theirs.read().unlock();
 }
@@ -284,14 +284,14 @@ static void a_mutex_is_handed_over() {
 static void a_mutex_stays_with_its_client() {
     auto client = std::make_optional(Client::connect(hosts)), other = std::make_optional(Client::connect(hosts));
     const auto pass = [](Client &client, std::chrono::milliseconds linger) {
-        auto guard = client.mutex("/linger", zkcoord::MutexOptions().linger(linger)).acquire(10s);
-        guard.release(5s);
+        auto guard = client.mutex("/linger", zkcoord::MutexOptions().linger(linger)).acquire(30s);
+        guard.release(30s);
         return guard.token();
     };
     const auto token = pass(*client, 1h);
     CHECK(pass(*client, 1h) == token && pass(*other, 0s) > token);
     CHECK(pass(*client, 1h) > token && observe("count", "/linger", "") == 1);
-    client->close(5s);
+    client->close(30s);
     CHECK(observe("count", "/linger", "") == 0);
     pass(*other, 1h);
     other.reset();  // without a close
@@ -305,7 +305,7 @@ static void a_multi_mutex_acquires_all_or_none() {
     auto both = client.multi_mutex(paths);
     auto one = other.mutex("/multi-1");
     {
-        auto guard = both.acquire(5s);
+        auto guard = both.acquire(30s);
         CHECK(guard.is_held() && guard.node().rfind("/multi-1/", 0) == 0 && !one.try_acquire());
         const auto tokens = guard.tokens();
         CHECK(tokens.size() == 2 && tokens[0].node == guard.node() && tokens[0].token == guard.token());
@@ -313,7 +313,7 @@ static void a_multi_mutex_acquires_all_or_none() {
         CHECK(!other.multi_mutex({"/multi-1", "/multi-2"}).try_acquire());
         guard.release();
     }
-    auto held = one.acquire(5s);
+    auto held = one.acquire(30s);
     CHECK(!both.try_acquire() && throws(Status::timeout, [&] { (void)both.acquire(100ms); }));
     CHECK(both.stats().count() == 1 && both.stats().timeouts() == 1);
 }
@@ -324,25 +324,25 @@ static void permits_are_counted() {
     auto first = mine.acquire();
     CHECK(!theirs.try_acquire(2) && throws(Status::timeout, [&] { (void)theirs.acquire(2, 200ms); }));
     auto second = theirs.try_acquire();
-    CHECK(second && second->token() > first.token() && !mine.try_acquire(1, 5s));
-    const auto queue = theirs.inspect(5s);
+    CHECK(second && second->token() > first.token() && !mine.try_acquire(1, 30s));
+    const auto queue = theirs.inspect(30s);
     CHECK(queue.contenders.size() == 2 && queue.contenders[1].is_holder && queue.warnings.empty());
     first.release();
     second->release();
-    auto all = mine.acquire(2, 5s);
+    auto all = mine.acquire(2, 30s);
     CHECK(all.is_held() && mine.stats().count() == 2 && theirs.stats().timeouts() == 1);
 }
 
 static void a_guard_writes_while_it_is_held() {
     auto client = Client::connect(hosts);
-    auto guard = client.mutex("/writes").acquire(5s);
+    auto guard = client.mutex("/writes").acquire(30s);
     guard.create("/written", std::string("a\0b", 3));
     guard.set_data("/written", "second", 0);
     CHECK(observe("holds", "/written", "second") == 0);
-    CHECK(throws(Status::invalid_argument, [&] { guard.set_data("/written", "third", 0, 5s); }));
+    CHECK(throws(Status::invalid_argument, [&] { guard.set_data("/written", "third", 0, 30s); }));
     CHECK(throws(Status::invalid_argument, [&] { guard.remove("/written", 0); }));
     CHECK(throws(Status::invalid_argument, [&] { guard.create("/written"); }));
-    guard.remove("/written", {}, 5s);
+    guard.remove("/written", {}, 30s);
     guard.create("/kept", "first");
     lose(guard);
     CHECK(throws(Status::lock_lost, [&] { guard.set_data("/kept", "second"); }));
@@ -353,15 +353,15 @@ static void a_guard_writes_while_it_is_held() {
 
 static void a_revoke_request_reaches_the_holder() {
     auto client = Client::connect(hosts), other = Client::connect(hosts);
-    auto guard = client.mutex("/asked").acquire(5s);
+    auto guard = client.mutex("/asked").acquire(30s);
     auto owned = std::make_shared<int>(0);
     std::atomic<int> calls{0};
     guard.on_revoke([&calls, owned] { calls++; });
     guard.on_revoke([] { throw std::runtime_error("from a callback"); });
     CHECK(!guard.is_revoke_requested());
-    const auto queue = other.mutex("/asked").inspect(5s);
+    const auto queue = other.mutex("/asked").inspect(30s);
     CHECK(queue.contenders.size() == 1 && queue.contenders[0].node == guard.node());
-    CHECK(other.request_revoke(queue.contenders[0].node, 5s));
+    CHECK(other.request_revoke(queue.contenders[0].node, 30s));
     EVENTUALLY(calls == 1 && owned.use_count() == 1);
     CHECK(guard.is_revoke_requested() && guard.is_held());
     guard.release();
@@ -372,7 +372,7 @@ static void a_queue_is_inspected() {
     auto client = Client::connect(hosts, zkcoord::Options().identity("w\xc3\xb6rker"));
     auto mutex = client.mutex("/queue");
     CHECK(mutex.inspect().contenders.empty());
-    auto guard = mutex.acquire(5s);
+    auto guard = mutex.acquire(30s);
     CHECK(observe("create", "/queue/0123456789ab4def0123456789abcdef__lock__0000000007", "them") == 0);
     const auto queue = mutex.inspect();
     CHECK(queue.contenders.size() == 2 && queue.warnings.size() == 1);
@@ -386,13 +386,13 @@ static void a_queue_is_inspected() {
 
 static void all_objects_below_a_path_are_listed() {
     auto client = Client::connect(hosts, zkcoord::Options().identity("me"));
-    auto guard = client.mutex("/all/report").acquire(5s);
+    auto guard = client.mutex("/all/report").acquire(30s);
     client.counter("/all/deep/runs").add(42);
-    const auto all = client.inspect_all("/all", zkcoord::Depth::all, 5s);
+    const auto all = client.inspect_all("/all", zkcoord::Depth::all, 30s);
     CHECK(all.size() == 2 && all[0].kind == "counter" && all[0].detail == "42" && !all[0].holder && !all[0].since);
     CHECK(all[1].path == "/all/report" && all[1].kind == "mutex" && all[1].holder == "me" && all[1].since);
     CHECK(client.inspect_all("/all")[0].kind == "directory");
-    CHECK(client.inspect_all_async("/all", zkcoord::Depth::all, 5s, zkcoord::use_future).get().size() == 2);
+    CHECK(client.inspect_all_async("/all", zkcoord::Depth::all, 30s, zkcoord::use_future).get().size() == 2);
 }
 
 static void waits_are_counted_in_the_statistics() {
@@ -401,11 +401,11 @@ static void waits_are_counted_in_the_statistics() {
     CHECK(mutex.stats().count() == 0 && mutex.stats().mean() == 0s);
     for (int i = 0; i < 3; i++) {
         CHECK(i > 1 || !mutex.stats().success_probability({}));
-        mutex.acquire(5s).release();
+        mutex.acquire(30s).release();
     }
     const auto stats = mutex.stats();
     CHECK(stats.count() == 3 && stats.timeouts() == 0);
-    CHECK(stats.mean() > 0s && stats.mean() < 5s && stats.stddev() > 0s && stats.p50() <= stats.p99());
+    CHECK(stats.mean() > 0s && stats.mean() < 30s && stats.stddev() > 0s && stats.p50() <= stats.p99());
     CHECK(stats.success_probability({}) == 1.0 && stats.success_probability(1min) > 0.99);
     CHECK(stats.success_probability(0s) < stats.success_probability(1min));
 }
@@ -415,7 +415,7 @@ static void a_release_does_not_call_on_lost() {
     auto owned = std::make_shared<int>(0);
     std::atomic<int> calls{0};
     {
-        auto guard = client.mutex("/quiet").acquire(5s);
+        auto guard = client.mutex("/quiet").acquire(30s);
         guard.on_lost([&calls, owned] { calls++; });
 #if defined(__cpp_lib_jthread)
         CHECK(guard.lost().stop_possible());
@@ -428,7 +428,7 @@ static void a_release_does_not_call_on_lost() {
 static void calls_in_a_child_are_refused() {
     auto client = Client::connect(hosts);
     auto mutex = client.mutex("/forked");
-    auto guard = mutex.acquire(5s);
+    auto guard = mutex.acquire(30s);
     const auto child = fork();
     if (child == 0) {
         alarm(30);

@@ -31,7 +31,7 @@ static void a_callback_gets_the_outcome() {
     std::promise<Guard> promise;
     auto owned = std::make_unique<int>(7);  // a callback need not be copyable
     const auto caller = std::this_thread::get_id();
-    auto op = mutex.acquire_async(5s, [&promise, owned = std::move(owned), caller](Outcome<Guard> outcome) {
+    auto op = mutex.acquire_async(30s, [&promise, owned = std::move(owned), caller](Outcome<Guard> outcome) {
         CHECK(outcome && *owned == 7 && std::this_thread::get_id() != caller);
         promise.set_value(outcome.get());
     });
@@ -56,14 +56,14 @@ static void a_callback_gets_the_outcome() {
 static void a_cancelled_call_leaves_no_node() {
     auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mutex = client.mutex("/cancelled"), theirs = other.mutex("/cancelled");
-    auto guard = mutex.acquire(5s);
+    auto guard = mutex.acquire(30s);
     std::atomic<int> cancelled{0};
     auto op = theirs.acquire_async({}, [&](Outcome<Guard> outcome) {
         cancelled += !outcome && outcome.error().code() == std::errc::operation_canceled;
     });
     CHECK(throws(Status::timeout, [&] { op.wait(10ms); }));
     op.cancel();
-    op.wait(10s);
+    op.wait(30s);
     CHECK(cancelled == 1);
     EVENTUALLY(mutex.inspect().contenders.size() == 1);
 }
@@ -72,8 +72,8 @@ static void options_bound_the_queue_and_the_hold() {
     auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mutex = client.mutex("/bounded"), theirs = other.mutex("/bounded");
     std::atomic<std::int64_t> position{0};
-    auto hanging = mutex.acquire(5s, AcquireOptions().max_hold(1h));
-    auto next = theirs.acquire_async(5s, AcquireOptions().on_queued([&](auto now) { position = now; }), use_future);
+    auto hanging = mutex.acquire(30s, AcquireOptions().max_hold(1h));
+    auto next = theirs.acquire_async(30s, AcquireOptions().on_queued([&](auto now) { position = now; }), use_future);
     EVENTUALLY(position == 1);
     CHECK(throws(Status::timeout, [&] { (void)mutex.acquire({}, AcquireOptions().max_waiters(0)); }));
     hanging.max_hold(1ms);
@@ -128,23 +128,23 @@ static void every_waiting_call_has_an_asynchronous_one() {
     auto client = Client::connect_async(hosts, {}, use_future).get();
     auto reentrant = client.reentrant_mutex("/reentrant", zkcoord::MutexOptions().owner(7));
     {
-        auto outer = reentrant.acquire_async(5s, use_future).get();
+        auto outer = reentrant.acquire_async(30s, use_future).get();
         CHECK(reentrant.try_acquire_async(use_future).get()->token() == outer.token());
-        CHECK(reentrant.inspect_async(5s, use_future).get().contenders.size() == 1);
-        CHECK(client.request_revoke_async(outer.node(), 5s, use_future).get());
-        outer.create_async("/written", "first", 5s, use_future).get();
-        outer.set_data_async("/written", "second", 0, 5s, use_future).get();
+        CHECK(reentrant.inspect_async(30s, use_future).get().contenders.size() == 1);
+        CHECK(client.request_revoke_async(outer.node(), 30s, use_future).get());
+        outer.create_async("/written", "first", 30s, use_future).get();
+        outer.set_data_async("/written", "second", 0, 30s, use_future).get();
         CHECK(observe("holds", "/written", "second") == 0);
         CHECK(fails(Status::invalid_argument, outer.remove_async("/written", 0, {}, use_future)));
         outer.remove_async("/written", {}, {}, use_future).get();
-        outer.release_async(5s, use_future).get();
+        outer.release_async(30s, use_future).get();
     }
     auto both = client.multi_mutex({"/one", "/two"});
-    CHECK(both.acquire_async(5s, use_future).get().tokens().size() == 2);
+    CHECK(both.acquire_async(30s, use_future).get().tokens().size() == 2);
     EVENTUALLY(both.try_acquire_async(use_future).get());
     auto semaphore = client.semaphore("/permits", 2);
     {
-        auto permit = semaphore.acquire_async(2, 5s, use_future).get();
+        auto permit = semaphore.acquire_async(2, 30s, use_future).get();
         CHECK(!semaphore.try_acquire_async(1, use_future).get());
     }
     auto counter = client.counter("/counter");
@@ -217,14 +217,14 @@ static void states_values_and_the_log_are_reported() {
 static void tasks_of_one_thread_exclude_each_other() {
     auto client = Client::connect(hosts);
     auto lock = client.rw_lock("/tasks");
-    auto guard = lock.write().acquire_async(5s, use_future).get();
+    auto guard = lock.write().acquire_async(30s, use_future).get();
     CHECK(fails(Status::timeout, lock.write().acquire_async(200ms, use_future)));
     guard.release();
     const auto owned_by = [&](std::int64_t task) {
         return client.rw_lock("/tasks", zkcoord::MutexOptions().owner(task));
     };
     auto one = owned_by(1), same = owned_by(1), two = owned_by(2);
-    auto outer = one.write().acquire(5s), inner = same.write().acquire_async(5s, use_future).get();
+    auto outer = one.write().acquire(30s), inner = same.write().acquire_async(30s, use_future).get();
     CHECK(outer.token() == inner.token() && !two.write().try_acquire() && !lock.write().try_acquire());
 }
 
@@ -264,12 +264,12 @@ static void a_shared_lock_shares() {
     auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mine = client.rw_lock("/shared"), theirs = other.rw_lock("/shared");
     {
-        std::shared_lock reading{mine}, reading_too{theirs, 5s};
+        std::shared_lock reading{mine}, reading_too{theirs, 30s};
         CHECK(reading_too.owns_lock() && !theirs.try_lock());
         std::unique_lock writing{theirs, std::defer_lock};
         CHECK(throws(Status::would_deadlock, [&] { writing.lock(); }));
     }
-    std::unique_lock writing{mine, 5s};
+    std::unique_lock writing{mine, 30s};
     CHECK(writing.owns_lock() && !theirs.try_lock_shared() && !theirs.try_lock_shared_for(50ms));
     CHECK(!theirs.try_lock_until(std::chrono::steady_clock::now() + 50ms));
     CHECK(!theirs.try_lock_shared_until(std::chrono::steady_clock::now() + 50ms));
@@ -296,7 +296,7 @@ static void a_scoped_lock_acquires_several_in_any_order() {
     for (auto &thread : threads) thread.join();
     CHECK(done == 12);
     auto both = client.multi_mutex({"/scoped-1", "/scoped-2"});
-    std::unique_lock lock{both, 5s};
+    std::unique_lock lock{both, 30s};
     CHECK(lock.owns_lock() && both.locked()->tokens().size() == 2 && !both.try_lock() && !first.try_lock());
 }
 
@@ -305,14 +305,14 @@ static void a_scoped_lock_acquires_several_in_any_order() {
 static void a_thread_owns_what_it_acquires_with_a_stop_token() {
     auto mutex = Client::connect(hosts).reentrant_mutex("/stop-owner");
     const std::stop_source source;
-    auto outer = mutex.acquire(source.get_token(), 5s), inner = mutex.acquire(5s);
-    CHECK(mutex.acquire(source.get_token(), 5s).token() == outer.token() && inner.token() == outer.token());
+    auto outer = mutex.acquire(source.get_token(), 30s), inner = mutex.acquire(30s);
+    CHECK(mutex.acquire(source.get_token(), 30s).token() == outer.token() && inner.token() == outer.token());
 }
 
 static void a_stop_request_ends_a_wait() {
     auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mutex = client.mutex("/stop"), theirs = other.mutex("/stop");
-    auto guard = mutex.acquire(5s);
+    auto guard = mutex.acquire(30s);
     std::stop_source source;
     std::thread stopper([&] {
         EVENTUALLY(mutex.inspect().contenders.size() == 2);
@@ -325,9 +325,9 @@ static void a_stop_request_ends_a_wait() {
     std::stop_source unused;
     const auto token = unused.get_token();
     CHECK(throws(Status::timeout, [&] { (void)theirs.acquire(token, 50ms); }));
-    CHECK(mutex.inspect().contenders.size() == 1);
+    EVENTUALLY(mutex.inspect().contenders.size() == 1);
     guard.release();
-    auto granted = theirs.acquire(token, 5s);
+    auto granted = theirs.acquire(token, 30s);
     CHECK(granted.is_held());
     granted.release();
     CHECK(theirs.acquire(granted.lost()).is_held());

@@ -19,10 +19,10 @@ static void counters_count() {
     auto client = Client::connect(hosts);
     auto counter = client.counter("/count");
     CHECK(counter.get() == 0);
-    CHECK(counter.add() == 1 && counter.add(5) == 6 && counter.add(-2, 5s) == 4);
-    CHECK(counter.increment() == 5 && counter.decrement(5s) == 4 && counter.get(5s) == 4);
+    CHECK(counter.add() == 1 && counter.add(5) == 6 && counter.add(-2, 30s) == 4);
+    CHECK(counter.increment() == 5 && counter.decrement(30s) == 4 && counter.get(30s) == 4);
     counter.set(10);
-    CHECK(counter.get_and_set(11, 5s) == 10);
+    CHECK(counter.get_and_set(11, 30s) == 10);
     CHECK(!counter.compare_and_set(10, 12) && counter.compare_and_set(11, 12));
     counter.set(INT64_MAX, 1h);
     CHECK(throws(Status::overflow, [&] { counter.increment(); }));
@@ -46,9 +46,9 @@ static void counters_have_options() {
 static void counters_are_read_in_several_ways() {
     auto client = Client::connect(hosts);
     auto counter = client.counter("/read");
-    CHECK(counter.versioned().value == 0 && counter.versioned(5s).version == -1);
+    CHECK(counter.versioned().value == 0 && counter.versioned(30s).version == -1);
     counter.set(5);
-    CHECK(counter.get_stale() == 5 && counter.get_stale(5s) == 5);
+    CHECK(counter.get_stale() == 5 && counter.get_stale(30s) == 5);
     CHECK(counter.versioned().value == 5 && counter.versioned().version == 0);
     CHECK(counter.stats().count() == 1 && counter.stats().mean() > 0s);
 }
@@ -60,7 +60,7 @@ static void reserved_numbers_are_unique() {
     CHECK(numbers.first() == 1 && numbers.last() == 3 && numbers.size() == 3);
     CHECK((std::vector<std::int64_t>(numbers.begin(), numbers.end()) == std::vector<std::int64_t>{1, 2, 3}));
     std::int64_t sum = 0;
-    for (auto number : counter.reserve(2, 5s)) sum += number;
+    for (auto number : counter.reserve(2, 30s)) sum += number;
     CHECK(sum == 4 + 5);
     CHECK(throws(Status::invalid_argument, [&] { (void)counter.reserve(0); }));
     counter.set(INT64_MAX - 2);
@@ -93,8 +93,8 @@ static void counters_are_removed_and_repaired() {
     auto counter = client.counter("/removed");
     CHECK(observe("create", "/removed", "abc") == 0);
     CHECK(throws(Status::bad_data, [&] { counter.remove(); }));
-    CHECK(counter.repair(7) && !counter.repair(8, 5s) && counter.get() == 7);
-    counter.remove(5s);
+    CHECK(counter.repair(7) && !counter.repair(8, 30s) && counter.get() == 7);
+    counter.remove(30s);
     CHECK(observe("holds", "/removed", "") != 0 && counter.get() == 0 && counter.add(2) == 2);
 }
 
@@ -118,8 +118,8 @@ static void flushed_adds_are_in_every_sum() {
         mine.add();
         mine.add(6);
         CHECK(mine.sum() == 0);
-        mine.flush(5s);
-        CHECK(theirs.sum(5s) == 7 && theirs.sum_then_reset(5s) == 7 && mine.sum_then_reset() == 0);
+        mine.flush(30s);
+        CHECK(theirs.sum(30s) == 7 && theirs.sum_then_reset(30s) == 7 && mine.sum_then_reset() == 0);
         mine.add(4);
     }
     EVENTUALLY(theirs.sum() == 4);
@@ -130,7 +130,7 @@ static void flushed_adds_are_in_every_sum() {
 static void events_of_the_window_are_counted() {
     auto client = Client::connect(hosts);
     auto counter = client.window_counter("/window");
-    CHECK(counter.count() == 0 && counter.add() == 1 && counter.add(4, 5s) == 5 && counter.count(5s) == 5);
+    CHECK(counter.count() == 0 && counter.add() == 1 && counter.add(4, 30s) == 5 && counter.count(30s) == 5);
     CHECK(client.window_counter("/window", 60s, 60).count() == 5);
     CHECK(throws(Status::invalid_argument, [&] { (void)client.window_counter("/window", 30s).count(); }));
     CHECK(throws(Status::invalid_argument, [&] { (void)client.window_counter("/window", 0s); }));

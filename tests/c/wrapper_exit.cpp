@@ -19,41 +19,39 @@ static struct Application {
     std::optional<zkcoord::Subscription> states;
 
     void start() {
-        client = Client::connect(hosts, zkcoord::Options().session_timeout(30s));
+        client = Client::connect(hosts, zkcoord::Options().session_timeout(60s));
         states = client->on_state([this](zkcoord::State) { must(client.has_value()); });
-        guard = client->mutex("/lock").acquire(10s);
+        guard = client->mutex("/lock").acquire(30s);
     }
 
     ~Application() {
         if (!guard) return;
         must(guard->is_held());
-        must(client->counter("/ends").add_async(1, 10s, zkcoord::use_future).get() > 0);
-        guard->release(10s);
-        guard = client->mutex("/lock").acquire(10s);
+        must(client->counter("/ends").add_async(1, 30s, zkcoord::use_future).get() > 0);
+        guard->release(30s);
+        guard = client->mutex("/lock").acquire(30s);
     }
 } application;
 
 static int run_application() {
     application.start();
-    static auto other = Client::connect(hosts, zkcoord::Options().session_timeout(30s));
-    static auto guard = other.mutex("/other").acquire(10s);
+    static auto other = Client::connect(hosts, zkcoord::Options().session_timeout(60s));
+    static auto guard = other.mutex("/other").acquire(30s);
     return guard.is_held() ? 0 : 1;
 }
 
 static std::string program;
 
 static void static_objects_leave_no_locks() {
-    const char *count = std::getenv("ZKCOORD_EXITS");
     auto client = Client::connect(hosts);
     auto mutex = client.mutex("/lock"), other = client.mutex("/other");
-    const int processes = count ? std::atoi(count) : 3;
-    for (int i = 1; i <= processes; i++) {
-        alarm(60);
+    for (int i = 1; i <= repetitions(10); i++) {
+        alarm(120);
         CHECK(std::system((program + " run '" + hosts + "'").c_str()) == 0);
-        CHECK(mutex.acquire(10s).is_held() && other.acquire(10s).is_held());  // the session timeout is 30 s
+        CHECK(mutex.acquire(30s).is_held() && other.acquire(30s).is_held());  // the session timeout is 60 s
         CHECK(client.counter("/ends").get() == i);
     }
-    zkcoord::shutdown(10s);
+    zkcoord::shutdown(30s);
     CHECK(client.state() == zkcoord::State::closed);
 }
 

@@ -2,6 +2,7 @@
 #include "wrapper.hpp"
 
 #include <atomic>
+#include <fstream>
 #include <future>
 #include <memory>
 #include <stdexcept>
@@ -65,9 +66,9 @@ static void missing_keys_are_not_loaded_again() {
         loads++;
         return std::optional<int>();
     };
-    for (int i = 0; i < 3; i++) CHECK(!mine.load(key, nothing) && !theirs.load(key, nothing, 5s));
+    for (int i = 0; i < 3; i++) CHECK(!mine.load(key, nothing) && !theirs.load(key, nothing, 30s));
     CHECK(loads == 2);
-    theirs.forget(key, 5s);
+    theirs.forget(key, 30s);
     CHECK(mine.load(key, [] { return std::optional(7); }) == 7);
     CHECK(!mine.load(key, nothing) && loads == 3);
 }
@@ -95,22 +96,28 @@ static void a_value_is_returned_although_it_cannot_be_reported() {
     CHECK(misses.load("key", closing) == 7);
 }
 
+// Returns whether a thread of this process waits.
+static bool is_asleep(pid_t thread) {
+    std::string stat;
+    std::getline(std::ifstream("/proc/self/task/" + std::to_string(thread) + "/stat"), stat);
+    return stat.find(") S ") != std::string::npos;
+}
+
 static void waiting_callers_share_a_found_value() {
     auto client = Client::connect(hosts);
     auto misses = client.miss_guard("/shared", MissGuardOptions().share(true).load_timeout(1min));
-    const auto is_shared = [&] {
-        std::atomic<int> loads{0};
-        std::vector<std::thread> threads;
-        for (int i = 0; i < 8; i++) {
-            threads.emplace_back([&] {
-                const auto load = [&] { return loads++, std::optional(std::string("the value")); };
-                CHECK(misses.load("key", load, 20s) == "the value");
-            });
-        }
-        for (auto &thread : threads) thread.join();
-        return loads < 8;
-    };
-    EVENTUALLY(is_shared());
+    std::atomic<pid_t> thread{0};
+    std::future<std::optional<std::string>> waiter;
+    const auto first = misses.load("key", [&] {
+        waiter = std::async(std::launch::async, [&] {
+            thread = gettid();
+            return misses.load("key", [] { return std::optional(std::string("another value")); });
+        });
+        EVENTUALLY(is_asleep(thread));
+        (void)client.counter("/later").get();  // the client begins its calls in order
+        return std::optional(std::string("the value"));
+    });
+    CHECK(first == "the value" && waiter.get() == first);
     /* A value that cannot be copied is not shared. */
     const auto unique = [] { return std::optional(std::make_unique<int>(7)); };
     CHECK(**misses.load("key", unique) == 7);
@@ -135,12 +142,12 @@ static void one_caller_loads_at_a_time() {
         auto turn = mine.begin("");
         CHECK(turn && turn->is_held());
         CHECK(throws(Status::timeout, [&] { (void)theirs.begin("", 200ms); }));
-        turn->missed(5s);
+        turn->missed(30s);
         CHECK(!turn->is_held() && throws(Status::invalid_argument, [&] { turn->found(); }));
     }
     theirs.begin("")->found();
-    CHECK(mine.begin("", 5s).has_value());
-    CHECK(theirs.begin("", 5s).has_value());
+    CHECK(mine.begin("", 30s).has_value());
+    CHECK(theirs.begin("", 30s).has_value());
 }
 
 static void the_future_of_a_job_is_part_of_the_job() {
@@ -196,7 +203,7 @@ static void a_job_runs_once_unless_it_throws() {
     auto mine = client.once("/job", OnceOptions().every(24h)), theirs = other.once("/job", OnceOptions().every(24h));
     CHECK(throws(Status::timeout, [&] { mine.run([](Guard &) { throw zkcoord::Error(Status::timeout, "failed"); }); }));
     {
-        auto turn = theirs.begin_async(5s, use_future).get();
+        auto turn = theirs.begin_async(30s, use_future).get();
         CHECK(turn && turn.guard().is_held() && turn.why().empty() && turn.by().empty());
         auto running = mine.begin();
         CHECK(!running && running.why() == "running" && running.by() == "other" &&
@@ -204,7 +211,7 @@ static void a_job_runs_once_unless_it_throws() {
         CHECK(!mine.run([](Guard &) { CHECK(!"called"); }));
     }
     bool called = false;
-    CHECK(mine.run([&](Guard &guard) { called = guard.is_held(); }, 5s) && called);
+    CHECK(mine.run([&](Guard &guard) { called = guard.is_held(); }, 30s) && called);
     CHECK(theirs.begin().why() == "done");
     theirs.forget();
     auto again = theirs.begin();
@@ -216,7 +223,7 @@ static void a_job_runs_once_unless_it_throws() {
 #if defined(__cpp_lib_jthread)
     std::stop_source stop;
     {
-        auto turn = mine.begin(stop.get_token(), 5s);
+        auto turn = mine.begin(stop.get_token(), 30s);
         CHECK(turn && theirs.begin(stop.get_token()).why() == "running");
     }
     stop.request_stop();
@@ -234,19 +241,19 @@ static void one_candidate_leads() {
         const auto now = leader.get();
         other_leads = now && now->identity == "other";
     });
-    auto guard = mine.campaign(5s);
+    auto guard = mine.campaign(30s);
     CHECK(guard.node().find("__lock__") != std::string::npos && mine.is_leader() && leaders.next()->is_holder);
-    auto next = theirs.campaign_async(5s, {}, use_future);
+    auto next = theirs.campaign_async(30s, {}, use_future);
     CHECK(mine.resign() && !guard.is_held() && !mine.is_leader());
     auto leading = next.get();
     CHECK(leading.token() > guard.token() && theirs.is_leader() && mine.leader()->identity == "other");
     EVENTUALLY(other_leads);
-    CHECK(leaders.next_async(5s, use_future).get()->identity == "other");
+    CHECK(leaders.next_async(30s, use_future).get()->identity == "other");
     CHECK(throws(Status::timeout, [&] { leaders.next(50ms); }));
-    CHECK(mine.leader_async(5s, use_future).get()->is_holder);
+    CHECK(mine.leader_async(30s, use_future).get()->is_holder);
 #if defined(__cpp_lib_jthread)
     leading.release();
-    CHECK(mine.campaign(std::stop_token(), 5s).is_held());
+    CHECK(mine.campaign(std::stop_token(), 30s).is_held());
     std::stop_source stop;
     stop.request_stop();
     CHECK(throws(Status::cancelled, [&] { leaders.next(stop.get_token()); }));

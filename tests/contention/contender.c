@@ -25,7 +25,6 @@ static bool input_has_ended(void) {
 
 int main(int argc, char **argv) {
     const struct timespec work = {.tv_nsec = 5 * 1000 * 1000};
-    zkcoord_options *options = zkcoord_options_new();
     zkcoord_client *client = NULL;
     zkcoord_mutex *mutex = NULL;
     zkcoord_guard *guard = NULL;
@@ -33,8 +32,7 @@ int main(int argc, char **argv) {
     int outcome = 1, log = -1;
 
     if (argc != 3 || (log = open(argv[2], O_WRONLY | O_APPEND)) < 0) goto done;
-    if (zkcoord_options_set_session_timeout(options, 2000, &error)) goto done;
-    if (zkcoord_client_connect(argv[1], options, &client, &error)) goto done;
+    if (zkcoord_client_connect(argv[1], NULL, &client, &error)) goto done;
     if (zkcoord_mutex_new(client, "/contention", &mutex, &error)) goto done;
     puts("ready");
     fflush(stdout);
@@ -56,6 +54,5 @@ done:
     zkcoord_guard_free(guard);
     zkcoord_mutex_free(mutex);
     zkcoord_client_free(client);
-    zkcoord_options_free(options);
     return outcome;
 }

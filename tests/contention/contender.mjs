@@ -8,7 +8,7 @@ const [hosts, log] = process.argv.slice(2)
 let inputHasEnded = false
 process.stdin.on('end', () => (inputHasEnded = true)).resume()
 
-const client = await connect(hosts, { sessionTimeout: 2_000 })
+const client = await connect(hosts)
 const mutex = client.mutex('/contention')
 console.log('ready')
 while (!inputHasEnded) {

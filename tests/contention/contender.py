@@ -17,7 +17,7 @@ def main() -> None:
         input_ended.set()
 
     threading.Thread(target=read_until_end, daemon=True).start()
-    with open(log, "ab", buffering=0) as file, zkcoord.connect(hosts, session_timeout=2) as client:
+    with open(log, "ab", buffering=0) as file, zkcoord.connect(hosts) as client:
         mutex = client.mutex("/contention")
         print("ready", flush=True)
         while not input_ended.is_set():

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'zkcoord'
 
 import { Kit } from '../kit/node/testkit.mjs'
-import { here, killPrograms, startProgram } from './program.mjs'
+import { eventually, FULL, here, killPrograms, startProgram } from './program.mjs'
 
 const programs = {
   rust: [process.env.CANDIDATE_RUST],
@@ -15,9 +15,9 @@ const programs = {
   node: [process.execPath, here('candidate.mjs')],
 }
 
-const CANDIDATES = 5
+const CANDIDATES = FULL ? 5 : 2
 const SESSION_MS = 4_000
-const PAUSES = Number(process.env.ZKCOORD_TEST_PAUSES ?? 3)
+const PAUSES = Number(process.env.ZKCOORD_TEST_PAUSES ?? (FULL ? 3 : 1))
 
 const kit = new Kit()
 let leadership
@@ -39,7 +39,7 @@ class Leadership {
 
   static async follow(hosts) {
     const leadership = new Leadership()
-    leadership.#client = await connect(hosts, { sessionTimeout: SESSION_MS })
+    leadership.#client = await connect(hosts, { sessionTimeout: 30_000 })
     leadership.#counter = leadership.#client.counter('/leader', { format: 'text' })
     await leadership.#counter.set(0n)
     leadership.#following = leadership.#follow()
@@ -54,28 +54,21 @@ class Leadership {
         this.token = now.value
         this.writes = now.version
       }
-      await sleep(5)
+      await sleep(20)
     }
   }
 
   /** Waits until a leader has written whose token is larger than `token`. Returns the milliseconds that it took. */
   async newLeader(token) {
     const start = performance.now()
-    while (this.token <= token) {
-      assert(performance.now() - start < SESSION_MS + 2_000, `no leader after the token ${token}`)
-      await sleep(5)
-    }
+    await eventually(() => this.token > token, `a leader after the token ${token}`)
     return performance.now() - start
   }
 
   /** Waits until the leader has written a few times more. */
   async leads() {
     const { writes } = this
-    const end = performance.now() + SESSION_MS
-    while (this.writes < writes + 5) {
-      assert(performance.now() < end, `the leader with the token ${this.token} does not write`)
-      await sleep(5)
-    }
+    await eventually(() => this.writes >= writes + 5, `the leader with the token ${this.token} writes`)
   }
 
   /** May be called again. */

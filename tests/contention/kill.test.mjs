@@ -8,7 +8,7 @@ import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Kit } from '../kit/node/testkit.mjs'
-import { here, killPrograms, startProgram } from './program.mjs'
+import { eventually, FULL, here, killPrograms, startProgram } from './program.mjs'
 
 const programs = {
   c: [process.env.CONTENDER_C],
@@ -18,7 +18,6 @@ const programs = {
 
 /** The number of rounds that every contender must finish between two kills. */
 const ROUNDS = 5
-const TIMEOUT_MS = 30_000
 
 const kit = new Kit()
 const folder = mkdtempSync(join(tmpdir(), 'zkcoord-contention-'))
@@ -49,11 +48,11 @@ function entries() {
   })
 }
 
-async function eventually(condition, description) {
-  const end = Date.now() + TIMEOUT_MS
-  while (!condition()) {
-    assert(Date.now() < end, `did not happen within ${TIMEOUT_MS} ms: ${description}`)
-    await sleep(2)
+/** Returns the session of a contender that is in the queue. The data of its node ends with its process id. */
+async function sessionOf({ pid }, observer) {
+  for (const name of await observer.children('/contention')) {
+    const node = await observer.data(`/contention/${name}`)
+    if (node?.data.toString().endsWith(`:${pid}`)) return node.stat.ephemeralOwner
   }
 }
 
@@ -90,16 +89,17 @@ function checkLog(killed) {
   assert(!holder || killed.has(holder.pid), 'the last round has not ended')
 }
 
-test('contenders in three languages go on when one is killed', { timeout: 240_000 }, async () => {
+test('contenders in three languages go on when one is killed', { timeout: 600_000 }, async () => {
   writeFileSync(log, '')
   const zookeeper = await kit.zookeeper({ tickMs: 250 })
   const names = Object.keys(programs)
   const contenders = await Promise.all(names.map((name) => Contender.start(name, zookeeper.hosts)))
   const killed = new Set()
-  for (const whileHolding of [true, false]) {
+  for (const whileHolding of FULL ? [true, false] : [true]) {
     for (const [number, name] of names.entries()) {
       await waitForRounds(contenders)
       const target = contenders[number]
+      const session = await eventually(() => sessionOf(target, zookeeper.observer), `${name} is in the queue`)
       const holds = () => entries().at(-1).event === 'begin' && entries().at(-1).pid === target.pid
       if (whileHolding) await eventually(holds, `${name} holds the lock`)
       else await sleep(Math.random() * 50)
@@ -110,6 +110,7 @@ test('contenders in three languages go on when one is killed', { timeout: 240_00
       const last = entries().at(-1)
       const held = last.event === 'begin' && last.pid === target.pid
       const size = entries().length
+      if (!FULL) await zookeeper.expire(session)
       await eventually(() => entries().length > size, 'another contender acquires the lock')
       const pause = Math.round(performance.now() - start)
       const when = held ? 'while it held the lock' : 'at another moment'

@@ -1,13 +1,28 @@
-// Starts the programs of the tests in this folder.
+// Starts the programs of the tests in this folder, and waits for what they do.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 
 /** Returns the path of a file in this folder. */
 export const here = (name) => fileURLToPath(new URL(name, import.meta.url))
+
+/** Whether the tests take their long forms. */
+export const FULL = process.env.ZKCOORD_FULL === '1'
+
+/** Polls until `condition` gives a result, and returns it. The limit has room for a loaded machine. */
+export async function eventually(condition, description) {
+  const end = Date.now() + 60_000
+  for (;;) {
+    const result = await condition()
+    if (result) return result
+    assert(Date.now() < end, `did not happen within a minute: ${description}`)
+    await sleep(10)
+  }
+}
 
 const children = []
 
