@@ -2,7 +2,7 @@
 
 1. Relative links of all Markdown files lead to a file, and to a heading where they name one.
 2. Paths in some documents exist: those in inline code, and those at the beginning of the lines of a folder tree. A path
-   may be shortened from the left: `session/link.rs` is core/src/session/link.rs.
+   may be shortened from the left: `session/link/mod.rs` is core/src/session/link/mod.rs.
 3. Tests that docs/guarantees.md and docs/performance.md name exist.
 4. README.zh-CN.md has the code and the links of README.md.
 5. The READMEs of the packages have no relative links: crates.io, PyPI and npm show them without the repository.

@@ -202,9 +202,6 @@ impl ClientBuilder {
             tls: credentials.map(Arc::new),
             acl: self.acl,
             max_ephemeral_bytes: self.max_ephemeral_bytes,
-            multi_read_refused: Default::default(),
-            failed_listings: Default::default(),
-            creates: Default::default(),
         };
         options.check()?;
         Ok(options)

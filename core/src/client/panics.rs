@@ -40,7 +40,7 @@ fn a_link_whose_task_panics_is_replaced_and_keeps_its_locks() {
     let session = context(&client).supervisor().session_now().unwrap();
     let link = session.linked_now().unwrap();
     let runtime = context(&client).runtime().clone();
-    let panicking = link.clone();
+    let panicking = Arc::clone(&**link);
     runtime.spawn(async move { panicking.spawn(Box::pin(async { panic!("of a test") })) }).unwrap();
     assert!(eventually(TIMEOUT, || link.has_ended()));
     assert_eq!(client.counter("/count").add(1).timeout(TIMEOUT).wait().unwrap(), 1);

@@ -32,7 +32,7 @@ use super::expired::{Expiring, ExpiringNodes};
 use crate::context::{Context, PerClient};
 use crate::error::Result;
 use crate::path::ZnodePath;
-use crate::session::{Entry, Fault, Link, Refusal, Supervisor, Write};
+use crate::session::{Connection, Entry, Fault, Link, Refusal, Supervisor, Write};
 use crate::util::join::join_all;
 use crate::util::time::Instant;
 
@@ -198,7 +198,7 @@ impl Records {
     }
 
     /// Deletes records, and forgets those that are gone or cannot be deleted.
-    async fn delete(&self, link: &Link, paths: &[Arc<str>]) {
+    async fn delete(&self, link: &Connection, paths: &[Arc<str>]) {
         for paths in paths.chunks(MAX_DELETES) {
             let outcomes = join_all(paths.iter().map(|path| link.delete_grouped(path.to_string()))).await;
             let mut tracked = self.tracked.lock();
@@ -263,7 +263,7 @@ async fn delete_all(
 
 /// Does step 3: deletes the records beside `own` that nobody has changed for as long as they had to be kept. A delete that
 /// fails is left to the next client. Boxed, so that its code exists once.
-pub(super) fn sweep(link: Arc<Link>, own: Arc<str>) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+pub(super) fn sweep(link: Arc<Connection>, own: Arc<str>) -> Pin<Box<dyn Future<Output = ()> + Send>> {
     Box::pin(async move {
         if let (Some((node, _)), Ok(youngest)) = (own.rsplit_once('/'), link.get(&own).await) {
             delete_old_records(&link, node, youngest.mtime).await;

@@ -14,7 +14,7 @@
 //! 4. The holder may do the work for which its successors want the lock, with the same request ([`OwnPosition::claim`]). It deletes their
 //!    nodes with that, and notifies them.
 //! 5. If the client's next node does not have the next number but is [near](MAX_GAP), the creates of further attempts are deferred, as
-//!    after a hand-over (`session/hand_over.rs`). They go out together then, and get consecutive numbers. So while several processes
+//!    after a hand-over (`session/group_commit/succession.rs`). They go out together then, and get consecutive numbers. So while several processes
 //!    contend, each soon gets the lock for all its waiting threads in a row, which takes half the requests.
 //! 6. A successor that has waited for [`WATCH_AFTER`] watches its own node, or later if it is [far](FAR) back. It needs no watch on the node
 //!    before it: the attempt or guard of that one learns of its end, and drops its position. That also tells an attempt far back in time
@@ -283,7 +283,8 @@ impl OwnPosition {
         // The successor lists the queue as soon as its wait is dropped, which is before the deletion: that may take long.
         match (self.close(), session.linked_now()) {
             (Next::Taken(Waiter { node: next, sender, .. }), Some(link))
-                if !sender.is_closed() && Box::pin(link.hand_over(node, &next.path)).await.is_ok() =>
+                if !sender.is_closed()
+                    && Box::pin(link.release_to_successor(node, &next.path)).await.is_ok() =>
             {
                 let is_notified = sender.send(Notice::Granted).is_ok();
                 self.positions.returns_soon.store(is_notified, Ordering::Relaxed);
@@ -292,7 +293,7 @@ impl OwnPosition {
                 }
                 return true;
             }
-            // Without containers, no two nodes of a client are side by side (`session/group_write.rs`).
+            // Without containers, no two nodes of a client are side by side (`session/group_commit/write.rs`).
             (Next::Apart(position), Some(link))
                 if link.has_containers()
                     && position

@@ -1,18 +1,17 @@
-//! Long computations, which must not run on the thread that keeps the leases of held locks.
+//! Long computations and blocking calls, which must not run on the thread that keeps the leases of held locks.
 
 use std::panic::resume_unwind;
 
-use tokio::sync::oneshot;
-use tokio::task::spawn_blocking;
+use tokio::task::{JoinError, spawn_blocking};
 
 /// Runs `work` on a thread of its own, and returns its result. A panic goes on in the caller.
-///
-/// The task is the same for every kind of result, because libzkcoord would otherwise contain it several times.
 pub(crate) async fn compute<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    let (sender, result) = oneshot::channel();
-    let work: Box<dyn FnOnce() + Send> = Box::new(move || drop(sender.send(work())));
-    if let Err(failed) = spawn_blocking(work).await {
-        resume_unwind(failed.into_panic());
-    }
-    result.await.unwrap_or_else(|missing| resume_unwind(Box::new(missing)))
+    try_compute(work).await.unwrap_or_else(|failed| resume_unwind(failed.into_panic()))
+}
+
+/// Does the same as [`compute`], but returns a panic as an error.
+pub(crate) async fn try_compute<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, JoinError> {
+    spawn_blocking(work).await
 }

@@ -15,6 +15,7 @@ mod computation;
 mod guarded;
 mod lending;
 pub mod log;
+mod owned_task;
 mod park;
 mod process;
 mod subscription;
@@ -33,9 +34,12 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::util::time::Instant;
 
 pub(crate) use computation::compute;
+#[cfg(feature = "tls")]
+pub(crate) use computation::try_compute;
 #[cfg(test)]
 pub(crate) use guarded::panic_all;
 pub(crate) use guarded::{Task, guarded, restarted};
+pub(crate) use owned_task::OwnedTask;
 pub(crate) use process::{Process, ProcessBound};
 pub use subscription::Subscription;
 

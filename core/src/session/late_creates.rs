@@ -16,7 +16,7 @@
 //! 4. A create is forgotten after [`MAX_AGE`]. The leader gives up a server that says nothing for `syncLimit` ticks, and such a
 //!    server closes all its connections.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ const MAX_AGE: Duration = Duration::from_secs(600);
 /// The creates of a session that were given up, by directory. There can be thousands after an outage, so only the uuids in the
 /// nodes' names are kept.
 #[derive(Debug, Default)]
-pub(super) struct LateCreates(Mutex<HashMap<ZnodePath, Vec<LateCreate>>>);
+pub(super) struct LateCreates(Mutex<BTreeMap<ZnodePath, Vec<LateCreate>>>);
 
 #[derive(Debug)]
 struct LateCreate {
@@ -93,7 +93,7 @@ impl Session {
             let session = self.clone();
             spawn(async move {
                 // A directory that is missing has no late nodes either.
-                let Ok((names, _look)) = session.look(&directory).await else { return };
+                let Ok((names, _shared)) = session.list_shared(&directory).await else { return };
                 for name in session.late_creates.among(&directory, &names) {
                     tracing::warn!(name, "a server created a node late; deleting it");
                     let _logged = session.delete(&directory.child(&name)).await;

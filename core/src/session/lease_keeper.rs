@@ -20,7 +20,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::{Fault, Link, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent, hexadecimal};
+use super::{Connection, Fault, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent, hexadecimal};
 use crate::runtime::{Runtime, restarted, spawn};
 use crate::util::time::BootInstant;
 
@@ -82,8 +82,19 @@ pub(crate) struct LeaseKeeper {
 /// The held nodes, by their [`key`].
 #[derive(Debug, Default)]
 struct Tenants {
-    leased: HashMap<usize, Arc<dyn Tenant>>,
-    provisional: HashMap<usize, Arc<dyn Tenant>>,
+    leased: HashMap<usize, Numbered>,
+    provisional: HashMap<usize, Numbered>,
+    last_number: u64,
+}
+
+/// A held node with its place in the order in which the nodes were granted.
+type Numbered = (u64, Arc<dyn Tenant>);
+
+/// Returns nodes in the order of their grants. Their addresses must not decide the order of requests or of reports.
+fn in_order(tenants: impl Iterator<Item = Numbered>) -> Vec<Arc<dyn Tenant>> {
+    let mut tenants: Vec<_> = tenants.collect();
+    tenants.sort_unstable_by_key(|(number, _)| *number);
+    tenants.into_iter().map(|(_, tenant)| tenant).collect()
 }
 
 impl LeaseKeeper {
@@ -91,7 +102,9 @@ impl LeaseKeeper {
     pub(crate) fn hold(&self, tenant: Arc<dyn Tenant>) {
         let first = {
             let mut held = self.held.lock();
-            held.leased.insert(key(&*tenant), tenant.clone());
+            held.last_number += 1;
+            let numbered = (held.last_number, tenant.clone());
+            held.leased.insert(key(&*tenant), numbered);
             held.leased.len() == 1
         };
         if first {
@@ -115,7 +128,7 @@ impl LeaseKeeper {
 
     /// Sets whether a held node outlasts the lease.
     pub(crate) fn set_provisional(&self, tenant: &dyn Tenant, is_provisional: bool) {
-        let Tenants { leased, provisional } = &mut *self.held.lock();
+        let Tenants { leased, provisional, .. } = &mut *self.held.lock();
         let (from, to) = if is_provisional { (leased, provisional) } else { (provisional, leased) };
         to.extend(from.remove_entry(&key(tenant)));
         if !is_provisional {
@@ -163,18 +176,18 @@ impl LeaseKeeper {
         }
         drop(held);
         let count = lost.len();
-        lost.into_values().for_each(|tenant| tenant.lose(loss));
+        in_order(lost.into_values()).into_iter().for_each(|tenant| tenant.lose(loss));
         count
     }
 
     /// Returns the nodes to be watched from now on, and notes them as watched.
     fn begin_watches(&self) -> Vec<Arc<dyn Tenant>> {
-        let needs_watch = |tenant: &&Arc<dyn Tenant>| {
+        let needs_watch = |(_, tenant): &&Numbered| {
             let after = if tenant.has_listener() { WATCH_AFTER_WITH_LISTENER } else { WATCH_AFTER };
             tenant.age() >= after && tenant.begin_watch()
         };
         let held = self.held.lock();
-        held.leased.values().chain(held.provisional.values()).filter(needs_watch).cloned().collect()
+        in_order(held.leased.values().chain(held.provisional.values()).filter(needs_watch).cloned())
     }
 }
 
@@ -264,7 +277,7 @@ pub(super) async fn keep(session: Arc<Session>) {
     }
 }
 
-async fn send_heartbeat(link: Arc<Link>) {
+async fn send_heartbeat(link: Arc<Connection>) {
     // The leader refuses every write over this link if it believes that the session has moved to another server.
     if let Err(Fault::Unknown) = link.heartbeat().await {
         link.cut();

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use super::{Fault, Link, Session, Tenant};
+use super::{Connection, Fault, Session, Tenant};
 use crate::path::{ZnodePath, name_of};
 use crate::runtime::Runtime;
 
@@ -67,11 +67,11 @@ impl Session {
     /// deletes go out ahead of all that is requested after this call, whether the caller waits for the answers or not.
     pub(crate) fn delete_lost_in(
         &self,
-        link: &Link,
+        connection: &Connection,
         directory: &ZnodePath,
     ) -> Vec<oneshot::Receiver<Result<(), Fault>>> {
         let lost = self.lost_nodes.deletable_in(directory);
-        lost.into_iter().map(|node| link.group_commit().delete(node)).collect()
+        lost.into_iter().map(|node| connection.queue_delete(node)).collect()
     }
 
     /// Deletes the node of a lost lock, in the background (steps 1 and 2).

@@ -1,68 +1,34 @@
-//! Sessions over the crate `zookeeper-client`, which no file outside this folder names.
+//! ZooKeeper sessions. Recipes use [`Supervisor::session`], [`Session`] and the requests of a [`Connection`].
+//!
+//! Imports run down this table, and `connect/` and `group_commit/` do not know each other.
 //!
 //! | file or folder | content |
 //! | --- | --- |
-//! | `options.rs`, `connect_string/`, `tls/` | the options that a client connects with, checked |
-//! | `diagnosis.rs` | finds out why no server accepts a connection |
-//! | `request.rs`, `fault.rs` | requests, answers, and what an error says about the effect of a request |
-//! | `candidates.rs`, `connect.rs`, `spawner.rs` | how a connection is made |
-//! | `link.rs`, `link_requests.rs`, `exchange.rs`, `traffic.rs` | one connection: its life, its requests, overdue answers |
-//! | `multi_read.rs`, `create_support.rs` | operations that some servers lack |
-//! | `throttling.rs` | requests that overloaded servers put off |
-//! | `ephemerals.rs` | keeps the ephemeral paths of a session within what the servers can bear |
-//! | `unlistable.rs` | directories with too many children |
-//! | `group_commit.rs`, `group_sender.rs`, `group_write.rs`, `pending_create.rs` | sends the requests of many tasks as few requests |
-//! | `listing.rs` | the names of a listing, which many tasks share |
-//! | `missing_directories.rs` | creates the missing directories of such requests |
-//! | `fences.rs` | fences, which the reads of one moment share |
-//! | `followed.rs` | follows a value that the servers keep |
-//! | `lease.rs`, `server_clock.rs` | until when the servers must honour the session; the leader's time |
+//! | `supervisor.rs` | one session after another |
 //! | this file | one session, over one link after another |
 //! | `lease_keeper.rs`, `loss.rs` | renews the lease while something is held, and reports a loss |
 //! | `lost_nodes.rs` | deletes the nodes of lost locks if the session lives on |
 //! | `late_creates.rs` | deletes nodes that a server creates after their create was given up |
-//! | `parents.rs` | creates missing parent nodes |
-//! | `supervisor.rs`, `backoff.rs` | one session after another; the pauses between attempts to connect |
-//!
-//! Recipes use [`Supervisor::session`], [`Session`] and the requests of [`Link`].
+//! | `followed.rs` | follows a value that the servers keep |
+//! | `connect/` | makes a link, or finds out why no server accepts one |
+//! | `group_commit/` | sends the requests of many tasks as few requests |
+//! | `link/` | one connection to one server: its life, its requests, and the lease that they extend |
+//! | `config/` | the options that a client connects with, checked |
+//! | `wire/` | the seam: the crate zookeeper-client, sockets and names |
+//! | `protocol/` | requests, responses, and what an error says about the effect of a request |
 
-mod backoff;
-mod candidates;
+mod config;
 mod connect;
-mod connect_string;
-mod create_support;
-mod diagnosis;
-mod ephemerals;
-mod exchange;
-mod fault;
-mod fences;
 mod followed;
 mod group_commit;
-mod group_sender;
-mod group_write;
-mod hand_over;
 mod late_creates;
-mod lease;
 mod lease_keeper;
 mod link;
-mod link_requests;
-mod listing;
 mod loss;
 mod lost_nodes;
-mod missing_directories;
-mod multi_read;
-mod options;
-pub(crate) mod parents;
-mod pending_create;
-mod request;
-mod server_clock;
-mod spawner;
+mod protocol;
 mod supervisor;
-mod throttling;
-mod tls;
-mod tokens;
-mod traffic;
-mod unlistable;
+mod wire;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,28 +38,26 @@ use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use crate::path::ZnodePath;
 use crate::runtime::{restarted, spawn};
 use crate::util::weak_map::WeakMap;
-use ephemerals::Ephemerals;
 use late_creates::LateCreates;
+use link::{Ephemerals, Lease};
 use lost_nodes::LostNodes;
+use protocol::hexadecimal;
 
-pub(crate) use connect_string::{ConnectString, without_credentials};
-pub(crate) use fault::{Fault, Refusal};
-pub(crate) use fences::Fence;
+pub use config::Tls;
+pub(crate) use config::{ClientOptions, ConnectString, TlsCredentials, without_credentials};
 pub(crate) use followed::Followed;
-pub(crate) use group_write::Grouping;
-pub(crate) use lease::Lease;
+pub(crate) use group_commit::{Connection, Grouping, PendingCreate};
 pub(crate) use lease_keeper::{LeaseKeeper, REVOCATIONS, Tenant, watch_over};
-pub(crate) use link::Link;
-pub(crate) use listing::{Look, Names};
+pub(crate) use link::{Fence, Link, Moment, ServerClock, parents, time_probe};
 pub use loss::Loss;
 pub(crate) use lost_nodes::LossHandlers;
-pub use options::Acl;
-pub(crate) use options::ClientOptions;
-pub(crate) use pending_create::PendingCreate;
-pub(crate) use request::{
-    Children, Created, Entry, Found, MultiFault, NodeMode, Read, Watch, WatchEvent, Write, Written,
+pub use protocol::Acl;
+pub(crate) use protocol::{
+    Children, Created, Entry, Fault, Found, MultiFault, Names, NodeMode, Read, Refusal, SharedListing, Watch,
+    WatchEvent, Write, Written,
 };
-pub(crate) use server_clock::{Moment, ServerClock, time_probe};
+pub use supervisor::State;
+pub(crate) use supervisor::Supervisor;
 
 /// The number of tasks that may set watches at the same time, for waiters and for held locks. A server answers hundreds of reads in
 /// a few milliseconds, so heartbeats do not wait for long behind them, and no answer is overdue (`traffic.rs`).
@@ -101,10 +65,6 @@ const MAX_SETTING_WATCHES: usize = 128;
 
 /// The pause after a server refused a request that it should not refuse.
 const REFUSED_PAUSE: Duration = Duration::from_secs(1);
-pub use supervisor::State;
-pub(crate) use supervisor::Supervisor;
-pub use tls::Tls;
-pub(crate) use tls::TlsCredentials;
 
 /// The error of an operation on a session that has ended. Its ephemeral nodes end with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,7 +73,7 @@ pub(crate) struct SessionGone;
 /// The connection that a session has at the moment.
 #[derive(Clone, Debug)]
 enum LinkState {
-    Linked(Arc<Link>),
+    Linked(Arc<Connection>),
     /// The connection was lost. The supervisor is making a new one.
     Unlinked,
     /// The session has ended.
@@ -132,23 +92,23 @@ pub(crate) struct Session {
     late_creates: LateCreates,
     /// The number of its first link.
     first_link: u64,
-    /// The listings for waiters that look again after a lost connection, by directory and link.
-    looks: WeakMap<(ZnodePath, u64), Look>,
+    /// The listings for waiters that list again after a lost connection, by directory and link.
+    listings: WeakMap<(ZnodePath, u64), SharedListing>,
     setting_watches: Semaphore,
 }
 
 impl Session {
-    fn new(link: &Arc<Link>) -> Arc<Session> {
+    fn new(link: &Arc<Connection>) -> Arc<Session> {
         let session = Arc::new(Session {
             id: link.session_id(),
             lease: link.lease().clone(),
-            ephemerals: link.ephemerals.clone(),
+            ephemerals: link.ephemerals().clone(),
             link_state: watch::Sender::new(LinkState::Linked(link.clone())),
             lease_keeper: LeaseKeeper::default(),
             lost_nodes: LostNodes::default(),
             late_creates: LateCreates::default(),
             first_link: link.number(),
-            looks: WeakMap::default(),
+            listings: WeakMap::default(),
             setting_watches: Semaphore::new(MAX_SETTING_WATCHES),
         });
         // Without a keeper, every lease would end.
@@ -194,7 +154,7 @@ impl Session {
     }
 
     /// Returns the current link, or `None` if the session is not connected right now.
-    pub(crate) fn linked_now(&self) -> Option<Arc<Link>> {
+    pub(crate) fn linked_now(&self) -> Option<Arc<Connection>> {
         match &*self.link_state.borrow() {
             LinkState::Linked(link) if !link.has_ended() => Some(link.clone()),
             _ => None,
@@ -202,7 +162,7 @@ impl Session {
     }
 
     /// Waits until the session is connected.
-    pub(crate) async fn link(&self) -> Result<Arc<Link>, SessionGone> {
+    pub(crate) async fn link(&self) -> Result<Arc<Connection>, SessionGone> {
         if let Some(link) = self.linked_now() {
             return Ok(link);
         }
@@ -225,7 +185,7 @@ impl Session {
     /// Without the fence, a new connection may lead to a server that does not yet know a node that was created over the old
     /// connection. Its listing then lacks the node, a second node is created, and the first one blocks the lock for as long as
     /// the session lives. Requests over the link itself need no fence, because the server answers them in order.
-    pub(crate) async fn fenced_link(&self) -> Result<Arc<Link>, SessionGone> {
+    pub(crate) async fn fenced_link(&self) -> Result<Arc<Connection>, SessionGone> {
         loop {
             let link = self.link().await?;
             match link.fence_once().await {
@@ -242,25 +202,28 @@ impl Session {
 
     /// Returns the current link once its server knows of all that this session sent over earlier links. So the first link of a
     /// session, which has no earlier ones, needs no fence.
-    pub(crate) async fn settled_link(&self) -> Result<Arc<Link>, SessionGone> {
+    pub(crate) async fn settled_link(&self) -> Result<Arc<Connection>, SessionGone> {
         let link = self.link().await?;
         if link.number() == self.first_link { Ok(link) } else { self.fenced_link().await }
     }
 
     /// Lists a directory as of some time after the current link was settled. So the list contains what this session created over
-    /// earlier links, and its callers share it for as long as one of them keeps the [`Look`].
-    pub(crate) async fn look(&self, directory: &ZnodePath) -> Result<(Names, Arc<Look>), Fault> {
+    /// earlier links, and its callers share it for as long as one of them keeps the [`SharedListing`].
+    pub(crate) async fn list_shared(
+        &self,
+        directory: &ZnodePath,
+    ) -> Result<(Names, Arc<SharedListing>), Fault> {
         loop {
             let Ok(link) = self.settled_link().await else { return Err(Fault::Gone) };
-            let look = self.looks.get((directory.clone(), link.number()), |_| Look::default());
+            let shared = self.listings.get((directory.clone(), link.number()), |_| SharedListing::default());
             let list = || async {
                 match link.children_grouped(directory.as_str().to_owned()).await {
                     Err(Fault::Unknown) => Err(Fault::Unknown),
                     listed => Ok(listed),
                 }
             };
-            match look.0.get_or_try_init(list).await.cloned() {
-                Ok(listed) => return Ok((listed?, look)),
+            match shared.0.get_or_try_init(list).await.cloned() {
+                Ok(listed) => return Ok((listed?, shared)),
                 Err(_) => self.wait_reconnect(&link).await,
             }
         }
@@ -291,14 +254,13 @@ impl Session {
     }
 
     /// Waits until the session no longer uses `link`, after one of its requests failed with [`Fault::Unknown`].
-    pub(crate) async fn wait_reconnect(&self, link: &Arc<Link>) {
+    pub(crate) async fn wait_reconnect(&self, link: &Link) {
         // A session that is being closed still needs its link to send the close request.
         if !self.is_gone() {
             link.cut();
         }
         let mut link_state = self.link_state.subscribe();
-        let has_moved =
-            |link_state: &LinkState| !matches!(link_state, LinkState::Linked(now) if Arc::ptr_eq(now, link));
+        let has_moved = |link_state: &LinkState| !matches!(link_state, LinkState::Linked(now) if now.number() == link.number());
         let _ended = link_state.wait_for(has_moved).await;
     }
 
@@ -378,9 +340,4 @@ impl Session {
     fn set_link_state(&self, link_state: LinkState) {
         self.link_state.send_replace(link_state);
     }
-}
-
-/// Returns the id of a session for the log, as ZooKeeper's own logs and tools show it.
-fn hexadecimal(session_id: i64) -> String {
-    format!("{session_id:#x}")
 }

@@ -8,15 +8,12 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
-use super::backoff::Backoff;
-use super::connect::ConnectFault;
-use super::diagnosis::diagnose;
-use super::link::{Link, LinkEnd};
-use super::options::ClientOptions;
-use super::spawner::OwnedTask;
-use super::{LinkState, Session, hexadecimal};
+use super::config::ClientOptions;
+use super::connect::{Backoff, ConnectFault, Connector, diagnose};
+use super::protocol::{LinkEnd, hexadecimal};
+use super::{Connection, Link, LinkState, Session};
 use crate::error::{Error, ErrorCode, Result, shown};
-use crate::runtime::{restarted, spawn};
+use crate::runtime::{OwnedTask, restarted, spawn};
 use crate::util::time::Instant;
 
 /// The time that a close waits for a connection, if there is none, and then until the close request is sent.
@@ -81,7 +78,7 @@ enum Slot {
 /// Opens and reconnects the sessions of one client.
 #[derive(Debug)]
 pub(crate) struct Supervisor {
-    options: ClientOptions,
+    connector: Connector,
     slot: watch::Sender<Slot>,
     state: watch::Sender<State>,
     /// The time since which there is no connection. `None` while there is one, and when the client is closed.
@@ -101,14 +98,14 @@ impl Supervisor {
             state: watch::Sender::new(State::Suspended),
             disconnected: watch::Sender::new(None),
             closing: watch::Sender::new(false),
-            options,
+            connector: Connector::new(options),
         };
-        let limit = supervisor.options.connect_timeout;
-        let last_failure = format!("no server of {} answered", supervisor.options.hosts);
+        let limit = supervisor.options().connect_timeout;
+        let last_failure = format!("no server of {} answered", supervisor.options().hosts);
         let last_failure = Arc::new(Mutex::new(last_failure));
         let opened = tokio::time::timeout(limit, async {
-            if let Some(credentials) = &supervisor.options.tls
-                && let Err(error) = credentials.check().await
+            if let Some(credentials) = &supervisor.options().tls
+                && let Err(error) = credentials.options().await
                 && error.code() != ErrorCode::ConnectionLost
             {
                 return Err(error);
@@ -175,7 +172,7 @@ impl Supervisor {
     }
 
     pub(crate) fn options(&self) -> &ClientOptions {
-        &self.options
+        &self.connector.options
     }
 
     /// Requests that the session be closed. From now on every operation fails with `CLOSED`.
@@ -224,7 +221,7 @@ impl Supervisor {
 
     /// Makes the session of this link the current one.
     fn publish_session(&self, link: &Arc<Link>) -> Arc<Session> {
-        let session = Session::new(link);
+        let session = Session::new(&Connection::start(link.clone()));
         tracing::info!(session = %hexadecimal(session.id()), "connected, with a new session");
         self.slot.send_replace(Slot::Open(session.clone()));
         self.set_state(State::Connected);
@@ -279,7 +276,7 @@ impl Supervisor {
             drop(reconnecting);
             let Some(next) = reconnected else { return SessionEnd::Expired };
             link = next;
-            session.set_link_state(LinkState::Linked(link.clone()));
+            session.set_link_state(LinkState::Linked(Connection::start(link.clone())));
             tracing::info!(session = %hexadecimal(session.id()), "connected again, with the same session");
             self.set_state(State::Connected);
             session.delete_late(link.clone());
@@ -293,7 +290,7 @@ impl Supervisor {
     async fn reconnect(&self, lost: &Link, backoff: &mut Backoff) -> Option<Arc<Link>> {
         for failures in 0.. {
             tokio::time::sleep(backoff.next()).await;
-            match Link::connect(&self.options, Some(lost), failures).await {
+            match self.connector.connect(Some(lost), failures).await {
                 Ok(link) if link.session_id() == lost.session_id() => return Some(link),
                 Ok(link) => {
                     // ClickHouse Keeper opens a new session in place of an expired one.
@@ -314,11 +311,11 @@ impl Supervisor {
     /// `NOT_AUTHORIZED` if the servers refuse the authentication or the creation of the chroot, `UNSUPPORTED` if a server is too
     /// old.
     async fn open(&self, last_failure: Option<&Arc<Mutex<String>>>) -> Result<Arc<Link>> {
-        let mut backoff = Backoff::new(self.options.session_timeout);
+        let mut backoff = Backoff::new(self.options().session_timeout);
         let mut diagnosis: Option<OwnedTask> = None;
         let mut failures = 0;
         loop {
-            match Link::connect(&self.options, None, failures).await {
+            match self.connector.connect(None, failures).await {
                 Ok(link) => return Ok(link),
                 Err(ConnectFault::NotAuthorized(message)) => {
                     return Err(Error::new(ErrorCode::NotAuthorized, message));
@@ -332,11 +329,11 @@ impl Supervisor {
                         && diagnosis.as_ref().is_none_or(OwnedTask::is_finished)
                     {
                         // Runs beside the next attempt, because a silent server delays it.
-                        let (options, last_failure) = (self.options.clone(), last_failure.clone());
-                        diagnosis = Some(OwnedTask::new(spawn(async move {
+                        let (options, last_failure) = (self.options().clone(), last_failure.clone());
+                        diagnosis = Some(OwnedTask::spawn(async move {
                             let findings = diagnose(&options).await;
                             *last_failure.lock() = findings;
-                        })));
+                        }));
                     }
                 }
                 Err(ConnectFault::Expired) => {}
@@ -353,7 +350,7 @@ impl Supervisor {
                 Ok(link) => return link,
                 Err(refused) => {
                     tracing::warn!(%refused, "could not open a new session; trying again");
-                    tokio::time::sleep(self.options.session_timeout).await;
+                    tokio::time::sleep(self.options().session_timeout).await;
                 }
             }
         }

@@ -20,7 +20,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{Ledger, is_record};
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
-use crate::session::{Entry, Fault, Link, Refusal, Write};
+use crate::session::{Connection, Entry, Fault, Refusal, Write};
 
 /// A counter that is being deleted.
 struct Deletion {
@@ -126,7 +126,7 @@ impl Deletion {
     }
 
     /// Does step 1. Returns `None` if the node is missing.
-    async fn read(&self, retry: Retry) -> Result<Option<(Arc<Link>, Entry, Vec<String>)>> {
+    async fn read(&self, retry: Retry) -> Result<Option<(Arc<Connection>, Entry, Vec<String>)>> {
         let path = self.path.as_str();
         loop {
             let session = self.context.session(retry).await?;

@@ -23,7 +23,7 @@ use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Retry};
 use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
-use crate::session::{Fault, Link, Refusal, Watch};
+use crate::session::{Connection, Fault, Refusal, Watch};
 
 /// Follows the value of a counter. Returned by [`Counter::watch`].
 ///
@@ -63,7 +63,7 @@ struct Target {
 struct LastRead {
     seen: Option<Seen>,
     /// The connection of the latest read. Later reads over the same connection never return older data.
-    link: Weak<Link>,
+    link: Weak<Connection>,
 }
 
 struct Seen {
@@ -228,7 +228,7 @@ impl LastRead {
     /// Does step 1 over one link. Returns the node's data, or `None` if the node is missing.
     async fn read_and_watch(
         &mut self,
-        link: &Arc<Link>,
+        link: &Arc<Connection>,
         path: &str,
     ) -> Result<(Option<Vec<u8>>, Watch), Fault> {
         let same_link = Weak::ptr_eq(&self.link, &Arc::downgrade(link));

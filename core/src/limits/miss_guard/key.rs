@@ -18,7 +18,7 @@ use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::Moment;
 use crate::session::parents::{ParentsError, make_parents};
-use crate::session::{Fault, Link, MultiFault, NodeMode, Refusal, Write, time_probe};
+use crate::session::{Connection, Fault, MultiFault, NodeMode, Refusal, Write, time_probe};
 use crate::util::time::{BootInstant, Instant};
 
 /// The number of bytes of a key's SHA-256 in the name of its node.
@@ -81,7 +81,7 @@ impl Key {
     }
 
     /// Sends a request over one link after another, until it is answered.
-    pub(super) async fn request<T, F>(&self, retry: Retry, send: impl Fn(Arc<Link>) -> F) -> Result<T>
+    pub(super) async fn request<T, F>(&self, retry: Retry, send: impl Fn(Arc<Connection>) -> F) -> Result<T>
     where
         F: Future<Output = Result<T, Fault>>,
     {
@@ -108,7 +108,7 @@ impl Key {
     }
 
     /// Does what [`read`](Key::read) does, over one link.
-    pub(super) async fn read_over(&self, link: &Arc<Link>) -> Result<Result<LastRead>, Fault> {
+    pub(super) async fn read_over(&self, link: &Arc<Connection>) -> Result<Result<LastRead>, Fault> {
         let (read, timed) = join(self.read_node(link, FENCE_AGE), self.learn_time(link)).await;
         match timed {
             // Without a node there is no record, and the time does not matter.
@@ -120,7 +120,11 @@ impl Key {
     /// Reads the node after a `sync`, if the link was fenced within `fence_age`, or else after a fence: it does not contain misses
     /// that were forgotten before this call, whichever server this client is connected to. Only a leader that was replaced
     /// within `fence_age` and does not know it yet may still answer with those.
-    async fn read_node(&self, link: &Arc<Link>, fence_age: Duration) -> Result<Result<LastRead>, Fault> {
+    async fn read_node(
+        &self,
+        link: &Arc<Connection>,
+        fence_age: Duration,
+    ) -> Result<Result<LastRead>, Fault> {
         let requested_at = Instant::now();
         let fence = if link.was_fenced_within(fence_age) { None } else { Some(link.send_fence().await) };
         let refreshed = async {
@@ -144,7 +148,7 @@ impl Key {
     }
 
     /// Asks for the leader's time unless it is known well enough. Of several tasks, one asks.
-    async fn learn_time(&self, link: &Link) -> Result<(), Fault> {
+    async fn learn_time(&self, link: &Connection) -> Result<(), Fault> {
         let well_known = || self.time().is_some_and(|now| now.latest - now.earliest <= self.tolerance);
         if well_known() {
             return Ok(());
@@ -192,7 +196,7 @@ impl Key {
     /// Creates, writes and deletes a child in one transaction, so that no client sees it. Its `mtime` tells the leader's time. If
     /// `create` is set, the same transaction creates the node itself. The node has then had a child, so the server deletes it some
     /// time, even if this client dies: before ZOOKEEPER-4915, a container that never had a child stays forever.
-    async fn write_probe(&self, link: &Link, create: bool) -> Result<(), MultiFault> {
+    async fn write_probe(&self, link: &Connection, create: bool) -> Result<(), MultiFault> {
         let child = self.node.child(&format!("_zkcoord-{}", Uuid::new_v4().simple()));
         let node = Write::Create { path: self.path(), data: b"", mode: NodeMode::Container };
         let writes: Vec<_> = create.then_some(node).into_iter().chain(time_probe(&child)).collect();

@@ -7,7 +7,7 @@
 //! 2. When it expires, it is taken out of the list first, and deleted then. A miss that is recorded in between creates a new one
 //!    with another name. So a miss is never recorded next to a tombstone that is about to be deleted.
 //! 3. Their number in a session is bounded, because they share its room for ephemeral paths with the locks
-//!    (`session/ephemerals.rs`). The tombstone that expires first is deleted early.
+//!    (`session/link/ephemerals.rs`). The tombstone that expires first is deleted early.
 //! 4. When the session ends, the server deletes its tombstones.
 
 use std::collections::HashMap;

@@ -9,7 +9,7 @@
 //! 3. From the first permit on that a caller has to wait for, permits are spread: the next one may be used a period divided by
 //!    its permits later. That ends when a window has passed without a queue. So an idle limiter grants a burst, and a queue is
 //!    served evenly.
-//! 4. The client grants a permit if it is certain that the leader's clock is within the slot (`session/server_clock.rs`). A slot
+//! 4. The client grants a permit if it is certain that the leader's clock is within the slot (`session/link/server_clock.rs`). A slot
 //!    that was missed is never granted.
 //! 5. The waiters of one client are served in the order of arrival (`scheduler.rs`), with any of the permits that the client
 //!    has (`permit_cache.rs`). So the permits of a caller that has gone are used by the next one. One write asks for what all

@@ -21,7 +21,7 @@ use crate::locks::held::hold::Hold;
 use crate::locks::queue::node_name::successor;
 use crate::op::Retry;
 use crate::path::{ZnodePath, name_of};
-use crate::session::{Fault, Link, Loss, NodeMode, Refusal, Session, Tenant, Write};
+use crate::session::{Connection, Fault, Loss, NodeMode, Refusal, Session, Tenant, Write};
 
 /// One attempt to downgrade a write lock. Dropping it deletes the node that it may have created, in the background.
 pub(crate) struct Downgrade {
@@ -82,7 +82,7 @@ impl Downgrade {
 
     /// Returns the link to send over. After a lost link, waits until all that was sent over it has taken effect or never will.
     /// Returns `None` if the session is gone.
-    async fn link(&self, session: &Arc<Session>, was_lost: bool) -> Result<Option<Arc<Link>>> {
+    async fn link(&self, session: &Arc<Session>, was_lost: bool) -> Result<Option<Arc<Connection>>> {
         if self.retry.is_never() {
             let link = session.linked_now().filter(|_| !was_lost);
             let lost = || acquire::connection_lost(&acquire::lock_name(&self.directory));

@@ -28,7 +28,7 @@ impl LockAttempt {
             && self.work.is_none()
             && positions.as_ref().is_some_and(|positions| positions.returns_soon());
         let grouping = match self.kind {
-            _ if is_deferred => Grouping::Patient,
+            _ if is_deferred => Grouping::Deferred,
             Kind::Read => Grouping::Shared,
             _ => Grouping::Separate,
         };
@@ -167,7 +167,7 @@ impl LockAttempt {
 
     /// Step 3: returns the node of a create whose reply was lost with its connection, if the server applied it.
     async fn recover(&self, session: &Arc<Session>, marker: &str) -> Result<Option<Created>, Interruption> {
-        let (names, _shared) = match session.look(&self.directory).await {
+        let (names, _shared) = match session.list_shared(&self.directory).await {
             Ok(seen) => seen,
             // The directory does not exist, and so neither does the node.
             Err(Fault::Refused(Refusal::NoNode)) => return Ok(None),

@@ -65,7 +65,7 @@ impl Gap {
             ([], true) => GapStatus::Empty,
             ([], false) => GapStatus::Unknown,
             ([_gone, others @ ..], true) => GapStatus::EmptyWithout(others),
-            // Another client's hand-over writes to the node before it deletes it (`session/hand_over.rs`).
+            // Another client's hand-over writes to the node before it deletes it (`session/group_commit/succession.rs`).
             (others, false) => GapStatus::EmptyWithout(others),
         }
     }

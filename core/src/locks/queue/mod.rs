@@ -53,7 +53,7 @@ use crate::locks::guard::Guard;
 use crate::locks::succession::{DelegatedWork, GrantReceiver, OwnPosition};
 use crate::op::{CallOptions, Retry};
 use crate::path::{ZnodePath, name_of};
-use crate::session::{Fault, Look, Names, Refusal, Session};
+use crate::session::{Fault, Names, Refusal, Session, SharedListing};
 
 pub(crate) use blocker::{Blocker, NOT_CONNECTED, identity, is_connected};
 use inspect::{Contender, Queue};
@@ -91,7 +91,7 @@ enum Interruption {
 struct View {
     names: Names,
     /// Set if the names were listed for all attempts of the client, after a lost connection.
-    shared: Option<Arc<Look>>,
+    shared: Option<Arc<SharedListing>>,
 }
 
 /// The state of an attempt whose node is in the queue. It has a [`GrantReceiver`] while the node before is this client's too.
@@ -107,7 +107,7 @@ enum State {
     /// Step 5, behind the node with the number before, which is this client's.
     BehindOwn(GrantReceiver),
     /// Steps 5 and 6, behind any other node. A shared listing is kept until the watches are set.
-    BehindOther(Box<Ahead>, Option<Arc<Look>>),
+    BehindOther(Box<Ahead>, Option<Arc<SharedListing>>),
     /// No contender is ahead, and the lease is valid.
     Granted,
     /// The attempt ends without the lock: it tries only once, or the holder has done its work.
@@ -242,7 +242,7 @@ impl LockAttempt {
     /// Lists the directory after a lost connection, together with the other attempts of this client.
     async fn list_shared(&self, session: &Arc<Session>) -> Result<View, Interruption> {
         let (names, shared) =
-            session.look(&self.directory).await.map_err(|fault| self.interruption(fault))?;
+            session.list_shared(&self.directory).await.map_err(|fault| self.interruption(fault))?;
         Ok(View { names, shared: Some(shared) })
     }
 

@@ -13,7 +13,7 @@ use crate::locks::guard::Guard;
 use crate::locks::held::HeldNode;
 use crate::locks::succession::GrantReceiver;
 use crate::path::name_of;
-use crate::session::{Created, Fault, Link, Look, Refusal, Session, Tenant, WatchEvent, watch_over};
+use crate::session::{Created, Fault, Link, Refusal, Session, SharedListing, Tenant, WatchEvent, watch_over};
 
 /// An attempt whose node is in the queue.
 pub(super) struct Queued<'a> {
@@ -90,7 +90,7 @@ impl Queued<'_> {
     pub(super) async fn wait_behind_other(
         &mut self,
         ahead: Box<Ahead>,
-        shared: Option<Arc<Look>>,
+        shared: Option<Arc<SharedListing>>,
     ) -> Result<State, Interruption> {
         if let Some(state) = Box::pin(self.watch(ahead, shared)).await? {
             return Ok(state);
@@ -144,7 +144,7 @@ impl Queued<'_> {
     async fn watch(
         &mut self,
         mut ahead: Box<Ahead>,
-        shared: Option<Arc<Look>>,
+        shared: Option<Arc<SharedListing>>,
     ) -> Result<Option<State>, Interruption> {
         let permit = self.session.turn_to_watch().await;
         let link = self.session.settled_link().await.map_err(|_| Interruption::Requeue)?;

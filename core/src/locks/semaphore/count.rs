@@ -12,7 +12,7 @@ use crate::locks::queue::inspect::{self, Contender, Queue};
 use crate::locks::queue::node_name::Library;
 use crate::op::Retry;
 use crate::path::{ZnodePath, name_of};
-use crate::session::{Fault, Link, Names, Refusal, Watch};
+use crate::session::{Connection, Fault, Names, Refusal, Watch};
 
 /// The most permits that one acquire may ask for: their nodes are created in one transaction, which must fit in a packet.
 pub(super) const MAX_AT_ONCE: usize = 500;
@@ -42,7 +42,7 @@ impl Stored {
     }
 
     /// Reads the number of the semaphore at `path`.
-    pub(super) async fn read(link: &Link, path: &ZnodePath) -> Result<Stored, Fault> {
+    pub(super) async fn read(link: &Connection, path: &ZnodePath) -> Result<Stored, Fault> {
         match link.get(path.as_str()).await {
             Ok(entry) => Ok(Stored::of(&entry.data, entry.version)),
             Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok(Stored::Unusable),
@@ -51,7 +51,7 @@ impl Stored {
     }
 
     /// Reads the number of the semaphore at `path`, to compare it, and watches it. There is no watch if it is unusable.
-    pub(super) async fn watch(link: &Link, path: &ZnodePath) -> Result<(Stored, Option<Watch>), Fault> {
+    pub(super) async fn watch(link: &Connection, path: &ZnodePath) -> Result<(Stored, Option<Watch>), Fault> {
         match link.watch(path.as_str()).await {
             Ok((data, watch)) => Ok((Stored::of(&data, 0), Some(watch))),
             Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok((Stored::Unusable, None)),
@@ -93,7 +93,7 @@ pub(super) fn bytes(total: usize) -> [u8; 4] {
 }
 
 /// Lists the children of a directory, in one request for all callers of this moment. A missing directory has none.
-pub(super) async fn children(link: &Arc<Link>, directory: &ZnodePath) -> Result<Names, Fault> {
+pub(super) async fn children(link: &Arc<Connection>, directory: &ZnodePath) -> Result<Names, Fault> {
     match link.children_grouped(directory.as_str().to_owned()).await {
         Err(Fault::Refused(Refusal::NoNode)) => Ok(Names::default()),
         names => names,

@@ -12,7 +12,7 @@ use crate::locks::held::HeldNode;
 use crate::locks::semaphore::behind;
 use crate::locks::semaphore::count::{self, Stored};
 use crate::session::parents::{ParentsError, make_directory};
-use crate::session::{Fault, Link, NodeMode, Refusal, Tenant, Watch, Write, Written};
+use crate::session::{Connection, Fault, NodeMode, Refusal, Tenant, Watch, Write, Written};
 
 /// The outcome of counting the permits once.
 pub(super) enum Round {
@@ -58,7 +58,11 @@ impl PermitAttempt {
         }
     }
 
-    async fn count_and_take(&mut self, gate: &Arc<HeldNode>, link: &Arc<Link>) -> Result<Round, Failure> {
+    async fn count_and_take(
+        &mut self,
+        gate: &Arc<HeldNode>,
+        link: &Arc<Connection>,
+    ) -> Result<Round, Failure> {
         // Permits that this client has lost may still have nodes.
         for answer in gate.session().delete_lost_in(link, &self.leases) {
             drop(answer.await);
@@ -87,7 +91,7 @@ impl PermitAttempt {
     }
 
     /// Watches the number of permits, unless that is done or there is none, and compares it with that of this client.
-    async fn watch_number(&mut self, link: &Link, stored: Stored) -> Result<(), Failure> {
+    async fn watch_number(&mut self, link: &Connection, stored: Stored) -> Result<(), Failure> {
         if self.retry.is_never() || stored == Stored::Unusable {
             return Ok(());
         }
@@ -103,7 +107,7 @@ impl PermitAttempt {
     async fn take(
         &mut self,
         gate: &Arc<HeldNode>,
-        link: &Link,
+        link: &Connection,
         stored: Stored,
         left: usize,
     ) -> Result<Round, Failure> {
@@ -155,7 +159,7 @@ impl PermitAttempt {
         }
     }
 
-    async fn make_leases(&mut self, link: &Arc<Link>) -> Result<Round, Failure> {
+    async fn make_leases(&mut self, link: &Arc<Connection>) -> Result<Round, Failure> {
         match make_directory(link, &self.leases).await {
             Ok(()) => Ok(Round::Again),
             Err(ParentsError::Refused(error)) => Err(error.into()),
@@ -164,7 +168,7 @@ impl PermitAttempt {
     }
 
     /// Step 5.
-    async fn recover(&mut self, gate: &HeldNode, link: &Arc<Link>, fault: Fault) -> Result<Round> {
+    async fn recover(&mut self, gate: &HeldNode, link: &Arc<Connection>, fault: Fault) -> Result<Round> {
         let session = gate.session();
         match fault {
             Fault::Unknown => session.wait_reconnect(link).await,

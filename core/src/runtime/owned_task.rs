@@ -1,0 +1,34 @@
+//! A task that ends with its owner.
+
+use std::future::Future;
+
+use tokio::task::{AbortHandle, JoinHandle};
+
+/// A task that is aborted when this is dropped. A detached task could keep a connection for as long as its server answers pings.
+pub(crate) struct OwnedTask(JoinHandle<()>);
+
+impl OwnedTask {
+    /// Spawns it on the runtime that runs the caller.
+    pub(crate) fn spawn(future: impl Future<Output = ()> + Send + 'static) -> OwnedTask {
+        OwnedTask(tokio::spawn(future))
+    }
+
+    pub(crate) fn abort_handle(&self) -> AbortHandle {
+        self.0.abort_handle()
+    }
+
+    pub(crate) fn is_finished(&self) -> bool {
+        self.0.is_finished()
+    }
+
+    /// Waits until the task has ended, in whatever way.
+    pub(crate) async fn finished(mut self) {
+        let _ended = (&mut self.0).await;
+    }
+}
+
+impl Drop for OwnedTask {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}

@@ -1,0 +1,106 @@
+//! The options of a client: how it connects, and what it writes into its nodes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::connect_string::ConnectString;
+use super::tls::TlsCredentials;
+use crate::error::{Error, Result};
+use crate::session::protocol::Acl;
+
+/// The options of a client. [`check`](ClientOptions::check) validates them.
+#[derive(Clone)]
+pub(crate) struct ClientOptions {
+    pub(crate) hosts: ConnectString,
+    pub(crate) session_timeout: Duration,
+    pub(crate) connect_timeout: Duration,
+    pub(crate) identity: Arc<str>,
+    pub(crate) auth: Vec<(String, Vec<u8>)>,
+    pub(crate) tls: Option<Arc<TlsCredentials>>,
+    pub(crate) acl: Acl,
+    pub(crate) max_ephemeral_bytes: usize,
+}
+
+impl std::fmt::Debug for ClientOptions {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        // `auth` is left out, because it holds passwords.
+        f.debug_struct("ClientOptions")
+            .field("hosts", &self.hosts)
+            .field("session_timeout", &self.session_timeout)
+            .field("identity", &self.identity)
+            .finish_non_exhaustive()
+    }
+}
+
+impl ClientOptions {
+    pub(crate) const DEFAULT_SESSION_TIMEOUT: Duration = Duration::from_secs(10);
+    pub(crate) const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+    /// Servers with the default settings bear 2,097,102 bytes (`ephemerals.rs`). The difference is room for a thousand nodes that a
+    /// server creates after their creates were given up (`late_creates.rs`).
+    pub(crate) const DEFAULT_MAX_EPHEMERAL_BYTES: usize = 2_000_000;
+    /// A smaller number was meant as a number of locks, or in another unit. No setting lets a server read a longer transaction.
+    const MAX_EPHEMERAL_BYTES: std::ops::RangeInclusive<usize> = 1024..=i32::MAX as usize;
+    /// The server narrows the range further: by default to between 2 and 20 of its ticks of 2 s.
+    const SESSION_TIMEOUTS: std::ops::RangeInclusive<Duration> =
+        Duration::from_millis(100)..=Duration::from_secs(24 * 3600);
+    const MAX_IDENTITY_BYTES: usize = 1024;
+
+    /// Validates the options.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT`, with the name of the option at fault.
+    pub(crate) fn check(&self) -> Result<()> {
+        if !Self::SESSION_TIMEOUTS.contains(&self.session_timeout) {
+            let value = self.session_timeout;
+            return Err(Error::invalid_argument("session_timeout", value, "must be from 100 ms to 24 h"));
+        }
+        if self.connect_timeout.is_zero() {
+            let value = self.connect_timeout;
+            return Err(Error::invalid_argument("connect_timeout", value, "must be greater than 0"));
+        }
+        if !Self::MAX_EPHEMERAL_BYTES.contains(&self.max_ephemeral_bytes) {
+            let value = self.max_ephemeral_bytes;
+            return Err(Error::invalid_argument(
+                "max_ephemeral_bytes",
+                value,
+                "must be from 1024 to 2147483647",
+            ));
+        }
+        // In a lock's node these texts are requests to release the lock, by Curator's `Revoker` and by the recipe in
+        // ZooKeeper's manual.
+        if matches!(&*self.identity, "__REVOKE__" | "unlock") {
+            return Err(Error::invalid_argument(
+                "identity",
+                &*self.identity,
+                "is reserved; choose another one",
+            ));
+        }
+        if self.identity.len() > Self::MAX_IDENTITY_BYTES {
+            return Err(Error::invalid_argument(
+                "identity",
+                &*self.identity,
+                "must be at most 1024 bytes long",
+            ));
+        }
+        // Servers treat a client with a certificate as authenticated by it (the scheme "x509").
+        let has_certificate = self.tls.as_ref().is_some_and(|credentials| credentials.has_certificate());
+        if self.acl != Acl::Open && self.auth.is_empty() && !has_certificate {
+            let name = format!("{:?}", self.acl).to_lowercase();
+            return Err(Error::invalid_argument(
+                "acl",
+                name,
+                "needs an authenticated client: give auth too, or a client certificate",
+            ));
+        }
+        match self.auth.iter().find(|(scheme, _)| scheme.is_empty()) {
+            Some((scheme, _)) => Err(Error::invalid_argument("auth (scheme)", scheme, "must not be empty")),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns `host:pid`, the default identity of a client in the queues of its locks.
+    pub(crate) fn default_identity() -> String {
+        let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        format!("{host}:{}", std::process::id())
+    }
+}

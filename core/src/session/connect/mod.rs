@@ -1,0 +1,213 @@
+//! Makes a link: connects to one of the servers, for a new session or for one that lost its connection.
+//!
+//! 1. The names of all servers are resolved. Every address is a candidate (`candidates.rs`).
+//! 2. The candidates are tried one after the other, in random order. Each gets a share of the time for its connection and
+//!    its handshake, so that silent ones do not keep the client away from those that answer.
+//! 3. The first connections find out which operations the servers have (`create_support.rs`).
+//! 4. For a new session, the chroot is created if it is missing (`link/parents.rs`).
+//!
+//! The supervisor pauses between attempts (`backoff.rs`), and asks why the first ones fail (`diagnosis.rs`).
+
+mod backoff;
+mod candidates;
+mod create_support;
+mod diagnosis;
+
+use std::ops::RangeInclusive;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{FutureExt, OptionFuture};
+use tokio::time::timeout;
+
+use super::config::ClientOptions;
+use super::link::parents::find_or_create_chroot;
+use super::link::{Ephemerals, Lease, Link, ServerFacts};
+use super::protocol::Fault;
+use super::wire::{self, ErrorKind, Settings, TlsOptions};
+use crate::util::time::BootInstant;
+use create_support::{CreateSupport, too_old};
+
+pub(super) use backoff::Backoff;
+pub(super) use diagnosis::diagnose;
+
+/// The time that a connection which is of no use gets to close its session.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The bounds of a session timeout that a server may grant. Our transport has the same lower bound; the upper one is the largest
+/// that the protocol can express.
+const GRANTABLE: RangeInclusive<Duration> =
+    Duration::from_millis(40)..=Duration::from_millis(i32::MAX as u64);
+
+/// The reason why no link was made.
+#[derive(Clone, Debug)]
+pub(super) enum ConnectFault {
+    /// No server accepted the connection. The text says what was tried.
+    Unreachable(String),
+    /// The session to be resumed has ended.
+    Expired,
+    /// The servers refused the authentication, or the creation of the chroot. The text says which, and what to do.
+    NotAuthorized(String),
+    /// A server lacks operations without which nothing works. The text says which server, and what to do.
+    Unsupported(String),
+}
+
+/// Makes the links of one client, and keeps what they find out about the servers.
+#[derive(Debug)]
+pub(super) struct Connector {
+    pub(super) options: ClientOptions,
+    creates: CreateSupport,
+    facts: ServerFacts,
+}
+
+impl Connector {
+    pub(super) fn new(options: ClientOptions) -> Connector {
+        Connector { options, creates: CreateSupport::default(), facts: ServerFacts::default() }
+    }
+
+    /// Connects to any of the servers, for a new session or to continue the session of `resumed`. Each candidate gets the
+    /// more time the more attempts failed before, as `failures` says.
+    pub(super) async fn connect(
+        &self,
+        resumed: Option<&Link>,
+        failures: u32,
+    ) -> Result<Arc<Link>, ConnectFault> {
+        let options = &self.options;
+        let tls = OptionFuture::from(options.tls.as_ref().map(|credentials| credentials.options())).await;
+        let tls = tls.transpose().map_err(|error| ConnectFault::Unreachable(error.to_string()))?;
+        let candidates = candidates::resolve(&options.hosts, failures).await;
+        let share = candidates::share(candidates.len(), failures, longest_silence(options, resumed));
+        let mut fault = ConnectFault::Unreachable(format!("no server of {} is known by name", options.hosts));
+        for server in candidates {
+            let connecting = self.connect_to(&server, tls.as_ref(), share, resumed);
+            // zookeeper-client panics at answers that are too short; see `Link::distrust`.
+            match AssertUnwindSafe(connecting).catch_unwind().await {
+                Ok(Err(ConnectFault::Unreachable(why))) => fault = ConnectFault::Unreachable(why),
+                Ok(decided) => return decided,
+                Err(_) => fault = ConnectFault::Unreachable(format!("{server} gave a damaged answer")),
+            }
+        }
+        Err(fault)
+    }
+
+    /// Connects to one server, which has to answer within `share`.
+    async fn connect_to(
+        &self,
+        server: &str,
+        tls: Option<&TlsOptions>,
+        share: Duration,
+        resumed: Option<&Link>,
+    ) -> Result<Arc<Link>, ConnectFault> {
+        let options = &self.options;
+        let settings = Settings {
+            session: resumed.map(Link::session),
+            session_timeout: options.session_timeout,
+            // Without it, a dead connection may go unnoticed until after the lease has ended.
+            longest_silence: longest_silence(options, resumed),
+            auth: &options.auth,
+            tls,
+            acl: options.acl,
+            has_containers: !self.creates.is_plain(),
+        };
+        let silent = |_| ConnectFault::Unreachable(format!("{server} does not answer"));
+        let sent = BootInstant::now();
+        let connected = timeout(share, wire::connect(server, &settings)).await.map_err(silent)?;
+        let (mut client, task) = connected.map_err(|error| connect_fault(error, options))?;
+        check_granted(server, client.session_timeout())?;
+        // Half of the time, because zookeeper-client takes a connection for lost after all of it.
+        if let Err(error) = self.creates.ask(&client, settings.longest_silence / 2).await {
+            // Otherwise it would connect again by itself, and then end the session.
+            drop(task);
+            return Err(match error.kind() {
+                ErrorKind::Unimplemented => too_old(options).await,
+                _ if matches!(Fault::from(error.clone()), Fault::Gone) => connect_fault(error, options),
+                _ => self.creates.note_closed(options).await,
+            });
+        }
+        if let Some(chroot) = &options.hosts.chroot {
+            let chroot = chroot.as_str();
+            if resumed.is_none() {
+                // A server that answers pings only would keep the client waiting for ever.
+                let found = timeout(settings.longest_silence, find_or_create_chroot(&client, chroot)).await;
+                if let Err(error) = found.map_err(silent)? {
+                    drop(client);
+                    let _bounded = timeout(CLOSE_TIMEOUT, task.finished()).await;
+                    return Err(chroot_fault(error, chroot, options));
+                }
+            }
+            let refused =
+                || ConnectFault::Unreachable(format!("zookeeper-client refused the chroot {chroot}"));
+            client = client.with_chroot(chroot).ok_or_else(refused)?;
+        }
+        // ClickHouse Keeper opens a new session in place of an expired one, which needs a lease of its own.
+        let lease = match resumed.filter(|link| link.session_id() == client.session().id()) {
+            Some(link) => link.lease().clone(),
+            None => Arc::new(Lease::new(client.session_timeout(), sent)),
+        };
+        lease.grant(client.session_timeout(), sent);
+        let ephemerals =
+            resumed.map_or_else(|| Arc::new(Ephemerals::new(options)), |link| link.ephemerals().clone());
+        Ok(Link::start(client, task, lease, ephemerals, &self.facts))
+    }
+}
+
+/// Refuses a session timeout that is out of bounds. With less than the smallest one, no lease could be renewed in time; a
+/// negative one looks like an age to zookeeper-client, and would make a lease that never ends.
+fn check_granted(server: &str, granted: Duration) -> Result<(), ConnectFault> {
+    if GRANTABLE.contains(&granted) {
+        return Ok(());
+    }
+    let text = format!("{server} granted a session timeout of {granted:?}, which is out of bounds");
+    tracing::warn!("{text}");
+    Err(ConnectFault::Unreachable(text))
+}
+
+/// Returns the longest time for which a server may say nothing, during a handshake as on a live connection.
+fn longest_silence(options: &ClientOptions, resumed: Option<&Link>) -> Duration {
+    resumed.map_or(options.session_timeout, Link::session_timeout) / 4
+}
+
+fn connect_fault(error: wire::Error, options: &ClientOptions) -> ConnectFault {
+    match error.kind() {
+        ErrorKind::SessionExpired => ConnectFault::Expired,
+        ErrorKind::AuthFailed => ConnectFault::NotAuthorized(format!(
+            "{} refused the authentication; check the schemes and credentials given as auth",
+            options.hosts
+        )),
+        ErrorKind::NoResponse => ConnectFault::Unreachable(format!("no server of {} answers", options.hosts)),
+        _ => ConnectFault::Unreachable(format!("{}: {error}", options.hosts)),
+    }
+}
+
+fn chroot_fault(error: wire::Error, chroot: &str, options: &ClientOptions) -> ConnectFault {
+    match error.kind() {
+        ErrorKind::NoAuth => ConnectFault::NotAuthorized(format!(
+            "{} refused to create the chroot {chroot}: the ACL of a node above it does not allow it; \
+             create the chroot first, or give auth that may create it",
+            options.hosts
+        )),
+        _ => connect_fault(error, options),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_granted_session_timeout_out_of_bounds_is_refused_by_name() {
+        for granted in [40, 2_000, i32::MAX as u64] {
+            assert!(check_granted("zk1:2281", Duration::from_millis(granted)).is_ok(), "{granted}");
+        }
+        // zookeeper-client reads -1 ms as the largest number of its kind, and 0 as a few milliseconds.
+        for granted in [0, 8, 39, -1i32 as u64, i32::MIN as u64] {
+            match check_granted("zk1:2281", Duration::from_millis(granted)) {
+                Err(ConnectFault::Unreachable(why)) => {
+                    assert!(why.starts_with("zk1:2281 granted a session timeout of "), "{why}");
+                }
+                other => panic!("{granted}: {other:?}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Missing directories of the nodes that a [group commit](super) creates.
+//!
+//! A `multi` fails as a whole at the first create whose directory is missing, and tells nothing of the creates behind it. So
+//! new names, like those of a lock for each order, would cost a round trip each. Instead:
+//!
+//! 1. One multi-read behind the refused `multi` tells which directories, and which nodes above them, are missing. It is at
+//!    least as new as the refusal, because a server answers in order.
+//! 2. The creates whose directories exist go out again. The others go out behind them, each group together with the missing
+//!    directories, as containers like those of `parents.rs`. A directory that several groups need is created by the first:
+//!    the others go out behind it, and the server answers in order.
+//! 3. If another client has created one of the directories meanwhile, or a server has deleted one, nothing of that group was
+//!    applied. It starts again at step 1, a few times.
+//! 4. A create whose directory cannot be created in this way is answered with [`Refusal::NoNode`]. Its caller creates the
+//!    directory by itself, and learns the reason if the server refuses.
+
+use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
+
+use super::connection::Connection;
+use super::write::{FollowUp, Group, Member, chain_to, groups};
+use crate::session::link::parents::make_chroot;
+use crate::session::protocol::limits::MAX_BYTES;
+use crate::session::protocol::{Fault, Refusal};
+
+/// The number of times that the directory of one create is looked for.
+const MAX_LOOKUPS: u8 = 4;
+
+/// Steps 1 and 2 for creates that were refused because the directory of one of them is missing.
+pub(super) async fn find_missing(connection: Arc<Connection>, parent_unknown: Vec<Member>) -> FollowUp {
+    let parent_unknown: Vec<_> = parent_unknown.into_iter().filter_map(Member::count_lookup).collect();
+    let paths: BTreeSet<_> = parent_unknown.iter().filter_map(Member::directory).flat_map(chain_to).collect();
+    let missing = match connection.missing(&Vec::from_iter(paths)).await {
+        Ok(missing) => missing,
+        Err(fault) => {
+            parent_unknown.into_iter().for_each(|member| member.fail(fault.clone()));
+            return FollowUp::default();
+        }
+    };
+    let is_missing = |member: &Member| member.directory().is_some_and(|path| missing.contains(path));
+    let (parent_missing, with) = parent_unknown.into_iter().partition(is_missing);
+    FollowUp { groups: groups(with, HashSet::new()), parent_missing, missing, ..FollowUp::default() }
+}
+
+/// Returns what remains of a group whose container at `index` was refused (steps 3 and 4).
+pub(super) async fn without_container(
+    connection: &Connection,
+    group: Group,
+    index: usize,
+    refusal: &Refusal,
+) -> FollowUp {
+    let parent = group.containers[index].rsplit_once('/').map_or("", |(parent, _)| parent);
+    let parent_unknown = match refusal {
+        Refusal::NodeExists => group.members,
+        Refusal::NoNode => {
+            if parent.is_empty() {
+                // If that fails, the callers try it again and report the reason.
+                let _created = make_chroot(connection).await;
+            }
+            group.members
+        }
+        // The others that are below the same parent would be refused in the same way.
+        _ => {
+            let is_below = |member: &Member| {
+                let rest = member.directory().and_then(|path| path.strip_prefix(parent));
+                rest.is_some_and(|rest| rest.starts_with('/'))
+            };
+            let (below, others): (Vec<_>, _) = group.members.into_iter().partition(is_below);
+            below.into_iter().for_each(|member| member.fail(Fault::Refused(Refusal::NoNode)));
+            others
+        }
+    };
+    FollowUp { parent_unknown, ..FollowUp::default() }
+}
+
+impl Member {
+    /// Counts one more lookup for the directory. Answers the member if there were enough, if its missing directories would not
+    /// fit in a request, or if nobody waits for it.
+    fn count_lookup(mut self) -> Option<Member> {
+        if self.is_unwanted() {
+            return None;
+        }
+        let levels = self.directory().map_or(0, |path| path.len() * path.matches('/').count());
+        if let Member::Create { lookups, .. } = &mut self {
+            *lookups += 1;
+            if *lookups > MAX_LOOKUPS || levels > MAX_BYTES / 4 {
+                self.fail(Fault::Refused(Refusal::NoNode));
+                return None;
+            }
+        }
+        Some(self)
+    }
+}

@@ -1,0 +1,250 @@
+//! Group commit: the writes and listings that many tasks request at the same time go out in few requests.
+//!
+//! A server answers a thousand small requests far more slowly than one request with a thousand members, because every write
+//! is a proposal, a log record and a reply of its own. So the creates, deletes and listings of lock queues go through here:
+//!
+//! 1. Requests are collected while the tasks that are ready now have their turn. A single write goes out as it is, and so does a create
+//!    that was deferred (step 7). Two or more other writes go out as one `multi`, and the listings behind them as one multi-read, in which
+//!    each directory occurs once.
+//! 2. While more than `MAX_IN_FLIGHT` members are under way, or fewer if the latency is low, new requests wait. They go out
+//!    together when there is one of them for every `SHARE` members under way, which are in `MAX_PIPELINED` requests at most. So
+//!    the server has work while the client deals with its answers, and the requests of a thousand tasks remain few. Thousands of
+//!    creates in one directory cannot be combined, except those of readers. No more than `MAX_REQUESTS` go out before the first are
+//!    answered: otherwise heartbeats would wait behind them, and the connection would look stuck.
+//! 3. A `multi` with a refused member is not applied. That member gets its refusal, and the others go out again: those before
+//!    it in one request, because nothing was wrong with them, and those behind it in two, so that the number of round trips
+//!    grows with the logarithm of the number of members, and not with the number of refused members.
+//!    A delete of a node that another member before it deletes is not refused yet: it goes out again behind that one.
+//! 4. If the refused member is a create whose directory is missing, it has no error yet. It and the creates behind it go
+//!    through `missing_directories.rs`: one multi-read tells which of their directories are missing, and the next `multi`
+//!    creates these directories and the nodes in them. The other members do not wait for that. So does a create that went
+//!    out alone.
+//! 5. A `multi` whose reply is lost is [`Fault::Unknown`] for every member. Each caller finds out the outcome of its own
+//!    member by the name of its node.
+//! 6. A create or a listing whose caller no longer waits is left out.
+//! 7. The create of an attempt that has to wait for its lock anyway may be deferred for [`MAX_DEFERRAL`], to go out with a release of that
+//!    lock to a successor (`succession.rs`), or with other creates of the same queue.
+//!
+//! Requests that go out again do not count as being under way in step 2: nothing new waits for them. This file keeps the requests that wait;
+//! `connection.rs` adds them, and `sender.rs` sends them and has the limits of step 2.
+
+mod connection;
+mod missing_directories;
+mod pending_create;
+mod sender;
+mod succession;
+mod tokens;
+mod write;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{Notify, oneshot};
+
+use super::protocol::{Fault, Names};
+use crate::util::time::Instant;
+use write::Member;
+
+pub(crate) use connection::Connection;
+pub(crate) use pending_create::PendingCreate;
+pub(crate) use write::Grouping;
+
+/// The longest time for which a create is deferred: some releases on a fast disk, and one on a slow one. With half of it, the
+/// threads of four processes got their common lock a tenth less often.
+const MAX_DEFERRAL: Duration = Duration::from_millis(6);
+
+/// The largest number of requests for which there is room while none waits.
+const MAX_ROOM: usize = 128;
+
+type Reply<T> = oneshot::Sender<Result<T, Fault>>;
+
+/// The requests that wait to go out over one link.
+#[derive(Debug, Default)]
+struct GroupCommit {
+    waiting: Mutex<Waiting>,
+    arrived: Notify,
+    /// Set while writes that are combined already wait for `MAX_REQUESTS` others.
+    has_backlog: AtomicBool,
+}
+
+#[derive(Debug, Default)]
+struct Waiting {
+    writes: Vec<Member>,
+    /// The creates that are deferred, and since when.
+    deferred: Vec<(Instant, Member)>,
+    /// Set while the sender waits for the end of a deferral. Later ones end later, so it need not be woken for them.
+    has_timer: bool,
+    listings: Vec<(String, Reply<Names>)>,
+    /// Set when the link has ended and nothing is sent any more.
+    closed: bool,
+}
+
+impl Waiting {
+    fn len(&self) -> usize {
+        self.writes.len() + self.listings.len()
+    }
+
+    /// Returns since when the oldest create is deferred, for which the sender sets its timer.
+    fn set_timer(&mut self) -> Option<Instant> {
+        self.has_timer = !self.deferred.is_empty();
+        self.deferred.first().map(|(since, _)| *since)
+    }
+
+    /// Ends the deferral of the creates in this directory, so that nobody overtakes them.
+    fn flush_deferred(&mut self, directory: &str) {
+        let is_flushed = |(_, create): &mut (Instant, Member)| create.directory() == Some(directory);
+        self.writes.extend(self.deferred.extract_if(.., is_flushed).map(|(_, create)| create));
+    }
+}
+
+impl GroupCommit {
+    /// Adds a create, behind the deferred ones of its directory.
+    fn create(&self, create: Member) {
+        self.add(|waiting| {
+            create.directory().inspect(|directory| waiting.flush_deferred(directory));
+            waiting.writes.push(create);
+        });
+    }
+
+    /// Adds a create that goes out [`MAX_DEFERRAL`] after `now`, unless something takes it along earlier (step 7).
+    fn defer(&self, create: Member, now: Instant) {
+        self.add(|waiting| waiting.deferred.push((now, create)));
+    }
+
+    /// Adds a write that goes out without further delay.
+    fn write(&self, member: Member) {
+        self.add(|waiting| waiting.writes.push(member));
+    }
+
+    /// Sends the creates in this directory that are deferred.
+    fn flush_deferred(&self, directory: &str) {
+        let mut waiting = self.waiting.lock();
+        if !waiting.deferred.is_empty() {
+            waiting.flush_deferred(directory);
+            self.arrived.notify_one();
+        }
+    }
+
+    fn children(&self, path: String) -> oneshot::Receiver<Result<Names, Fault>> {
+        let (reply, answer) = oneshot::channel();
+        self.add(|waiting| waiting.listings.push((path, reply)));
+        answer
+    }
+
+    fn add(&self, add: impl FnOnce(&mut Waiting)) {
+        let mut waiting = self.waiting.lock();
+        // A request that is not added is dropped, and its caller sees that the reply channel is closed.
+        if !waiting.closed {
+            add(&mut waiting);
+            if !waiting.has_timer || waiting.len() > 0 {
+                self.arrived.notify_one();
+            }
+        }
+    }
+
+    /// Returns the number of requests that wait, without the deferred creates.
+    fn len(&self) -> usize {
+        self.waiting.lock().len()
+    }
+
+    /// Returns the requests that are to go out at this time.
+    fn take(&self, now: Instant) -> Waiting {
+        let mut waiting = self.waiting.lock();
+        let due = waiting.deferred.partition_point(|(since, _)| *since + MAX_DEFERRAL <= now);
+        let deferred = waiting.deferred.split_off(due);
+        // As many tasks will often make their next requests together.
+        let writes = Vec::with_capacity(waiting.writes.len().min(MAX_ROOM));
+        let listings = Vec::with_capacity(waiting.listings.len().min(MAX_ROOM));
+        let mut taken =
+            std::mem::replace(&mut *waiting, Waiting { writes, deferred, listings, ..Waiting::default() });
+        taken.writes.extend(taken.deferred.drain(..).map(|(_, create)| create));
+        taken
+    }
+
+    /// Takes a create in this directory that is deferred, unless it may overtake one that is not sent yet.
+    fn take_deferred(&self, directory: &str) -> Option<Member> {
+        let mut waiting = self.waiting.lock();
+        let fits = |create: &Member| create.directory() == Some(directory) && !create.is_unwanted();
+        let index = waiting.deferred.iter().position(|(_, create)| fits(create))?;
+        let overtakes = self.has_backlog.load(Ordering::Relaxed) || waiting.writes.iter().any(fits);
+        (!overtakes).then(|| waiting.deferred.remove(index).1)
+    }
+
+    /// Waits until a create was deferred for long enough. Does not return if there is none now.
+    async fn deferral_ended(&self) {
+        let since = self.waiting.lock().set_timer();
+        match since {
+            Some(since) => tokio::time::sleep_until(since + MAX_DEFERRAL).await,
+            None => std::future::pending().await,
+        }
+    }
+
+    fn close(&self) {
+        *self.waiting.lock() = Waiting { closed: true, ..Waiting::default() };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::session::protocol::Created;
+
+    /// Makes creates whose callers wait for as long as this lives.
+    #[derive(Default)]
+    struct Callers(Vec<oneshot::Receiver<Result<Created, Fault>>>);
+
+    impl Callers {
+        fn create(&mut self, prefix: &str, grouping: Grouping) -> Member {
+            let (reply, answer) = oneshot::channel();
+            self.0.push(answer);
+            let (prefix, data, progress) = (prefix.to_owned(), "".into(), Default::default());
+            Member::Create { prefix, data, grouping, lookups: 0, progress, reply }
+        }
+    }
+
+    fn prefix(member: Member) -> String {
+        let Member::Create { prefix, .. } = member else { panic!("{member:?}") };
+        prefix
+    }
+
+    fn taken(commit: &GroupCommit, now: Instant) -> Vec<String> {
+        commit.take(now).writes.into_iter().map(prefix).collect()
+    }
+
+    #[test]
+    fn a_deferred_create_goes_out_when_its_own_deferral_has_ended() {
+        let (commit, mut callers, start) = (GroupCommit::default(), Callers::default(), Instant::now());
+        let step = Duration::from_millis(1);
+        commit.defer(callers.create("/a/1", Grouping::Deferred), start);
+        commit.defer(callers.create("/a/2", Grouping::Deferred), start + step);
+        assert_eq!(commit.len(), 0);
+        assert!(taken(&commit, start + MAX_DEFERRAL - step).is_empty());
+        assert_eq!(taken(&commit, start + MAX_DEFERRAL), ["/a/1"]);
+        assert_eq!(taken(&commit, start + MAX_DEFERRAL + step), ["/a/2"]);
+    }
+
+    #[test]
+    fn a_create_takes_the_deferred_ones_of_its_directory_along_and_stays_behind_them() {
+        let (commit, mut callers, now) = (GroupCommit::default(), Callers::default(), Instant::now());
+        commit.defer(callers.create("/a/1", Grouping::Deferred), now);
+        commit.defer(callers.create("/b/1", Grouping::Deferred), now);
+        commit.create(callers.create("/a/2", Grouping::Separate));
+        assert_eq!(taken(&commit, now), ["/a/1", "/a/2"]);
+        commit.flush_deferred("/b");
+        assert_eq!(taken(&commit, now), ["/b/1"]);
+    }
+
+    #[test]
+    fn a_release_takes_no_deferred_create_that_would_overtake_another() {
+        let (commit, mut callers, now) = (GroupCommit::default(), Callers::default(), Instant::now());
+        commit.create(callers.create("/a/1", Grouping::Separate));
+        commit.defer(callers.create("/a/2", Grouping::Deferred), now);
+        assert!(commit.take_deferred("/a").is_none());
+        assert_eq!(taken(&commit, now), ["/a/1"]);
+        commit.has_backlog.store(true, Ordering::Relaxed);
+        assert!(commit.take_deferred("/a").is_none());
+        commit.has_backlog.store(false, Ordering::Relaxed);
+        assert_eq!(commit.take_deferred("/a").map(prefix).as_deref(), Some("/a/2"));
+    }
+}

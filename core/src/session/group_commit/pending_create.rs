@@ -1,0 +1,83 @@
+//! A create that was handed to the [group commit](super), seen from its caller.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tokio::sync::oneshot;
+
+use crate::session::link::Link;
+use crate::session::protocol::{Created, Fault};
+
+/// Notes that the caller of a create and the group commit leave for each other.
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    given_up: AtomicBool,
+    sent: AtomicBool,
+}
+
+impl Progress {
+    /// Returns whether the create is to be left out from the next request on.
+    pub(super) fn is_given_up(&self) -> bool {
+        self.given_up.load(Ordering::Relaxed)
+    }
+
+    /// Notes that the create goes out. Must be called before.
+    pub(super) fn note_sent(&self) {
+        self.sent.store(true, Ordering::Release);
+    }
+
+    fn was_sent(&self) -> bool {
+        self.sent.load(Ordering::Acquire)
+    }
+}
+
+/// A create that waits to be sent, or for its answer.
+pub(crate) struct PendingCreate {
+    link: Arc<Link>,
+    progress: Arc<Progress>,
+    answer: oneshot::Receiver<Result<Created, Fault>>,
+}
+
+impl PendingCreate {
+    pub(super) fn new(
+        link: Arc<Link>,
+        progress: Arc<Progress>,
+        answer: oneshot::Receiver<Result<Created, Fault>>,
+    ) -> PendingCreate {
+        PendingCreate { link, progress, answer }
+    }
+
+    /// Waits for the answer. The wait can be dropped and started again until then.
+    pub(crate) async fn answer(&mut self) -> Result<Created, Fault> {
+        (&mut self.answer).await.unwrap_or_else(|_| Err(self.link.unsent_fault()))
+    }
+
+    /// Returns whether a server may have received the create.
+    pub(crate) fn was_sent(&self) -> bool {
+        self.progress.was_sent()
+    }
+
+    /// Waits until the node is created or never will be, and returns it if it was. It is not created any more if the create
+    /// is not under way. Fails if only a look over the next connection can tell. The wait can be dropped and started again.
+    ///
+    /// A look over the same connection would not tell: the create may go out behind it, because the server put it off, for
+    /// example.
+    pub(crate) async fn give_up(&mut self) -> Result<Option<Created>, Fault> {
+        self.progress.given_up.store(true, Ordering::Relaxed);
+        match (&mut self.answer).await {
+            Ok(Ok(created)) => Ok(Some(created)),
+            Ok(Err(Fault::Refused(_))) => Ok(None),
+            Ok(Err(fault)) => Err(fault),
+            // It was left out, or its link ended before it went out.
+            Err(_) if !self.was_sent() || !self.link.has_ended() => Ok(None),
+            Err(_) => Err(self.link.unsent_fault()),
+        }
+    }
+}
+
+impl fmt::Debug for PendingCreate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PendingCreate").finish_non_exhaustive()
+    }
+}

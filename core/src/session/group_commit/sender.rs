@@ -1,0 +1,277 @@
+//! The task that sends the requests of the [group commit](super), whose steps the comments refer to.
+
+use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::future::{Future, poll_fn};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::stream::{FuturesUnordered, StreamExt};
+
+use super::Reply;
+use super::connection::Connection;
+use super::missing_directories::find_missing;
+use super::write::{FollowUp, Group, Member, groups, write};
+use crate::session::protocol::limits::MAX_MEMBERS;
+use crate::session::protocol::{Listing, Names};
+use crate::util::time::Instant;
+
+/// The number of members under way above which new requests wait for answers.
+const MAX_IN_FLIGHT: usize = 16;
+
+/// The time within which a server with low latency answers a write.
+const LOW_LATENCY: Duration = Duration::from_millis(2);
+
+/// Replaces [`MAX_IN_FLIGHT`] at [`LOW_LATENCY`]. To wait for the next answer costs little then, and fewer requests save the server and the
+/// client more: 16 tasks with locks of their own are a tenth faster.
+const MAX_IN_FLIGHT_LOW_LATENCY: usize = 4;
+
+/// See step 2. With one for every eight, a thousand tasks that use locks of their own were about a fifth slower.
+const SHARE: usize = 2;
+
+/// See step 2: two multis, and the two multi-reads behind them. With more, other requests would wait longer.
+const MAX_PIPELINED: usize = 4;
+
+/// The number of requests under way above which no write goes out. A server answers so many within a fraction of a second.
+const MAX_REQUESTS: usize = 500;
+
+/// Sends the requests of a link until it ends (steps 1 and 2). Requests that still wait then are dropped unsent. Only the
+/// caller of a create can tell that from a lost reply.
+pub(super) async fn run(connection: Arc<Connection>) {
+    let mut sender = Sender::new(&connection);
+    // Dropped before the requests, also after a panic: their callers then find that the link has ended.
+    let _end = End(&connection);
+    let ended = connection.ended();
+    tokio::pin!(ended);
+    loop {
+        tokio::select! {
+            // Answers come first: the end of the link may follow at once, and would drop an answer that has arrived.
+            biased;
+            Some(answered) = sender.in_flight.next(), if !sender.in_flight.is_empty() => {
+                sender.settle(answered).await;
+                while let Some(Some(answered)) = sender.in_flight.next().now_or_never() {
+                    sender.settle(answered).await;
+                }
+                sender.find_directories().await;
+                sender.send_next().await;
+            }
+            _ = &mut ended => break,
+            () = connection.group_commit.deferral_ended(), if sender.is_ready(0) => {
+                sender.combine_waiting();
+                sender.send_next().await;
+            }
+            () = connection.group_commit.arrived.notified() => {}
+        }
+        let waiting = connection.group_commit.len();
+        if waiting > 0 && sender.is_ready(waiting) {
+            tokio::task::yield_now().await;
+            sender.combine_waiting();
+            sender.send_next().await;
+        }
+    }
+}
+
+/// Ends the link and its group commit when it is dropped.
+struct End<'a>(&'a Connection);
+
+impl Drop for End<'_> {
+    fn drop(&mut self) {
+        self.0.cut();
+        self.0.group_commit.close();
+    }
+}
+
+/// A request under way. It yields what remains to be done once it is answered.
+///
+/// It is smaller than 1 KB, and so are the other futures of a lock cycle, because `malloc` takes several times as long for more. That is why
+/// rare steps are boxed.
+type GroupRequest = Pin<Box<dyn Future<Output = Answered> + Send>>;
+
+/// An answered request.
+struct Answered {
+    /// The number of its members that counted as being under way (step 2).
+    counted: usize,
+    /// The directories that it created, or tried to.
+    containers: Vec<String>,
+    follow_up: FollowUp,
+}
+
+/// The work that a link has in flight, and the time that its last write took.
+struct Load {
+    requests: usize,
+    members: usize,
+    latency: Option<Duration>,
+}
+
+impl Load {
+    /// Returns whether so many waiting requests may be added (step 2).
+    fn admits(&self, waiting: usize) -> bool {
+        let joins = self.requests <= MAX_PIPELINED && self.members <= waiting * SHARE;
+        let is_low = self.latency.is_some_and(|latency| latency < LOW_LATENCY);
+        joins || self.members <= if is_low { MAX_IN_FLIGHT_LOW_LATENCY } else { MAX_IN_FLIGHT }
+    }
+}
+
+/// The requests of a link that are under way.
+struct Sender<'a> {
+    connection: &'a Arc<Connection>,
+    in_flight: FuturesUnordered<GroupRequest>,
+    /// The number of members that count as being under way (step 2).
+    under_way: usize,
+    /// The directories that requests under way create.
+    containers: HashSet<String>,
+    /// The creates whose directories may be missing.
+    parent_unknown: Vec<Member>,
+    /// The writes that go out next, and the listings that go out behind them.
+    writes: VecDeque<Group>,
+    listings: Vec<(String, Vec<Reply<Names>>)>,
+}
+
+impl<'a> Sender<'a> {
+    fn new(connection: &'a Arc<Connection>) -> Sender<'a> {
+        Sender {
+            connection,
+            in_flight: FuturesUnordered::new(),
+            under_way: 0,
+            containers: HashSet::new(),
+            parent_unknown: Vec::new(),
+            writes: VecDeque::new(),
+            listings: Vec::new(),
+        }
+    }
+
+    /// Returns whether so many waiting requests may go out now.
+    fn is_ready(&self, waiting: usize) -> bool {
+        let load = Load {
+            requests: self.in_flight.len(),
+            members: self.under_way,
+            latency: self.connection.write_latency(),
+        };
+        load.admits(waiting) && self.writes.is_empty()
+    }
+
+    /// Combines the waiting members into as few requests as possible.
+    fn combine_waiting(&mut self) {
+        let waiting = self.connection.group_commit.take(Instant::now());
+        for mut group in groups(waiting.writes, HashSet::new()) {
+            let alone = group.take_deferred_create(self.connection);
+            if group.len() > 0 {
+                self.writes.push_back(group);
+            }
+            if let Some(alone) = alone {
+                self.writes.push_back(alone);
+            }
+        }
+        self.listings = listings_by_path(waiting.listings);
+    }
+
+    /// Sends the combined requests, or as many as may be under way. The listings go behind the last write.
+    async fn send_next(&mut self) {
+        while self.in_flight.len() < MAX_REQUESTS {
+            let Some(group) = self.writes.pop_front() else { break };
+            self.send(group.len(), Vec::new(), write(self.connection.clone(), group)).await;
+        }
+        self.connection.group_commit.has_backlog.store(!self.writes.is_empty(), Ordering::Relaxed);
+        if !self.writes.is_empty() {
+            return;
+        }
+        let mut listings = std::mem::take(&mut self.listings);
+        while !listings.is_empty() {
+            let rest = listings.split_off(listings.len().min(MAX_MEMBERS));
+            let group = std::mem::replace(&mut listings, rest);
+            self.send(group.len(), Vec::new(), list(self.connection.clone(), group)).await;
+        }
+    }
+
+    /// Sends what an answered request has left (steps 3 and 4).
+    async fn settle(&mut self, Answered { counted, containers, mut follow_up }: Answered) {
+        self.under_way -= counted;
+        self.containers.retain(|path| !containers.contains(path));
+        follow_up.missing.retain(|path| !self.containers.contains(path));
+        follow_up.groups.extend(groups(follow_up.parent_missing, follow_up.missing));
+        for group in follow_up.groups {
+            let containers = group.containers.clone();
+            self.containers.extend(containers.iter().cloned());
+            self.send(0, containers, write(self.connection.clone(), group)).await;
+        }
+        self.parent_unknown.extend(follow_up.parent_unknown);
+    }
+
+    /// Looks for the directories of the creates that were refused for want of one.
+    async fn find_directories(&mut self) {
+        if !self.parent_unknown.is_empty() {
+            let parent_unknown = std::mem::take(&mut self.parent_unknown);
+            self.send(0, Vec::new(), find_missing(self.connection.clone(), parent_unknown)).await;
+        }
+    }
+
+    /// Starts a request. Its first poll sends it, and happens here, so that requests are sent in order.
+    async fn send(
+        &mut self,
+        counted: usize,
+        containers: Vec<String>,
+        request: impl Future<Output = FollowUp> + Send + 'static,
+    ) {
+        self.under_way += counted;
+        let mut request: GroupRequest =
+            Box::pin(request.map(move |follow_up| Answered { counted, containers, follow_up }));
+        let request = match poll_fn(|cx| Poll::Ready(request.as_mut().poll(cx))).await {
+            Poll::Pending => request,
+            Poll::Ready(answered) => Box::pin(std::future::ready(answered)),
+        };
+        self.in_flight.push(request);
+    }
+}
+
+/// Brings together the listings of the same directory.
+fn listings_by_path(listings: Vec<(String, Reply<Names>)>) -> Vec<(String, Vec<Reply<Names>>)> {
+    let mut grouped: BTreeMap<String, Vec<Reply<Names>>> = BTreeMap::new();
+    for (path, reply) in listings {
+        grouped.entry(path).or_default().push(reply);
+    }
+    grouped.into_iter().collect()
+}
+
+/// Sends one group of listings.
+async fn list(connection: Arc<Connection>, mut listings: Vec<(String, Vec<Reply<Names>>)>) -> FollowUp {
+    listings.retain(|(_, replies)| replies.iter().any(|reply| !reply.is_closed()));
+    let paths: Vec<_> = listings.iter().map(|(path, _)| path.as_str()).collect();
+    let outcomes = match paths.as_slice() {
+        [] => return FollowUp::default(),
+        [path] => vec![connection.children(path).await],
+        paths => connection.children_of_all(paths).await,
+    };
+    for ((_, replies), outcome) in listings.into_iter().zip(outcomes) {
+        let outcome = outcome.map(|names| Arc::new(Listing::new(names)));
+        for reply in replies {
+            drop(reply.send(outcome.clone()));
+        }
+    }
+    FollowUp::default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_single_request_waits_behind_fewer_members_at_low_latency() {
+        let most_members =
+            |latency| (0..100).rfind(|&members| Load { requests: 1, members, latency }.admits(1));
+        assert_eq!(most_members(None), Some(MAX_IN_FLIGHT));
+        assert_eq!(most_members(Some(LOW_LATENCY)), Some(MAX_IN_FLIGHT));
+        assert_eq!(most_members(Some(LOW_LATENCY / 2)), Some(MAX_IN_FLIGHT_LOW_LATENCY));
+    }
+
+    #[test]
+    fn many_waiting_requests_join_a_short_pipeline_only() {
+        let fewest_waiting = |requests| {
+            (0..1000).find(|&waiting| Load { requests, members: 400, latency: None }.admits(waiting))
+        };
+        assert_eq!(fewest_waiting(MAX_PIPELINED), Some(400 / SHARE));
+        assert_eq!(fewest_waiting(MAX_PIPELINED + 1), None);
+    }
+}

@@ -1,0 +1,383 @@
+//! One request of the [group commit](super) that writes.
+//!
+//! All members of a `multi` share one transaction, and with it the `czxid` that is the fencing token. A `multi` therefore has
+//! at most one create per directory, so that no two holders of a lock share a token, or those of several readers. If
+//! the server does not report that number (`tokens.rs`), the `multi` also creates, writes and deletes a probe node, which is therefore
+//! never visible.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use futures_util::future::{OptionFuture, join};
+
+use super::Reply;
+use super::connection::Connection;
+use super::missing_directories::without_container;
+use super::pending_create::Progress;
+use crate::session::protocol::limits::{MAX_BYTES, MAX_MEMBERS};
+use crate::session::protocol::{Created, Fault, NodeMode, Refusal, Write, Written};
+use crate::util::uuids;
+
+/// The size of a create in a `multi` without its path and its data.
+const OVERHEAD: usize = 64;
+
+/// The company in which a create goes out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Grouping {
+    /// In another transaction than all other creates in its directory.
+    Separate,
+    /// As `Separate`, and perhaps a little later.
+    Deferred,
+    /// Perhaps in one transaction with others of this kind in its directory. Their nodes have the same `czxid`.
+    Shared,
+}
+
+/// A write that may go out together with others.
+#[derive(Debug)]
+pub(super) enum Member {
+    /// Creates an ephemeral sequential node.
+    Create {
+        prefix: String,
+        data: Arc<str>,
+        grouping: Grouping,
+        /// The number of times that its directory was looked for.
+        lookups: u8,
+        progress: Arc<Progress>,
+        reply: Reply<Created>,
+    },
+    Delete {
+        path: String,
+        reply: Reply<()>,
+    },
+}
+
+/// Writes that go out in one request.
+#[derive(Debug, Default)]
+pub(super) struct Group {
+    /// Directories that are created first, parents before their children. They are missing, as far as is known.
+    pub(super) containers: Vec<String>,
+    pub(super) members: Vec<Member>,
+}
+
+/// The work that remains when a request is answered.
+#[derive(Debug, Default)]
+pub(super) struct FollowUp {
+    /// The writes that go out again at once.
+    pub(super) groups: Vec<Group>,
+    /// The creates whose directories may be missing.
+    pub(super) parent_unknown: Vec<Member>,
+    /// The creates whose directories were looked for and not found.
+    pub(super) parent_missing: Vec<Member>,
+    /// The missing directories of these.
+    pub(super) missing: HashSet<String>,
+}
+
+/// Divides writes into groups with at most one create per directory each, or several [shared](Grouping::Shared) ones. The
+/// `missing` directories above a create are created in its group, or in one that goes out before.
+pub(super) fn groups(writes: Vec<Member>, mut missing: HashSet<String>) -> Vec<Group> {
+    if writes.len() == 1 && missing.is_empty() {
+        return vec![Group::of(writes)];
+    }
+    let mut directories = HashMap::with_capacity(writes.len());
+    let repeats = writes.iter().map(|member| {
+        let Some(directory) = member.directory() else { return false };
+        let (is_known, are_shared) = directories.entry(directory).or_insert((false, true));
+        // Once a create goes out behind the group, so do all later ones of its directory, in their order.
+        *are_shared &= matches!(member, Member::Create { grouping: Grouping::Shared, .. });
+        std::mem::replace(is_known, true) && !*are_shared
+    });
+    let repeats: Vec<bool> = repeats.collect();
+    let mut groups = Vec::new();
+    let members = Vec::with_capacity(writes.len().min(MAX_MEMBERS));
+    let (mut group, mut alone, mut bytes) = (Group::of(members), Vec::new(), 0);
+    for (member, repeats) in writes.into_iter().zip(repeats) {
+        if repeats {
+            alone.push(Group::of(vec![member]));
+            continue;
+        }
+        if !missing.is_empty()
+            && let Some(directory) = member.directory()
+        {
+            for container in chain_to(directory).filter_map(|container| missing.take(container)) {
+                bytes += container.len() + OVERHEAD;
+                group.containers.push(container);
+            }
+        }
+        bytes += member.bytes();
+        group.members.push(member);
+        if group.len() >= MAX_MEMBERS || bytes > MAX_BYTES {
+            groups.push(std::mem::take(&mut group));
+            bytes = 0;
+        }
+    }
+    groups.push(group);
+    groups.extend(alone);
+    groups.retain(|group| !group.members.is_empty());
+    groups
+}
+
+/// Sends one group of writes.
+pub(super) async fn write(connection: Arc<Connection>, mut group: Group) -> FollowUp {
+    group.members.retain(|member| !member.is_unwanted());
+    if group.members.is_empty() {
+        return FollowUp::default();
+    }
+    group.members.iter().for_each(Member::note_sent);
+    if group.members.len() == 1 && !group.members[0].needs_probe(&connection) {
+        return write_alone(&connection, &mut group).await;
+    }
+    let probe = ZxidProbe::for_group(&connection, &group.members);
+    let outcome = connection.multi(&probe.writes(&group)).await;
+    match outcome {
+        Ok(mut written) => {
+            written.drain(..group.containers.len().min(written.len()));
+            probe.answer(&connection, group.members, written);
+            FollowUp::default()
+        }
+        Err(fault) => match (fault.fault, fault.member) {
+            (Fault::Refused(refusal), Some(index)) => match index.checked_sub(group.containers.len()) {
+                Some(index) => without_member(group, probe.member_at(index), refusal),
+                None => Box::pin(without_container(&connection, group, index, &refusal)).await,
+            },
+            // It is not known which member was refused.
+            (Fault::Refused(_), None) => FollowUp { groups: halves(group.members), ..FollowUp::default() },
+            (fault, _) => {
+                group.members.into_iter().for_each(|member| member.fail(fault.clone()));
+                FollowUp::default()
+            }
+        },
+    }
+}
+
+/// Sends the only member of a group. Its missing directories go out before it, in a request of their own: it needs no probe
+/// then, whose create and delete would count in the sequence numbers.
+async fn write_alone(connection: &Connection, group: &mut Group) -> FollowUp {
+    let Some(member) = group.members.pop() else { return FollowUp::default() };
+    let writes: Vec<_> = group.container_writes().collect();
+    let directories = (!writes.is_empty()).then(|| Box::pin(connection.multi(&writes)));
+    let (made, written) = join(OptionFuture::from(directories), member.send_alone(connection)).await;
+    group.members.extend(member.answer_alone(written));
+    match made.and_then(Result::err).map(|fault| (fault.fault, fault.member)) {
+        Some((Fault::Refused(refusal), Some(index))) if !group.members.is_empty() => {
+            Box::pin(without_container(connection, std::mem::take(group), index, &refusal)).await
+        }
+        _ => FollowUp { parent_unknown: std::mem::take(&mut group.members), ..FollowUp::default() },
+    }
+}
+
+/// Returns what remains of a refused group without the member that was refused.
+fn without_member(group: Group, index: usize, refusal: Refusal) -> FollowUp {
+    let mut before = group.members;
+    let mut behind = before.split_off(index.min(before.len() - 1));
+    let refused = behind.remove(0);
+    let (mut parent_unknown, mut repeated) = (Vec::new(), Vec::new());
+    match (&refused, &refusal) {
+        (Member::Create { .. }, Refusal::NoNode) => parent_unknown.push(refused),
+        // The node is missing only for members behind the other delete, which was not applied either.
+        (Member::Delete { path, .. }, Refusal::NoNode)
+            if before.iter().any(|member| member.deletes(path)) =>
+        {
+            repeated.push(refused);
+        }
+        _ => refused.fail(Fault::Refused(refusal.clone())),
+    }
+    if !group.containers.is_empty() {
+        // The directories of the others are as missing as before.
+        parent_unknown.extend(before.into_iter().chain(behind));
+        return FollowUp { parent_unknown, ..FollowUp::default() };
+    }
+    if !parent_unknown.is_empty() {
+        // The directories of other creates are often as new.
+        let (creates, deletes): (Vec<_>, _) =
+            behind.into_iter().partition(|member| member.directory().is_some());
+        parent_unknown.extend(creates);
+        before.extend(deletes);
+        return FollowUp { groups: vec![Group::of(before)], parent_unknown, ..FollowUp::default() };
+    }
+    let mut groups = halves(behind);
+    groups.extend([Group::of(before), Group::of(repeated)]);
+    FollowUp { groups, ..FollowUp::default() }
+}
+
+/// Returns two groups, each with half of the members.
+fn halves(mut members: Vec<Member>) -> Vec<Group> {
+    let half = members.split_off(members.len() / 2);
+    vec![Group::of(members), Group::of(half)]
+}
+
+/// The node whose write reports the transaction number of a group that creates any node.
+struct ZxidProbe {
+    path: String,
+    /// The index of the member that the probe's own writes follow. `None` if the group needs no probe.
+    behind: Option<usize>,
+}
+
+impl ZxidProbe {
+    /// The number of the probe's own writes.
+    const WRITES: usize = 3;
+
+    fn for_group(connection: &Connection, members: &[Member]) -> ZxidProbe {
+        let mut creates = members.iter().enumerate();
+        let first = creates.find_map(|(index, member)| Some((index, member.directory()?)));
+        match first.filter(|_| connection.tokens.need_witness()) {
+            // It follows the first create, because a client that may create that node may create the probe beside it.
+            Some((index, directory)) => ZxidProbe {
+                path: format!("{directory}/_zkcoord-{}", uuids::random().simple()),
+                behind: Some(index),
+            },
+            None => ZxidProbe { path: String::new(), behind: None },
+        }
+    }
+
+    fn writes<'a>(&'a self, group: &'a Group) -> Vec<Write<'a>> {
+        let mut writes = Vec::with_capacity(group.len() + ZxidProbe::WRITES);
+        writes.extend(group.container_writes());
+        for (index, member) in group.members.iter().enumerate() {
+            writes.push(member.write());
+            if self.behind == Some(index) {
+                let path = self.path.as_str();
+                writes.push(Write::Create { path, data: b"", mode: NodeMode::Ephemeral });
+                writes.push(Write::Set { path, data: b"", version: None });
+                writes.push(Write::Delete { path, version: None });
+            }
+        }
+        writes
+    }
+
+    /// Returns the index of the member that the write at `index` behind the containers belongs to.
+    fn member_at(&self, index: usize) -> usize {
+        match self.behind {
+            Some(behind) if index > behind => index.saturating_sub(ZxidProbe::WRITES).max(behind),
+            _ => index,
+        }
+    }
+
+    /// Answers the members of a group that was applied.
+    fn answer(&self, connection: &Connection, members: Vec<Member>, mut written: Vec<Written>) {
+        let own = self.behind.map_or(0..0, |behind| behind + 1..behind + 1 + ZxidProbe::WRITES);
+        let zxid = written.drain(own).find_map(|written| written.mzxid());
+        for (member, written) in members.into_iter().zip(written) {
+            member.answer(connection, written, zxid);
+        }
+    }
+}
+
+impl Group {
+    pub(super) fn of(members: Vec<Member>) -> Group {
+        Group { containers: Vec::new(), members }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.containers.len() + self.members.len()
+    }
+
+    /// Takes out a create that was deferred, if it needs a probe in the group and none alone. A probe takes a sequence number, and then
+    /// two nodes of a client are not side by side in their queue.
+    pub(super) fn take_deferred_create(&mut self, connection: &Connection) -> Option<Group> {
+        let is_deferred =
+            |member: &Member| matches!(member, Member::Create { grouping: Grouping::Deferred, .. });
+        let saves_probe = connection.tokens.need_witness() && connection.has_containers();
+        let index = self.members.iter().position(is_deferred).filter(|_| saves_probe)?;
+        Some(Group::of(vec![self.members.remove(index)]))
+    }
+
+    fn container_writes(&self) -> impl Iterator<Item = Write<'_>> {
+        self.containers.iter().map(|path| Write::Create { path, data: b"", mode: NodeMode::Container })
+    }
+}
+
+impl Member {
+    /// Returns the directory of the node that it creates. `None` if it deletes a node.
+    pub(super) fn directory(&self) -> Option<&str> {
+        match self {
+            Member::Create { prefix, .. } => prefix.rsplit_once('/').map(|(directory, _)| directory),
+            Member::Delete { .. } => None,
+        }
+    }
+
+    fn deletes(&self, node: &str) -> bool {
+        matches!(self, Member::Delete { path, .. } if path == node)
+    }
+
+    pub(super) fn write(&self) -> Write<'_> {
+        match self {
+            Member::Create { prefix, data, .. } => {
+                Write::Create { path: prefix, data: data.as_bytes(), mode: NodeMode::EphemeralSequential }
+            }
+            Member::Delete { path, .. } => Write::Delete { path, version: None },
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        match self {
+            Member::Create { prefix, data, .. } => prefix.len() + data.len() + OVERHEAD,
+            Member::Delete { path, .. } => path.len() + 16,
+        }
+    }
+
+    pub(super) fn is_unwanted(&self) -> bool {
+        match self {
+            Member::Create { progress, reply, .. } => progress.is_given_up() || reply.is_closed(),
+            // A delete must be sent even if its caller no longer waits.
+            Member::Delete { .. } => false,
+        }
+    }
+
+    pub(super) fn note_sent(&self) {
+        if let Member::Create { progress, .. } = self {
+            progress.note_sent();
+        }
+    }
+
+    /// Returns whether only the probe can tell the `czxid` of this create.
+    fn needs_probe(&self, connection: &Connection) -> bool {
+        matches!(self, Member::Create { .. }) && !connection.has_containers()
+    }
+
+    /// Sends the member in a request of its own. Returns the node that it created.
+    async fn send_alone(&self, connection: &Connection) -> Result<Option<Created>, Fault> {
+        match self {
+            Member::Create { prefix, data, .. } => {
+                connection.create(prefix, data.as_bytes(), NodeMode::EphemeralSequential).await.map(Some)
+            }
+            Member::Delete { path, .. } => connection.delete(path).await.map(|()| None),
+        }
+    }
+
+    /// Answers the member with the outcome of that request. Returns it instead if it is a create whose directory is missing.
+    fn answer_alone(self, written: Result<Option<Created>, Fault>) -> Option<Member> {
+        match (self, written) {
+            (create @ Member::Create { .. }, Err(Fault::Refused(Refusal::NoNode))) => return Some(create),
+            (Member::Create { reply, .. }, Ok(Some(created))) => drop(reply.send(Ok(created))),
+            (Member::Delete { reply, .. }, Ok(_)) => drop(reply.send(Ok(()))),
+            (member, written) => member.fail(written.err().unwrap_or(Fault::Unknown)),
+        }
+        None
+    }
+
+    /// Answers a member of a `multi` that was applied. `witnessed` is the number of the transaction, if a write in it has reported that.
+    pub(super) fn answer(self, connection: &Connection, written: Written, witnessed: Option<i64>) {
+        match (self, written) {
+            (Member::Create { reply, .. }, Written::Created { path, czxid }) => {
+                let created = connection.tokens.of(czxid, witnessed).map(|czxid| Created { path, czxid });
+                drop(reply.send(created.ok_or(Fault::Unknown)));
+            }
+            (Member::Delete { reply, .. }, _) => drop(reply.send(Ok(()))),
+            // The answer does not match the request, so the caller has to look for its node.
+            (create, _) => create.fail(Fault::Unknown),
+        }
+    }
+
+    pub(super) fn fail(self, fault: Fault) {
+        match self {
+            Member::Create { reply, .. } => drop(reply.send(Err(fault))),
+            Member::Delete { reply, .. } => drop(reply.send(Err(fault))),
+        }
+    }
+}
+
+/// Returns the paths of a directory's ancestors from the top down, and then its own.
+pub(super) fn chain_to(directory: &str) -> impl Iterator<Item = &str> {
+    let ancestors = directory.match_indices('/').skip(1).map(|(end, _)| &directory[..end]);
+    ancestors.chain([directory])
+}

@@ -1,0 +1,272 @@
+//! Counts the bytes of a session's ephemeral paths, and refuses the create with which they would harm the servers.
+//!
+//! From 3.6 on, the transaction that ends a session lists all its ephemeral paths (`CloseSessionTxn`): 48 bytes, and for each path
+//! 4 bytes and its UTF-8. The leader writes it whatever its size. But followers cannot read it from the leader, and no server from
+//! its log, if it is longer than `jute.maxbuffer` plus `zookeeper.jute.maxbuffer.extrasize`, which are 1,048,575 bytes each by
+//! default (`BinaryInputArchive.checkLength`, ZOOKEEPER-4306). Such a server does not start again.
+//!
+//! All writes of a session pass through here (`link_requests.rs`), so no recipe can forget to count:
+//!
+//! 1. Before a create is sent, its node is *expected*, and counts from then on. If there is no room, the request is not sent. A
+//!    lock [claims](Link::claim) the room even earlier, so that no directory is created for a node that has none.
+//! 2. If the server refuses the create, the node is expected no more. If it applies the create, the node *exists*.
+//! 3. Without an answer the node stays expected, until the recipe has looked for it ([`Session::find`](crate::session::Session::find)) or
+//!    deleted it. Every recipe does so, because the node would block others.
+//! 4. A node counts until it is known to be gone: by the answer to a delete, or because a recipe [says so](Ephemerals::note_gone).
+//!
+//! Nodes are known by their paths, so what is learnt twice counts once. The name of every ephemeral node has a uuid. So an expected
+//! node, whose number is not known yet, is known by its path without that number.
+
+use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher, RandomState};
+
+use parking_lot::Mutex;
+
+use super::Link;
+use crate::path::ZnodePath;
+use crate::session::config::ClientOptions;
+use crate::session::protocol::{Fault, MultiFault, NodeMode, Refusal, Write, Written};
+
+/// The bytes of the length that precedes each path in the transaction.
+const LENGTH: usize = 4;
+
+/// The bytes that a server appends to the name of a sequential node.
+const SEQUENCE: usize = 10;
+
+/// The number of nodes for which a table keeps its memory when they are gone.
+const MIN_CAPACITY: usize = 64;
+
+/// The hash of a path, which stands for it: a client may have many thousands.
+type Key = u64;
+
+/// The ephemeral nodes of one session. Its links share it.
+#[derive(Debug)]
+pub(crate) struct Ephemerals {
+    max_bytes: usize,
+    /// The bytes that the transaction has for each node beside its path: the length, and the chroot.
+    overhead: usize,
+    hasher: RandomState,
+    nodes: Mutex<Nodes>,
+}
+
+#[derive(Debug, Default)]
+struct Nodes {
+    /// Of both kinds.
+    bytes: usize,
+    existing: HashSet<Key>,
+    /// By their paths without the number. The permits of a semaphore that are created together share an entry.
+    expected: HashMap<Key, Expected>,
+}
+
+#[derive(Debug)]
+struct Expected {
+    bytes: usize,
+    /// The number of claims, and of creates that were not refused.
+    reasons: usize,
+}
+
+/// The room that the creates of one path need.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Need {
+    key: Key,
+    bytes: usize,
+}
+
+/// The room for a node whose create is about to be requested.
+#[derive(Debug)]
+pub(crate) struct Claim<'a>(&'a Ephemerals, Need);
+
+impl Link {
+    /// Keeps room for the sequential node `marker` in `directory`, until the result is dropped (step 1).
+    pub(crate) fn claim(&self, directory: &ZnodePath, marker: &str) -> Result<Claim<'_>, Refusal> {
+        let need = self.ephemerals.need(directory.as_str(), marker, NodeMode::EphemeralSequential);
+        self.ephemerals.nodes.lock().expect(&[need], self.ephemerals.max_bytes)?;
+        Ok(Claim(&self.ephemerals, need))
+    }
+}
+
+impl Drop for Claim<'_> {
+    fn drop(&mut self) {
+        self.0.nodes.lock().withdraw(self.1);
+    }
+}
+
+impl Ephemerals {
+    pub(crate) fn new(options: &ClientOptions) -> Ephemerals {
+        let chroot = options.hosts.chroot.as_ref().map_or(0, |chroot| chroot.as_str().len());
+        Ephemerals {
+            max_bytes: options.max_ephemeral_bytes,
+            overhead: LENGTH + chroot,
+            hasher: RandomState::new(),
+            nodes: Mutex::default(),
+        }
+    }
+
+    /// Expects the nodes that a transaction is about to create, all or none (step 1).
+    pub(super) fn expect(&self, writes: &[Write<'_>]) -> Result<Vec<Need>, Fault> {
+        let mut needs: Vec<Need> = Vec::new();
+        for write in writes {
+            let Write::Create { path, mode, .. } = *write else { continue };
+            // A probe is deleted by the transaction that creates it.
+            if !mode.is_ephemeral() || (!mode.is_sequential() && deletes(writes, path)) {
+                continue;
+            }
+            let (directory, name) = split(path);
+            let need = self.need(directory, name, mode);
+            match needs.last_mut() {
+                Some(last) if last.key == need.key => last.bytes += need.bytes,
+                _ => needs.push(need),
+            }
+        }
+        self.nodes.lock().expect(&needs, self.max_bytes).map_err(Fault::Refused)?;
+        Ok(needs)
+    }
+
+    /// Learns from the outcome of a transaction, whose `needs` are expected (steps 2 and 4).
+    pub(super) fn note_multi(
+        &self,
+        writes: &[Write<'_>],
+        needs: &[Need],
+        outcome: &Result<Vec<Written>, MultiFault>,
+    ) {
+        let written = match outcome {
+            Ok(written) => written,
+            Err(MultiFault { fault, member }) => {
+                self.note_failed(needs, fault);
+                if let (Fault::Refused(Refusal::NoNode), Some(member)) = (fault, *member)
+                    && let Some(Write::Delete { path, .. }) = writes.get(member)
+                    // Otherwise the node was missing only within the transaction.
+                    && !deletes(&writes[..member], path)
+                {
+                    self.note_gone(path);
+                }
+                return;
+            }
+        };
+        let mut nodes = self.nodes.lock();
+        for (write, written) in writes.iter().zip(written) {
+            match (write, written) {
+                (Write::Create { mode, .. }, Written::Created { path, .. }) if mode.is_ephemeral() => {
+                    self.add(&mut nodes, path);
+                }
+                (Write::Delete { path, .. }, _) => self.remove(&mut nodes, path),
+                _ => {}
+            }
+        }
+    }
+
+    /// Learns from a request that failed, whose `needs` are expected (steps 2 and 3).
+    pub(super) fn note_failed(&self, needs: &[Need], fault: &Fault) {
+        if let Fault::Refused(_) = fault {
+            let mut nodes = self.nodes.lock();
+            needs.iter().for_each(|need| nodes.withdraw(*need));
+        }
+    }
+
+    /// Notes that an expected node exists (step 2).
+    pub(super) fn note_created(&self, path: &str) {
+        self.add(&mut self.nodes.lock(), path);
+    }
+
+    /// Notes that the creates of `marker` in `directory` have made the nodes with these names, and no others (step 3).
+    pub(crate) fn note_found(&self, directory: &ZnodePath, marker: &str, names: &[String]) {
+        let mut nodes = self.nodes.lock();
+        nodes.settle(self.key_without_number(directory.as_str(), marker));
+        names.iter().for_each(|name| self.add(&mut nodes, &directory.child(name)));
+    }
+
+    /// Notes that a node does not exist (step 4). A recipe calls this if it learns that in another way than by the answer to a
+    /// delete, and therefore sends none. The node need not be one of this session.
+    pub(crate) fn note_gone(&self, path: &str) {
+        self.remove(&mut self.nodes.lock(), path);
+    }
+
+    /// Returns the number of bytes that a node adds to the transaction that ends the session.
+    pub(crate) fn bytes_of(&self, path: &str) -> usize {
+        self.overhead + path.len()
+    }
+
+    fn add(&self, nodes: &mut Nodes, path: &str) {
+        let (directory, name) = split(path);
+        nodes.settle(self.key_without_number(directory, name));
+        if nodes.existing.insert(self.hasher.hash_one(path)) {
+            nodes.bytes += self.bytes_of(path);
+        }
+    }
+
+    fn remove(&self, nodes: &mut Nodes, path: &str) {
+        if !nodes.expected.is_empty() {
+            let (directory, name) = split(path);
+            nodes.settle(self.key_without_number(directory, name));
+        }
+        if nodes.existing.remove(&self.hasher.hash_one(path)) {
+            nodes.bytes -= self.bytes_of(path);
+            if let Some(capacity) = smaller_capacity(nodes.existing.len(), nodes.existing.capacity()) {
+                nodes.existing.shrink_to(capacity);
+            }
+        }
+    }
+
+    fn need(&self, directory: &str, name: &str, mode: NodeMode) -> Need {
+        let number = if mode.is_sequential() { SEQUENCE } else { 0 };
+        let bytes = self.bytes_of(directory) + "/".len() + name.len() + number;
+        Need { key: self.key_without_number(directory, name), bytes }
+    }
+
+    fn key_without_number(&self, directory: &str, name: &str) -> Key {
+        // A number that has overflowed is negative.
+        self.hasher.hash_one((directory, name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-')))
+    }
+}
+
+impl Nodes {
+    /// Adds a reason to expect each of these nodes, if there is room for those that are not expected yet.
+    fn expect(&mut self, needs: &[Need], max_bytes: usize) -> Result<(), Refusal> {
+        let new = needs.iter().filter(|need| !self.expected.contains_key(&need.key));
+        let more: usize = new.map(|need| need.bytes).sum();
+        if more > max_bytes.saturating_sub(self.bytes) {
+            return Err(Refusal::SessionFull(max_bytes));
+        }
+        for &Need { key, bytes } in needs {
+            let expected = self.expected.entry(key).or_insert_with(|| {
+                self.bytes += bytes;
+                Expected { bytes, reasons: 0 }
+            });
+            expected.reasons += 1;
+        }
+        Ok(())
+    }
+
+    /// Takes back one reason to expect a node.
+    fn withdraw(&mut self, need: Need) {
+        let Some(expected) = self.expected.get_mut(&need.key) else { return };
+        expected.reasons -= 1;
+        if expected.reasons == 0 {
+            self.settle(need.key);
+        }
+    }
+
+    /// Ends the expectation of a node whose fate is known.
+    fn settle(&mut self, key: Key) {
+        let Some(expected) = self.expected.remove(&key) else { return };
+        self.bytes -= expected.bytes;
+        if let Some(capacity) = smaller_capacity(self.expected.len(), self.expected.capacity()) {
+            self.expected.shrink_to(capacity);
+        }
+    }
+}
+
+/// Returns the capacity to which a table should shrink, if a burst of locks has left it mostly empty.
+fn smaller_capacity(len: usize, capacity: usize) -> Option<usize> {
+    let wanted = len.max(MIN_CAPACITY);
+    (capacity > 8 * wanted).then_some(wanted)
+}
+
+/// Returns the directory and the name of a node.
+fn split(path: &str) -> (&str, &str) {
+    path.rsplit_once('/').unwrap_or(("", path))
+}
+
+fn deletes(writes: &[Write<'_>], node: &str) -> bool {
+    writes.iter().any(|write| matches!(write, Write::Delete { path, .. } if *path == node))
+}

@@ -1,0 +1,372 @@
+//! The lease of a session: the time until which the servers must honour it, on this machine's clock.
+//!
+//! The leader ends a session once the session timeout T has passed since the last contact that it knows of. The client notes
+//! a time t just before it sends a write. If a quorum commits that write, two things follow:
+//!
+//! - **No other leader was elected before t.** Its quorum would share a server with ours, and a server that has promised to follow
+//!   a new leader acknowledges nothing of the old one. A leader that is elected later gives every session its whole timeout
+//!   (`SessionTrackerImpl` constructor).
+//! - **The session was alive at the leader after t** (`PrepRequestProcessor` checks that), and the reports about it that this
+//!   client's server made earlier have arrived there, because the write took the same connection behind them.
+//!
+//! So only the responses that [`proves_commit`] lists extend a lease. Everything else can come from a server without a quorum. A
+//! follower that has lost its leader answers reads for `syncLimit` ticks, and a leader that was replaced answers `sync` and
+//! handshakes for as long: 10 s with the stock settings. A follower refuses writes by itself when it is throttled or read-only,
+//! checks ACLs early (`ZooKeeperServer.authWriteRequest`) or keeps local sessions. With those it also opens a session by itself.
+//!
+//! A lease lasts from t for T less the following:
+//!
+//! 1. **The lag of the reports, up to T/4.** A follower or an observer tells the leader only every half tick which sessions it
+//!    heard from, in its answers to the leader's pings, and may die in between. T is never negotiated below two ticks, so
+//!    half a tick is at most T/4. (`Leader.lead`, `LearnerHandler`, `Learner.ping`, `ZooKeeperServer.getMinSessionTimeout`;
+//!    assumed: `minSessionTimeout` is not configured below two ticks, and all servers have the same `tickTime`.)
+//! 2. **The silence of the client before the request.** With a silence g between two messages, the last report may stem from
+//!    a message that is g older. While g is at most T/8 this costs nothing: if half a tick is longer than g, every report
+//!    covers a message, and the lag is at most half a tick; otherwise the two together are below 2g, so again at most T/4.
+//!    While a node is held, the lease keeper sends a heartbeat after T/8 of silence, whether the last one was answered or not.
+//!    At other times zookeeper-client pings after T/8 of silence. Longer silences are dealt with below.
+//! 3. **A reserve of T/8** for what is not exact: the T/32 by which zookeeper-client's pings may be late after a slow answer, the
+//!    time for which the leader's pings, and threads of the servers and of this process, are held up, and the difference
+//!    between the speeds of the clocks.
+//!
+//! So the term of a lease is 5/8 T. It assumes the longest possible tick, because a client does not know the tick. The leader
+//! rounds the end of a session up to the next multiple of the tick (`ExpiryQueue.roundToNextInterval`); that can be zero and is
+//! not counted on.
+//!
+//! A silence is longer than T/8 if this process was paused, if a ping waited behind a slow request, or if a request was held up on
+//! its way. Only a slow response shows the last, and a silence of up to 3/16 T by that is left to the reserve. A write does not count
+//! as a contact at the leader, only the next report does. So after a silence of d from the time s on, the leader may know of no
+//! contact since s until that report, which comes within d and within T/4: otherwise no report fell into the silence. Until then,
+//! no lease lasts beyond s + T less the reserve. A handshake is a contact at the leader, and ends that.
+//!
+//! An observer that follows a follower (`observerMasterPort`) reports to that one, which passes the report on with its own next
+//! one (`ObserverMaster.touch`). The two do not report in step, so the lag can be half a tick longer. With T of five ticks or more,
+//! as by default with the stock tick, it is at most 3/10 T, and the reserve covers the difference. A term that also covered
+//! T of two ticks there would be 3/8 T, and would halve the outage that every other holder survives.
+//!
+//! T is the shortest timeout that any server has granted to the session. A server that the session moves to may grant
+//! another one, if it was configured or restarted differently, and the leader counts with that from the handshake on
+//! (`SessionTrackerImpl.touchSession`). A new leader counts with the timeout at which the session was created, until it hears
+//! from the client (`SessionTrackerImpl` constructor). A shorter timeout therefore shortens the running lease, and a longer one
+//! does not lengthen it.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::session::protocol::{Fault, Refusal};
+use crate::util::time::BootInstant;
+
+/// Returns whether the outcome of a write proves that a quorum has committed it: it succeeded, or the leader refused it because of
+/// the state of a node. Such a refusal is proposed, logged and committed like a write that succeeds.
+pub(super) fn proves_commit(fault: Option<&Fault>) -> bool {
+    use Refusal::{BadVersion, NoNode, NodeExists, NotEmpty};
+    matches!(fault, None | Some(Fault::Refused(NoNode | NodeExists | NotEmpty | BadVersion)))
+}
+
+/// The lease of one session. An answer only ever extends it. A shorter session timeout shortens it.
+#[derive(Debug)]
+pub(crate) struct Lease {
+    /// The end of the lease, copied from the state so that it can be read without a lock.
+    end: AtomicU64,
+    state: Mutex<LeaseState>,
+    /// Notified when the lease becomes shorter.
+    shortened: Notify,
+}
+
+#[derive(Debug)]
+struct LeaseState {
+    /// The session timeout that the server granted last.
+    granted: Duration,
+    /// The shortest session timeout that any server granted, with which the lease counts.
+    shortest: Duration,
+    /// The time at which the latest request that extended the lease was sent.
+    sent: BootInstant,
+    /// The time at which the latest request was sent, of any kind.
+    last_request: BootInstant,
+    /// The latest time at which this process is known to have run, so that zookeeper-client could ping.
+    last_run: BootInstant,
+    silences: Vec<Silence>,
+}
+
+/// A time of more than T/8 in which the client may have reached no server; see the header.
+#[derive(Debug)]
+struct Silence {
+    start: BootInstant,
+    /// The time by which the leader has heard of the messages after it.
+    reported: BootInstant,
+}
+
+/// The times at which a request and the message before it were sent.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sent {
+    pub(super) at: BootInstant,
+    previous: BootInstant,
+}
+
+impl LeaseState {
+    /// Returns the end of a lease that counts from `sent`.
+    fn end_from(&self, sent: BootInstant) -> BootInstant {
+        self.limits(sent).map(|(limit, _)| limit).fold(sent + self.shortest * 5 / 8, BootInstant::min)
+    }
+
+    /// Returns the limits that silences set to a lease that counts from `sent`, and until when each applies.
+    fn limits(&self, sent: BootInstant) -> impl Iterator<Item = (BootInstant, BootInstant)> {
+        let unreported = self.silences.iter().filter(move |silence| sent <= silence.reported);
+        unreported.map(|silence| (silence.start + self.shortest * 7 / 8, silence.reported))
+    }
+
+    /// Notes that no message of the client may have arrived from `start` until `now`.
+    fn note_silence(&mut self, start: BootInstant, now: BootInstant) {
+        let (length, timeout) = (start.until(now), self.shortest);
+        if length > timeout / 8 {
+            // A write that was sent longer ago than the session timeout extends nothing.
+            self.silences.retain(|other| other.reported.until(now) < timeout);
+            let reported = now + length.min(timeout / 4);
+            match self.silences.last_mut() {
+                // Thousands of slow responses may show the same one.
+                Some(last) if last.start <= start && start < last.start + timeout / 32 => {
+                    last.reported = last.reported.max(reported);
+                }
+                _ => self.silences.push(Silence { start, reported }),
+            }
+        }
+    }
+
+    /// Notes the response to a request. It may have reached the server only now, and no ping may have gone out since the last one.
+    fn note_answer(&mut self, request: Sent, now: BootInstant) {
+        if request.previous.until(now) > self.shortest * 3 / 16 {
+            self.note_silence(request.previous, now);
+        }
+        self.note_silence(self.last_request, now);
+    }
+
+    /// Returns the earliest time at which the last message before `time` was sent, if this process ran until then.
+    fn last_message_before(&self, time: BootInstant) -> BootInstant {
+        let last_ping = time.as_nanos().saturating_sub(self.shortest.as_nanos() as u64 / 8);
+        self.last_request.max(BootInstant::from_nanos(last_ping))
+    }
+
+    /// Notes that this process runs, which it does every T/16 unless it is paused. Shorter pauses are left to the reserve.
+    fn note_run(&mut self, now: BootInstant) {
+        if self.last_run.until(now) > self.shortest / 12 {
+            self.note_silence(self.last_message_before(self.last_run), now);
+        }
+        self.last_run = now;
+    }
+}
+
+impl Lease {
+    /// Makes the lease of a session that the server granted in answer to a handshake sent at `sent`. It is not valid before
+    /// it is extended.
+    pub(crate) fn new(session_timeout: Duration, sent: BootInstant) -> Lease {
+        let state = LeaseState {
+            granted: session_timeout,
+            shortest: session_timeout,
+            sent: BootInstant::BOOT,
+            last_request: sent,
+            last_run: sent,
+            silences: Vec::new(),
+        };
+        Lease { end: AtomicU64::new(0), state: Mutex::new(state), shortened: Notify::new() }
+    }
+
+    /// Notes the session timeout that a server granted in the handshake of a new connection, which was sent at `sent`. The
+    /// leader counts with it from some time after that, or has not heard of it.
+    pub(crate) fn grant(&self, session_timeout: Duration, sent: BootInstant) {
+        let mut state = self.state.lock();
+        (state.granted, state.last_request) = (session_timeout, sent);
+        state.silences.clear();
+        if session_timeout < state.shortest {
+            state.shortest = session_timeout;
+            self.end.fetch_min(state.end_from(sent).as_nanos(), Ordering::AcqRel);
+            self.shortened.notify_one();
+        }
+    }
+
+    /// Waits until the lease becomes shorter.
+    pub(crate) async fn shortened(&self) {
+        self.shortened.notified().await;
+    }
+
+    /// Extends the lease after the commit of a write that was sent no earlier than `sent`.
+    pub(crate) fn extend(&self, sent: BootInstant) {
+        let mut state = self.state.lock();
+        state.sent = state.sent.max(sent);
+        self.end.fetch_max(state.end_from(sent).as_nanos(), Ordering::AcqRel);
+    }
+
+    /// Notes that this process runs. To be called every T/16 while there is a connection, so that a pause shows.
+    pub(super) fn note_run(&self) {
+        self.state.lock().note_run(BootInstant::now());
+    }
+
+    /// Notes that a request is about to be sent.
+    pub(super) fn note_request(&self) -> Sent {
+        let (mut state, now) = (self.state.lock(), BootInstant::now());
+        state.note_run(now);
+        let previous = state.last_message_before(now);
+        state.last_request = now;
+        Sent { at: now, previous }
+    }
+
+    /// Notes that a server has answered a request of any kind, and returns the time.
+    pub(super) fn note_answer(&self, request: Sent) -> BootInstant {
+        let now = BootInstant::now();
+        self.state.lock().note_answer(request, now);
+        now
+    }
+
+    /// Returns the session timeout that the server granted last.
+    pub(crate) fn session_timeout(&self) -> Duration {
+        self.state.lock().granted
+    }
+
+    /// Returns the session timeout with which the lease counts: the shortest that any server granted.
+    pub(crate) fn shortest_timeout(&self) -> Duration {
+        self.state.lock().shortest
+    }
+
+    /// Returns whether a heartbeat is due: `period` after the last write that extended the lease and after the last `heartbeat`, and
+    /// as soon as a silence that limited those is over.
+    pub(crate) fn needs_heartbeat(&self, heartbeat: Option<BootInstant>, period: Duration) -> bool {
+        let (state, now) = (self.state.lock(), BootInstant::now());
+        let last = heartbeat.map_or(state.sent, |heartbeat| heartbeat.max(state.sent));
+        last.until(now) >= period || state.end_from(last) + last.until(now) < state.end_from(now)
+    }
+
+    /// Returns the time at which the lease ends unless it is extended.
+    pub(crate) fn end(&self) -> BootInstant {
+        BootInstant::from_nanos(self.end.load(Ordering::Acquire))
+    }
+
+    /// Returns the time left until the lease ends.
+    pub(crate) fn remaining(&self) -> Duration {
+        BootInstant::now().until(self.end())
+    }
+
+    pub(crate) fn is_valid(&self) -> bool {
+        BootInstant::now() < self.end()
+    }
+
+    /// Returns whether the lease is valid, and heartbeats can keep it so: no long silence ends it before the first one that counts
+    /// in full.
+    pub(crate) fn is_renewable(&self) -> bool {
+        let (state, now) = (self.state.lock(), BootInstant::now());
+        now < self.end() && state.limits(now).all(|(limit, reported)| reported + state.shortest / 8 < limit)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const T: Duration = Duration::from_secs(8);
+
+    fn extended(session_timeout: Duration, sent: BootInstant) -> Lease {
+        let lease = Lease::new(session_timeout, sent);
+        lease.extend(sent);
+        lease
+    }
+
+    fn end_of(lease: &Lease, since: BootInstant) -> Duration {
+        since.until(lease.end())
+    }
+
+    #[test]
+    fn a_lease_counts_from_the_time_of_sending_and_answers_never_shorten_it() {
+        let sent = BootInstant::now();
+        let lease = extended(T, sent);
+        assert_eq!(end_of(&lease, sent), Duration::from_secs(5));
+        lease.extend(BootInstant::from_nanos(sent.as_nanos() - 1));
+        assert_eq!(end_of(&lease, sent), Duration::from_secs(5));
+        lease.extend(sent + Duration::from_secs(1));
+        assert_eq!(end_of(&lease, sent), Duration::from_secs(6));
+        assert!(lease.is_valid() && lease.remaining() <= Duration::from_secs(6));
+    }
+
+    #[test]
+    fn a_shorter_session_timeout_shortens_the_running_lease_and_a_longer_one_does_not_lengthen_it() {
+        let sent = BootInstant::now();
+        let lease = extended(T, sent);
+        lease.grant(T / 2, sent + Duration::from_millis(500));
+        assert_eq!(end_of(&lease, sent), Duration::from_millis(3000));
+        assert_eq!(lease.session_timeout(), T / 2);
+        lease.grant(2 * T, sent + Duration::from_secs(1));
+        lease.extend(sent + Duration::from_secs(1));
+        assert_eq!(end_of(&lease, sent), Duration::from_millis(3500));
+        assert_eq!(lease.session_timeout(), 2 * T);
+        assert_eq!(lease.shortest_timeout(), T / 2);
+    }
+
+    #[test]
+    fn a_silence_limits_the_leases_until_the_next_report() {
+        let start = BootInstant::now();
+        let lease = extended(T, start);
+        let end_after_write = |sent| {
+            lease.extend(start + sent);
+            end_of(&lease, start)
+        };
+        lease.state.lock().note_silence(start, start + T / 8);
+        assert_eq!(end_after_write(T / 8), T * 6 / 8, "a silence of T/8 is normal");
+        lease.state.lock().note_silence(start + T / 8, start + T / 2);
+        assert_eq!(end_after_write(T / 2), T, "the leader may know of nothing after its start");
+        assert_eq!(end_after_write(T * 6 / 8), T);
+        assert_eq!(end_after_write(T * 7 / 8), T * 12 / 8, "a report has arrived in the meantime");
+    }
+
+    #[test]
+    fn a_request_that_may_have_been_held_up_on_its_way_is_a_silence_although_others_followed() {
+        let start = BootInstant::now();
+        let lease = Lease::new(T, start);
+        let mut state = lease.state.lock();
+        let request = Sent { at: start + T / 8, previous: start };
+        state.last_request = start + T / 8;
+        state.note_answer(request, start + T * 3 / 16);
+        assert!(state.silences.is_empty());
+        state.last_request = start + T / 4;
+        (0..1000).for_each(|_| state.note_answer(request, start + T * 5 / 16));
+        assert_eq!((state.silences.len(), start.until(state.end_from(start + T / 2))), (1, T * 7 / 8));
+    }
+
+    #[test]
+    fn a_pause_of_an_idle_process_is_a_silence_until_the_next_handshake() {
+        let start = BootInstant::now();
+        let lease = Lease::new(T, start);
+        let mut state = lease.state.lock();
+        (1..=32).for_each(|check| state.note_run(start + T * check / 16));
+        assert_eq!(start.until(state.end_from(start + 2 * T)), T * 21 / 8, "it has pinged");
+        state.note_run(start + T * 11 / 4);
+        assert_eq!(start.until(state.end_from(start + T * 11 / 4)), T * 11 / 4, "its last ping is too old");
+        drop(state);
+        lease.grant(T, start + T * 11 / 4);
+        assert_eq!(start.until(lease.state.lock().end_from(start + T * 11 / 4)), T * 27 / 8);
+    }
+
+    #[test]
+    fn a_handshake_gives_no_lease() {
+        let lease = Lease::new(T, BootInstant::now());
+        lease.grant(T / 2, BootInstant::now());
+        assert!(!lease.is_valid());
+    }
+
+    #[test]
+    fn no_refusal_that_a_follower_can_give_proves_a_commit() {
+        use Refusal::*;
+        for refusal in [NotAuthorized, Quota, Unimplemented, Throttled, TooLarge(1), Other(String::new())] {
+            assert!(!proves_commit(Some(&Fault::Refused(refusal.clone()))), "{refusal:?}");
+        }
+        assert!(!proves_commit(Some(&Fault::Unknown)) && !proves_commit(Some(&Fault::Gone)));
+        assert!(proves_commit(None) && proves_commit(Some(&Fault::Refused(NoNode))));
+    }
+
+    #[test]
+    fn an_expired_lease_is_invalid_and_has_no_time_left() {
+        let long_ago = BootInstant::from_nanos(0);
+        let lease = extended(Duration::from_millis(1), long_ago);
+        assert!(!lease.is_valid());
+        assert_eq!(lease.remaining(), Duration::ZERO);
+    }
+}

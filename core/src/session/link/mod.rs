@@ -1,0 +1,246 @@
+//! A link: one connection of one session, and the requests that are made over it.
+//!
+//! zookeeper-client can reconnect by itself, but its way of doing so is of no use here. It queues requests without limit or
+//! deadline while it is disconnected, waits exponentially long between attempts, re-sends watches in a way that can keep it
+//! from ever reconnecting (over 128 KiB of paths), and reports the loss late or not at all. So a
+//! [`Client`] is used for one connection only. At its first sign of trouble the link ends, its task is
+//! aborted, and the supervisor makes a new link for the same session (`connect/`).
+//!
+//! | file | content |
+//! | --- | --- |
+//! | `requests.rs`, `exchange.rs` | the requests, and the steps that all of them take |
+//! | `fences.rs`, `parents.rs` | fences that the reads of one moment share; missing parent nodes |
+//! | `lease.rs`, `server_clock.rs` | until when the servers must honour the session; the leader's time |
+//! | `traffic.rs`, `throttling.rs` | overdue responses; requests that an overloaded server throttles |
+//! | `ephemerals.rs` | keeps the ephemeral paths of a session within the limit of the servers |
+//! | `multi_read.rs`, `unlistable.rs`, `server_facts.rs` | requests that some servers cannot answer |
+
+mod ephemerals;
+mod exchange;
+mod fences;
+mod lease;
+mod multi_read;
+pub(crate) mod parents;
+mod requests;
+mod server_clock;
+mod server_facts;
+mod throttling;
+mod traffic;
+mod unlistable;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use arc_swap::ArcSwapOption;
+use tokio::sync::{OnceCell, watch};
+use tokio::task::{AbortHandle, JoinHandle};
+use tokio::time::MissedTickBehavior;
+
+use super::protocol::{Fault, LinkEnd, hexadecimal};
+use super::wire::{Client, SessionKey};
+use crate::runtime::{OwnedTask, Task, guarded, spawn};
+use fences::Fences;
+use multi_read::MultiRead;
+use throttling::Throttling;
+use traffic::{CHECKS_PER_TIMEOUT, Checks, Flow, Traffic};
+use unlistable::FailedListings;
+
+pub(super) use ephemerals::Ephemerals;
+pub(crate) use fences::Fence;
+pub(super) use lease::Lease;
+pub(crate) use server_clock::{Moment, ServerClock, time_probe};
+pub(super) use server_facts::ServerFacts;
+
+/// One connection of one session, and the requests that can be made over it.
+#[derive(Debug)]
+pub(crate) struct Link {
+    /// Unique among the links of a process.
+    number: u64,
+    /// Removed in order to close the session: zookeeper-client closes it when its last handle is dropped.
+    client: ArcSwapOption<Client>,
+    session: SessionKey,
+    session_timeout: Duration,
+    lease: Arc<Lease>,
+    ephemerals: Arc<Ephemerals>,
+    has_containers: bool,
+    traffic: Traffic,
+    throttling: Throttling,
+    multi_read: MultiRead,
+    failed_listings: FailedListings,
+    /// Set once the server has answered a fence; see [`Link::fence`].
+    fenced: OnceCell<()>,
+    fences: Fences,
+    client_task: AbortHandle,
+    end: watch::Sender<Option<LinkEnd>>,
+}
+
+impl Link {
+    /// Makes a link of a connected client and of the task in which that client does its work.
+    pub(super) fn start(
+        client: Client,
+        client_task: OwnedTask,
+        lease: Arc<Lease>,
+        ephemerals: Arc<Ephemerals>,
+        facts: &ServerFacts,
+    ) -> Arc<Link> {
+        static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
+        let abort_handle = client_task.abort_handle();
+        let client_end = client.ended(client_task);
+        let link = Arc::new(Link {
+            number: NEXT_NUMBER.fetch_add(1, Ordering::Relaxed),
+            session: client.session(),
+            session_timeout: client.session_timeout(),
+            lease,
+            ephemerals,
+            has_containers: client.has_containers(),
+            traffic: Traffic::default(),
+            throttling: Throttling::default(),
+            multi_read: MultiRead::new(client.session().id(), facts.multi_read_refused.clone()),
+            failed_listings: facts.failed_listings.clone(),
+            fenced: OnceCell::new(),
+            fences: Fences::default(),
+            client_task: abort_handle,
+            end: watch::Sender::new(None),
+            client: ArcSwapOption::from_pointee(client),
+        });
+        link.clone().spawn(Box::pin(link.clone().supervise(client_end)));
+        link
+    }
+
+    /// Spawns a task without which the link is of no use: if it panics, the link ends.
+    pub(crate) fn spawn(self: Arc<Link>, task: Task) {
+        spawn(guarded(task, Box::new(move || self.cut())));
+    }
+
+    pub(crate) fn number(&self) -> u64 {
+        self.number
+    }
+
+    pub(crate) fn session_id(&self) -> i64 {
+        self.session.id()
+    }
+
+    /// Returns the id and the password of the session, with which another link can resume it.
+    pub(super) fn session(&self) -> &SessionKey {
+        &self.session
+    }
+
+    /// Returns the session timeout that the server granted for this link.
+    pub(crate) fn session_timeout(&self) -> Duration {
+        self.session_timeout
+    }
+
+    /// Returns the time that the server took for the last write, or `None` before the first.
+    pub(super) fn write_latency(&self) -> Option<Duration> {
+        self.traffic.write_latency()
+    }
+
+    pub(super) fn ephemerals(&self) -> &Arc<Ephemerals> {
+        &self.ephemerals
+    }
+
+    /// Returns whether the servers have containers, and creates with a Stat; see `create_support.rs`. Otherwise missing parents are
+    /// persistent nodes.
+    pub(crate) fn has_containers(&self) -> bool {
+        self.has_containers
+    }
+
+    pub(crate) fn lease(&self) -> &Arc<Lease> {
+        &self.lease
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.end.borrow().is_some()
+    }
+
+    /// Waits until the link has ended, and returns the reason.
+    pub(crate) async fn ended(&self) -> LinkEnd {
+        let mut end = self.end.subscribe();
+        let end = end.wait_for(Option::is_some).await;
+        end.ok().and_then(|end| *end).unwrap_or(LinkEnd::Closed)
+    }
+
+    /// Ends the link. Requests under way fail with [`Fault::Unknown`].
+    pub(crate) fn cut(&self) {
+        self.finish(LinkEnd::Disconnected);
+    }
+
+    /// Ends the link because zookeeper-client panicked at an answer of the server, which the request then never gets. Our
+    /// transport lets no such answer through; the original one does.
+    #[cold]
+    fn distrust(&self) -> Fault {
+        tracing::warn!(
+            session = %hexadecimal(self.session_id()),
+            "an answer that cannot be decoded; the connection is cut"
+        );
+        self.cut();
+        Fault::Unknown
+    }
+
+    /// Closes the session, so that the server deletes its ephemeral nodes. Returns when the close request is sent.
+    pub(crate) async fn close(&self) {
+        drop(self.client.swap(None));
+        self.ended().await;
+    }
+
+    /// Publishes the end of the link, then aborts the client's task. Only the first end counts. A watcher must look at the
+    /// end before it waits, because zookeeper-client panics in a wait on a client whose task is gone.
+    fn finish(&self, end: LinkEnd) {
+        let first = self.end.send_if_modified(|current| {
+            let first = current.is_none();
+            current.get_or_insert(end);
+            first
+        });
+        if first {
+            self.client.store(None);
+            self.client_task.abort();
+        }
+    }
+
+    /// Ends the link when the connection of its client ends, or when a request stays unanswered.
+    async fn supervise(self: Arc<Link>, client_end: impl Future<Output = LinkEnd>) {
+        tokio::pin!(client_end);
+        let interval = self.lease.shortest_timeout() / CHECKS_PER_TIMEOUT;
+        let mut traffic_check = tokio::time::interval(interval.max(Duration::from_millis(1)));
+        // A process that was stopped makes no checks in quick succession.
+        traffic_check.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut checks = Checks::default();
+        let mut probe: Option<JoinHandle<_>> = None;
+        let mut ended = self.end.subscribe();
+        let end = loop {
+            tokio::select! {
+                end = &mut client_end => break end,
+                _ = ended.wait_for(Option::is_some) => return,
+                // A 3.8.0 follower can leave a request unanswered while it still answers pings, probably because of
+                // ZOOKEEPER-4537. A new connection helps.
+                _ = traffic_check.tick() => match self.check(&mut checks) {
+                    Flow::Normal => {}
+                    Flow::Unknown if probe.as_ref().is_none_or(JoinHandle::is_finished) => {
+                        let link = self.clone();
+                        probe = Some(spawn(async move { drop(link.sync("/").await) }));
+                    }
+                    Flow::Unknown => {}
+                    Flow::Stuck => break LinkEnd::Disconnected,
+                },
+            }
+        };
+        tracing::debug!(session = %hexadecimal(self.session_id()), ?end, "link ended");
+        self.finish(end);
+    }
+
+    /// Makes the checks that are due at regular intervals.
+    fn check(&self, checks: &mut Checks) -> Flow {
+        self.lease.note_run();
+        self.traffic.check(checks)
+    }
+
+    /// Returns the fault of a request that could no longer be sent.
+    pub(super) fn unsent_fault(&self) -> Fault {
+        match *self.end.borrow() {
+            Some(LinkEnd::Disconnected) => Fault::Unknown,
+            // A link without a client and without an end is being closed.
+            Some(LinkEnd::Expired | LinkEnd::Closed) | None => Fault::Gone,
+        }
+    }
+}

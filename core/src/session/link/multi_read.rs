@@ -1,0 +1,142 @@
+//! Finds out whether the server of a link answers multi-reads, which ZooKeeper has from 3.6.
+//!
+//! A server that does not know an operation refuses it at once, ahead of the requests that it is still working on, and then
+//! closes the connection (`UnimplementedRequestProcessor`). The outcome of those requests is then unknown. So the first
+//! multi-read of a link goes out alone:
+//!
+//! 1. Until the answer is known, every request holds a [permit](MultiRead::try_permit) while it is under way.
+//! 2. The first multi-read waits until all permits are returned, and holds back later requests until it is answered.
+//! 3. A Keeper may close the connection instead (`create_support.rs`). After [`MAX_CLOSED`] connections in succession, this
+//!    counts as a refusal.
+//! 4. A refusal is remembered for the session, whose later links send no multi-read. The other answer is remembered for the
+//!    link only, because the next link may lead to an older server.
+//! 5. The first multi-read costs time, and on an older server the connection, with every try that is under way. So reads that work
+//!    [without it](MultiRead::is_worth) go out one by one until they add up to [`MAX_FORGONE`]. A program that takes one lock and ends
+//!    never asks.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+/// The number of connections in succession that have to end at a multi-read before it counts as refused.
+const MAX_CLOSED: u8 = 3;
+
+/// The number of reads that go out one by one, although they could share a request, before a link tries a multi-read.
+const MAX_FORGONE: usize = 12;
+
+/// The session whose servers refused a multi-read, if any did. The links of a client share it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct RefusedIn(Arc<Refused>);
+
+#[derive(Debug, Default)]
+struct Refused {
+    session_id: AtomicI64,
+    /// The number of connections in succession that ended at the first multi-read.
+    closed: AtomicU8,
+}
+
+/// Knowledge about the multi-reads of one link.
+#[derive(Debug)]
+pub(super) struct MultiRead {
+    /// `true` if the server answers them, `false` if it refuses them. Empty until that is known.
+    works: OnceLock<bool>,
+    permits: RwLock<()>,
+    session_id: i64,
+    refused_in: RefusedIn,
+    /// True if this link ended at its first multi-read.
+    closed: AtomicBool,
+    /// The number of reads that could have shared a request while the answer was not known.
+    forgone: AtomicUsize,
+}
+
+/// A request's permit, held while the request is under way.
+pub(super) type RequestPermit<'a> = RwLockReadGuard<'a, ()>;
+
+/// The first multi-read of a link is under way.
+pub(super) struct Busy<'a>(&'a MultiRead);
+
+impl<'a> Busy<'a> {
+    /// Waits for a permit.
+    pub(super) fn wait(self) -> Pin<Box<dyn Future<Output = Option<RequestPermit<'a>>> + Send + 'a>> {
+        // Without `unconstrained`, the wait would now and then give way to other tasks. Requests must be sent in the order of
+        // their first polls.
+        Box::pin(tokio::task::unconstrained(async move { Some(self.0.permits.read().await) }))
+    }
+}
+
+impl MultiRead {
+    pub(super) fn new(session_id: i64, refused_in: RefusedIn) -> MultiRead {
+        let works = OnceLock::new();
+        if refused_in.0.session_id.load(Ordering::Relaxed) == session_id {
+            let _was_empty = works.set(false);
+        }
+        let (closed, forgone) = Default::default();
+        MultiRead { works, permits: RwLock::new(()), session_id, refused_in, closed, forgone }
+    }
+
+    /// Returns whether the server answers multi-reads, or `None` if that is not known yet.
+    pub(super) fn works(&self) -> Option<bool> {
+        self.works.get().copied()
+    }
+
+    /// Returns whether to send so many reads as a multi-read, if they could also go out one by one (step 5).
+    pub(super) fn is_worth(&self, reads: usize) -> bool {
+        self.works().unwrap_or_else(|| self.forgone.fetch_add(reads, Ordering::Relaxed) + reads > MAX_FORGONE)
+    }
+
+    /// Stores that the server answered a multi-read.
+    pub(super) fn set_present(&self) {
+        if self.works.set(true).is_ok() {
+            self.refused_in.0.closed.store(0, Ordering::Relaxed);
+        }
+    }
+
+    /// Stores that the server refused a multi-read as unknown. Returns whether this was not known yet.
+    pub(super) fn set_missing(&self) -> bool {
+        let is_new = self.works.set(false).is_ok();
+        if is_new {
+            tracing::info!(
+                "the server has no multi-reads (ZooKeeper before 3.6): directories are listed one by one"
+            );
+            self.refused_in.0.session_id.store(self.session_id, Ordering::Relaxed);
+        }
+        is_new
+    }
+
+    /// Takes note of a connection that ended at the first multi-read (step 3).
+    pub(super) fn note_closed(&self) {
+        // Those that wait behind the first one fail unsent.
+        if self.closed.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        if self.refused_in.0.closed.fetch_add(1, Ordering::Relaxed) + 1 >= MAX_CLOSED {
+            self.refused_in.0.closed.store(0, Ordering::Relaxed);
+            self.set_missing();
+        }
+    }
+
+    /// Returns the permit that a request holds while it is under way (step 1), or `None` if it needs none. Fails while the first
+    /// multi-read is under way.
+    pub(super) fn try_permit(&self) -> Result<Option<RequestPermit<'_>>, Busy<'_>> {
+        match self.works() {
+            Some(_) => Ok(None),
+            None => self.permits.try_read().map(Some).map_err(|_| Busy(self)),
+        }
+    }
+
+    /// Waits until no request is under way, and holds back all others until the result is dropped (step 2). Returns `None` at
+    /// once if the server's answer is known, and otherwise after `limit`: a request counts as being under way until its task
+    /// takes the answer.
+    pub(super) async fn alone(&self, limit: Duration) -> Option<RwLockWriteGuard<'_, ()>> {
+        if self.works().is_some() {
+            return None;
+        }
+        let alone = Box::pin(tokio::time::timeout(limit, self.permits.write())).await.ok();
+        // Another multi-read may have been answered meanwhile.
+        alone.filter(|_| self.works().is_none())
+    }
+}

@@ -1,0 +1,106 @@
+//! Creates the nodes above a recipe's own nodes, and the chroot above them all.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Link;
+use crate::error::Error;
+use crate::path::ZnodePath;
+use crate::session::protocol::{Fault, NodeMode, Refusal};
+use crate::session::wire::{self, Client, ErrorKind};
+
+/// The pause before a request is repeated that was refused for want of a chroot which then exists after all. Without it, a
+/// client and somebody that deletes the chroot again and again would keep each other busy.
+const CHROOT_PAUSE: Duration = Duration::from_millis(20);
+
+/// The reason why the parent nodes could not be created.
+#[derive(Debug)]
+pub(crate) enum ParentsError {
+    /// The connection or the session ended first.
+    Fault(Fault),
+    /// The server refused to create one of the nodes.
+    Refused(Error),
+}
+
+impl ParentsError {
+    fn new(fault: Fault, action: &str) -> ParentsError {
+        match fault {
+            Fault::Refused(refusal) => ParentsError::Refused(refusal.into_error(action)),
+            fault => ParentsError::Fault(fault),
+        }
+    }
+}
+
+/// Creates `path` and every missing node above it, as container nodes, as Curator does for its parents. The server deletes
+/// a container some time after its last child is gone. On a server without containers the nodes are persistent. Nodes that already
+/// exist are left as they are. A chroot that has been deleted is created again.
+pub(crate) async fn make_directory(link: &Link, path: &ZnodePath) -> Result<(), ParentsError> {
+    let chain: Vec<&str> = path.ancestors().chain([path.as_str()]).collect();
+    // From the bottom up: an ACL further up may forbid this client to create a node that has existed for a long time.
+    let mut depth = chain.len() - 1;
+    while depth < chain.len() {
+        match link.create(chain[depth], b"", NodeMode::Container).await {
+            Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => depth += 1,
+            Err(Fault::Refused(Refusal::NoNode)) if depth > 0 => depth -= 1,
+            Err(Fault::Refused(Refusal::NoNode)) => make_chroot(link).await?,
+            Err(fault) => return Err(ParentsError::new(fault, &format!("creating {}", chain[depth]))),
+        }
+    }
+    Ok(())
+}
+
+/// Creates every missing node above `path`, but not the node itself.
+pub(crate) async fn make_parents(link: &Link, path: &ZnodePath) -> Result<(), ParentsError> {
+    match path.parent() {
+        Some(parent) => make_directory(link, &parent).await,
+        None => make_chroot(link).await,
+    }
+}
+
+/// Creates the chroot of a running client again, after a request was refused for want of it.
+pub(crate) async fn make_chroot(link: &Link) -> Result<(), ParentsError> {
+    let created = link.compound(async |client: Arc<Client>| match Client::clone(&client).with_chroot("/") {
+        Some(unrooted) if client.chroot() != "/" => create_chroot(&unrooted, client.chroot()).await,
+        _ => Ok(false),
+    });
+    match created.await {
+        Ok(true) => tracing::warn!("the chroot was deleted; created it again"),
+        Ok(false) => tokio::time::sleep(CHROOT_PAUSE).await,
+        Err(fault) => return Err(ParentsError::new(fault, "creating the chroot, which was deleted")),
+    }
+    Ok(())
+}
+
+/// Creates the chroot of a new session if it is missing. ZooKeeper lets a client use a chroot that does not exist, and then
+/// refuses every request.
+///
+/// It looks first, because a client may be allowed to use a node whose parent it may not change.
+pub(crate) async fn find_or_create_chroot(client: &Client, chroot: &str) -> Result<(), wire::Error> {
+    if !exists(client, chroot).await? {
+        create_chroot(client, chroot).await?;
+    }
+    Ok(())
+}
+
+/// Creates the chroot and the missing nodes above it. Returns `false` if it already exists.
+async fn create_chroot(client: &Client, chroot: &str) -> Result<bool, wire::Error> {
+    let Err(error) = client.create(chroot, b"", NodeMode::Persistent).await else { return Ok(true) };
+    match error.kind() {
+        ErrorKind::NodeExists => Ok(false),
+        ErrorKind::NoNode => client.create_with_parents(chroot).await.map(|()| true),
+        // The server checks the permission before it looks whether the node exists.
+        ErrorKind::NoAuth => {
+            client.sync(chroot).await?;
+            if exists(client, chroot).await? { Ok(false) } else { Err(error) }
+        }
+        _ => Err(error),
+    }
+}
+
+async fn exists(client: &Client, path: &str) -> Result<bool, wire::Error> {
+    match client.exists(path).await {
+        // From 3.9.4, the server says this of a node that exists and that this client may not read.
+        Err(error) if error.kind() == ErrorKind::NoAuth => Ok(true),
+        found => Ok(found?.is_some()),
+    }
+}

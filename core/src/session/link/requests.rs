@@ -1,0 +1,312 @@
+//! The requests that can be made over a link.
+//!
+//! Every request goes out at the first poll of its future, in poll order, and the server answers the requests of a session
+//! in that order. `join(link.create(..), link.children(..))` therefore costs one round trip.
+
+use std::collections::HashSet;
+use std::future::Future;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+
+use super::Link;
+use super::exchange::{Exchange, Kind};
+use super::unlistable::is_unlistable;
+use crate::session::protocol::limits::{FENCE_PATH, MAX_BYTES, MAX_MEMBERS, MAX_REQUEST};
+use crate::session::protocol::{
+    Created, Entry, Fault, Found, MultiFault, NodeMode, Read, Refusal, Watch, Write, Written,
+};
+use crate::session::wire::{self, Client};
+use crate::util::join::join_all;
+
+/// The path that [`Link::heartbeat`] deletes. It is not that of a fence, so that a server's audit log tells the two apart.
+const HEARTBEAT_PATH: &str = "/zkcoord-fence/none/heartbeat";
+
+fn check_size(bytes: impl Iterator<Item = usize>) -> Result<(), Fault> {
+    let bytes: usize = bytes.sum();
+    if bytes > MAX_REQUEST { Err(Fault::Refused(Refusal::TooLarge(bytes))) } else { Ok(()) }
+}
+
+impl Link {
+    /// Makes several requests as one. Their outcome proves no commit, because `request` may have handled refusals.
+    pub(super) async fn compound<T, F, R>(&self, request: R) -> Result<T, Fault>
+    where
+        F: Future<Output = Result<T, wire::Error>>,
+        R: Fn(Arc<Client>) -> F,
+    {
+        self.request(Kind::Sync, request).await
+    }
+
+    /// Makes a request, again if the server put it off; see `throttling.rs`.
+    async fn request<T, F, R>(&self, kind: Kind, request: R) -> Result<T, Fault>
+    where
+        F: Future<Output = Result<T, wire::Error>>,
+        R: Fn(Arc<Client>) -> F,
+    {
+        let mut exchange = Exchange::new(self, kind);
+        loop {
+            let client = exchange.begin().await?;
+            let outcome = AssertUnwindSafe(request(client)).catch_unwind().await;
+            let outcome = outcome.map_or_else(|_| Err(self.distrust()), |answer| answer.map_err(Fault::from));
+            match exchange.finish(outcome.as_ref().err()) {
+                None => return outcome,
+                Some(pause) => pause.await,
+            }
+        }
+    }
+
+    /// Creates a node. For a sequential node, `path` is the prefix of its path. The `czxid` is invalid if the servers have plain
+    /// creates only.
+    pub(crate) async fn create(&self, path: &str, data: &[u8], mode: NodeMode) -> Result<Created, Fault> {
+        let needs = self.ephemerals.expect(&[Write::Create { path, data, mode }])?;
+        let request =
+            self.request(Kind::Write, async |client: Arc<Client>| client.create(path, data, mode).await);
+        let created = request.await.inspect_err(|fault| self.ephemerals.note_failed(&needs, fault))?;
+        if mode.is_ephemeral() {
+            self.ephemerals.note_created(&created.path);
+        }
+        Ok(created)
+    }
+
+    pub(crate) async fn delete(&self, path: &str) -> Result<(), Fault> {
+        let outcome = self.request(Kind::Write, async |client: Arc<Client>| client.delete(path).await).await;
+        if let Ok(()) | Err(Fault::Refused(Refusal::NoNode)) = outcome {
+            self.ephemerals.note_gone(path);
+        }
+        outcome
+    }
+
+    pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Fault> {
+        if self.failed_listings.failures(path) > 0 {
+            Box::pin(self.check_listable(path)).await?;
+        }
+        let names = self.request(Kind::Read, async |client: Arc<Client>| client.children(path).await).await;
+        match &names {
+            Err(Fault::Unknown) => self.failed_listings.add(path),
+            _ => self.failed_listings.remove(path),
+        }
+        names
+    }
+
+    /// Checks that a node does not have too many children to list them, after listings with an unknown outcome.
+    async fn check_listable(&self, path: &str) -> Result<(), Fault> {
+        let stat = self.request(Kind::Read, async |client: Arc<Client>| client.exists(path).await);
+        let children = stat.await?.map_or(0, |children| children.count);
+        match is_unlistable(children, self.failed_listings.failures(path)) {
+            true => Err(Fault::Refused(Refusal::TooManyChildren(children))),
+            false => Ok(()),
+        }
+    }
+
+    /// Lists the children of several nodes in one request, or in one request each on servers before 3.6.
+    pub(crate) async fn children_of_all(&self, paths: &[&str]) -> Vec<Result<Vec<String>, Fault>> {
+        let reads: Vec<_> = paths.iter().map(|path| Read::Children(path)).collect();
+        let one_by_one = || join_all(paths.iter().map(|path| self.children(path)));
+        // One directory that cannot be listed would fail them all.
+        let has_failed = paths.iter().any(|path| self.failed_listings.failures(path) > 0);
+        if has_failed || !self.multi_read.is_worth(paths.len()) {
+            return one_by_one().await;
+        }
+        match self.read_all(&reads).await {
+            Ok(found) => found.into_iter().map(|found| found?.children()).collect(),
+            Err(Fault::Refused(Refusal::Unimplemented | Refusal::Other(_) | Refusal::TooLarge(_))) => {
+                one_by_one().await
+            }
+            Err(fault) => {
+                if matches!(fault, Fault::Unknown) {
+                    paths.iter().for_each(|path| self.failed_listings.add(path));
+                }
+                vec![Err(fault); paths.len()]
+            }
+        }
+    }
+
+    /// Reads several nodes, in one request, or in one request each on servers before 3.6.
+    pub(crate) async fn get_all(&self, paths: &[&str]) -> Result<Vec<Result<Entry, Fault>>, Fault> {
+        match paths {
+            [] => return Ok(Vec::new()),
+            [path] => return Ok(vec![self.get(path).await]),
+            _ => {}
+        }
+        if self.multi_read.is_worth(paths.len()) {
+            let reads: Vec<_> = paths.iter().map(|path| Read::Data(path)).collect();
+            match self.read_all(&reads).await {
+                Ok(found) => return Ok(found.into_iter().map(|found| found?.entry()).collect()),
+                Err(Fault::Refused(_)) => {}
+                Err(fault) => return Err(fault),
+            }
+        }
+        Ok(join_all(paths.iter().map(|path| self.get(path))).await)
+    }
+
+    /// Returns which of several nodes are missing.
+    pub(crate) async fn missing(&self, paths: &[&str]) -> Result<HashSet<String>, Fault> {
+        let found = join_all(parts(paths).map(|paths| self.get_all(paths))).await;
+        let mut missing = HashSet::new();
+        for (paths, found) in parts(paths).zip(found) {
+            for (path, found) in paths.iter().zip(found?) {
+                match found {
+                    Err(Fault::Refused(Refusal::NoNode)) => drop(missing.insert((*path).to_owned())),
+                    // A node that may not be read exists too.
+                    Ok(_) | Err(Fault::Refused(_)) => {}
+                    Err(fault) => return Err(fault),
+                }
+            }
+        }
+        Ok(missing)
+    }
+
+    /// Reads several nodes as of one moment, in one request (servers from 3.6). No write happens in between: a server "simply
+    /// allows no read requests to be processed in parallel with write requests" (`CommitProcessor`).
+    pub(crate) async fn read_all(&self, reads: &[Read<'_>]) -> Result<Vec<Result<Found, Fault>>, Fault> {
+        check_size(reads.iter().map(Read::bytes))?;
+        let request = async |client: Arc<Client>| client.multi_read(reads).await;
+        // The first one goes out alone; see `multi_read.rs`.
+        let alone = self.multi_read.alone(self.session_timeout / 8).await;
+        let kind = match self.multi_read.works() {
+            Some(true) => Kind::Read,
+            Some(false) => return Err(Fault::Refused(Refusal::Unimplemented)),
+            None => Kind::Alone,
+        };
+        let results = self.request(kind, request).await;
+        drop(alone);
+        match &results {
+            Ok(_) => self.multi_read.set_present(),
+            // The server is about to close the connection.
+            Err(Fault::Refused(Refusal::Unimplemented)) if self.multi_read.set_missing() => self.cut(),
+            Err(Fault::Unknown) if kind == Kind::Alone && !self.has_containers() => {
+                self.multi_read.note_closed();
+            }
+            Err(_) => {}
+        }
+        results
+    }
+
+    pub(crate) async fn get(&self, path: &str) -> Result<Entry, Fault> {
+        self.request(Kind::Read, async |client: Arc<Client>| client.get(path).await).await
+    }
+
+    /// Returns the number that the next sequential child of a node gets, which is the number of children created so far.
+    /// Returns `None` if the node is missing.
+    pub(crate) async fn next_number(&self, path: &str) -> Result<Option<u32>, Fault> {
+        let stat = self.request(Kind::Read, async |client: Arc<Client>| client.exists(path).await);
+        match stat.await {
+            // From 3.9.4, the server says this of a node that exists and that this client may not read.
+            Err(Fault::Refused(Refusal::NotAuthorized)) => Ok(Some(0)),
+            stat => Ok(stat?.map(|children| children.created())),
+        }
+    }
+
+    /// Reads a node and watches it. It does not use `exists`, which leaves a watch behind if the node is already gone.
+    pub(crate) async fn watch(&self, path: &str) -> Result<(Vec<u8>, Watch), Fault> {
+        let (entry, watch) = self.watch_entry(path).await?;
+        Ok((entry.data, watch))
+    }
+
+    /// Does the same as [`watch`](Link::watch), and returns all that is known of the node.
+    pub(crate) async fn watch_entry(&self, path: &str) -> Result<(Entry, Watch), Fault> {
+        let (entry, notification) =
+            self.request(Kind::Read, async |client: Arc<Client>| client.watch_entry(path).await).await?;
+        Ok((entry, Watch::new(notification, self.end.subscribe())))
+    }
+
+    /// Watches a node, also for its creation, and returns whether it exists.
+    pub(crate) async fn watch_existence(&self, path: &str) -> Result<(bool, Watch), Fault> {
+        let (exists, notification) =
+            self.request(Kind::Read, async |client: Arc<Client>| client.watch_existence(path).await).await?;
+        Ok((exists, Watch::new(notification, self.end.subscribe())))
+    }
+
+    pub(crate) async fn set(&self, path: &str, data: &[u8]) -> Result<(), Fault> {
+        self.request(Kind::Write, async |client: Arc<Client>| client.set(path, data).await).await
+    }
+
+    /// Lists the children of a node and watches for changes among them.
+    pub(crate) async fn watch_children(&self, path: &str) -> Result<(Vec<String>, Watch), Fault> {
+        let (names, notification) =
+            self.request(Kind::Read, async |client: Arc<Client>| client.watch_children(path).await).await?;
+        Ok((names, Watch::new(notification, self.end.subscribe())))
+    }
+
+    /// Sends a fence, which proves that the server of this link belongs to a quorum. Reads of this session behind it, in order,
+    /// are at least as new as everything that was acknowledged to anybody before the fence was sent. Everything that this session
+    /// sent before, over any connection, has taken effect or never will.
+    ///
+    /// It deletes a node that does not exist. The server proposes, logs and commits the failing delete like any write, but
+    /// nothing changes. A [`sync`](Link::sync) proves less: a leader that was deposed while it was paused answers it from what
+    /// it has.
+    pub(crate) async fn fence(&self) -> Result<(), Fault> {
+        self.delete_missing(FENCE_PATH).await
+    }
+
+    /// Sends a [fence](Link::fence) whose only purpose is to extend the lease.
+    pub(crate) async fn heartbeat(&self) -> Result<(), Fault> {
+        self.delete_missing(HEARTBEAT_PATH).await
+    }
+
+    async fn delete_missing(&self, path: &str) -> Result<(), Fault> {
+        match self.delete(path).await {
+            // Any other refusal may come from a follower alone.
+            Err(Fault::Refused(Refusal::NoNode)) => Ok(()),
+            outcome => outcome,
+        }
+    }
+
+    /// Sends a [fence](Link::fence), unless this link had one already.
+    pub(crate) async fn fence_once(&self) -> Result<(), Fault> {
+        self.fenced.get_or_try_init(|| self.fence()).await.copied()
+    }
+
+    /// Waits until the leader has put through every request that was outstanding when the `sync` reached it, without a write.
+    ///
+    /// A leader that was deposed while it was paused answers too, until it notices. So nothing about the fate of a write or the
+    /// current content of a node follows from a `sync`, and it extends no lease. A [`fence`](Link::fence) proves all that.
+    pub(crate) async fn sync(&self, path: &str) -> Result<(), Fault> {
+        self.request(Kind::Sync, async |client: Arc<Client>| client.sync(path).await).await
+    }
+
+    /// Applies all writes in one transaction, or none of them.
+    ///
+    /// A request that is too large for a server, or for whose ephemeral nodes the session has no room, is refused without being sent.
+    pub(crate) async fn multi(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
+        // zookeeper-client would answer by itself, which must not count as a commit.
+        if writes.is_empty() {
+            return Ok(Vec::new());
+        }
+        let needs = self.ephemerals.expect(writes).map_err(MultiFault::whole)?;
+        let outcome = self.uncounted_multi(writes).await;
+        self.ephemerals.note_multi(writes, &needs, &outcome);
+        outcome
+    }
+
+    /// Does the same as [`multi`](Link::multi) without counting ephemeral nodes, for a transaction that is certain to be refused.
+    pub(crate) async fn uncounted_multi(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
+        check_size(writes.iter().map(Write::bytes)).map_err(MultiFault::whole)?;
+        let mut exchange = Exchange::new(self, Kind::Write);
+        loop {
+            let client = exchange.begin().await.map_err(MultiFault::whole)?;
+            let outcome = AssertUnwindSafe(client.multi(writes)).catch_unwind().await;
+            let outcome = outcome.unwrap_or_else(|_| Err(MultiFault::whole(self.distrust())));
+            match exchange.finish(outcome.as_ref().err().map(|fault| &fault.fault)) {
+                None => return outcome,
+                Some(pause) => pause.await,
+            }
+        }
+    }
+}
+
+/// Divides paths into parts that fit in one request each.
+fn parts<'a>(mut paths: &'a [&'a str]) -> impl Iterator<Item = &'a [&'a str]> {
+    std::iter::from_fn(move || {
+        let mut bytes = 0;
+        let fits = |path: &&&str| {
+            bytes += path.len();
+            bytes <= MAX_BYTES
+        };
+        let count = paths.iter().take(MAX_MEMBERS).take_while(fits).count().max(1);
+        let (part, rest) = paths.split_at_checked(count)?;
+        paths = rest;
+        Some(part)
+    })
+}

@@ -1,0 +1,11 @@
+//! What the links of one client have found out about its servers.
+
+use super::multi_read::RefusedIn;
+use super::unlistable::FailedListings;
+
+/// The facts that outlast a link. All clones share them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ServerFacts {
+    pub(super) multi_read_refused: RefusedIn,
+    pub(super) failed_listings: FailedListings,
+}

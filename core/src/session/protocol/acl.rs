@@ -1,0 +1,49 @@
+//! The permissions of the nodes that a client creates.
+
+use crate::error::{Error, Result};
+
+/// The access control list of the nodes that a client creates.
+///
+/// # Examples
+/// ```no_run
+/// use zkcoord::{Acl, Client};
+///
+/// # async fn example() -> zkcoord::Result<()> {
+/// let client = Client::builder("zk1:2181/app").auth("digest", "app:secret").acl(Acl::Creator).connect().await?;
+/// # Ok(()) }
+/// ```
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Acl {
+    /// Every client may do everything. This is the default of ZooKeeper and of Curator.
+    #[default]
+    Open,
+    /// Only clients that are authenticated like the creator may do anything.
+    Creator,
+    /// Clients that are authenticated like the creator may do everything, all others may read. To wait for a lock, a client
+    /// only needs to read the nodes of the others.
+    Read,
+}
+
+impl Acl {
+    /// Returns the ACL that has this name in the bindings: `open`, `creator` or `read`.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` for any other name.
+    ///
+    /// # Examples
+    /// ```
+    /// use zkcoord::{Acl, ErrorCode};
+    ///
+    /// assert_eq!(Acl::from_name("creator").unwrap(), Acl::Creator);
+    /// assert_eq!(Acl::from_name("nobody").unwrap_err().code(), ErrorCode::InvalidArgument);
+    /// ```
+    pub fn from_name(name: &str) -> Result<Acl> {
+        match name {
+            "open" => Ok(Acl::Open),
+            "creator" => Ok(Acl::Creator),
+            "read" => Ok(Acl::Read),
+            _ => Err(Error::invalid_argument("acl", name, "must be \"open\", \"creator\" or \"read\"")),
+        }
+    }
+}

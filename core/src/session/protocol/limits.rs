@@ -1,0 +1,17 @@
+//! The limits of requests and responses, and the path that never exists.
+
+/// The size of the largest request. A server closes the connection for one that is larger than `jute.maxbuffer`, 1 MiB by
+/// default, and the client would make the same request again.
+pub(crate) const MAX_REQUEST: usize = (1 << 20) - 1;
+
+/// The largest number of members of a request that combines others.
+pub(crate) const MAX_MEMBERS: usize = 480;
+
+/// The largest size of such a request, well below [`MAX_REQUEST`].
+pub(crate) const MAX_BYTES: usize = 256 * 1024;
+
+/// The largest number of names in a response (`core/transport/async-net/src/answers.rs`).
+pub(crate) const MAX_NAMES: usize = 1 << 18;
+
+/// The path that a fence deletes. Its parent does not exist either, so that no permission is checked.
+pub(crate) const FENCE_PATH: &str = "/zkcoord-fence/none";

@@ -1,0 +1,51 @@
+//! The names that one listing returned, and what follows from them.
+
+use std::any::Any;
+use std::fmt;
+use std::ops::Deref;
+use std::sync::{Arc, OnceLock};
+
+use tokio::sync::OnceCell;
+
+use super::fault::Fault;
+
+/// A listing that all its callers share. A thousand waiters would otherwise hold a million names.
+pub(crate) type Names = Arc<Listing>;
+
+/// A listing that is shared by all that list a directory again after a lost connection, for as long as any of them keeps it.
+#[derive(Debug, Default)]
+pub(crate) struct SharedListing(pub(crate) OnceCell<Result<Names, Fault>>);
+
+/// The names of a node's children.
+#[derive(Default)]
+pub(crate) struct Listing {
+    names: Vec<String>,
+    derived: OnceLock<Box<dyn Any + Send + Sync>>,
+}
+
+impl Listing {
+    pub(crate) fn new(names: Vec<String>) -> Listing {
+        Listing { names, derived: OnceLock::new() }
+    }
+
+    /// Returns what the first caller made of the names. All callers of one listing share it, so that a thousand waiters do not
+    /// each parse a thousand names.
+    pub(crate) fn derived<T: Any + Send + Sync>(&self, make: impl FnOnce(&[String]) -> T) -> &T {
+        let derived = self.derived.get_or_init(|| Box::new(make(&self.names)));
+        derived.downcast_ref().expect("the callers of a listing make the same of it")
+    }
+}
+
+impl Deref for Listing {
+    type Target = [String];
+
+    fn deref(&self) -> &[String] {
+        &self.names
+    }
+}
+
+impl fmt::Debug for Listing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.names.fmt(f)
+    }
+}

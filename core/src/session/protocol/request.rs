@@ -1,0 +1,170 @@
+//! The contents of requests and answers, in the terms of this crate.
+
+use super::fault::Fault;
+
+/// The kinds of nodes that recipes create.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NodeMode {
+    Persistent,
+    Ephemeral,
+    EphemeralSequential,
+    /// The server deletes it some time after its last child is gone (from ZooKeeper 3.5.3).
+    Container,
+}
+
+impl NodeMode {
+    pub(crate) fn is_ephemeral(self) -> bool {
+        matches!(self, NodeMode::Ephemeral | NodeMode::EphemeralSequential)
+    }
+
+    pub(crate) fn is_sequential(self) -> bool {
+        self == NodeMode::EphemeralSequential
+    }
+}
+
+/// A node that was created.
+#[derive(Clone, Debug)]
+pub(crate) struct Created {
+    /// The full path, with the sequence number if there is one.
+    pub(crate) path: String,
+    /// The number of the transaction that created the node.
+    pub(crate) czxid: i64,
+}
+
+/// A node that was read.
+#[derive(Clone, Debug)]
+pub(crate) struct Entry {
+    pub(crate) data: Vec<u8>,
+    pub(crate) version: i32,
+    pub(crate) czxid: i64,
+    /// The time at which the node was created: milliseconds since 1970, by the server's clock.
+    pub(crate) ctime: i64,
+    /// The time of its last change, likewise.
+    pub(crate) mtime: i64,
+    /// The session that an ephemeral node belongs to, or 0 for other nodes.
+    pub(crate) owner: i64,
+    pub(crate) children: Children,
+}
+
+/// The children of a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Children {
+    /// The number of children now.
+    pub(crate) count: usize,
+    /// The number of children that were deleted so far, in 31 bits.
+    pub(crate) deleted: u32,
+    /// One was created or deleted after the last write of the node itself.
+    pub(crate) changed_last: bool,
+}
+
+impl Children {
+    /// Returns the number of children that were created so far, in 31 bits. The next sequential child gets it.
+    pub(crate) fn created(self) -> u32 {
+        self.deleted.wrapping_add(self.count as u32) & (u32::MAX >> 1)
+    }
+}
+
+/// One member of a multi-read.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Read<'a> {
+    Data(&'a str),
+    Children(&'a str),
+}
+
+impl Read<'_> {
+    /// Returns how many bytes it takes in a request, or a few more.
+    pub(crate) fn bytes(&self) -> usize {
+        let (Read::Data(path) | Read::Children(path)) = self;
+        path.len() + 16
+    }
+}
+
+/// The result of one member of a multi-read.
+#[derive(Clone, Debug)]
+pub(crate) enum Found {
+    Entry(Entry),
+    Children(Vec<String>),
+}
+
+impl Found {
+    pub(crate) fn entry(self) -> Result<Entry, Fault> {
+        if let Found::Entry(entry) = self { Ok(entry) } else { Err(Fault::Unknown) }
+    }
+
+    pub(crate) fn children(self) -> Result<Vec<String>, Fault> {
+        if let Found::Children(names) = self { Ok(names) } else { Err(Fault::Unknown) }
+    }
+}
+
+/// One member of a multi.
+#[derive(Clone, Debug)]
+pub(crate) enum Write<'a> {
+    Create {
+        path: &'a str,
+        data: &'a [u8],
+        mode: NodeMode,
+    },
+    Set {
+        path: &'a str,
+        data: &'a [u8],
+        version: Option<i32>,
+    },
+    Delete {
+        path: &'a str,
+        version: Option<i32>,
+    },
+    /// Changes nothing. It is refused if the node does not exist.
+    Check {
+        path: &'a str,
+    },
+    /// Changes nothing. It is refused if the node does not exist, or was written to after its creation.
+    CheckUnwritten {
+        path: &'a str,
+    },
+}
+
+impl Write<'_> {
+    /// Returns how many bytes it takes in a request, or a few more.
+    pub(crate) fn bytes(&self) -> usize {
+        // The rest of a create, with an ACL for everyone or for the creator, has 53 bytes.
+        const REST: usize = 64;
+        match self {
+            Write::Create { path, data, .. } | Write::Set { path, data, .. } => {
+                path.len() + data.len() + REST
+            }
+            Write::Delete { path, .. } | Write::Check { path } | Write::CheckUnwritten { path } => {
+                path.len() + REST
+            }
+        }
+    }
+}
+
+/// The result of one member of a multi that was applied.
+#[derive(Clone, Debug)]
+pub(crate) enum Written {
+    /// A node was created.
+    Created {
+        path: String,
+        /// Invalid before 3.7.2 and 3.8.2, like the rest of the Stat: see `tokens.rs`.
+        czxid: i64,
+    },
+    Set {
+        version: i32,
+        czxid: i64,
+        mzxid: i64,
+        /// The time at which it was applied: milliseconds since 1970, by the leader's clock.
+        mtime: i64,
+        children: Children,
+    },
+    Other,
+}
+
+impl Written {
+    /// Returns the number of the transaction, if this is the outcome of a [`Write::Set`].
+    pub(crate) fn mzxid(&self) -> Option<i64> {
+        match self {
+            Written::Set { mzxid, .. } => Some(*mzxid),
+            Written::Created { .. } | Written::Other => None,
+        }
+    }
+}

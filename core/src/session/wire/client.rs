@@ -1,0 +1,174 @@
+//! The requests of one connection, each as it is sent.
+
+use std::future::Future;
+use std::time::Duration;
+
+use futures_util::TryFutureExt;
+use zookeeper_client as zk;
+
+use super::convert::{acl_entries, create_mode, found, notification};
+use super::error::Error;
+use crate::runtime::OwnedTask;
+use crate::session::protocol::{
+    Acl, Children, Created, Entry, Fault, Found, LinkEnd, MultiFault, NodeMode, Notification, Read, Write,
+    Written,
+};
+
+/// The id and the password of a session, with which another connection can resume it.
+#[derive(Debug)]
+pub(crate) struct SessionKey(pub(super) zk::SessionInfo);
+
+impl SessionKey {
+    pub(crate) fn id(&self) -> i64 {
+        self.0.id().0
+    }
+}
+
+/// A handle to one connection.
+#[derive(Clone, Debug)]
+pub(crate) struct Client {
+    zk: zk::Client,
+    acls: Vec<zk::Acl>,
+    has_containers: bool,
+}
+
+impl Client {
+    pub(super) fn new(zk: zk::Client, acl: Acl, has_containers: bool) -> Client {
+        Client { zk, acls: acl_entries(acl), has_containers }
+    }
+
+    pub(crate) fn session(&self) -> SessionKey {
+        SessionKey(self.zk.session().clone())
+    }
+
+    /// Returns the session timeout that the server granted.
+    pub(crate) fn session_timeout(&self) -> Duration {
+        self.zk.session_timeout()
+    }
+
+    pub(crate) fn has_containers(&self) -> bool {
+        self.has_containers
+    }
+
+    /// Returns the chroot, which is `/` if there is none.
+    pub(crate) fn chroot(&self) -> &str {
+        self.zk.path()
+    }
+
+    /// Returns a handle whose paths are below another chroot, or `None` if zookeeper-client refuses that path.
+    pub(crate) fn with_chroot(self, chroot: &str) -> Option<Client> {
+        Some(Client { zk: self.zk.chroot(chroot).ok()?, ..self })
+    }
+
+    /// Returns a future that waits until the connection has ended, from this call on. It does not keep the session open.
+    pub(crate) fn ended(&self, task: OwnedTask) -> impl Future<Output = LinkEnd> + use<> {
+        let mut states = self.zk.state_watcher();
+        async move {
+            let state = tokio::select! {
+                // States flap and coalesce, so any change means that the connection was lost for a while.
+                state = states.changed() => state,
+                () = task.finished() => states.peek_state(),
+            };
+            match state {
+                zk::SessionState::Expired => LinkEnd::Expired,
+                zk::SessionState::Closed => LinkEnd::Closed,
+                _ => LinkEnd::Disconnected,
+            }
+        }
+    }
+
+    pub(crate) async fn create(&self, path: &str, data: &[u8], mode: NodeMode) -> Result<Created, Error> {
+        let (stat, sequence) = self.zk.create(path, data, &self.create_options(mode)).await?;
+        let number = if mode.is_sequential() { sequence.to_string() } else { String::new() };
+        Ok(Created { path: [path, &number].concat(), czxid: stat.czxid })
+    }
+
+    /// Creates an empty node with an open ACL, which every server accepts. Unlike the others, this request is sent at the call, also if
+    /// the future is dropped.
+    pub(crate) fn create_open<'a>(
+        &'a self,
+        path: &'a str,
+        mode: NodeMode,
+    ) -> impl Future<Output = Result<(), Error>> {
+        let options = create_mode(mode).with_acls(zk::Acls::anyone_all());
+        self.zk.create(path, b"", &options).map_ok(drop).map_err(Error::from)
+    }
+
+    /// Creates a persistent node and the missing nodes above it.
+    pub(crate) async fn create_with_parents(&self, path: &str) -> Result<(), Error> {
+        Ok(self.zk.mkdir(path, &self.create_options(NodeMode::Persistent)).await?)
+    }
+
+    pub(crate) async fn delete(&self, path: &str) -> Result<(), Error> {
+        Ok(self.zk.delete(path, None).await?)
+    }
+
+    pub(crate) async fn set(&self, path: &str, data: &[u8]) -> Result<(), Error> {
+        Ok(self.zk.set_data(path, data, None).await.map(drop)?)
+    }
+
+    pub(crate) async fn multi(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
+        let mut writer = self.zk.new_multi_writer();
+        for write in writes {
+            match *write {
+                Write::Create { path, data, mode } => {
+                    writer.add_create(path, data, &self.create_options(mode))
+                }
+                Write::Set { path, data, version } => writer.add_set_data(path, data, version),
+                Write::Delete { path, version } => writer.add_delete(path, version),
+                Write::Check { path } => writer.add_check_version(path, -1),
+                Write::CheckUnwritten { path } => writer.add_check_version(path, 0),
+            }?;
+        }
+        Ok(writer.commit().await?.into_iter().map(Written::from).collect())
+    }
+
+    pub(crate) async fn sync(&self, path: &str) -> Result<(), Error> {
+        Ok(self.zk.sync(path).await?)
+    }
+
+    /// Returns what the Stat of a node says of its children, or `None` if the node is missing.
+    pub(crate) async fn exists(&self, path: &str) -> Result<Option<Children>, Error> {
+        Ok(self.zk.check_stat(path).await?.as_ref().map(Children::from))
+    }
+
+    pub(crate) async fn get(&self, path: &str) -> Result<Entry, Error> {
+        Ok(self.zk.get_data(path).await?.into())
+    }
+
+    pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Error> {
+        Ok(self.zk.list_children(path).await?)
+    }
+
+    pub(crate) async fn multi_read(&self, reads: &[Read<'_>]) -> Result<Vec<Result<Found, Fault>>, Error> {
+        let mut reader = self.zk.new_multi_reader();
+        for read in reads {
+            match *read {
+                Read::Data(path) => reader.add_get_data(path),
+                Read::Children(path) => reader.add_get_children(path),
+            }?;
+        }
+        Ok(reader.commit().await?.into_iter().map(found).collect())
+    }
+
+    pub(crate) async fn watch_existence(&self, path: &str) -> Result<(bool, Notification), Error> {
+        let (stat, watcher) = self.zk.check_and_watch_stat(path).await?;
+        Ok((stat.is_some(), notification(watcher)))
+    }
+
+    pub(crate) async fn watch_entry(&self, path: &str) -> Result<(Entry, Notification), Error> {
+        let (data, stat, watcher) = self.zk.get_and_watch_data(path).await?;
+        Ok(((data, stat).into(), notification(watcher)))
+    }
+
+    pub(crate) async fn watch_children(&self, path: &str) -> Result<(Vec<String>, Notification), Error> {
+        let (names, watcher) = self.zk.list_and_watch_children(path).await?;
+        Ok((names, notification(watcher)))
+    }
+
+    fn create_options(&self, mode: NodeMode) -> zk::CreateOptions<'_> {
+        let mode =
+            if mode == NodeMode::Container && !self.has_containers { NodeMode::Persistent } else { mode };
+        create_mode(mode).with_acls(zk::Acls::new(&self.acls))
+    }
+}

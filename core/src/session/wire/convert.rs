@@ -1,0 +1,82 @@
+//! Translates between the types of `protocol/` and those of zookeeper-client.
+
+use std::panic::AssertUnwindSafe;
+
+use futures_util::FutureExt;
+use zookeeper_client as zk;
+
+use super::error::Error;
+use crate::session::protocol::{
+    Acl, Children, Entry, Fault, Found, NodeMode, Notification, WatchEvent, Written,
+};
+
+pub(super) fn acl_entries(acl: Acl) -> Vec<zk::Acl> {
+    use zk::{AuthId, Permission};
+    // The scheme "auth" stands for every identity that the session is authenticated as.
+    let creator = || zk::Acl::new(Permission::ALL, AuthId::new("auth", ""));
+    match acl {
+        Acl::Open => vec![zk::Acl::new(Permission::ALL, AuthId::anyone())],
+        Acl::Creator => vec![creator()],
+        Acl::Read => vec![creator(), zk::Acl::new(Permission::READ, AuthId::anyone())],
+    }
+}
+
+pub(super) fn create_mode(mode: NodeMode) -> zk::CreateMode {
+    match mode {
+        NodeMode::Persistent => zk::CreateMode::Persistent,
+        NodeMode::Ephemeral => zk::CreateMode::Ephemeral,
+        NodeMode::EphemeralSequential => zk::CreateMode::EphemeralSequential,
+        NodeMode::Container => zk::CreateMode::Container,
+    }
+}
+
+pub(super) fn found(result: zk::MultiReadResult) -> Result<Found, Fault> {
+    match result {
+        zk::MultiReadResult::Data { data, stat } => Ok(Found::Entry((data, stat).into())),
+        zk::MultiReadResult::Children { children } => Ok(Found::Children(children)),
+        zk::MultiReadResult::Error { err } => Err(Error::from(err).into()),
+        // The response does not match the request.
+        _ => Err(Fault::Unknown),
+    }
+}
+
+pub(super) fn notification(watcher: zk::OneshotWatcher) -> Notification {
+    // It may panic if zookeeper-client ends in a way that is not foreseen here.
+    let event = AssertUnwindSafe(watcher.changed()).catch_unwind();
+    Box::pin(event.map(|event| match event.map(|event| event.event_type) {
+        Ok(zk::EventType::NodeDeleted) => WatchEvent::Deleted,
+        Ok(zk::EventType::Session) | Err(_) => WatchEvent::LinkEnded,
+        Ok(_) => WatchEvent::Changed,
+    }))
+}
+
+impl From<&zk::Stat> for Children {
+    fn from(stat: &zk::Stat) -> Children {
+        // The `cversion` that a client sees is `2 * created - current children`, in 32 bits (`DataNode.copyStat`).
+        let deleted = stat.cversion.wrapping_sub(stat.num_children) as u32 / 2;
+        let changed_last = stat.pzxid > stat.mzxid;
+        Children { count: stat.num_children.max(0) as usize, deleted, changed_last }
+    }
+}
+
+impl From<(Vec<u8>, zk::Stat)> for Entry {
+    fn from((data, stat): (Vec<u8>, zk::Stat)) -> Entry {
+        let children = Children::from(&stat);
+        let zk::Stat { version, czxid, ctime, mtime, ephemeral_owner: owner, .. } = stat;
+        Entry { data, version, czxid, ctime, mtime, owner, children }
+    }
+}
+
+impl From<zk::MultiWriteResult> for Written {
+    fn from(result: zk::MultiWriteResult) -> Written {
+        match result {
+            zk::MultiWriteResult::Create { path, stat } => Written::Created { path, czxid: stat.czxid },
+            zk::MultiWriteResult::SetData { stat } => {
+                let children = Children::from(&stat);
+                let zk::Stat { version, czxid, mzxid, mtime, .. } = stat;
+                Written::Set { version, czxid, mzxid, mtime, children }
+            }
+            _ => Written::Other,
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! The seam between the core and the network: only this folder names the crate zookeeper-client, opens a socket or resolves a name.
+//!
+//! The exports below are all that the core knows of them. They take and return the types of `protocol/`, and decide nothing: no
+//! function here retries, waits for a time or draws a random number. So a module with the same exports can stand in for this one, such as
+//! a simulated ensemble. It has to keep these rules:
+//!
+//! - A request is sent at the first poll of its future, and the responses come in the order of the requests.
+//! - The session is closed when the last [`Client`] of a connection is dropped.
+//! - When the task of a connection is aborted, the connection ends, its requests fail, and its watches wake their tasks.
+//! - A [`Socket`] is opened with `connect((host, port))`, and then read and written with tokio's traits. Only TLS needs more of it.
+
+mod client;
+mod connect;
+mod convert;
+mod error;
+mod spawner;
+mod tls;
+
+pub(super) use client::{Client, SessionKey};
+pub(super) use connect::{Settings, connect};
+pub(super) use error::{Error, ErrorKind};
+pub(super) use tls::TlsOptions;
+pub(super) use tokio::net::{TcpStream as Socket, lookup_host};
