@@ -36,12 +36,13 @@ use std::time::{Duration, Instant};
 /// Polls `condition` until it is true, and returns `true`, or until `timeout` has passed, and returns `false`.
 #[must_use]
 pub fn eventually(timeout: Duration, mut condition: impl FnMut() -> bool) -> bool {
-    let deadline = Instant::now() + timeout;
+    let start = Instant::now();
     while !condition() {
-        if Instant::now() >= deadline {
+        if start.elapsed() >= timeout {
             return false;
         }
-        std::thread::sleep(Duration::from_millis(5));
+        // A long wait takes little processor time.
+        std::thread::sleep((start.elapsed() / 10).clamp(Duration::from_millis(2), Duration::from_millis(50)));
     }
     true
 }

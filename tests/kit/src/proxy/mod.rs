@@ -187,6 +187,12 @@ impl Proxy {
         });
     }
 
+    /// Closes new connections at once until `refuse(false)` is called, and keeps those that are open. So a client stays cut off from the
+    /// moment at which a rule ends its connection.
+    pub fn refuse_new(&self) {
+        self.shared.change(|state| state.refusing = true);
+    }
+
     /// Delays every frame that arrives from now on. The order of frames stays the same.
     pub fn delay(&self, delay: Duration) {
         self.shared.change(|state| state.delay = delay);
