@@ -37,22 +37,10 @@ fn declared() -> BTreeSet<&'static str> {
     names.filter(|name| name.starts_with("zkcoord_")).collect()
 }
 
-/// Builds the library and returns its path, as Cargo reports it. `cargo test` does not build it, because no Rust test
-/// links it.
+/// Returns the path of the library. `cargo test` does not build it, because no Rust test links it.
 fn library() -> String {
-    let test = std::env::current_exe().unwrap();
     // TARGET/PROFILE/deps/symbols-HASH
-    let target = test.ancestors().nth(3).unwrap();
-    let profile = if cfg!(debug_assertions) { "dev" } else { "release" };
-    let build = Command::new(env!("CARGO"))
-        .args(["build", "--package=zkcoord-ffi", "--lib", "--message-format=json"])
-        .args(["--profile", profile, "--target-dir"])
-        .arg(target)
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .output()
-        .unwrap();
-    assert!(build.status.success(), "{build:?}");
-    let messages = String::from_utf8(build.stdout).unwrap();
-    let mut texts = messages.split('"');
-    texts.rfind(|text| text.ends_with("/libzkcoord.so")).unwrap().to_owned()
+    let library = std::env::current_exe().unwrap().parent().unwrap().with_file_name("libzkcoord.so");
+    assert!(library.is_file(), "{} is missing: run `cargo build -p zkcoord-ffi`", library.display());
+    library.display().to_string()
 }
