@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
-use support::{SESSION, Sandbox, TIMEOUT, all_at_once};
-use zkcoord::{Client, Guard, Result};
+use support::{Sandbox, TIMEOUT, all_at_once};
+use zkcoord::{Guard, Result};
 use zkcoord_testkit::{eventually, shared};
 
 const WAITERS: usize = 1000;
@@ -74,7 +74,7 @@ fn a_thousand_waiters_of_one_client_are_all_served() {
     assert!(eventually(TIMEOUT, || watches() >= 100), "{} watches", watches());
     // This is answered after the watches, so the waiters have handled those replies.
     client.mutex("/nothing").inspect().timeout(TIMEOUT).wait().unwrap();
-    let (heap, resident) = (kept(&region) / WAITERS as isize, (resident() - before) / WAITERS);
+    let (heap, resident) = (kept(&region) / WAITERS as isize, resident().saturating_sub(before) / WAITERS);
     eprintln!("{WAITERS} waiters: queued in {:?}", start.elapsed());
     eprintln!("{WAITERS} waiters: {heap} bytes each on the heap; the process has grown by {resident} each");
     assert!(heap < MAX_PER_WAITER, "{heap} bytes each");
@@ -99,8 +99,7 @@ fn a_thousand_waiters_of_one_client_are_all_served() {
 fn a_held_lock_takes_little_memory() {
     let _alone = ALONE.lock();
     let sandbox = Sandbox::new();
-    let hosts = format!("{}{}", shared().hosts(), sandbox.root);
-    let client = Client::builder(hosts).session_timeout(SESSION * 2).connect().wait().unwrap();
+    let client = sandbox.client();
     let acquire = |number| client.mutex(format!("/locks/{number}")).acquire();
     let _first = acquire(0).wait().unwrap();
     let region = Region::new(MEMORY);

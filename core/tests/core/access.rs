@@ -1,6 +1,6 @@
 //! `Client::access`: a client's permissions at a path, found out without changing anything.
 
-use crate::support::{Sandbox, TIMEOUT};
+use crate::support::{LOG, Sandbox, TIMEOUT};
 use zkcoord::{Acl, Client, ErrorCode};
 use zkcoord_testkit::shared;
 
@@ -81,6 +81,7 @@ fn an_invalid_path_is_refused() {
 
 #[test]
 fn nodes_that_may_be_created_but_not_deleted_are_reported() {
+    let _log = LOG.lock();
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     sandbox.observer.create_undeletable(&sandbox.path("/kept"), b"").unwrap();

@@ -47,7 +47,7 @@ fn a_long_queue_is_refused_at_once_and_a_short_one_tells_the_position() {
                 refused.to_string().contains("the number of waiters is 1, and at most 0 may"),
                 "{refused}"
             );
-            assert_eq!(sandbox.children(directory).len(), nodes, "{directory}");
+            sandbox.await_children(directory, nodes);
 
             let (options, positions) = reporting(1);
             let mut second = acquire(client).options(options);

@@ -3,7 +3,7 @@
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use crate::support::{Sandbox, TIMEOUT, machine};
+use crate::support::{ROOM, Sandbox, TIMEOUT};
 #[cfg(not(feature = "tls"))]
 use zkcoord::Tls;
 use zkcoord::{Acl, Client, ErrorCode};
@@ -56,18 +56,20 @@ fn bad_options_are_refused_before_anything_is_sent() {
 
 #[test]
 fn connecting_to_hosts_that_do_not_answer_times_out() {
-    let _quiet = machine::quiet();
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    for hosts in
-        [silent.local_addr().unwrap().to_string(), closed.to_string(), "no-such-host.invalid:2181".into()]
-    {
+    // The port is taken, so that no other test listens on it.
+    let unused = tokio::net::TcpSocket::new_v4().unwrap();
+    unused.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let closed = unused.local_addr().unwrap();
+    // No name server is asked for a label of more than 63 letters.
+    let unknown = format!("{}.invalid:2181", "x".repeat(64));
+    for hosts in [silent.local_addr().unwrap().to_string(), closed.to_string(), unknown] {
         let start = Instant::now();
         let builder = Client::builder(&hosts).connect_timeout(Duration::from_secs(1));
         let error = builder.connect().wait().unwrap_err();
         assert_eq!(error.code(), ErrorCode::ConnectionLost, "{hosts}: {error}");
         assert!(error.message().contains("1s"), "{error}");
-        assert!(start.elapsed() < Duration::from_millis(1500), "{hosts}: {:?}", start.elapsed());
+        assert!(start.elapsed() < Duration::from_secs(1) + ROOM, "{hosts}: {:?}", start.elapsed());
     }
 }
 

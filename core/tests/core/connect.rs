@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::support::misses::{KEY, turn};
-use crate::support::{SESSION, Sandbox, TIMEOUT};
+use crate::support::{DEADLINE, ROOM, SESSION, Sandbox, TIMEOUT};
 use zkcoord::{Acl, Client, ErrorCode};
 use zkcoord_testkit::{Direction, Observer, ZooKeeper, shared};
 
@@ -138,10 +138,10 @@ fn play_status(answer: &'static str) -> String {
 
 fn connect_error(hosts: &str) -> String {
     let started = Instant::now();
-    let connecting = Client::builder(hosts).session_timeout(SESSION).connect_timeout(SESSION).connect();
+    let connecting = Client::builder(hosts).session_timeout(SESSION).connect_timeout(DEADLINE).connect();
     let error = connecting.wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::ConnectionLost, "{error}");
-    assert!(started.elapsed() < SESSION + Duration::from_secs(2), "{:?}", started.elapsed());
+    assert!(started.elapsed() < DEADLINE + ROOM, "{:?}", started.elapsed());
     error.message().to_owned()
 }
 

@@ -8,7 +8,7 @@ use zkcoord::Client;
 use zkcoord_testkit::{Observer, ZooKeeper, eventually};
 
 /// The shortest session that the server grants. Counters are idle after four of these.
-const SESSION: Duration = Duration::from_millis(500);
+const SHORTEST_SESSION: Duration = Duration::from_millis(500);
 
 fn server_that_checks_containers_often() -> (ZooKeeper, Observer) {
     let builder = ZooKeeper::builder().java_option("-Dznode.container.checkIntervalMs=50");
@@ -18,13 +18,13 @@ fn server_that_checks_containers_often() -> (ZooKeeper, Observer) {
 }
 
 fn connect(zookeeper: &ZooKeeper) -> Client {
-    Client::builder(zookeeper.hosts()).session_timeout(SESSION).connect().wait().unwrap()
+    Client::builder(zookeeper.hosts()).session_timeout(SHORTEST_SESSION).connect().wait().unwrap()
 }
 
 #[test]
 fn a_counter_that_was_a_parent_keeps_its_value() {
     let (zookeeper, observer) = server_that_checks_containers_often();
-    let client = connect(&zookeeper);
+    let client = Client::connect(zookeeper.hosts()).wait().unwrap();
     for parent in ["/hits", "/other"] {
         client.counter(format!("{parent}/ada")).add(1).timeout(TIMEOUT).wait().unwrap();
     }

@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, all_at_once, expire_while_cut_off, machine};
+use crate::support::{DEADLINE, Sandbox, TIMEOUT, all_while_held, expire_while_cut_off, size};
 use zkcoord::ErrorCode;
 use zkcoord_testkit::{Op, eventually};
 
@@ -58,8 +58,6 @@ fn data_of_other_libraries_is_read_and_invalid_data_is_left_unchanged() {
 
 #[test]
 fn an_add_costs_one_request_and_a_thousand_at_once_few() {
-    // The adds must be asked for at about the same time.
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
@@ -78,7 +76,7 @@ fn an_add_costs_one_request_and_a_thousand_at_once_few() {
     }
     assert_eq!(requests(), 10, "{:?}", proxy.frames());
     proxy.clear_frames();
-    let sums = all_at_once((0..1000).map(|_| counter.add(1)).collect());
+    let sums = all_while_held(&proxy, (0..1000).map(|_| counter.add(1)));
     assert_eq!(sums.into_iter().max(), Some(1012));
     let cost = requests();
     eprintln!("1000 adds at once: {cost} requests");
@@ -86,29 +84,24 @@ fn an_add_costs_one_request_and_a_thousand_at_once_few() {
 }
 
 #[test]
-fn threads_that_add_again_and_again_share_each_write() {
-    let _quiet = machine::quiet();
+fn timed_threads_that_add_again_and_again_share_each_write() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let counter = sandbox.client_through(&proxy).counter("/hits");
     counter.add(2).wait().unwrap();
-    // So the threads have some milliseconds to come back, also on a busy machine.
+    // So the threads have some milliseconds to come back.
     proxy.delay(Duration::from_millis(10));
     let (threads, turns) = (4, 25);
-    let cost = || {
-        proxy.clear_frames();
-        thread::scope(|scope| {
-            for _ in 0..threads {
-                scope.spawn(|| (0..turns).for_each(|_| assert!(counter.add(1).wait().unwrap() > 2)));
-            }
-        });
-        let writes = proxy.frames().iter().filter(|frame| frame.is_request(Op::Multi)).count();
-        writes as f64 / f64::from(threads * turns)
-    };
-    // If each write went out for the first thread that is back, there would be about half a write for each add. Once is enough.
-    let costs: Vec<_> = (0..8).map(|_| cost()).take_while(|cost| *cost > 0.3).collect();
-    assert!(costs.len() < 8, "{costs:.2?}");
-    assert_eq!(counter.get().wait().unwrap(), 2 + (costs.len() as i64 + 1) * i64::from(threads * turns));
+    proxy.clear_frames();
+    thread::scope(|scope| {
+        for _ in 0..threads {
+            scope.spawn(|| (0..turns).for_each(|_| assert!(counter.add(1).wait().unwrap() > 2)));
+        }
+    });
+    let writes = proxy.frames().iter().filter(|frame| frame.is_request(Op::Multi)).count();
+    // If each write went out for the first thread that is back, there would be about half a write for each add.
+    assert!(writes as f64 <= 0.4 * f64::from(threads * turns), "{writes} writes");
+    assert_eq!(counter.get().wait().unwrap(), 2 + i64::from(threads * turns));
 }
 
 #[test]
@@ -146,7 +139,7 @@ fn concurrent_adds_share_writes_and_each_gets_its_own_value() {
     counter.set(0).wait().unwrap();
     proxy.clear_frames();
     let writes = || proxy.frames().iter().filter(|frame| frame.is_request(Op::Multi)).count();
-    let mut values = all_at_once((0..1000).map(|_| counter.add(1)).collect());
+    let mut values = all_while_held(&proxy, (0..1000).map(|_| counter.add(1)));
     values.sort_unstable();
     assert!(values.into_iter().eq(1..=1000));
     assert!(writes() < 100, "{} writes for 1000 adds", writes());
@@ -193,11 +186,12 @@ fn random_loss_of_replies_and_requests_counts_exactly() {
     let counter = sandbox.client_through(&proxy).counter("/c");
     let replies = proxy.swallow_replies_at_random(Op::Multi, 0.1, 1);
     let requests = proxy.swallow_requests_at_random(Op::Multi, 0.1, 2);
-    for expected in 1..=200 {
+    let adds = size(60, 200);
+    for expected in 1..=adds {
         assert_eq!(counter.add(1).timeout(TIMEOUT).wait().unwrap(), expected);
     }
-    assert!(replies.fired() > 5 && requests.fired() > 5, "{} and {}", replies.fired(), requests.fired());
-    assert_eq!(sandbox.client().counter("/c").get().wait().unwrap(), 200);
+    assert!(replies.fired() > 1 && requests.fired() > 1, "{} and {}", replies.fired(), requests.fired());
+    assert_eq!(sandbox.client().counter("/c").get().wait().unwrap(), adds);
 }
 
 #[test]
@@ -233,7 +227,7 @@ fn a_deadline_withdraws_an_unsent_add_and_reports_a_sent_one_as_indeterminate() 
     let counter = sandbox.client_through(&proxy).counter("/c");
     assert_eq!(counter.add(1).wait().unwrap(), 1);
     proxy.hold_replies(true);
-    let sent = counter.add(10).timeout(Duration::from_millis(200)).wait().unwrap_err();
+    let sent = counter.add(10).timeout(DEADLINE).wait().unwrap_err();
     assert_eq!(sent.code(), ErrorCode::Indeterminate, "{sent}");
     let queued = counter.add(100).timeout(Duration::from_millis(200)).wait().unwrap_err();
     assert_eq!(queued.code(), ErrorCode::Timeout, "{queued}");

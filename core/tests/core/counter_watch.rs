@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::sync::mpsc;
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, all_at_once, machine};
+use crate::support::{Sandbox, TIMEOUT, all_at_once};
 use zkcoord::{CounterFormat, CounterWatch, ErrorCode, Result};
 use zkcoord_testkit::{Op, eventually, shared};
 
@@ -194,7 +194,6 @@ fn a_watch_is_removed_when_dropped_and_fails_when_the_client_closes() {
 
 #[test]
 fn a_thousand_watches_all_return_the_last_value() {
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let watches: Vec<_> = (0..1000).map(|_| client.counter("/c").watch()).collect();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT};
+use crate::support::{Sandbox, TIMEOUT, size};
 use zkcoord::{Counter, ErrorCode};
 use zkcoord_testkit::{Op, Proxy, eventually};
 
@@ -89,7 +89,7 @@ fn a_foreign_write_proves_a_lost_request_only_if_its_value_differs_from_ours() {
     assert_eq!(counter.add(1).wait().unwrap(), 1);
     let lose = |others: &[i64]| {
         let rule = proxy.swallow_request(Op::Multi, 1);
-        proxy.refuse(false);
+        proxy.refuse_new();
         let mut op = counter.add(1);
         assert!(op.wait_for(Duration::ZERO).is_none());
         assert!(rule.wait_fired(TIMEOUT));
@@ -115,7 +115,7 @@ fn random_faults_leave_the_value_within_the_reported_bounds() {
     let _replies = proxy.swallow_replies_at_random(Op::Multi, 0.1, 3);
     let _requests = proxy.swallow_requests_at_random(Op::Multi, 0.1, 4);
     let (mut done, mut unknown) = (0, 0);
-    for _ in 0..100 {
+    for _ in 0..size(40, 100) {
         match counter.add(1).timeout(TIMEOUT).wait().map_err(|error| error.code()) {
             Ok(_) => done += 1,
             Err(ErrorCode::Indeterminate) => unknown += 1,

@@ -79,8 +79,7 @@ fn a_lock_is_given_up_when_it_was_held_for_too_long() {
         client.semaphore("/d", 2).acquire(2).wait().unwrap(),
     ];
     for guard in &locks {
-        guard.max_hold(Duration::ZERO + TIMEOUT).unwrap();
-        guard.max_hold(limit).unwrap();
+        guard.max_hold(10 * TIMEOUT).unwrap();
     }
     let mut waiting = [
         rival.mutex("/a").acquire(),
@@ -88,6 +87,7 @@ fn a_lock_is_given_up_when_it_was_held_for_too_long() {
         rival.semaphore("/d", 2).acquire(2),
     ];
     assert!(waiting.iter_mut().all(is_waiting));
+    locks.iter().for_each(|guard| guard.max_hold(limit).unwrap());
     for (guard, waiting) in locks.iter().zip(&mut waiting) {
         assert_eq!(guard.lost().timeout(TIMEOUT).wait().unwrap(), Loss::HeldTooLong);
         assert!(granted(waiting).token() > guard.token());

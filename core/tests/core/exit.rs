@@ -4,7 +4,7 @@ use std::process::Stdio;
 
 use zkcoord_testkit::{eventually, shared};
 
-use crate::support::{Sandbox, TIMEOUT, example};
+use crate::support::{Sandbox, TIMEOUT, program, setting, size};
 
 #[test]
 fn locks_do_not_outlive_their_process() {
@@ -12,9 +12,9 @@ fn locks_do_not_outlive_their_process() {
     let hosts = format!("{}{}", shared().hosts(), sandbox.root);
     let client = sandbox.client();
     // ZKCOORD_EXITS is the number of processes for each way.
-    let count = std::env::var("ZKCOORD_EXITS").map_or(3, |count| count.parse().unwrap());
+    let count = setting("ZKCOORD_EXITS", size(1, 3));
     for (way, succeeds) in [("free", true), ("hold", true), ("idle", true), ("panic", false)] {
-        let mut process = example("leaver");
+        let mut process = program("leaver");
         process.args([&*hosts, way]).stderr(Stdio::null());
         for _ in 0..count {
             let status = process.status().unwrap();

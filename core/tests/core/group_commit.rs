@@ -4,12 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{self, TryRecvError};
 use std::time::{Duration, Instant};
 
-use crate::support::{SESSION, Sandbox, TIMEOUT, all_at_once, machine, outcomes_at_once};
+use crate::support::{Sandbox, TIMEOUT, all_at_once, outcomes_at_once, size, started, while_paused};
 use zkcoord::{Acl, Client, Error, ErrorCode, Guard};
 use zkcoord_testkit::wire::THROTTLED;
 use zkcoord_testkit::{Frame, Observer, Op, Proxy, ZooKeeper, eventually, shared};
 
 const LOCKS: usize = 1000;
+
+/// The number of locks whose directories are missing.
+const FRESH: usize = 300;
 
 fn path(number: usize) -> String {
     format!("/locks/{number}")
@@ -37,12 +40,6 @@ fn start_together(client: &Client, proxy: &Proxy, mut ops: Acquires) -> Acquires
     ops
 }
 
-/// A client whose session survives that [`start_together`] holds back all answers, on a busy machine too.
-fn patient_client(sandbox: &Sandbox, proxy: &Proxy) -> Client {
-    let hosts = format!("{}{}", proxy.address(), sandbox.root);
-    Client::builder(hosts).session_timeout(10 * SESSION).connect().wait().unwrap()
-}
-
 fn outcomes(mut ops: Acquires) -> Vec<Result<Guard, Error>> {
     ops.iter_mut().map(|op| op.wait_for(TIMEOUT).unwrap()).collect()
 }
@@ -53,9 +50,8 @@ fn prepare(sandbox: &Sandbox) {
     let owner = Client::builder(hosts).auth("digest", "owner:secret").acl(Acl::Creator);
     let owner = owner.connect().wait().unwrap();
     sandbox.observer.create_all(&sandbox.path("/locks")).unwrap();
-    for number in 5..LOCKS - 5 {
-        sandbox.observer.create(&sandbox.path(&path(number)), b"").unwrap();
-    }
+    let directories: Vec<_> = (5..LOCKS - 5).map(|number| sandbox.path(&path(number))).collect();
+    sandbox.observer.create_many(&directories, b"").unwrap();
     for number in LOCKS - 5..LOCKS {
         drop(owner.mutex(path(number)).acquire().wait().unwrap());
     }
@@ -96,11 +92,10 @@ fn check(sandbox: &Sandbox, outcomes: &[Result<Guard, Error>]) {
 
 #[test]
 fn a_thousand_locks_cost_few_requests() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     prepare(&sandbox);
     let proxy = sandbox.proxy();
-    let client = patient_client(&sandbox, &proxy);
+    let client = sandbox.client_through(&proxy);
     let outcomes = outcomes(start_together(&client, &proxy, mutexes(&client, (0..LOCKS).map(path))));
     let cost = requests(&proxy);
     eprintln!("{LOCKS} acquires, 5 directories missing and 5 forbidden: {cost} requests");
@@ -116,11 +111,10 @@ fn a_thousand_locks_cost_few_requests() {
 
 #[test]
 fn a_hundred_readers_cost_few_requests() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     sandbox.observer.create(&sandbox.path("/shared"), b"").unwrap();
     let proxy = sandbox.proxy();
-    let client = patient_client(&sandbox, &proxy);
+    let client = sandbox.client_through(&proxy);
     let readers = (0..100).map(|_| client.rw_lock("/shared").read().acquire()).collect();
     let guards = outcomes(start_together(&client, &proxy, readers));
     let cost = requests(&proxy);
@@ -134,7 +128,7 @@ fn readers_that_share_requests_do_not_overtake_a_writer() {
     let sandbox = Sandbox::new();
     sandbox.observer.create(&sandbox.path("/shared"), b"").unwrap();
     let proxy = sandbox.proxy();
-    let client = patient_client(&sandbox, &proxy);
+    let client = sandbox.client_through(&proxy);
     let lock = client.rw_lock("/shared");
     let contenders = (0..101).map(|number| if number == 50 { lock.write() } else { lock.read() }.acquire());
     let _waiting = start_together(&client, &proxy, contenders.collect());
@@ -146,13 +140,12 @@ fn readers_that_share_requests_do_not_overtake_a_writer() {
 
 #[test]
 fn a_lost_reply_to_a_multi_leaves_no_orphan() {
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
     prepare(&sandbox);
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
     let rules = [proxy.swallow_reply(Op::Multi, 1), proxy.swallow_reply(Op::Multi, 7)];
-    let outcomes = outcomes_at_once(mutexes(&client, (0..LOCKS).map(path)));
+    let outcomes = outcomes(while_paused(&client, || started(mutexes(&client, (0..LOCKS).map(path)))));
     assert!(rules.iter().all(|rule| rule.fired() == 1));
     check(&sandbox, &outcomes);
 }
@@ -185,15 +178,14 @@ fn fresh_path(number: usize) -> String {
 
 #[test]
 fn fresh_names_cost_a_few_requests_more_than_old_ones() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = patient_client(&sandbox, &proxy);
+    let client = sandbox.client_through(&proxy);
     let mut costs = Vec::new();
     for _ in 0..2 {
-        let guards = outcomes(start_together(&client, &proxy, mutexes(&client, (0..LOCKS).map(fresh_path))));
+        let guards = outcomes(start_together(&client, &proxy, mutexes(&client, (0..FRESH).map(fresh_path))));
         costs.push(requests(&proxy));
-        eprintln!("{LOCKS} acquires: {} requests: {:?}", requests(&proxy), by_code(&proxy));
+        eprintln!("{FRESH} acquires: {} requests: {:?}", requests(&proxy), by_code(&proxy));
         let tokens: BTreeSet<_> = guards
             .into_iter()
             .map(|guard| {
@@ -207,20 +199,19 @@ fn fresh_names_cost_a_few_requests_more_than_old_ones() {
         assert!(tokens.len() <= costs[0], "{} tokens", tokens.len());
     }
     assert!(costs[0] <= costs[1] + 30, "{costs:?}");
-    for number in 0..LOCKS {
+    for number in 0..FRESH {
         assert!(sandbox.children(&fresh_path(number)).is_empty(), "{number}");
     }
 }
 
 #[test]
 fn fresh_names_do_not_hold_up_other_locks() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = patient_client(&sandbox, &proxy);
+    let client = sandbox.client_through(&proxy);
     client.mutex("/other").acquire().wait().unwrap().release().wait().unwrap();
     proxy.delay(Duration::from_millis(5));
-    let fresh = start_together(&client, &proxy, mutexes(&client, (0..LOCKS).map(fresh_path)));
+    let fresh = start_together(&client, &proxy, mutexes(&client, (0..FRESH).map(fresh_path)));
     proxy.clear_frames();
     let guard = client.mutex("/other").acquire().timeout(TIMEOUT).wait().unwrap();
     guard.release().wait().unwrap();
@@ -232,7 +223,6 @@ fn fresh_names_do_not_hold_up_other_locks() {
 
 #[test]
 fn refused_locks_do_not_cost_a_round_trip_each() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let hosts = format!("{}{}", shared().hosts(), sandbox.root);
     let owner = Client::builder(hosts).auth("digest", "owner:secret").acl(Acl::Creator);
@@ -276,24 +266,22 @@ fn pass_through(
 
 #[test]
 fn two_clients_create_the_same_directories() {
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
     let clients = [sandbox.client(), sandbox.client()];
     let acquire = |number: usize| {
         let client = &clients[number % 2];
         client.mutex(fresh_path(number / 2)).acquire().timeout(TIMEOUT)
     };
-    let outcomes: Vec<_> = pass_through((0..2 * LOCKS).map(acquire)).iter().collect();
-    assert_eq!(outcomes.len(), 2 * LOCKS);
+    let outcomes: Vec<_> = pass_through((0..2 * FRESH).map(acquire)).iter().collect();
+    assert_eq!(outcomes.len(), 2 * FRESH);
     outcomes.into_iter().for_each(|(_, outcome)| outcome.unwrap());
-    for number in 0..LOCKS {
+    for number in 0..FRESH {
         sandbox.await_children(&fresh_path(number), 0);
     }
 }
 
 #[test]
 fn directories_may_vanish_at_any_time() {
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let (alive, stopped) = mpsc::channel::<()>();
@@ -309,7 +297,7 @@ fn directories_may_vanish_at_any_time() {
         }
         reaped
     });
-    for _ in 0..20 {
+    for _ in 0..size(5, 20) {
         let acquire = |number| client.mutex(fresh_path(number)).acquire().timeout(TIMEOUT);
         for (_, outcome) in pass_through((0..50).map(acquire)) {
             outcome.unwrap();
@@ -317,7 +305,7 @@ fn directories_may_vanish_at_any_time() {
     }
     drop(alive);
     let reaped = reaper.join().unwrap();
-    eprintln!("{reaped} directories deleted during 1000 acquires");
+    eprintln!("{reaped} directories deleted during the acquires");
     assert!(reaped > 0);
 }
 
@@ -378,12 +366,12 @@ fn fresh_names_in_figures() {
 
 #[test]
 fn a_create_that_is_put_off_leaves_nothing_if_its_caller_gives_up() {
-    let _busy = machine::busy();
     // Of the requests at one moment, the server works on two, and puts off those that wait for more than a millisecond.
     let zookeeper = ZooKeeper::builder()
         .java_option("-Dzookeeper.request_throttle_max_requests=2")
         .java_option("-Dzookeeper.request_throttle_stall_time=5")
         .java_option("-Dzookeeper.throttled_op_wait_time=1")
+        .java_option("-Dzookeeper.forceSync=yes")
         .start()
         .unwrap();
     let proxy = Proxy::start(&zookeeper.host(0)).unwrap();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::handoff::requests;
-use crate::support::{Sandbox, TIMEOUT, granted, is_waiting};
+use crate::support::{SESSION, SHORT_SESSION, Sandbox, TIMEOUT, granted, is_waiting, settle};
 use zkcoord::{Client, ErrorCode, Guard, Loss, Mutex};
 use zkcoord_testkit::{Frame, Op as Request, Proxy, eventually, shared};
 
@@ -24,9 +24,13 @@ struct Idle {
 impl Idle {
     /// Acquires a mutex, releases it, and waits until the client looks out for others.
     fn new(linger: Duration) -> Idle {
+        Idle::with_session(linger, SESSION)
+    }
+
+    fn with_session(linger: Duration, session_timeout: Duration) -> Idle {
         let sandbox = Sandbox::new();
         let proxy = sandbox.proxy();
-        let client = sandbox.client_through(&proxy);
+        let client = sandbox.client_with(&proxy.address(), session_timeout);
         let mutex = client.mutex("/lock").linger(linger);
         let guard = mutex.acquire().timeout(TIMEOUT).wait().unwrap();
         let (token, node) = (guard.token(), sandbox.path(guard.node()));
@@ -80,6 +84,8 @@ fn whoever_else_wants_the_lock_gets_it_at_once_or_after_the_guard() {
     assert!(theirs.token() > idle.token);
     let mut ours = idle.mutex.acquire();
     assert!(is_waiting(&mut ours));
+    idle.sandbox.await_children("/lock", 2);
+    settle(&idle.client);
     drop(theirs);
     drop(granted(&mut ours));
     // It does not stay if others were ahead.
@@ -171,7 +177,7 @@ fn a_guard_learns_that_the_node_it_took_over_is_gone() {
 
 #[test]
 fn an_idle_lock_is_not_granted_without_a_lease_or_a_session() {
-    let idle = Idle::new(LONG);
+    let idle = Idle::with_session(LONG, SHORT_SESSION);
     let held = idle.mutex.acquire().timeout(TIMEOUT).wait().unwrap();
     idle.proxy.stall(true);
     drop(held);

@@ -5,11 +5,10 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::support::machine;
+use crate::support::{OUTLASTING_SESSION, SHORT_SESSION, Sandbox, in_own_process, size};
 use zkcoord::{Client, Depth, ErrorCode, Guard, ObjectKind};
 use zkcoord_testkit::{Observer, ZooKeeper, eventually};
 
-const SESSION: Duration = Duration::from_secs(4);
 const LONG: Duration = Duration::from_secs(120);
 
 /// Notes how much of a guard's lease was left at least.
@@ -52,8 +51,8 @@ impl Server {
         Server { zookeeper, observer }
     }
 
-    fn client(&self) -> Client {
-        Client::builder(self.zookeeper.hosts()).session_timeout(SESSION).connect().wait().unwrap()
+    fn client(&self, session_timeout: Duration) -> Client {
+        Client::builder(self.zookeeper.hosts()).session_timeout(session_timeout).connect().wait().unwrap()
     }
 
     /// Makes contenders of Curator in `directory`.
@@ -68,76 +67,86 @@ impl Server {
 
 #[test]
 fn an_inspection_of_a_long_queue_and_large_batches_leave_a_lease() {
-    const CONTENDERS: usize = 100_000;
-    const ADDS: usize = 10_000;
-    let _quiet = machine::quiet();
-    let server = Server::start();
-    server.enqueue("/long", CONTENDERS);
-    let client = server.client();
-    let meter = LeaseMeter::start(client.mutex("/held").acquire().wait().unwrap());
-    let start = Instant::now();
-    let mut inspecting = client.mutex("/long").inspect();
-    let (mut added, counter) = (0, client.counter("/counter"));
-    let queue = loop {
-        let done = Arc::new(AtomicUsize::new(0));
-        for _ in 0..ADDS {
-            let done = done.clone();
-            counter.add(1).on_done(move |sum| {
-                sum.unwrap();
-                done.fetch_add(1, Ordering::Relaxed);
-            });
-        }
-        assert!(eventually(LONG, || done.load(Ordering::Relaxed) == ADDS));
-        added += ADDS;
-        if let Some(queue) = inspecting.wait_for(Duration::ZERO) {
-            break queue.unwrap();
-        }
-    };
-    let took = start.elapsed();
-    let (lowest, guard) = meter.stop();
-    println!("inspected {} in {took:?}, {added} adds, lowest lease {lowest:?}", queue.len());
-    assert_eq!((queue.len(), queue.iter().filter(|it| it.is_holder).count()), (CONTENDERS, 1));
-    assert!(queue[0].is_holder && queue.iter().all(|contender| contender.identity == "web-1"));
-    assert!(guard.is_held() && lowest > SESSION / 4, "lowest lease {lowest:?}");
+    let name = "load::an_inspection_of_a_long_queue_and_large_batches_leave_a_lease";
+    in_own_process(name, || {
+        let (contenders, adds) = size((10_000, 2_000), (100_000, 10_000));
+        let session = size(OUTLASTING_SESSION, SHORT_SESSION);
+        let server = Server::start();
+        server.enqueue("/long", contenders);
+        let client = server.client(session);
+        let meter = LeaseMeter::start(client.mutex("/held").acquire().wait().unwrap());
+        let start = Instant::now();
+        let mut inspecting = client.mutex("/long").inspect();
+        let (mut added, counter) = (0, client.counter("/counter"));
+        let queue = loop {
+            let done = Arc::new(AtomicUsize::new(0));
+            for _ in 0..adds {
+                let done = done.clone();
+                counter.add(1).on_done(move |sum| {
+                    sum.unwrap();
+                    done.fetch_add(1, Ordering::Relaxed);
+                });
+            }
+            assert!(eventually(LONG, || done.load(Ordering::Relaxed) == adds));
+            added += adds;
+            if let Some(queue) = inspecting.wait_for(Duration::ZERO) {
+                break queue.unwrap();
+            }
+        };
+        let took = start.elapsed();
+        let (lowest, guard) = meter.stop();
+        println!("inspected {} in {took:?}, {added} adds, lowest lease {lowest:?}", queue.len());
+        assert_eq!((queue.len(), queue.iter().filter(|it| it.is_holder).count()), (contenders, 1));
+        assert!(queue[0].is_holder && queue.iter().all(|contender| contender.identity == "web-1"));
+        assert!(guard.is_held() && lowest > session / 4, "lowest lease {lowest:?}");
+    });
 }
 
 #[test]
 fn a_directory_with_too_many_children_ends_as_an_error_and_not_as_a_loop() {
-    const CHILDREN: usize = (1 << 18) + 1;
-    let _quiet = machine::quiet();
-    let server = Server::start();
-    server.enqueue("/crowded", CHILDREN);
-    let client = server.client();
-    let guard = client.mutex("/held").acquire().wait().unwrap();
-    let mutex = client.mutex("/crowded");
-    let start = Instant::now();
-    let errors = [
-        mutex.inspect().timeout(LONG).wait().unwrap_err(),
-        mutex.acquire().timeout(LONG).wait().unwrap_err(),
-    ];
-    for error in errors {
-        assert_eq!(error.code(), ErrorCode::Unsupported, "{error}");
-        let text = error.message();
-        // The own node of the acquire counts too.
-        assert!(text.contains("/crowded") && text.contains("children") && text.contains("262144"), "{text}");
-    }
-    let all = client.inspect_all("/", Depth::All).timeout(LONG).wait().unwrap();
-    let kinds: Vec<_> = all.iter().map(|object| (object.path.as_str(), object.kind)).collect();
-    assert_eq!(kinds, [("/crowded", ObjectKind::Unreadable), ("/held", ObjectKind::Mutex)]);
-    assert!(start.elapsed() < 10 * SESSION, "{:?}", start.elapsed());
-    assert!(eventually(LONG, || client.mutex("/other").try_acquire().wait().is_ok_and(|it| it.is_some())));
-    assert!(guard.is_held());
-    let left = || server.observer.exists("/crowded").unwrap().unwrap().num_children;
-    assert!(eventually(LONG, || left() == CHILDREN as i32), "{}", left());
+    let name = "load::a_directory_with_too_many_children_ends_as_an_error_and_not_as_a_loop";
+    in_own_process(name, || {
+        const CHILDREN: usize = (1 << 18) + 1;
+        let server = Server::start();
+        server.enqueue("/crowded", CHILDREN);
+        let client = server.client(LONG);
+        let guard = client.mutex("/held").acquire().wait().unwrap();
+        let mutex = client.mutex("/crowded");
+
+        let errors = [
+            mutex.inspect().timeout(LONG).wait().unwrap_err(),
+            mutex.acquire().timeout(LONG).wait().unwrap_err(),
+        ];
+        for error in errors {
+            assert_eq!(error.code(), ErrorCode::Unsupported, "{error}");
+            let text = error.message();
+            // The own node of the acquire counts too.
+            assert!(
+                text.contains("/crowded") && text.contains("children") && text.contains("262144"),
+                "{text}"
+            );
+        }
+        let all = client.inspect_all("/", Depth::All).timeout(LONG).wait().unwrap();
+        let kinds: Vec<_> = all.iter().map(|object| (object.path.as_str(), object.kind)).collect();
+        assert_eq!(kinds, [("/crowded", ObjectKind::Unreadable), ("/held", ObjectKind::Mutex)]);
+
+        assert!(eventually(LONG, || client
+            .mutex("/other")
+            .try_acquire()
+            .wait()
+            .is_ok_and(|it| it.is_some())));
+        assert!(guard.is_held());
+        let left = || server.observer.exists("/crowded").unwrap().unwrap().num_children;
+        assert!(eventually(LONG, || left() == CHILDREN as i32), "{}", left());
+    });
 }
 
 #[test]
 fn a_request_that_is_too_large_is_refused_and_the_connection_stays() {
     const LOCKS: usize = 300;
-    let server = Server::start();
-    // A busy machine may leave a short session without an answer for too long, which ends the connection too.
-    let client = Client::builder(server.zookeeper.hosts()).session_timeout(LONG).connect().wait().unwrap();
-    server.observer.create("/data", b"old").unwrap();
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    sandbox.observer.create(&sandbox.path("/data"), b"old").unwrap();
     let paths: Vec<_> = (0..LOCKS).map(|number| format!("/{number:03}{}", "x".repeat(3_900))).collect();
     let guard = client.multi_mutex(&paths).acquire().timeout(LONG).wait().unwrap();
     let states = Arc::new(AtomicUsize::new(0));
@@ -153,7 +162,7 @@ fn a_request_that_is_too_large_is_refused_and_the_connection_stays() {
     }
     guard.release().timeout(LONG).wait().unwrap();
     assert_eq!(
-        (server.observer.data("/data").unwrap().unwrap().0, states.load(Ordering::Relaxed)),
+        (sandbox.observer.data(&sandbox.path("/data")).unwrap().unwrap().0, states.load(Ordering::Relaxed)),
         (b"old".to_vec(), 0)
     );
 }

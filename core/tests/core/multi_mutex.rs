@@ -29,11 +29,13 @@ fn no_lock_is_kept_if_one_cannot_be_acquired() {
     let taken = sandbox.client().mutex("/b").acquire().wait().unwrap();
     let locks = sandbox.client().multi_mutex(["/a", "/b", "/c"]);
     assert!(locks.try_acquire().wait().unwrap().is_none());
-    assert_eq!([sandbox.children("/a").len(), sandbox.children("/b").len()], [0, 1]);
+    sandbox.await_children("/a", 0);
+    sandbox.await_children("/b", 1);
     let error = locks.acquire().timeout(Duration::from_millis(300)).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::Timeout);
     assert!(error.message().contains("/a, /b, /c"), "{error}");
-    assert_eq!([sandbox.children("/a").len(), sandbox.children("/b").len()], [0, 1]);
+    sandbox.await_children("/a", 0);
+    sandbox.await_children("/b", 1);
     let mut waiting = locks.acquire();
     assert!(waiting.wait_for(Duration::from_millis(1)).is_none());
     sandbox.await_children("/b", 2);

@@ -4,7 +4,7 @@ use std::sync::Mutex as StdMutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::support::{SESSION, Sandbox, TIMEOUT, example, granted, is_waiting, machine};
+use crate::support::{DEADLINE, ROOM, Sandbox, TIMEOUT, example, granted, is_waiting};
 use zkcoord::{Acl, Client, ErrorCode, Guard, Scheme};
 use zkcoord_testkit::{Op, eventually, shared};
 
@@ -48,7 +48,7 @@ fn try_acquire_fails_while_the_lock_is_held() {
     assert!(second.mutex("/lock").try_acquire().wait().unwrap().is_none());
     let error = second.mutex("/lock").acquire().timeout(Duration::ZERO).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::Timeout);
-    assert_eq!(sandbox.children("/lock").len(), 1, "failed attempts leave no node");
+    sandbox.await_children("/lock", 1);
     drop(guard);
     sandbox.await_children("/lock", 0);
     assert!(second.mutex("/lock").try_acquire().wait().unwrap().is_some());
@@ -57,7 +57,6 @@ fn try_acquire_fails_while_the_lock_is_held() {
 #[test]
 fn eight_contenders_never_overlap_and_are_served_in_order() {
     const ROUNDS: usize = 25;
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
     let inside = AtomicBool::new(false);
     let log = StdMutex::new(Vec::new());
@@ -100,25 +99,23 @@ fn tokens_grow_even_if_the_directory_is_recreated() {
 
 #[test]
 fn an_acquire_times_out_in_time_and_leaves_no_node() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let (holder, waiter) = (sandbox.client(), sandbox.client());
     let guard = holder.mutex("/lock").acquire().wait().unwrap();
     let start = Instant::now();
-    let error = waiter.mutex("/lock").acquire().timeout(Duration::from_secs(2)).wait().unwrap_err();
+    let error = waiter.mutex("/lock").acquire().timeout(DEADLINE).wait().unwrap_err();
     let took = start.elapsed();
     assert_eq!(error.code(), ErrorCode::Timeout, "{error}");
     let holder = format!(":{}", std::process::id());
     assert!(error.message().starts_with("timed out acquiring lock /lock: held by "), "{error}");
     assert!(error.message().ends_with(&holder), "{error}");
-    assert!((2.0..2.5).contains(&took.as_secs_f64()), "{took:?}");
-    assert_eq!(sandbox.children("/lock").len(), 1);
+    assert!((DEADLINE..DEADLINE + ROOM).contains(&took), "{took:?}");
+    sandbox.await_children("/lock", 1);
     assert!(guard.is_held());
 }
 
 #[test]
 fn an_acquire_times_out_in_time_while_the_server_does_not_answer() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
@@ -129,10 +126,10 @@ fn an_acquire_times_out_in_time_while_the_server_does_not_answer() {
             proxy.refuse(true);
         }
         let start = Instant::now();
-        let error = client.mutex("/lock").acquire().timeout(Duration::from_secs(2)).wait().unwrap_err();
+        let error = client.mutex("/lock").acquire().timeout(DEADLINE).wait().unwrap_err();
         let took = start.elapsed();
         assert_eq!(error.code(), ErrorCode::Timeout, "{what}: {error}");
-        assert!((2.0..2.5).contains(&took.as_secs_f64()), "{what}: {took:?}");
+        assert!((DEADLINE..DEADLINE + ROOM).contains(&took), "{what}: {took:?}");
         proxy.stall(false);
         proxy.refuse(false);
         sandbox.await_children("/lock", 0);
@@ -230,19 +227,19 @@ fn acquires_dropped_at_any_time_leave_nothing() {
         // From "just sent" to "granted long ago". The outcome is not waited for.
         let _outcome = op.wait_for(Duration::from_micros(round * 20));
     }
+    // The queue may be empty for a moment while creates are still in flight. This one waits behind them all.
+    drop(client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap());
     sandbox.await_children("/lock", 0);
-    assert!(client.mutex("/lock").try_acquire().timeout(TIMEOUT).wait().unwrap().is_some());
 }
 
 #[test]
 fn a_killed_waiter_leaves_no_node() {
     let sandbox = Sandbox::new();
-    // First, because a compiler that runs may keep the servers busy for longer than a session lasts.
-    let mut example = example("lock");
+
     let client = sandbox.client();
     let _guard = client.mutex("/examples/lock").acquire().wait().unwrap();
     let hosts = format!("{}{}", zkcoord_testkit::shared().hosts(), sandbox.root);
-    let mut waiter = example.env("ZKCOORD_HOSTS", hosts).spawn().unwrap();
+    let mut waiter = example("lock").env("ZKCOORD_HOSTS", hosts).spawn().unwrap();
     sandbox.await_children("/examples/lock", 2);
     waiter.kill().unwrap();
     waiter.wait().unwrap();
@@ -307,7 +304,7 @@ fn a_waiter_in_a_short_queue_lists_it_once() {
     let second = second.wait().unwrap();
     assert!(third.wait_for(Duration::from_millis(100)).is_none());
     second.release().wait().unwrap();
-    let third = third.wait_for(SESSION).unwrap().unwrap();
+    let third = third.wait_for(TIMEOUT).unwrap().unwrap();
     assert!(third.is_held());
     assert_eq!(requests(), before, "the deletions of the two ahead are the grant");
 }

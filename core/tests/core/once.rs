@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use crate::support::{Sandbox, TIMEOUT, expire_while_cut_off, is_waiting, lose_while_cut_off};
+use crate::support::{DEADLINE, Sandbox, TIMEOUT, expire_while_cut_off, is_waiting, lose_while_cut_off};
 use zkcoord::{Client, Counted, ErrorCode, Once, OnceRun, State, Turn};
 use zkcoord_testkit::Op;
 use zkcoord_testkit::eventually;
@@ -71,7 +71,7 @@ fn a_client_that_waits_takes_over_from_one_that_dies_and_learns_of_a_success() {
     let (mine, standby) = (first.once("/job"), second.once("/job"));
     let dying = run(&mine);
     assert!(matches!(ask(&standby), Turn::Running { .. }));
-    let soon = standby.begin().timeout(Duration::from_millis(50)).wait().unwrap();
+    let soon = standby.begin().timeout(DEADLINE).wait().unwrap();
     assert!(matches!(soon, Turn::Running { .. }), "{soon:?}");
     let mut waiting = standby.begin();
     assert!(is_waiting(&mut waiting));
@@ -135,8 +135,7 @@ fn a_job_that_is_forgotten_while_a_client_asks_is_due() {
     let (proxy, other) = (sandbox.proxy(), sandbox.client().once("/job"));
     run(&other).succeed().timeout(TIMEOUT).wait().unwrap();
     let job = sandbox.client_through(&proxy).once("/job");
-    // So the client cannot connect again before the proxy refuses it.
-    proxy.delay(Duration::from_millis(100));
+    proxy.refuse_new();
     // The client has read the record, and asks for the time.
     let rule = proxy.swallow_request(Op::Multi, 1);
     let mut beginning = job.begin();
@@ -215,8 +214,7 @@ fn a_turn_comes_with_a_lock_that_is_held_although_the_session_ended_on_the_way()
         let proxy = sandbox.proxy();
         let client = sandbox.client_through(&proxy);
         let job = client.once(format!("/job{nth}")).every(HOUR);
-        // So the client cannot connect again before the proxy refuses it.
-        proxy.delay(Duration::from_millis(100));
+        proxy.refuse_new();
         let rule = proxy.swallow_reply(Op::Multi, nth);
         let mut beginning = job.begin();
         assert!(beginning.wait_for(Duration::ZERO).is_none());
@@ -234,7 +232,7 @@ fn a_turn_comes_with_a_lock_that_is_held_although_the_session_ended_on_the_way()
 fn a_success_does_not_count_after_the_loss_of_the_lock_was_reported() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = sandbox.short_client_through(&proxy);
     let job = client.once("/job").every(HOUR);
     let lost = run(&job);
     proxy.stall(true);

@@ -99,6 +99,7 @@ fn concurrent_acquires_of_one_owner_share_a_place_in_the_queue() {
     let lock = client.reentrant_mutex("/lock").owned_by(1);
     let (mut first, mut second) = (lock.acquire(), lock.acquire());
     assert!(is_waiting(&mut first) && is_waiting(&mut second));
+    sandbox.await_children("/lock", 2);
     let queued = sandbox.children("/lock");
     assert_eq!(queued.len(), 2, "the owner queues once");
     let error = lock.acquire().timeout(Duration::from_millis(100)).wait().unwrap_err();
@@ -145,7 +146,7 @@ fn a_lost_lock_does_not_count_as_held() {
 fn a_lost_lock_whose_node_still_exists_is_acquired_with_a_new_node() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = sandbox.short_client_through(&proxy);
     let lock = client.reentrant_mutex("/lock");
     let lost = lock.acquire().wait().unwrap();
     let session = client.session_id().unwrap();

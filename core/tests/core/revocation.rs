@@ -47,31 +47,25 @@ fn a_waiter_that_was_asked_for_the_lock_learns_it_with_the_grant() {
 /// The request uses up the watch of the waiter's node, and the lock is granted before the waiter has set another. Without a look
 /// at once, the node would be read when it has been held for a second.
 #[test]
-fn a_request_just_before_the_grant_is_seen_at_once() {
+fn timed_a_request_just_before_the_grant_is_seen_at_once() {
     const WATCHED_AFTER: Duration = Duration::from_secs(1);
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let (holder, waiter) = (sandbox.client(), sandbox.client_through(&proxy));
-    let seen_after = |_| {
-        let held = holder.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
-        let mut waiting = waiter.mutex("/lock").acquire();
-        assert!(is_waiting(&mut waiting));
-        sandbox.await_children("/lock", 2);
-        let node = last_in_queue(&holder, "/lock");
-        proxy.hold_requests(true);
-        sandbox.observer.set(&sandbox.path(&node), b"__REVOKE__").unwrap();
-        held.release().timeout(TIMEOUT).wait().unwrap();
-        proxy.hold_requests(false);
-        let guard = granted(&mut waiting);
-        let granted = Instant::now();
-        let (sender, asked) = mpsc::channel();
-        guard.on_revoke(move || sender.send(()).unwrap()).unwrap();
-        asked.recv_timeout(TIMEOUT).unwrap();
-        let seen_after = granted.elapsed();
-        guard.release().timeout(TIMEOUT).wait().unwrap();
-        seen_after
-    };
-    // On a busy machine, once is enough.
-    let seen: Vec<_> = (0..8).map(seen_after).take_while(|after| *after >= WATCHED_AFTER).collect();
-    assert!(seen.len() < 8, "{seen:?}");
+
+    let held = holder.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
+    let mut waiting = waiter.mutex("/lock").acquire();
+    assert!(is_waiting(&mut waiting));
+    sandbox.await_children("/lock", 2);
+    let node = last_in_queue(&holder, "/lock");
+    proxy.hold_requests(true);
+    sandbox.observer.set(&sandbox.path(&node), b"__REVOKE__").unwrap();
+    held.release().timeout(TIMEOUT).wait().unwrap();
+    proxy.hold_requests(false);
+    let guard = granted(&mut waiting);
+    let granted = Instant::now();
+    let (sender, asked) = mpsc::channel();
+    guard.on_revoke(move || sender.send(()).unwrap()).unwrap();
+    asked.recv_timeout(TIMEOUT).unwrap();
+    assert!(granted.elapsed() < WATCHED_AFTER, "{:?}", granted.elapsed());
 }

@@ -125,11 +125,13 @@ fn nobody_writes_during_a_downgrade() {
         // A writer of the same client, a writer of another client, and a reader behind them.
         let mut ours = client.rw_lock("/lock").scheme(scheme).write().acquire();
         assert!(is_waiting(&mut ours));
+        sandbox.await_children("/lock", 2);
         let rival = sandbox.client().rw_lock("/lock").scheme(scheme);
         let mut theirs = rival.write().acquire();
         assert!(is_waiting(&mut theirs));
         let mut late = rival.read().acquire();
         assert!(is_waiting(&mut late));
+        sandbox.await_children("/lock", 4);
 
         let reading = lock.read().acquire().timeout(TIMEOUT).wait().unwrap();
         assert_eq!(reading.token(), writing.token(), "the reader takes the place of the writer");
@@ -228,6 +230,7 @@ fn a_lost_write_lock_is_not_downgraded() {
     let writing = lock.write().acquire().wait().unwrap();
     let mut next = sandbox.client().rw_lock("/lock").write().acquire();
     assert!(is_waiting(&mut next));
+    sandbox.await_children("/lock", 2);
     // The holder does not know this yet.
     sandbox.observer.delete(&sandbox.path(writing.node())).unwrap();
     let mut reading = lock.read().acquire();

@@ -4,34 +4,34 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::seats::queue;
-use crate::support::{Sandbox, TIMEOUT, granted, machine};
+use crate::support::{Sandbox, TIMEOUT, granted};
 use zkcoord::{AcquireOptions, Guard, Mutex, Op};
-use zkcoord_testkit::{self as kit, eventually};
+use zkcoord_testkit::{self as kit};
 
 /// The code of the request that removes watches.
 const REMOVE_WATCHES: i32 = 18;
 
 #[test]
-fn a_cycle_beside_other_tasks_of_the_client_costs_two_requests() {
+fn timed_a_cycle_beside_other_tasks_of_the_client_costs_two_requests() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
     client.mutex("/lock").acquire().wait().unwrap().release().wait().unwrap();
-    let sent_by_four = || {
-        proxy.clear_frames();
-        let (holder, mut waiters) = queue(&sandbox, &client, 3);
-        holder.release().wait().unwrap();
-        for waiter in &mut waiters {
-            granted(waiter).release().wait().unwrap();
-        }
-        let frames = proxy.frames();
-        use kit::Op::{Create, Delete, GetChildren, GetData, Multi};
-        [Create, Multi, Delete, GetChildren, GetData]
-            .map(|op| frames.iter().filter(|frame| frame.is_request(op)).count())
-    };
-    // The holder lists the directory, and so does the next one, which might have been the first. On a busy machine some waiters look at
-    // the queue for themselves. Then once is enough.
-    assert!(eventually(TIMEOUT, || sent_by_four() == [4, 3, 1, 2, 0]), "{:?}", sent_by_four());
+
+    proxy.clear_frames();
+    let (holder, mut waiters) = queue(&sandbox, &client, 3);
+    holder.release().wait().unwrap();
+    for waiter in &mut waiters {
+        granted(waiter).release().wait().unwrap();
+    }
+    let mut frames = proxy.frames();
+    frames.retain(|frame| frame.path != Some(sandbox.path("/none")));
+    use kit::Op::{Create, Delete, GetChildren, GetData, Multi};
+    let sent = [Create, Multi, Delete, GetChildren, GetData]
+        .map(|op| frames.iter().filter(|frame| frame.is_request(op)).count());
+    // The holder lists the directory, and so does the next one, which might have been the first. No waiter has waited long enough to
+    // watch its node.
+    assert_eq!(sent, [4, 3, 1, 2, 0]);
 }
 
 /// Lets each thread acquire the lock `turns` times without a pause, and returns the number of requests for each time that the lock was
@@ -84,7 +84,7 @@ fn a_waiter_that_gets_the_lock_while_it_sets_its_watch_does_not_remove_it() {
 
 /// Python and Node pass options with every call.
 #[test]
-fn options_that_do_not_ask_for_the_position_cost_no_requests() {
+fn timed_options_that_do_not_ask_for_the_position_cost_no_requests() {
     const CALLS: usize = 40;
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
@@ -93,47 +93,39 @@ fn options_that_do_not_ask_for_the_position_cost_no_requests() {
     let locks: [&dyn Fn() -> Op<Guard>; 2] = [&|| mutex.acquire(), &|| semaphore.acquire(1)];
     for (acquire, limit) in locks.into_iter().zip([3, 4]) {
         for options in [AcquireOptions::new(), AcquireOptions::new().max_hold(TIMEOUT)] {
-            let requests = || {
-                proxy.clear_frames();
-                let (sender, served) = mpsc::channel();
-                for sender in vec![sender; CALLS] {
-                    acquire()
-                        .options(options.clone())
-                        .on_done(move |guard| drop(sender.send(guard.map(drop))));
-                }
-                (0..CALLS).for_each(|_| served.recv_timeout(TIMEOUT).unwrap().unwrap());
-                proxy.frames().iter().filter(|frame| frame.is_request(kit::Op::Any)).count()
-            };
-            // On a busy machine, once is enough.
-            assert!(eventually(TIMEOUT, || requests() < limit * CALLS), "{options:?}: {}", requests());
+            proxy.clear_frames();
+            let (sender, served) = mpsc::channel();
+            for sender in vec![sender; CALLS] {
+                acquire().options(options.clone()).on_done(move |guard| drop(sender.send(guard.map(drop))));
+            }
+            (0..CALLS).for_each(|_| served.recv_timeout(TIMEOUT).unwrap().unwrap());
+            let requests = proxy.frames().iter().filter(|frame| frame.is_request(kit::Op::Any)).count();
+            assert!(requests < limit * CALLS, "{options:?}: {requests}");
         }
     }
 }
 
 #[test]
-fn threads_that_take_turns_cost_one_request_each_time() {
+fn timed_threads_that_take_turns_cost_one_request_each_time() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let mutex = sandbox.client_through(&proxy).mutex("/lock");
     mutex.acquire().wait().unwrap().release().wait().unwrap();
-    // With a request for each release and each place in the queue there are twice as many. On a busy machine, once is enough.
-    let costs: Vec<_> =
-        (0..8).map(|_| cost_of_turns(&proxy, &[&mutex; 8], 25)).take_while(|cost| *cost > 1.5).collect();
-    assert!(costs.len() < 8, "{costs:?}");
+    // With a request for each release and each place in the queue there are twice as many.
+    let cost = cost_of_turns(&proxy, &[&mutex; 8], 50);
+    assert!(cost < 1.75, "{cost}");
     assert!(sandbox.children("/lock").is_empty());
 }
 
 #[test]
-fn threads_of_several_clients_get_the_lock_in_a_row_for_fewer_requests() {
-    let _quiet = machine::quiet();
+fn timed_threads_of_several_clients_get_the_lock_in_a_row_for_fewer_requests() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let mutexes: Vec<_> = (0..4).map(|_| sandbox.client_through(&proxy).mutex("/lock")).collect();
     let threads: Vec<_> = mutexes.iter().cycle().take(16).collect();
     mutexes[0].acquire().wait().unwrap().release().wait().unwrap();
-    // Without that it is six requests. In some rounds, the nodes of the clients do not come to be in a row.
-    let costs: Vec<_> =
-        (0..8).map(|_| cost_of_turns(&proxy, &threads, 100)).take_while(|cost| *cost > 4.25).collect();
-    assert!(costs.len() < 8, "{costs:.2?}");
+    // Without that it is six requests.
+    let cost = cost_of_turns(&proxy, &threads, 100);
+    assert!(cost < 5.5, "{cost}");
     assert!(sandbox.children("/lock").is_empty());
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, start_waiting};
+use crate::support::{DEADLINE, Sandbox, TIMEOUT, granted, is_waiting, settle, start_waiting, while_paused};
 use zkcoord::{AcquireOptions, Client, Error, Guard, Op};
 use zkcoord_testkit::{self as kit, eventually};
 
@@ -19,6 +19,8 @@ pub(crate) fn queue(sandbox: &Sandbox, client: &Client, count: usize) -> (Guard,
         waiter
     });
     let waiters = waiters.collect();
+    // Each has taken its seat then.
+    settle(client);
     (holder, waiters)
 }
 
@@ -165,22 +167,18 @@ fn a_waiter_notices_the_deletion_of_its_node_while_it_waits() {
 }
 
 #[test]
-fn a_waiter_that_was_asked_for_the_lock_learns_it_with_the_grant() {
+fn timed_a_waiter_that_was_asked_for_the_lock_learns_it_with_the_grant() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    let asked = (0..8).any(|_| {
-        let (holder, mut waiters) = queue(&sandbox, &client, 1);
-        let own = sandbox.children("/lock").into_iter().find(|name| !holder.node().ends_with(name)).unwrap();
-        sandbox.observer.set(&sandbox.path(&format!("/lock/{own}")), b"__REVOKE__").unwrap();
-        holder.release().wait().unwrap();
-        let (guard, start) = (granted(&mut waiters[0]), Instant::now());
-        assert!(eventually(TIMEOUT, || guard.is_revoke_requested().unwrap()));
-        // Otherwise the node is read when it has been held for a second. On a busy machine, once is enough.
-        let at_once = start.elapsed() < Duration::from_secs(1);
-        guard.release().wait().unwrap();
-        at_once
-    });
-    assert!(asked);
+
+    let (holder, mut waiters) = queue(&sandbox, &client, 1);
+    let own = sandbox.children("/lock").into_iter().find(|name| !holder.node().ends_with(name)).unwrap();
+    sandbox.observer.set(&sandbox.path(&format!("/lock/{own}")), b"__REVOKE__").unwrap();
+    holder.release().wait().unwrap();
+    let (guard, start) = (granted(&mut waiters[0]), Instant::now());
+    assert!(eventually(TIMEOUT, || guard.is_revoke_requested().unwrap()));
+    // Otherwise the node is read when it has been held for a second.
+    assert!(start.elapsed() < Duration::from_secs(1), "{:?}", start.elapsed());
 }
 
 #[test]
@@ -188,27 +186,25 @@ fn a_waiter_behind_its_own_client_can_say_what_it_waits_for() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let (_holder, _waiters) = queue(&sandbox, &client, 1);
-    let acquire = client.mutex("/lock").acquire().timeout(Duration::from_millis(100));
+    let acquire = client.mutex("/lock").acquire().timeout(DEADLINE);
     let error = acquire.wait().unwrap_err();
     assert!(error.message().contains(&format!(":{} (2 ahead)", std::process::id())), "{error}");
 }
 
 #[test]
-fn a_waiter_that_has_come_closer_can_say_who_holds_the_lock() {
+fn timed_a_waiter_that_has_come_closer_can_say_who_holds_the_lock() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    let says_so = (0..8).any(|_| {
-        let (holder, mut waiters) = queue(&sandbox, &client, 1);
-        let mut last = client.mutex("/lock").acquire().timeout(Duration::from_secs(1));
-        assert!(last.wait_for(Duration::from_millis(1)).is_none());
-        sandbox.await_children("/lock", 3);
-        holder.release().wait().unwrap();
-        let _second = granted(&mut waiters[0]);
-        let error = last.wait().unwrap_err();
-        error.message().contains("held by ")
-    });
-    // On a busy machine the waiter may have looked before the release. Then once is enough.
-    assert!(says_so);
+
+    let (holder, mut waiters) = queue(&sandbox, &client, 1);
+    let mut last = client.mutex("/lock").acquire().timeout(Duration::from_secs(1));
+    assert!(last.wait_for(Duration::from_millis(1)).is_none());
+    sandbox.await_children("/lock", 3);
+    settle(&client);
+    holder.release().wait().unwrap();
+    let _second = granted(&mut waiters[0]);
+    let error = last.wait().unwrap_err();
+    assert!(error.message().contains("held by "), "{error}");
 }
 
 /// By then the waiters watch their own nodes only.
@@ -288,42 +284,42 @@ fn a_waiter_that_has_come_closer_notices_the_deletion_of_its_node() {
 
 /// The new place is requested with the hand-over, and either may be lost.
 #[test]
-fn a_place_that_is_requested_with_a_lost_hand_over_is_taken_once() {
+fn timed_a_place_that_is_requested_with_a_lost_hand_over_is_taken_once() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
     for lost in ["nothing", "reply", "request"] {
-        let together = (0..40).any(|_| {
-            // A create is held back for the next hand-over only if there was one before.
-            let (earlier, mut waiters) = queue(&sandbox, &client, 2);
-            earlier.release().timeout(TIMEOUT).wait().unwrap();
-            let holder = granted(&mut waiters.remove(0));
-            let rule = match lost {
-                "reply" => Some(proxy.swallow_reply(kit::Op::Multi, 1)),
-                "request" => Some(proxy.swallow_request(kit::Op::Multi, 1)),
-                _ => None,
-            };
+        // A create is held back for the next hand-over only if there was one before.
+        let (earlier, mut waiters) = queue(&sandbox, &client, 2);
+        earlier.release().timeout(TIMEOUT).wait().unwrap();
+        let holder = granted(&mut waiters.remove(0));
+        let rule = match lost {
+            "reply" => Some(proxy.swallow_reply(kit::Op::Multi, 1)),
+            "request" => Some(proxy.swallow_request(kit::Op::Multi, 1)),
+            _ => None,
+        };
+        let (sender, released) = mpsc::channel();
+        let mut last = while_paused(&client, || {
             proxy.clear_frames();
-            let mut last = client.mutex("/lock").acquire().timeout(TIMEOUT);
-            assert!(last.wait_for(Duration::ZERO).is_none());
-            holder.release().timeout(TIMEOUT).wait().unwrap();
-            let second = granted(&mut waiters[0]);
-            assert!(is_waiting(&mut last), "{lost}");
-            assert_eq!(sandbox.children("/lock").len(), 2, "{lost}");
-            second.release().timeout(TIMEOUT).wait().unwrap();
-            let third = granted(&mut last);
-            let stat = sandbox.observer.exists(&sandbox.path(third.node())).unwrap().unwrap();
-            assert!(third.token() == stat.czxid as u64 && third.token() > second.token());
-            assert_only_holder(&sandbox, &third);
-            third.release().timeout(TIMEOUT).wait().unwrap();
-            assert!(rule.is_none_or(|rule| rule.fired() == 1));
-            let frames = proxy.frames();
-            let first = frames
-                .iter()
-                .find(|frame| frame.is_request(kit::Op::Multi) || frame.is_request(kit::Op::Create));
-            first.is_some_and(|frame| frame.is_request(kit::Op::Multi))
+            let last = start_waiting(&client.mutex("/lock"), 1).remove(0);
+            holder.release().on_done(move |outcome| sender.send(outcome).unwrap());
+            last
         });
-        assert!(together, "{lost}");
+        released.recv_timeout(TIMEOUT).unwrap().unwrap();
+        let second = granted(&mut waiters[0]);
+        assert!(is_waiting(&mut last), "{lost}");
+        assert_eq!(sandbox.children("/lock").len(), 2, "{lost}");
+        second.release().timeout(TIMEOUT).wait().unwrap();
+        let third = granted(&mut last);
+        let stat = sandbox.observer.exists(&sandbox.path(third.node())).unwrap().unwrap();
+        assert!(third.token() == stat.czxid as u64 && third.token() > second.token());
+        assert_only_holder(&sandbox, &third);
+        third.release().timeout(TIMEOUT).wait().unwrap();
+        assert!(rule.is_none_or(|rule| rule.fired() == 1));
+        let frames = proxy.frames();
+        let first =
+            frames.iter().find(|frame| frame.is_request(kit::Op::Multi) || frame.is_request(kit::Op::Create));
+        assert!(first.unwrap().is_request(kit::Op::Multi), "{lost}: the create went out alone");
     }
 }
 

@@ -1,9 +1,9 @@
 //! The semaphore against a real server.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, all_at_once, is_waiting};
+use crate::support::{DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, all_at_once, is_waiting};
 use zkcoord::{Client, ErrorCode};
 use zkcoord_testkit::{Direction, Frame, Op, eventually, shared};
 
@@ -61,10 +61,11 @@ fn cancelled_acquires_leave_nothing() {
     let sandbox = Sandbox::new();
     let semaphore = sandbox.client().semaphore("/sem", 1);
     let guard = semaphore.acquire(1).wait().unwrap();
-    let error = semaphore.acquire(1).timeout(Duration::from_millis(300)).wait().unwrap_err();
+    let error = semaphore.acquire(1).timeout(DEADLINE).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::Timeout);
     assert!(error.message().contains("1 of 1 permits of /sem"), "{error}");
-    assert_eq!([sandbox.children("/sem/leases").len(), sandbox.children("/sem/locks").len()], [1, 0]);
+    sandbox.await_children("/sem/locks", 0);
+    assert_eq!(sandbox.children("/sem/leases").len(), 1);
     let mut waiting = semaphore.acquire(1);
     assert!(is_waiting(&mut waiting));
     drop(waiting);
@@ -101,17 +102,10 @@ fn a_permit_that_is_deleted_before_its_holder_knows_of_it_does_not_count() {
     let semaphore = sandbox.client_through(&proxy).semaphore("/sem", 2);
     semaphore.acquire(2).wait().unwrap().release().wait().unwrap();
     sandbox.await_children("/sem/leases", 0);
-    let mut acquiring = loop {
-        let rule = proxy.swallow_reply(Op::Multi, 1);
-        let mut acquiring = semaphore.acquire(2).timeout(TIMEOUT);
-        assert!(acquiring.wait_for(Duration::ZERO).is_none() && rule.wait_fired(TIMEOUT));
-        proxy.refuse(true);
-        if is_waiting(&mut acquiring) {
-            break acquiring;
-        }
-        // It was quick enough to connect again.
-        proxy.refuse(false);
-    };
+    let rule = proxy.swallow_reply(Op::Multi, 1);
+    proxy.refuse_new();
+    let mut acquiring = semaphore.acquire(2).timeout(TIMEOUT);
+    assert!(acquiring.wait_for(Duration::ZERO).is_none() && rule.wait_fired(TIMEOUT));
     let name = sandbox.children("/sem/leases").remove(1);
     sandbox.observer.delete(&sandbox.path(&format!("/sem/leases/{name}"))).unwrap();
     proxy.refuse(false);
@@ -151,9 +145,7 @@ fn invalid_numbers_of_permits_are_refused() {
 fn a_waiter_acquires_after_an_outage_longer_than_its_lease() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let hosts = format!("{}{}", proxy.address(), sandbox.root);
-    // The lease is 5/8 of this. The session must outlive it by more time than this test needs to notice.
-    let client = Client::builder(hosts).session_timeout(Duration::from_secs(5)).connect().wait().unwrap();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
     let taken = sandbox.client().semaphore("/sem", 1).acquire(1).wait().unwrap();
     // The holder leaves the gate in the background.
     sandbox.await_children("/sem/locks", 0);
@@ -263,9 +255,9 @@ fn a_try_does_not_wait_for_a_caller_that_waits_for_more_permits() {
     let mut waiting = semaphore.acquire(2);
     let mut queued = semaphore.acquire(1);
     assert!(is_waiting(&mut waiting) && is_waiting(&mut queued));
-    let start = Instant::now();
-    assert!(sandbox.client().semaphore("/sem", 3).try_acquire(1).wait().unwrap().is_none());
-    assert!(start.elapsed() < Duration::from_millis(300), "{:?}", start.elapsed());
+    // It would wait for this long at the gate otherwise.
+    let mut trying = sandbox.client().semaphore("/sem", 3).try_acquire(1).timeout(10 * TIMEOUT);
+    assert!(trying.wait_for(TIMEOUT).unwrap().unwrap().is_none());
     let error = semaphore.acquire(1).timeout(Duration::ZERO).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::Timeout);
     assert!(
@@ -360,7 +352,7 @@ fn holders_and_waiters_are_listed_and_named() {
         [("web-1", true, ours), ("web-1", true, ours), ("web-2", true, ours), ("web-3", false, ours)]
     );
     assert!(queue.warnings.is_empty(), "{:?}", queue.warnings);
-    for timeout in [Duration::ZERO, Duration::from_millis(200)] {
+    for timeout in [Duration::ZERO, DEADLINE] {
         let error = semaphore.acquire(1).timeout(timeout).wait().unwrap_err();
         assert_eq!(error.code(), ErrorCode::Timeout);
         let message = error.message();
@@ -379,7 +371,11 @@ fn a_calm_acquire_costs_as_many_requests_as_before() {
         proxy.clear_frames();
         semaphore.acquire(1).wait().unwrap().release().wait().unwrap();
         sandbox.await_children("/sem/locks", 0);
-        let is_own = |frame: &Frame| frame.direction == Direction::ToServer && !frame.is_request(Op::Ping);
+        let is_own = |frame: &Frame| {
+            frame.direction == Direction::ToServer
+                && !frame.is_request(Op::Ping)
+                && !frame.is_request(Op::Heartbeat)
+        };
         let requests: Vec<_> = proxy.frames().into_iter().filter(is_own).map(|frame| frame.code).collect();
         // The gate and its list, the number and the permits, the grant, two deletes, and the end of the watch.
         if round > 0 {

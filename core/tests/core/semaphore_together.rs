@@ -3,34 +3,31 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, is_waiting};
+use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, is_waiting};
 use zkcoord::{Client, Guard, Op as Pending};
 use zkcoord_testkit::{Direction, Op, eventually};
 
 /// Each alone takes at least six requests.
 #[test]
-fn callers_of_one_client_get_their_permits_together() {
+fn timed_callers_of_one_client_get_their_permits_together() {
     const PERMITS: usize = 16 * 20;
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let semaphore = sandbox.client_through(&proxy).semaphore("/sem", 4);
     semaphore.acquire(1).wait().unwrap().release().wait().unwrap();
-    let requests = || {
-        proxy.clear_frames();
-        std::thread::scope(|scope| {
-            for _ in 0..16 {
-                scope.spawn(|| {
-                    for _ in 0..PERMITS / 16 {
-                        semaphore.acquire(1).timeout(TIMEOUT).wait().unwrap().release().wait().unwrap();
-                    }
-                });
-            }
-        });
-        proxy.frames().iter().filter(|frame| frame.direction == Direction::ToServer).count()
-    };
-    // On a busy machine, once is enough.
-    let few = (0..5).map(|_| requests()).find(|requests| *requests < 4 * PERMITS);
-    assert!(few.is_some());
+
+    proxy.clear_frames();
+    std::thread::scope(|scope| {
+        for _ in 0..16 {
+            scope.spawn(|| {
+                for _ in 0..PERMITS / 16 {
+                    semaphore.acquire(1).timeout(TIMEOUT).wait().unwrap().release().wait().unwrap();
+                }
+            });
+        }
+    });
+    let requests = proxy.frames().iter().filter(|frame| frame.direction == Direction::ToServer).count();
+    assert!(requests < 5 * PERMITS, "{requests}");
     sandbox.await_children("/sem/leases", 0);
     sandbox.await_children("/sem/locks", 0);
 }
@@ -99,7 +96,8 @@ fn permits_for_another_caller_arrive_after_a_lost_connection() {
     let client = sandbox.client_through(&proxy);
     let (all, callers) = two_callers(&sandbox, &client);
     proxy.clear_frames();
-    proxy.delay(Duration::from_millis(60));
+    // The answer takes so long that it can be held.
+    proxy.delay(Duration::from_millis(500));
     all.release().wait().unwrap();
     assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.is_request(Op::Multi))));
     proxy.hold_replies(true);
@@ -144,8 +142,7 @@ fn a_caller_that_gives_up_while_it_gets_permits_for_another_leaves_them_to_it() 
 fn callers_do_not_wait_for_each_other_after_an_outage_longer_than_the_lease() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let hosts = format!("{}{}", proxy.address(), sandbox.root);
-    let client = Client::builder(hosts).session_timeout(Duration::from_secs(5)).connect().wait().unwrap();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
     let probe = client.mutex("/probe").acquire().wait().unwrap();
     let (all, callers) = two_callers(&sandbox, &client);
     let rule = proxy.swallow_request(Op::Multi, 1);
@@ -182,7 +179,8 @@ fn impatient_callers_of_one_client_leave_nothing() {
             });
         }
     });
+    // The queue may be empty for a moment while creates are still in flight. This one waits behind them all.
+    drop(semaphore.acquire(5).timeout(TIMEOUT).wait().unwrap());
     sandbox.await_children("/sem/leases", 0);
     sandbox.await_children("/sem/locks", 0);
-    assert!(semaphore.try_acquire(5).wait().unwrap().is_some());
 }

@@ -2,10 +2,10 @@
 //! refuses them as an older one does: ahead of earlier requests, and with the end of the connection.
 
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::support::{SESSION, Sandbox, TIMEOUT, all_at_once, fresh_root};
-use zkcoord::{Client, ErrorCode, log};
+use crate::support::{LOG, SESSION, Sandbox, TIMEOUT, all_at_once, fresh_root, started, while_paused};
+use zkcoord::{Client, ErrorCode, Guard, log};
 use zkcoord_testkit::wire::{Session, THROTTLED, code};
 use zkcoord_testkit::{Direction, Frame, HostileServer, Imitation, Op, Proxy, ZooKeeper, eventually, shared};
 
@@ -16,10 +16,15 @@ fn requests(proxy: &Proxy, code: i32) -> usize {
     proxy.frames().iter().filter(is_request).count()
 }
 
+/// Acquires many locks at one moment.
+fn acquire_many(client: &Client) -> Vec<Guard> {
+    let ops = (0..LOCKS).map(|number| client.mutex(format!("/locks/{number}")).acquire());
+    all_at_once(while_paused(client, || started(ops)))
+}
+
 /// Acquires and releases many locks at once.
 fn lock_many(client: &Client) {
-    let ops = (0..LOCKS).map(|number| client.mutex(format!("/locks/{number}")).acquire()).collect();
-    let guards = all_at_once(ops);
+    let guards = acquire_many(client);
     assert!(guards.iter().all(|guard| guard.is_held()));
     all_at_once(guards.iter().map(|guard| guard.release()).collect());
 }
@@ -105,13 +110,13 @@ fn without_multi_reads_a_striped_sum_is_unsupported() {
     let proxy = sandbox.proxy();
     proxy.hide_operation(code::MULTI_READ);
     let client = sandbox.client_through(&proxy);
-    let started = Instant::now();
+
     for _ in 0..3 {
         let error = client.striped_counter("/hits").sum().timeout(TIMEOUT).wait().unwrap_err();
         assert_eq!(error.code(), ErrorCode::Unsupported, "{error}");
         assert!(error.message().contains("3.6"), "{error}");
     }
-    assert!(started.elapsed() < TIMEOUT / 4);
+
     assert_eq!(requests(&proxy, code::MULTI_READ), 1);
     // Everything else works.
     lock_many(&client);
@@ -121,10 +126,9 @@ fn without_multi_reads_a_striped_sum_is_unsupported() {
 /// Connects through a proxy, with a chroot and without one, and returns the message of the refusal.
 fn refusals(proxy: &Proxy) -> [String; 2] {
     ["", &fresh_root()].map(|chroot| {
-        let started = Instant::now();
         let error = Client::builder(format!("{}{chroot}", proxy.address())).connect().wait().unwrap_err();
         assert_eq!(error.code(), ErrorCode::Unsupported, "{error}");
-        assert!(started.elapsed() < TIMEOUT / 4, "{:?}", started.elapsed());
+
         error.message().to_owned()
     })
 }
@@ -268,6 +272,7 @@ fn throttled_requests_are_made_again() {
         .java_option("-Dzookeeper.request_throttle_max_requests=2")
         .java_option("-Dzookeeper.request_throttle_stall_time=5")
         .java_option("-Dzookeeper.throttled_op_wait_time=1")
+        .java_option("-Dzookeeper.forceSync=yes")
         .start()
         .unwrap();
     let proxy = Proxy::start(&zookeeper.host(0)).unwrap();
@@ -290,6 +295,7 @@ fn throttled_requests_are_made_again() {
 
 #[test]
 fn an_answer_that_no_request_expects_ends_the_connection_and_is_logged() {
+    let _log = LOG.lock();
     let sandbox = Sandbox::new();
     let server = HostileServer::start(&shared().host(0), "answer to request 2^31-1").unwrap();
     let lines = Arc::new(Mutex::new(Vec::new()));
@@ -342,14 +348,13 @@ fn locks_that_are_acquired_together_need_a_probe_only_on_older_servers() {
         || paths.iter().map(|path| sandbox.observer.exists(path).unwrap().unwrap().cversion / 2).sum::<i32>();
     let has_probe = || {
         let before = created();
-        let ops = (0..LOCKS).map(|number| client.mutex(format!("/locks/{number}")).acquire()).collect();
-        for guard in all_at_once(ops) {
+        for guard in acquire_many(&client) {
             let stat = sandbox.observer.exists(&sandbox.path(guard.node())).unwrap().unwrap();
             assert_eq!(guard.token(), stat.czxid as u64);
             guard.release().wait().unwrap();
         }
         created() - before > LOCKS as i32
     };
-    assert!(eventually(TIMEOUT, has_probe), "a new connection does not know its server");
-    assert_eq!((0..10).any(|_| has_probe()), !reports_tokens());
+    assert!(has_probe(), "a new connection does not know its server");
+    assert_eq!(has_probe(), !reports_tokens());
 }

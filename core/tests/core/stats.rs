@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, machine};
+use crate::support::{DEADLINE, Sandbox, TIMEOUT, outcomes_at_once};
 use zkcoord::Guard;
 use zkcoord_testkit::shared;
 
@@ -25,20 +25,18 @@ fn waits_are_counted() {
 
 #[test]
 fn waits_that_time_out_lower_the_probability_of_success() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    let budget = Duration::from_millis(100);
+    let budget = DEADLINE;
     let mutex = client.mutex("/lock");
     let counter = client.counter("/counter");
     let limiter = client.rate_limiter("/limiter", 1, Duration::from_secs(60));
     limiter.acquire(1).wait().unwrap();
     let guard = client.mutex("/lock").acquire().wait().unwrap();
     counter.add(1).wait().unwrap();
-    for _ in 0..10 {
-        mutex.acquire().timeout(budget).wait().unwrap_err();
-        limiter.acquire(1).timeout(budget).wait().unwrap_err();
-    }
+    let locks = outcomes_at_once((0..10).map(|_| mutex.acquire().timeout(budget)).collect());
+    let permits = outcomes_at_once((0..10).map(|_| limiter.acquire(1).timeout(budget)).collect());
+    assert!(locks.iter().all(Result::is_err) && permits.iter().all(Result::is_err));
     guard.release().wait().unwrap();
     for _ in 0..3 {
         mutex.acquire().timeout(budget).wait().unwrap().release().wait().unwrap();
@@ -76,14 +74,14 @@ fn holds_are_counted_when_they_end() {
     let first = mutex.acquire().wait().unwrap();
     assert_eq!(mutex.stats().holds.count, 0);
     // Much longer than a wait for a free lock.
-    assert!(mutex.acquire().timeout(Duration::from_millis(300)).wait().is_err());
+    assert!(mutex.acquire().timeout(DEADLINE).wait().is_err());
     first.release().wait().unwrap();
     first.release().wait().unwrap();
     drop(first);
     let stats = mutex.stats();
     let holds = stats.holds;
     assert_eq!((stats.count, holds.count), (1, 1), "one hold, although released twice");
-    assert!(holds.mean >= Duration::from_millis(300) && holds.mean > stats.mean, "{stats:?}");
+    assert!(holds.mean >= DEADLINE && holds.mean > stats.mean, "{stats:?}");
     assert_eq!([holds.p50, holds.p99, holds.stddev], [holds.mean, holds.mean, Duration::ZERO]);
     drop(mutex.clone().try_acquire().wait().unwrap().unwrap());
     let stats = mutex.stats();

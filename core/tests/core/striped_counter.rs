@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::thread::scope;
 use std::time::{Duration, Instant};
 
-use crate::support::{Sandbox, TIMEOUT, machine};
+use crate::support::{Sandbox, TIMEOUT};
 use zkcoord::{ErrorCode, StripedCounter};
 use zkcoord_testkit::{Op, eventually};
 
@@ -215,7 +215,6 @@ struct Seen {
 
 #[test]
 fn concurrent_sums_are_linearizable_while_clients_come_and_go() {
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
     let (added, acknowledged, over) = (AtomicI64::new(0), AtomicI64::new(0), AtomicBool::new(false));
     let add = || {

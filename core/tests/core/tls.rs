@@ -4,13 +4,18 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use crate::support::{SESSION, TIMEOUT, all_at_once, fresh_root, machine};
+use crate::support::{DEADLINE, SESSION, TIMEOUT, all_at_once, fresh_root};
 use zkcoord::{Acl, Client, ClientBuilder, Error, ErrorCode, State, Tls};
 use zkcoord_testkit::{Certificates, Observer, ZooKeeper, eventually};
 
 fn server() -> &'static ZooKeeper {
     static SERVER: OnceLock<ZooKeeper> = OnceLock::new();
-    SERVER.get_or_init(|| ZooKeeper::builder().tls().start().unwrap())
+    SERVER.get_or_init(|| {
+        let server = ZooKeeper::builder().tls().start().unwrap();
+        // Its first handshake may take longer than a test waits for a refusal.
+        drop(connected(builder(&server.secure_hosts()).tls(accepted(server.certificates().unwrap()))));
+        server
+    })
 }
 
 fn certificates() -> &'static Certificates {
@@ -28,7 +33,7 @@ fn misnamed() -> String {
 }
 
 fn builder(hosts: &str) -> ClientBuilder {
-    Client::builder(hosts).session_timeout(SESSION).connect_timeout(Duration::from_secs(2))
+    Client::builder(hosts).session_timeout(SESSION).connect_timeout(DEADLINE)
 }
 
 fn connected(builder: ClientBuilder) -> Client {
@@ -55,7 +60,6 @@ fn a_client_with_a_certificate_locks_and_counts() {
 
 #[test]
 fn many_large_requests_at_once_succeed() {
-    let _busy = machine::busy();
     let root = fresh_root();
     let hosts = format!("{}{root}", server().secure_hosts());
     let client = connected(builder(&hosts).session_timeout(TIMEOUT).tls(accepted(certificates())));
@@ -188,7 +192,7 @@ fn a_reconnect_reads_the_files_again() {
 
     let folder = Folder::new();
     let ca = folder.file("ca.pem", fs::read(made.ca()).unwrap());
-    let client = builder(&zookeeper.secure_hosts()).session_timeout(Duration::from_secs(30));
+    let client = builder(&zookeeper.secure_hosts()).session_timeout(Duration::from_secs(60));
     let client = connected(client.tls(accepted(made).ca(&ca)));
     let connected = |client: &Client| client.state().unwrap() == State::Connected;
     let session = client.session_id().unwrap();

@@ -3,7 +3,7 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use crate::support::{SESSION, Sandbox, TIMEOUT, all_at_once, machine};
+use crate::support::{SESSION, Sandbox, TIMEOUT, all_while_held, size};
 use zkcoord::{Acl, Client, ErrorCode, WindowCounter};
 use zkcoord_testkit::{Observer, Op, Proxy, ZooKeeper, shared};
 
@@ -117,7 +117,7 @@ fn every_count_agrees_with_the_recorded_events() {
     let mut random = fastrand(7);
     let mut events: Vec<Event> = Vec::new();
     let (mut expired, mut exact) = (0, 0);
-    for _ in 0..200 {
+    for _ in 0..size(80, 200) {
         // Lets events enter and leave the window. Nothing is waited for.
         sleep(Duration::from_millis(random(40)));
         let recorder = &mut recorders[random(2) as usize];
@@ -168,7 +168,7 @@ fn concurrent_adds_share_writes_and_each_gets_its_own_count() {
     let window = sandbox.client_through(&proxy).window_counter("/hits", MINUTE, 60);
     window.add(1).wait().unwrap();
     proxy.clear_frames();
-    let mut counts = all_at_once((0..1000).map(|_| window.add(1)).collect());
+    let mut counts = all_while_held(&proxy, (0..1000).map(|_| window.add(1)));
     counts.sort_unstable();
     assert!(counts.into_iter().eq(2..=1001));
     assert!(writes(&proxy) < 100, "{} writes for 1000 adds", writes(&proxy));
@@ -185,11 +185,12 @@ fn random_loss_of_replies_and_requests_counts_exactly() {
     let window = sandbox.client_through(&proxy).window_counter("/hits", 60 * MINUTE, 60);
     let replies = proxy.swallow_replies_at_random(Op::Multi, 0.1, 1);
     let requests = proxy.swallow_requests_at_random(Op::Multi, 0.1, 2);
-    for expected in 1..=100 {
+    let adds = size(60, 100);
+    for expected in 1..=adds {
         assert_eq!(window.add(1).timeout(TIMEOUT).wait().unwrap(), expected);
     }
-    assert!(replies.fired() > 2 && requests.fired() > 2, "{} and {}", replies.fired(), requests.fired());
-    assert_eq!(sandbox.client().window_counter("/hits", 60 * MINUTE, 60).count().wait().unwrap(), 100);
+    assert!(replies.fired() > 1 && requests.fired() > 1, "{} and {}", replies.fired(), requests.fired());
+    assert_eq!(sandbox.client().window_counter("/hits", 60 * MINUTE, 60).count().wait().unwrap(), adds);
 }
 
 #[test]
@@ -213,12 +214,10 @@ fn the_servers_time_is_read_once_per_connection() {
 
 #[test]
 fn the_time_of_a_new_leader_is_read() {
-    let _busy = machine::busy();
     let zookeeper = ZooKeeper::start(3).unwrap();
     let observer = Observer::connect(&zookeeper.hosts()).unwrap();
     observer.create("/hits", b"").unwrap();
-    let connect =
-        || Client::builder(zookeeper.hosts()).session_timeout(10 * SESSION).connect().wait().unwrap();
+    let connect = || Client::builder(zookeeper.hosts()).session_timeout(SESSION).connect().wait().unwrap();
     let windows: Vec<_> = (0..2).map(|_| connect().window_counter("/hits", 60 * MINUTE, 60)).collect();
     for round in 0..2u64 {
         for (number, window) in windows.iter().enumerate() {
@@ -232,8 +231,10 @@ fn the_time_of_a_new_leader_is_read() {
         for window in &windows {
             assert_eq!(window.count().timeout(TIMEOUT).wait().unwrap(), 6 * (round + 1));
         }
-        zookeeper.start_node(leader).unwrap();
-        zookeeper.wait_ready(TIMEOUT).unwrap();
+        if round == 0 {
+            zookeeper.start_node(leader).unwrap();
+            zookeeper.wait_ready(TIMEOUT).unwrap();
+        }
     }
 }
 
@@ -257,7 +258,7 @@ fn add_and_count_need_the_permission_to_write() {
 fn a_count_that_times_out_changes_nothing() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let window = sandbox.client_through(&proxy).window_counter("/hits", MINUTE, 60);
+    let window = sandbox.short_client_through(&proxy).window_counter("/hits", MINUTE, 60);
     assert_eq!(sandbox.client().window_counter("/hits", MINUTE, 60).add(3).wait().unwrap(), 3);
     proxy.hold_replies(true);
     for timeout in [Duration::from_millis(100), Duration::ZERO] {

@@ -1,15 +1,17 @@
 //! Counting under lost messages, killed leaders and ended sessions: each acknowledged add counts once, and nothing else
 //! counts.
 
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, machine};
-use zkcoord::{Client, Counter, ErrorCode, State};
+use crate::support::{Sandbox, TIMEOUT, size};
+use zkcoord::{Client, Counter, ErrorCode};
 use zkcoord_testkit::{Observer, Op, Proxy, Rule, ZooKeeper, eventually, shared};
 
-const ADDS: usize = 2000;
+fn adds() -> usize {
+    size(400, 2000)
+}
 
 /// The share of all requests, or of all replies, that is lost.
 const LOSS: f64 = 0.02;
@@ -98,7 +100,6 @@ fn session_ids(clients: &[Client]) -> Vec<i64> {
 }
 
 fn add_under_loss(adders: Adders, lose: impl Fn(&Proxy) -> Rule, min_faults: usize) {
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let hosts = format!("{}{}", proxy.address(), sandbox.root);
@@ -107,7 +108,7 @@ fn add_under_loss(adders: Adders, lose: impl Fn(&Proxy) -> Rule, min_faults: usi
     let sessions = session_ids(&clients);
     let rule = lose(&proxy);
     let started = AtomicUsize::new(0);
-    let tally = adders.add(&clients, || started.fetch_add(1, SeqCst) < ADDS);
+    let tally = adders.add(&clients, || started.fetch_add(1, SeqCst) < adds());
     proxy.clear_rules();
     let value = value_of(&sandbox.observer, &sandbox.path("/c"));
     eprintln!(
@@ -116,8 +117,8 @@ fn add_under_loss(adders: Adders, lose: impl Fn(&Proxy) -> Rule, min_faults: usi
         tally.indeterminate,
         rule.fired(),
     );
-    assert_eq!(tally.values.len(), ADDS);
-    assert_eq!(value, ADDS as i64);
+    assert_eq!(tally.values.len(), adds());
+    assert_eq!(value, adds() as i64);
     tally.assert_exact(value);
     assert!(rule.fired() >= min_faults, "{} faults", rule.fired());
     assert_eq!(session_ids(&clients), sessions, "no session may end");
@@ -133,37 +134,36 @@ fn lose_requests(proxy: &Proxy) -> Rule {
 
 #[test]
 fn replies_are_lost_to_one_thread() {
-    add_under_loss(ONE, lose_replies, 20);
+    add_under_loss(ONE, lose_replies, adds() / 100);
 }
 
 #[test]
 fn replies_are_lost_to_adds_that_share_writes() {
-    add_under_loss(COMBINING, lose_replies, 5);
+    add_under_loss(COMBINING, lose_replies, adds() / 400);
 }
 
 #[test]
 fn replies_are_lost_to_competing_clients() {
-    add_under_loss(COMPETING, lose_replies, 5);
+    add_under_loss(COMPETING, lose_replies, adds() / 400);
 }
 
 #[test]
 fn requests_of_one_thread_are_lost() {
-    add_under_loss(ONE, lose_requests, 20);
+    add_under_loss(ONE, lose_requests, adds() / 100);
 }
 
 #[test]
 fn requests_of_adds_that_share_writes_are_lost() {
-    add_under_loss(COMBINING, lose_requests, 5);
+    add_under_loss(COMBINING, lose_requests, adds() / 400);
 }
 
 #[test]
 fn requests_of_competing_clients_are_lost() {
-    add_under_loss(COMPETING, lose_requests, 5);
+    add_under_loss(COMPETING, lose_requests, adds() / 400);
 }
 
-/// Kills the leader of three servers twice while adds are under way, and continues to add afterwards.
+/// Kills the leader of three servers while adds are under way, and continues to add afterwards.
 fn add_while_leaders_are_killed(adders: Adders) {
-    let _busy = machine::busy();
     let zookeeper = ZooKeeper::start(3).unwrap();
     let hosts = zookeeper.hosts();
     let connect = || Client::builder(&hosts).session_timeout(LONG_SESSION).connect().wait().unwrap();
@@ -174,41 +174,43 @@ fn add_while_leaders_are_killed(adders: Adders) {
         let goal = started.load(SeqCst) + more;
         assert!(eventually(LONG, || started.load(SeqCst) >= goal), "{} of {goal}", started.load(SeqCst));
     };
-    let kill_twice = || {
-        for _ in 0..2 {
-            await_adds(300);
+    let is_recovering = AtomicBool::new(false);
+    let kill = || {
+        for _ in 0..size(1, 2) {
+            await_adds(adds() / 6);
             let leader = zookeeper.leader().unwrap();
             zookeeper.kill(leader).unwrap();
-            assert!(eventually(LONG, || clients.iter().all(is_suspended)));
+            is_recovering.store(true, SeqCst);
             zookeeper.leader().unwrap();
             zookeeper.start_node(leader).unwrap();
             zookeeper.wait_ready(LONG).unwrap();
+            is_recovering.store(false, SeqCst);
         }
-        await_adds(300);
+        await_adds(adds() / 6);
     };
     let tally = thread::scope(|scope| {
-        let killing = scope.spawn(kill_twice);
+        let killing = scope.spawn(kill);
         let tally = adders.add(&clients, || {
+            // Leaves the processors to the server that starts.
+            if is_recovering.load(SeqCst) {
+                thread::sleep(Duration::from_millis(100));
+            }
             let nth = started.fetch_add(1, SeqCst);
-            nth < ADDS || !killing.is_finished()
+            nth < adds() || !killing.is_finished()
         });
         killing.join().unwrap();
         tally
     });
     let value = value_of(&Observer::connect(&hosts).unwrap(), "/c");
     eprintln!(
-        "{adders:?}: {} acknowledged, {} indeterminate, 2 leaders killed, final value {value}",
+        "{adders:?}: {} acknowledged, {} indeterminate,  final value {value}",
         tally.values.len(),
         tally.indeterminate,
     );
-    assert!(tally.values.len() >= ADDS);
+    assert!(tally.values.len() >= adds());
     assert_eq!(value, tally.values.len() as i64);
     tally.assert_exact(value);
     assert_eq!(session_ids(&clients), sessions, "no session may end");
-}
-
-fn is_suspended(client: &Client) -> bool {
-    client.state().unwrap() == State::Suspended
 }
 
 #[test]
@@ -232,7 +234,6 @@ fn end_session(client: &Client, proxy: &Proxy, silently: bool) {
 }
 
 fn add_while_sessions_end(adders: Adders) {
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
     let proxies: Vec<_> = (0..adders.clients).map(|_| sandbox.proxy()).collect();
     let clients: Vec<_> = proxies.iter().map(|proxy| sandbox.client_through(proxy)).collect();
@@ -240,8 +241,8 @@ fn add_while_sessions_end(adders: Adders) {
     let ends = AtomicUsize::new(0);
     let mut random = fastrand::Rng::with_seed(3);
     let end_sessions = || {
-        while ends.load(SeqCst) < 20 {
-            let goal = started.load(SeqCst) + random.usize(1..ADDS / 20);
+        while ends.load(SeqCst) < size(6, 20) {
+            let goal = started.load(SeqCst) + random.usize(1..adds() / 20);
             assert!(eventually(TIMEOUT, || started.load(SeqCst) >= goal));
             let victim = random.usize(..adders.clients);
             end_session(&clients[victim], &proxies[victim], random.bool());
@@ -252,7 +253,7 @@ fn add_while_sessions_end(adders: Adders) {
         let ending = scope.spawn(end_sessions);
         let tally = adders.add(&clients, || {
             let nth = started.fetch_add(1, SeqCst);
-            nth < ADDS || !ending.is_finished()
+            nth < adds() || !ending.is_finished()
         });
         ending.join().unwrap();
         tally

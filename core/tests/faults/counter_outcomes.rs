@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, machine};
+use crate::support::{Sandbox, TIMEOUT, size};
 use zkcoord::{Client, Counter, ErrorCode, State};
 use zkcoord_testkit::{Frame, Observer, Op, Proxy, ZooKeeper, eventually, shared};
 
@@ -61,6 +61,7 @@ impl Case {
             Lost::Request => self.proxy.swallow_request(Op::Multi, 1),
             Lost::Reply => self.proxy.swallow_reply(Op::Multi, 1),
         };
+        self.proxy.refuse_new();
         let mut adding = self.counter.add(1);
         assert!(adding.wait_for(Duration::ZERO).is_none());
         assert!(rule.wait_fired(TIMEOUT));
@@ -173,7 +174,6 @@ fn an_add_whose_dedupe_node_cannot_be_read_counts_once() {
 /// client has concluded that it never will be.
 #[test]
 fn an_add_that_arrives_after_the_session_has_moved_counts_once() {
-    let _busy = machine::busy();
     let zookeeper = ZooKeeper::start(3).unwrap();
     let leader = zookeeper.leader().unwrap();
     let followers = [(leader + 1) % 3, (leader + 2) % 3];
@@ -182,7 +182,7 @@ fn an_add_that_arrives_after_the_session_has_moved_counts_once() {
     let client = Client::builder(hosts).session_timeout(LONG_SESSION).connect().wait().unwrap();
     let counter = client.counter("/c");
     assert_eq!(counter.add(1).timeout(TIMEOUT).wait().unwrap(), 1);
-    for expected in 2..=5 {
+    for expected in 2..=size(3, 5) {
         let old = proxies.iter().position(|proxy| proxy.connections() > 0).unwrap();
         proxies[old].clear_frames();
         zookeeper.pause(followers[old]).unwrap();

@@ -42,6 +42,7 @@ impl Case {
             Lost::Request => self.proxy.swallow_request(Request::Multi, 1),
             Lost::Reply => self.proxy.swallow_reply(Request::Multi, 1),
         };
+        self.proxy.refuse_new();
         assert!(op.wait_for(Duration::ZERO).is_none());
         assert!(rule.wait_fired(TIMEOUT));
         expire_while_cut_off(&self.client, &self.proxy, meanwhile);

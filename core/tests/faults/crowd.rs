@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use crate::support::{TIMEOUT, all_at_once, machine};
-use zkcoord::{Client, Guard, Result, State};
-use zkcoord_testkit::{Direction, Frame, Observer, Op, Proxy, ZooKeeper, eventually};
+use crate::support::{SESSION, Sandbox, TIMEOUT, all_at_once, setting, size};
+use zkcoord::{Guard, Result, State};
+use zkcoord_testkit::{Direction, Frame, Op, Proxy, eventually};
 
-const SESSION: Duration = Duration::from_secs(4);
+/// The time for which a test looks out for more requests than it expects.
+const AFTERMATH: Duration = Duration::from_secs(1);
 
 /// The number of waiters or held locks that set their watches at the same time.
 const MOST_AT_ONCE: usize = 128;
@@ -43,20 +44,19 @@ fn most_at_once(frames: &[Frame], kind: Op) -> usize {
 const WATCHING: usize = 100;
 
 fn waiters() -> usize {
-    std::env::var("ZKCOORD_TEST_WAITERS").ok().and_then(|count| count.parse().ok()).unwrap_or(1000)
+    setting("ZKCOORD_TEST_WAITERS", size(600, 1000))
 }
 
 /// `ZKCOORD_TEST_WAITERS` sets another number of waiters.
 #[test]
 fn a_crowd_of_waiters_recovers_from_a_cut_with_one_fence_and_keeps_its_lease() {
-    let _quiet = machine::quiet();
-    let zookeeper = ZooKeeper::start(1).unwrap();
-    let proxy = Proxy::start(&zookeeper.host(0)).unwrap();
-    let observer = Observer::connect(&zookeeper.hosts()).unwrap();
-    let client = Client::builder(proxy.address()).session_timeout(SESSION).connect().wait().unwrap();
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+
+    let client = sandbox.client_through(&proxy);
     let session = client.session_id().unwrap();
     let other = client.mutex("/other").acquire().timeout(TIMEOUT).wait().unwrap();
-    let rival = Client::builder(zookeeper.hosts()).session_timeout(SESSION).connect().wait().unwrap();
+    let rival = sandbox.client();
     let first = rival.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     let waiters = waiters();
     let patience = Duration::from_secs(120);
@@ -70,9 +70,7 @@ fn a_crowd_of_waiters_recovers_from_a_cut_with_one_fence_and_keeps_its_lease() {
     }
     let all_watch =
         || eventually(patience, || requests(&proxy).get("get_data").is_some_and(|n| *n >= WATCHING));
-    assert!(
-        eventually(patience, || observer.children("/lock").unwrap().unwrap_or_default().len() == waiters + 1)
-    );
+    assert!(eventually(patience, || sandbox.children("/lock").len() == waiters + 1));
     let queued = all_watch();
     let creates = most_at_once(&proxy.frames(), Op::Create);
     eprintln!("{waiters} waiters queued: {:?}; {creates} creates at once", requests(&proxy));
@@ -85,7 +83,7 @@ fn a_crowd_of_waiters_recovers_from_a_cut_with_one_fence_and_keeps_its_lease() {
                 let mut lowest = lowest.lock().unwrap();
                 *lowest = left.min(*lowest);
                 drop(lowest);
-                std::thread::sleep(Duration::from_millis(2));
+                std::thread::sleep(Duration::from_millis(20));
             }
         });
         proxy.clear_frames();
@@ -93,7 +91,7 @@ fn a_crowd_of_waiters_recovers_from_a_cut_with_one_fence_and_keeps_its_lease() {
         proxy.cut();
         let recovered = all_watch();
         eprintln!("recovered: {recovered} in {:?}", start.elapsed());
-        std::thread::sleep(SESSION / 4);
+        std::thread::sleep(AFTERMATH);
         stop.store(true, Ordering::Relaxed);
         assert!(recovered);
     });
@@ -118,22 +116,21 @@ fn a_crowd_of_waiters_recovers_from_a_cut_with_one_fence_and_keeps_its_lease() {
     }
     assert_eq!(client.session_id().unwrap(), session, "no session may end");
     assert_eq!(client.state().unwrap(), State::Connected);
-    assert!(eventually(TIMEOUT, || observer.children("/lock").unwrap().unwrap_or_default().is_empty()));
+    assert!(eventually(TIMEOUT, || sandbox.children("/lock").is_empty()));
 }
 
 /// Some creates were applied and their replies are lost, and some were never sent.
 #[test]
 fn a_crowd_that_is_cut_while_it_queues_creates_each_node_once() {
-    let _quiet = machine::quiet();
-    let zookeeper = ZooKeeper::start(1).unwrap();
-    let proxy = Proxy::start(&zookeeper.host(0)).unwrap();
-    let observer = Observer::connect(&zookeeper.hosts()).unwrap();
-    let client = Client::builder(proxy.address()).session_timeout(SESSION).connect().wait().unwrap();
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+
+    let client = sandbox.client_through(&proxy);
     let session = client.session_id().unwrap();
-    let rival = Client::builder(zookeeper.hosts()).session_timeout(SESSION).connect().wait().unwrap();
+    let rival = sandbox.client();
     let first = rival.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     let (waiters, patience) = (waiters(), Duration::from_secs(120));
-    let nodes = || observer.children("/lock").unwrap().unwrap_or_default().len();
+    let nodes = || sandbox.children("/lock").len();
     let (sender, served) = mpsc::channel();
     let mutex = client.mutex("/lock");
     for _ in 0..waiters {
@@ -143,12 +140,13 @@ fn a_crowd_that_is_cut_while_it_queues_creates_each_node_once() {
     }
     let creates = |frames: &[Frame]| frames.iter().filter(|frame| frame.is_request(Op::Create)).count();
     assert!(eventually(patience, || creates(&proxy.frames()) > waiters / 4));
-    proxy.cut();
+    proxy.refuse(true);
     proxy.clear_frames();
+    proxy.refuse(false);
     assert!(eventually(patience, || nodes() > waiters));
     let watches = |frames: &[Frame]| frames.iter().filter(|frame| frame.is_request(Op::GetData)).count();
     assert!(eventually(patience, || watches(&proxy.frames()) >= WATCHING));
-    std::thread::sleep(SESSION / 4);
+    std::thread::sleep(AFTERMATH);
     let counts = requests(&proxy);
     eprintln!("{waiters} waiters cut while they queued: {counts:?}");
     assert_eq!(nodes(), waiters + 1, "a node was created twice");
@@ -165,10 +163,9 @@ fn a_crowd_that_is_cut_while_it_queues_creates_each_node_once() {
 
 #[test]
 fn a_crowd_of_held_locks_sets_its_watches_again_a_few_at_a_time() {
-    let _quiet = machine::quiet();
-    let zookeeper = ZooKeeper::start(1).unwrap();
-    let proxy = Proxy::start(&zookeeper.host(0)).unwrap();
-    let client = Client::builder(proxy.address()).session_timeout(SESSION).connect().wait().unwrap();
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
     let acquire = |number| client.mutex(format!("/lock{number}")).acquire().timeout(TIMEOUT);
     let guards = all_at_once((0..waiters()).map(acquire).collect());
     // Each is watched once it has been held for a second.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::support::{TIMEOUT, machine};
+use crate::support::TIMEOUT;
 use zkcoord::{Client, Lookup, MissGuard, Op, State, Versioned, WindowCounter};
 use zkcoord_testkit::{Frame, Observer, Op as Request, Proxy, ZooKeeper, eventually};
 
@@ -28,7 +28,7 @@ struct Trio {
 
 impl Trio {
     fn start() -> Trio {
-        let builder = ZooKeeper::builder().nodes(3).tick_time(TICK).property("syncLimit", "2");
+        let builder = ZooKeeper::builder().nodes(3).tick_time(TICK).property("syncLimit", "4");
         let zookeeper = builder.start().unwrap();
         let proxies = (0..3).map(|node| Proxy::start(&zookeeper.host(node)).unwrap()).collect();
         Trio { zookeeper, proxies }
@@ -211,27 +211,23 @@ fn lose_replies_before_deposed_leaders(trio: &Trio, rounds: usize) -> usize {
 
 #[test]
 fn no_read_at_a_leader_that_was_replaced_while_it_was_paused_is_outdated() {
-    let _busy = machine::busy();
     assert_eq!(read_at_deposed_leaders(&Trio::start(), ROUNDS), 0);
 }
 
 #[test]
 fn no_add_is_miscounted_after_asking_a_leader_that_was_replaced_while_it_was_paused() {
-    let _busy = machine::busy();
     assert_eq!(lose_replies_before_deposed_leaders(&Trio::start(), ROUNDS), 0);
 }
 
-/// The same many times. To be run by hand.
+/// The same many times.
 #[test]
-#[ignore = "takes a minute; run it after changes to fences"]
+#[ignore = "long"]
 fn no_answer_of_thirty_leaders_that_were_replaced_is_outdated() {
-    let _busy = machine::busy();
     assert_eq!(read_at_deposed_leaders(&Trio::start(), MANY_ROUNDS), 0);
 }
 
 #[test]
-#[ignore = "takes minutes; run it after changes to fences, or to the recovery of writes"]
+#[ignore = "long"]
 fn no_add_whose_reply_is_lost_before_thirty_leaders_are_replaced_counts_twice() {
-    let _busy = machine::busy();
     assert_eq!(lose_replies_before_deposed_leaders(&Trio::start(), MANY_ROUNDS), 0);
 }

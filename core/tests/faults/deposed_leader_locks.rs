@@ -3,11 +3,9 @@
 
 use std::time::Duration;
 
-use crate::support::{TIMEOUT, machine};
+use crate::support::{DEADLINE, SESSION, TIMEOUT, setting};
 use zkcoord::{Client, ErrorCode, Guard};
 use zkcoord_testkit::{Frame, Observer, Op, Proxy, Rule, ZooKeeper, eventually};
-
-const SESSION: Duration = Duration::from_secs(10);
 
 /// The step of the client whose reply is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +38,7 @@ impl Trio {
     fn start() -> Trio {
         // Followers notice soon that the leader is gone, and the leader looks after its followers every half tick.
         let builder = ZooKeeper::builder().nodes(3).tick_time(Duration::from_millis(500));
-        let zookeeper = builder.property("syncLimit", "2").start().unwrap();
+        let zookeeper = builder.property("syncLimit", "4").start().unwrap();
         let proxies: Vec<_> = (0..3).map(|node| Proxy::start(&zookeeper.host(node)).unwrap()).collect();
         let hosts: Vec<_> = proxies.iter().map(Proxy::address).collect();
         let (client, rival) = (connect(&hosts.join(",")), connect(&zookeeper.hosts()));
@@ -76,7 +74,7 @@ impl Trio {
         let mut releasing = None;
         match step {
             Step::Acquire => acquiring = Some(self.acquire()),
-            Step::GiveUp => acquiring = Some(self.acquire().timeout(Duration::from_millis(300))),
+            Step::GiveUp => acquiring = Some(self.acquire().timeout(DEADLINE)),
             Step::Release => releasing = held.take().map(|guard| guard.release().timeout(TIMEOUT)),
         }
         drop(acquiring.as_mut().and_then(|op| op.wait_for(Duration::ZERO)));
@@ -130,11 +128,9 @@ impl Trio {
 /// `ZKCOORD_TEST_ROUNDS` sets another number of rounds.
 #[test]
 fn an_answer_of_a_deposed_leader_decides_nothing() {
-    let _quiet = machine::quiet();
     let trio = Trio::start();
     let session = trio.client.session_id().unwrap();
-    let rounds =
-        std::env::var("ZKCOORD_TEST_ROUNDS").ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(3);
+    let rounds = setting("ZKCOORD_TEST_ROUNDS", 3);
     let steps = [Step::GiveUp, Step::Acquire, Step::Release];
     let accepted = (0..rounds).filter(|round| trio.round(steps[round % steps.len()])).count();
     eprintln!("{rounds} rounds; the deposed leader accepted the client in {accepted}");

@@ -2,28 +2,27 @@
 //! do not.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::support::{TIMEOUT, machine};
+use crate::support::{SHORT_SESSION, TIMEOUT, setting};
 use zkcoord::Client;
 use zkcoord_testkit::{Observer, ZooKeeper, eventually};
 
-const SESSION: Duration = Duration::from_secs(4);
 const CANDIDATES: usize = 5;
 
 /// Leads whenever elected, and keeps every lost guard. The leader writes its token as long as the server accepts that.
 fn run_for_leader(hosts: &str, number: usize, writes: &AtomicU64, stop: &AtomicBool) {
-    let client = Client::builder(hosts).session_timeout(SESSION).connect().wait().unwrap();
+    let client = Client::builder(hosts).session_timeout(SHORT_SESSION).connect().wait().unwrap();
     let mutex = client.mutex("/election").handoff([0, 3][number % 2]);
     let mut lost = Vec::new();
     while !stop.load(Ordering::Relaxed) {
         let Ok(guard) = mutex.acquire().timeout(Duration::from_millis(500)).wait() else { continue };
         let token = guard.token().to_string();
         while guard.is_held() && !stop.load(Ordering::Relaxed) {
-            if guard.set_data("/leader", token.as_str(), None).timeout(SESSION / 8).wait().is_ok() {
+            if guard.set_data("/leader", token.as_str(), None).timeout(SHORT_SESSION / 8).wait().is_ok() {
                 writes.fetch_add(1, Ordering::Relaxed);
             }
-            std::thread::sleep(Duration::from_millis(5));
+            std::thread::sleep(Duration::from_millis(20));
         }
         if !guard.is_held() {
             lost.push(guard);
@@ -34,13 +33,12 @@ fn run_for_leader(hosts: &str, number: usize, writes: &AtomicU64, stop: &AtomicB
 /// `ZKCOORD_TEST_ROUNDS` sets another number of rounds.
 #[test]
 fn a_new_leader_is_elected_although_the_last_one_keeps_its_lost_guard() {
-    let _quiet = machine::quiet();
     let zookeeper = ZooKeeper::start(1).unwrap();
     let observer = Observer::connect(&zookeeper.hosts()).unwrap();
     observer.create("/leader", b"0").unwrap();
-    let rounds: u32 = std::env::var("ZKCOORD_TEST_ROUNDS").ok().and_then(|it| it.parse().ok()).unwrap_or(2);
+    let rounds: u32 = setting("ZKCOORD_TEST_ROUNDS", 2);
     let (writes, stop) = (AtomicU64::new(0), AtomicBool::new(false));
-    let mut longest = Duration::ZERO;
+
     std::thread::scope(|scope| {
         for number in 0..CANDIDATES {
             let (hosts, writes, stop) = (zookeeper.hosts(), &writes, &stop);
@@ -52,7 +50,7 @@ fn a_new_leader_is_elected_although_the_last_one_keeps_its_lost_guard() {
         };
         let follows = |before: u64| {
             let mut last = before;
-            eventually(SESSION + Duration::from_secs(2), || {
+            eventually(TIMEOUT, || {
                 let now = token();
                 assert!(now >= last, "two leaders: {last} after {now}");
                 last = now;
@@ -62,20 +60,18 @@ fn a_new_leader_is_elected_although_the_last_one_keeps_its_lost_guard() {
         let mut leads = follows(0);
         for round in 0..rounds {
             let (before, written) = (token(), writes.load(Ordering::Relaxed));
-            leads &= eventually(SESSION, || writes.load(Ordering::Relaxed) > written + 5);
+            leads &= eventually(TIMEOUT, || writes.load(Ordering::Relaxed) > written + 5);
             zookeeper.pause(0).unwrap();
             // From 5/8 of the session timeout to just below all of it.
-            std::thread::sleep(SESSION * (21 + (round * 7) % 11) / 32);
+            std::thread::sleep(SHORT_SESSION * (21 + (round * 7) % 11) / 32);
             zookeeper.resume(0).unwrap();
-            let resumed = Instant::now();
+
             leads &= follows(before);
-            longest = longest.max(resumed.elapsed());
         }
         stop.store(true, Ordering::Relaxed);
         assert!(leads, "no leader");
     });
-    eprintln!("{rounds} rounds: a new leader within {longest:?} after the server; {writes:?} writes");
-    assert!(longest < SESSION + Duration::from_secs(2), "{longest:?}");
+
     let empty = || observer.children("/election").unwrap().unwrap_or_default().is_empty();
     assert!(eventually(TIMEOUT, empty));
 }

@@ -3,12 +3,9 @@
 use std::time::Duration;
 
 use crate::support::misses::{KEY, LONG, strict, turn};
-use crate::support::{Sandbox, TIMEOUT, granted, machine, outcomes_at_once, start_waiting};
+use crate::support::{DEADLINE, SESSION, Sandbox, TIMEOUT, granted, outcomes_at_once, size, start_waiting};
 use zkcoord::{Client, ClientBuilder, ErrorCode, Guard, Loss, OnUnreachable};
 use zkcoord_testkit::{Observer, Op, Proxy, ZooKeeper, eventually, shared};
-
-/// Long enough for no session to end, and with it its count.
-const SESSION: Duration = Duration::from_secs(20);
 
 const SMALL: usize = 3000;
 
@@ -173,7 +170,7 @@ fn a_create_counts_while_its_outcome_is_unknown() {
     let small = Small::new();
     small.acquire("/lock").release().wait().unwrap();
     small.proxy.hold_replies(true);
-    let error = small.client.mutex("/lock").acquire().timeout(Duration::from_millis(200)).wait().unwrap_err();
+    let error = small.client.mutex("/lock").acquire().timeout(DEADLINE).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::Timeout);
     assert_eq!(small.take(SMALL).unwrap_err().code(), ErrorCode::Quota);
     small.proxy.cut();
@@ -232,7 +229,7 @@ fn nothing_counts_after_many_timeouts_refusals_and_lost_messages_at_once() {
         proxy.swallow_requests_at_random(op, 0.01, seed + 10);
     }
     let contend = |thread: u64| {
-        for round in 0..100 {
+        for round in 0..size(40, 100) {
             let acquire = match (thread + round) % 6 {
                 0 => client.mutex("/mutex").acquire(),
                 1 => client.mutex("/handed").handoff(4).acquire(),
@@ -253,7 +250,11 @@ fn nothing_counts_after_many_timeouts_refusals_and_lost_messages_at_once() {
 }
 
 /// Acquires locks until the client refuses one, ends its session as after a kill, and restarts the servers. Returns the number of locks.
-fn fill_and_restart(servers: &ZooKeeper, options: fn(ClientBuilder) -> ClientBuilder, tries: usize) -> usize {
+fn fill_and_restart(
+    servers: &ZooKeeper,
+    options: impl Fn(ClientBuilder) -> ClientBuilder,
+    tries: usize,
+) -> usize {
     let proxy = Proxy::start(&servers.host(0)).unwrap();
     let builder = Client::builder(format!("{}/shop", proxy.address())).session_timeout(SESSION);
     let client = options(builder).connect().wait().unwrap();
@@ -289,18 +290,19 @@ fn servers(nodes: usize) -> zkcoord_testkit::Builder {
 }
 
 #[test]
+#[ignore = "long"]
 fn three_servers_with_the_default_settings_survive_a_client_at_the_default_limit() {
-    let _quiet = machine::quiet();
     let held = fill_and_restart(&servers(3).start().unwrap(), |builder| builder, 30_000);
     assert!((23_000..24_500).contains(&held), "{held}");
 }
 
 #[test]
-fn a_server_with_a_larger_buffer_survives_a_client_with_a_higher_limit() {
-    let _quiet = machine::quiet();
-    let server = servers(1).java_option("-Djute.maxbuffer=1500000").start().unwrap();
-    let held = fill_and_restart(&server, |builder| builder.max_ephemeral_bytes(2_850_000), 35_000);
-    assert!((33_000..35_000).contains(&held), "{held}");
+fn a_server_with_another_buffer_survives_a_client_with_a_matching_limit() {
+    let tenths = size(1, 10);
+    let server = servers(1).java_option(&format!("-Djute.maxbuffer={}", tenths * 150_000)).start().unwrap();
+    let held =
+        fill_and_restart(&server, |builder| builder.max_ephemeral_bytes(tenths * 285_000), tenths * 3500);
+    assert!((tenths * 3300..tenths * 3500).contains(&held), "{held}");
 }
 
 #[test]

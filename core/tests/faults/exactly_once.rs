@@ -5,18 +5,15 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
 
-use crate::support::machine;
+use crate::support::{SHORT_SESSION, setting, size};
 use zkcoord::Client;
 use zkcoord_testkit::{Observer, Op, Proxy, ZooKeeper, eventually};
 
 const CLIENTS: usize = 4;
 const THREADS: usize = 4;
 
-/// The number of adds, unless the environment sets another.
-const ADDS: usize = 1500;
-const ADDS_VARIABLE: &str = "ZKCOORD_TEST_ADDS";
-
-const SESSION: Duration = Duration::from_secs(4);
+/// The round of faults by which a leader has been paused and another one killed.
+const ALL_KINDS: usize = 8;
 
 /// Longer than all faults together last.
 const LONG: Duration = Duration::from_secs(300);
@@ -35,8 +32,12 @@ impl Member {
         let proxies: Vec<_> =
             (0..zookeeper.nodes()).map(|node| Proxy::start(&zookeeper.host(node)).unwrap()).collect();
         let hosts: Vec<_> = proxies.iter().map(Proxy::address).collect();
-        let client =
-            Client::builder(hosts.join(",")).session_timeout(SESSION).connect().timeout(LONG).wait().unwrap();
+        let client = Client::builder(hosts.join(","))
+            .session_timeout(SHORT_SESSION)
+            .connect()
+            .timeout(LONG)
+            .wait()
+            .unwrap();
         for proxy in &proxies {
             let _rules = [
                 proxy.swallow_replies_at_random(Op::Multi, LOSS, seed),
@@ -74,7 +75,7 @@ fn make_faults(
         // One leader is paused and one killed early on.
         let kind = match round {
             4 => 2,
-            8 => 3,
+            ALL_KINDS => 3,
             _ => random.usize(..20).min(18) % 19,
         };
         match kind {
@@ -107,15 +108,15 @@ fn make_faults(
 
 #[test]
 fn every_add_counts_once_whatever_happens_while_the_clients_live() {
-    let _busy = machine::busy();
-    let goal = std::env::var(ADDS_VARIABLE).map_or(ADDS, |adds| adds.parse().unwrap());
+    let goal = setting("ZKCOORD_TEST_ADDS", size(300, 1500));
+    let rounds = AtomicUsize::new(0);
     let zookeeper = ZooKeeper::builder().nodes(3).tick_time(Duration::from_millis(500)).start().unwrap();
     let members: Vec<_> = (0..CLIENTS).map(|seed| Member::connect(&zookeeper, seed as u64)).collect();
     let (started, finished, done) = (AtomicUsize::new(0), AtomicUsize::new(0), AtomicBool::new(false));
     let run = |client: &Client| {
         let counter = client.counter("/c");
         let (mut values, mut errors) = (Vec::new(), Vec::new());
-        while started.fetch_add(1, SeqCst) < goal {
+        while started.fetch_add(1, SeqCst) < goal || rounds.load(SeqCst) <= ALL_KINDS {
             match counter.add(1).timeout(LONG).wait() {
                 Ok(value) => values.push(value),
                 Err(error) => errors.push(error.to_string()),
@@ -132,6 +133,7 @@ fn every_add_counts_once_whatever_happens_while_the_clients_live() {
             .collect();
         let faults = scope.spawn(|| {
             make_faults(&zookeeper, &members, &done, |adds| {
+                rounds.fetch_add(1, SeqCst);
                 let until = finished.load(SeqCst) + adds;
                 assert!(eventually(LONG, || finished.load(SeqCst) >= until || done.load(SeqCst)));
             })

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex as StdMutex};
 
-use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, machine, start_waiting};
+use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, start_waiting};
 use zkcoord::{Guard, Loss};
 use zkcoord_testkit::{Op as Request, eventually, shared};
 
@@ -79,7 +79,6 @@ fn a_waiter_whose_session_expired_keeps_its_place_in_the_local_queue() {
 
 #[test]
 fn contenders_whose_session_expires_overlap_only_with_lost_guards() {
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let inside = StdMutex::new(None::<Arc<Guard>>);

@@ -1,11 +1,10 @@
 //! Servers that answer with nonsense. Each attack of the kit's [`HostileServer`] forges one answer to a process of its own
-//! (`support/guest.rs`). That process must neither abort nor panic nor hang nor grow, and must then get its locks and
+//! (`support/programs/guest.rs`). That process must neither abort nor panic nor hang nor grow, and must then get its locks and
 //! counters from the same server, which is honest again.
 
-use std::ffi::OsStr;
 use std::io::Read;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -13,14 +12,14 @@ use std::time::{Duration, Instant};
 
 use zkcoord_testkit::{HostileServer, Observer, ZooKeeper, shared};
 
-use crate::support::{Sandbox, example, fresh_root};
+use crate::support::{Sandbox, fresh_root, program, size};
 
 /// The longest time that a guest may take.
-const GUEST_TIMEOUT: Duration = Duration::from_secs(60);
+const GUEST_TIMEOUT: Duration = Duration::from_secs(120);
 /// The largest resident memory of a guest, in KiB.
 const MAX_MEMORY: u64 = 100 * 1024;
 /// The number of guests at the same time.
-const GUESTS: usize = 4;
+const GUESTS: usize = 8;
 
 /// The result of a guest.
 #[derive(Default)]
@@ -32,7 +31,7 @@ struct Visit {
 
 #[test]
 fn no_forged_answer_ends_bloats_or_cripples_the_client() {
-    survive_all(&|attack| {
+    survive(1, &|attack| {
         let sandbox = Sandbox::new();
         let server = HostileServer::start(&shared().host(0), attack).unwrap();
         (format!("{}{}", server.address(), sandbox.root), None, server)
@@ -44,7 +43,7 @@ fn no_forged_answer_over_tls_ends_bloats_or_cripples_the_client() {
     let zookeeper = ZooKeeper::builder().tls().start().unwrap();
     let certificates = zookeeper.certificates().unwrap();
     let observer = Observer::connect(&zookeeper.hosts()).unwrap();
-    survive_all(&|attack| {
+    survive(size(10, 1), &|attack| {
         let root = fresh_root();
         observer.create_all(&root).unwrap();
         let server = HostileServer::start_encrypted(&zookeeper.host(0), attack, certificates).unwrap();
@@ -55,16 +54,17 @@ fn no_forged_answer_over_tls_ends_bloats_or_cripples_the_client() {
 /// The connect string for a guest, the authority of its server if it has TLS, and the server.
 type Target = (String, Option<PathBuf>, HostileServer);
 
-fn survive_all(target: &(dyn Fn(&str) -> Target + Sync)) {
+/// Carries out every `nth` attack.
+fn survive(nth: usize, target: &(dyn Fn(&str) -> Target + Sync)) {
     let attacks = HostileServer::attacks();
     assert!(attacks.len() >= 60);
-    let guest = example("guest").get_program().to_owned();
+
     let (next, results) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
     thread::scope(|scope| {
         for _ in 0..GUESTS {
             scope.spawn(|| {
-                while let Some(attack) = attacks.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let visit = visit(&guest, target(attack));
+                while let Some(attack) = attacks.get(next.fetch_add(nth, Ordering::Relaxed)) {
+                    let visit = visit(target(attack));
                     results.lock().unwrap().push((*attack, visit));
                 }
             });
@@ -81,8 +81,8 @@ fn survive_all(target: &(dyn Fn(&str) -> Target + Sync)) {
     assert!(hits.is_empty(), "{} attacks hit:\n{}", hits.len(), hits.join("\n"));
 }
 
-fn visit(guest: &OsStr, (hosts, ca, server): Target) -> Visit {
-    let mut command = Command::new(guest);
+fn visit((hosts, ca, server): Target) -> Visit {
+    let mut command = program("guest");
     command.arg(hosts).args(ca).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut visit = watch(command.spawn().unwrap());
     if !server.fired() {

@@ -2,12 +2,9 @@
 
 use std::time::Duration;
 
-use crate::support::{TIMEOUT, granted, is_waiting, machine};
+use crate::support::{TIMEOUT, granted, is_waiting, size};
 use zkcoord::Client;
 use zkcoord_testkit::{Frame, Observer, Op, Proxy, ZooKeeper, eventually};
-
-/// Without the deletion of late nodes, three rounds of four leave one.
-const ROUNDS: usize = 4;
 
 const CLIENTS: usize = 8;
 
@@ -47,10 +44,10 @@ fn has(count: usize, request: Op) -> impl Fn(&[Frame]) -> bool {
 
 #[test]
 fn a_create_that_a_paused_server_makes_late_leaves_no_node() {
-    let _quiet = machine::quiet();
     let ensemble = Ensemble::start();
     let Ensemble { zookeeper, paused, near, far, observer } = &ensemble;
-    for round in 0..ROUNDS {
+    // Without the deletion of late nodes, three rounds of four leave one.
+    for round in 0..size(2, 4) {
         let lock = format!("/lock-{round}");
         observer.create_all(&lock).unwrap();
         far.refuse(true);
@@ -79,7 +76,6 @@ fn a_create_that_a_paused_server_makes_late_leaves_no_node() {
 /// The paused server finds a handshake in its buffers that the client has given up, and takes the session back.
 #[test]
 fn a_late_create_is_found_although_the_client_keeps_its_connection() {
-    let _quiet = machine::quiet();
     let ensemble = Ensemble::start();
     let Ensemble { zookeeper, paused, near, far, observer } = &ensemble;
     observer.create_all("/lock").unwrap();

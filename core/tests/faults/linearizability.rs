@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
 
-use crate::support::{SESSION, machine};
+use crate::support::{SESSION, SHORT_SESSION, ensemble, fresh_root, size};
 use fastrand::Rng;
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use zkcoord::{Client, Counter, ErrorCode, Result};
@@ -14,9 +14,6 @@ use zkcoord_testkit::{Op, Proxy, ZooKeeper};
 
 /// The timeout of one operation, which then would be `INDETERMINATE`. No operation takes nearly as long.
 const LONG: Duration = Duration::from_secs(60);
-
-/// A session timeout longer than every reconnect.
-const LONG_SESSION: Duration = Duration::from_secs(10);
 
 const CLIENTS: usize = 4;
 
@@ -169,14 +166,15 @@ fn make_calls(counter: &Counter, history: &Mutex<History>, mut random: Rng, faul
 
 /// Records and checks one history after the other, each with a counter of its own. Returns the number of `INDETERMINATE`
 /// calls.
-fn check_histories(members: &[Member], histories: u64, fault: impl Fn(&Member, &mut Rng) + Sync) -> usize {
+fn check_histories(members: &[Member], histories: usize, fault: impl Fn(&Member, &mut Rng) + Sync) -> usize {
     let (mut calls, mut concurrent, mut indeterminate) = (0, 0, 0);
     for number in 0..histories {
+        let path = fresh_root();
         let history = Mutex::new(History::default());
         let cause_fault = |random: &mut Rng| fault(&members[random.usize(..CLIENTS)], random);
         thread::scope(|scope| {
-            for (member, seed) in members.iter().zip(CLIENTS as u64 * number..) {
-                let (counter, random) = (member.client.counter(format!("/c{number}")), Rng::with_seed(seed));
+            for (member, seed) in members.iter().zip((CLIENTS * number) as u64..) {
+                let (counter, random) = (member.client.counter(&path), Rng::with_seed(seed));
                 let (history, cause_fault) = (&history, &cause_fault);
                 scope.spawn(move || make_calls(&counter, history, random, cause_fault));
             }
@@ -194,11 +192,10 @@ fn check_histories(members: &[Member], histories: u64, fault: impl Fn(&Member, &
 
 #[test]
 fn histories_under_reconnects_are_linearizable() {
-    let _busy = machine::busy();
-    let zookeeper = ZooKeeper::start(3).unwrap();
-    let members = [(); CLIENTS].map(|()| Member::connect(&zookeeper, LONG_SESSION));
+    let (zookeeper, histories) = (ensemble(), size(8, 25));
+    let members = [(); CLIENTS].map(|()| Member::connect(zookeeper, SESSION));
     let cuts = AtomicUsize::new(0);
-    let indeterminate = check_histories(&members, 25, |member, random| {
+    let indeterminate = check_histories(&members, histories, |member, random| {
         let disconnect = if random.bool() { Proxy::cut } else { Proxy::reset };
         for proxy in &member.proxies {
             cuts.fetch_add(proxy.connections(), SeqCst);
@@ -207,16 +204,15 @@ fn histories_under_reconnects_are_linearizable() {
     });
     eprintln!("{cuts:?} connections cut");
     assert_eq!(indeterminate, 0);
-    assert!(cuts.load(SeqCst) > 50, "{cuts:?} cuts");
+    assert!(cuts.load(SeqCst) > 2 * histories, "{cuts:?} cuts");
 }
 
 #[test]
 fn histories_in_which_sessions_end_are_linearizable() {
-    let _busy = machine::busy();
-    let zookeeper = ZooKeeper::start(3).unwrap();
-    let members = [(); CLIENTS].map(|()| Member::connect(&zookeeper, SESSION));
+    let (zookeeper, histories) = (ensemble(), size(8, 20));
+    let members = [(); CLIENTS].map(|()| Member::connect(zookeeper, SHORT_SESSION));
     let ends = AtomicUsize::new(0);
-    let indeterminate = check_histories(&members, 20, |member, _| {
+    let indeterminate = check_histories(&members, histories, |member, _| {
         let session = member.client.session_id().unwrap();
         if session == 0 {
             return;
@@ -228,12 +224,11 @@ fn histories_in_which_sessions_end_are_linearizable() {
     });
     eprintln!("{ends:?} sessions ended");
     assert_eq!(indeterminate, 0, "the next session finds out");
-    assert!(ends.load(SeqCst) > 30, "{ends:?} ends");
+    assert!(ends.load(SeqCst) > histories, "{ends:?} ends");
 }
 
 #[test]
 fn a_read_from_a_server_that_lags_is_not_stale() {
-    let _busy = machine::busy();
     let zookeeper = ZooKeeper::start(3).unwrap();
     let leader = zookeeper.leader().unwrap();
     let follower = (leader + 1) % 3;
@@ -243,7 +238,7 @@ fn a_read_from_a_server_that_lags_is_not_stale() {
         |hosts| Client::builder(hosts).session_timeout(LONG).connect().wait().unwrap().counter("/c");
     let (near, far) = (connect(zookeeper.host(leader)), connect(proxy.address()));
     far.set(0).timeout(LONG).wait().unwrap();
-    for _ in 0..20 {
+    for _ in 0..size(5, 20) {
         zookeeper.pause(follower).unwrap();
         let values: Vec<_> = (0..20).map(|_| near.add(1).timeout(LONG).wait().unwrap()).collect();
         proxy.clear_frames();

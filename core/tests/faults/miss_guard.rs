@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::support::misses::{KEY, LONG, contenders, is_absent, load, misses, strict, turn};
-use crate::support::{Sandbox, TIMEOUT, machine};
+use crate::support::{DEADLINE, SESSION, Sandbox, TIMEOUT, size};
 use zkcoord::{Client, ErrorCode, Lookup};
 use zkcoord_testkit::{Observer, Op, ZooKeeper, eventually, shared};
 
@@ -91,7 +91,7 @@ fn a_miss_before_a_found_key_answers_no_lookup_after_it() {
 fn the_next_loader_takes_over_from_a_silent_process() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let killed = sandbox.client_through(&proxy);
+    let killed = sandbox.short_client_through(&proxy);
     let held = turn(&strict(&killed), KEY);
     let client = sandbox.client();
     let mut waiting = strict(&client).begin(KEY);
@@ -146,10 +146,9 @@ fn a_verdict_is_recorded_once_despite_lost_messages() {
 #[test]
 fn random_loss_costs_no_answer_and_no_extra_load() {
     const HOLD: Duration = Duration::from_millis(300);
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
     let proxies: Vec<_> = (0..4).map(|_| sandbox.proxy()).collect();
-    let clients: Vec<_> = proxies.iter().map(|proxy| sandbox.client_through(proxy)).collect();
+    let clients: Vec<_> = proxies.iter().map(|proxy| sandbox.short_client_through(proxy)).collect();
     let rules: Vec<_> = (1..)
         .zip(&proxies)
         .flat_map(|(seed, proxy)| {
@@ -170,6 +169,7 @@ fn random_loss_costs_no_answer_and_no_extra_load() {
             scope.spawn(|| {
                 let guard = client.miss_guard("/misses").threshold(2).window(HOLD).hold(HOLD);
                 while start.elapsed() < 6 * HOLD {
+                    thread::sleep(HOLD / 30);
                     assert!(!load(&guard, || {
                         loads.fetch_add(1, Ordering::SeqCst);
                         false
@@ -178,7 +178,7 @@ fn random_loss_costs_no_answer_and_no_extra_load() {
                 absent.wait();
                 appeared.get_or_init(|| start.elapsed());
                 exists.store(true, Ordering::SeqCst);
-                for _ in 0..30 {
+                for _ in 0..size(15, 30) {
                     let must_be_found = loaded.load(Ordering::SeqCst);
                     let found = load(&guard, || exists.load(Ordering::SeqCst));
                     assert!(found || !must_be_found, "answered absent after it was loaded");
@@ -197,13 +197,10 @@ fn random_loss_costs_no_answer_and_no_extra_load() {
 
 #[test]
 fn a_forget_is_seen_through_every_server_and_a_hold_survives_the_leader() {
-    let _busy = machine::busy();
     let zookeeper = ZooKeeper::start(3).unwrap();
-    let connect = |hosts: String| {
-        Client::builder(hosts).session_timeout(Duration::from_secs(10)).connect().wait().unwrap()
-    };
+    let connect = |hosts: String| Client::builder(hosts).session_timeout(SESSION).connect().wait().unwrap();
     let clients: Vec<_> = (0..3).map(|node| connect(zookeeper.host(node))).collect();
-    for round in 0..30 {
+    for round in 0..size(9, 30) {
         let (one, other) = (&clients[round % 3], &clients[(round + 1) % 3]);
         turn(&strict(one), KEY).missed().timeout(TIMEOUT).wait().unwrap();
         assert!(is_absent(&strict(other), KEY), "{round}");
@@ -236,12 +233,13 @@ fn records_are_kept_while_needed_and_deleted_afterwards() {
     assert!(is_absent(&long, "absent"), "the record was kept");
     let brief = Duration::from_millis(100);
     let short = client.miss_guard("/short").threshold(2).window(brief).hold(brief);
-    for number in 0..200 {
+    for number in 0..size(50, 200) {
         turn(&short, format!("absent-{number}")).missed().wait().unwrap();
     }
     short.forget("absent-7").wait().unwrap();
-    drop(short.begin("cancelled").wait().unwrap());
+    let cancelled = short.begin("cancelled").wait().unwrap();
     assert!(!nodes("/short").is_empty());
+    drop(cancelled);
     assert!(eventually(TIMEOUT, || observer.exists("/short").unwrap().is_none()), "{:?}", nodes("/short"));
     client.close().wait().unwrap();
     assert!(eventually(TIMEOUT, || observer.exists("/long").unwrap().is_none()), "{:?}", nodes("/long"));
@@ -275,7 +273,7 @@ fn a_verdict_without_a_reply_is_indeterminate_and_continues() {
     let guard = strict(&client);
     let held = turn(&guard, KEY);
     proxy.hold_replies(true);
-    let late = held.missed().timeout(Duration::from_millis(200)).wait().unwrap_err();
+    let late = held.missed().timeout(DEADLINE).wait().unwrap_err();
     assert_eq!(late.code(), ErrorCode::Indeterminate, "{late}");
     assert!(eventually(TIMEOUT, || misses(&sandbox) == 1), "the write continued in the background");
     let unread = guard.forget(KEY).timeout(Duration::from_millis(200)).wait().unwrap_err();

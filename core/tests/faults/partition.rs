@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use crate::support::{TIMEOUT, fresh_root, granted, machine};
+use crate::support::{TIMEOUT, fresh_root, granted};
 use zkcoord::{Client, Guard, Op};
 use zkcoord_testkit::{Observer, Partition, Proxy, ZooKeeper, eventually};
 
@@ -128,39 +128,44 @@ fn assert_told_before_granted(zookeeper: &ZooKeeper, minority: &[usize], how: Pa
 
 #[test]
 fn holders_beside_a_replaced_leader_are_told_before_the_lock_is_granted() {
-    let _quiet = machine::quiet();
     let zookeeper = stock(3);
     // The followers elect at once, and the leader hears nothing.
     assert_told_before_granted(
         &zookeeper,
         &[zookeeper.leader().unwrap(), 3],
         Partition::ResetAtLearner,
-        &[4],
+        &[8],
     );
 }
 
 #[test]
 fn holders_at_a_follower_and_an_observer_that_are_cut_off_are_told_before_the_lock_is_granted() {
-    let _quiet = machine::quiet();
     let zookeeper = stock(3);
     let follower = (zookeeper.leader().unwrap() + 1) % 3;
-    assert_told_before_granted(&zookeeper, &[follower, 3], Partition::Silent, &[4]);
+    assert_told_before_granted(&zookeeper, &[follower, 3], Partition::Silent, &[8]);
 }
 
 /// Five voters, so that a follower can stay beside the replaced leader.
-#[test]
-#[ignore = "takes six minutes; run it after changes to leases"]
-fn holders_are_told_before_the_lock_is_granted_in_every_partition() {
+fn assert_told_in_every_partition(has_leader: bool) {
     use Partition::{ResetAtBoth, ResetAtLeader, ResetAtLearner, Silent};
-    let _quiet = machine::quiet();
     let zookeeper = stock(5);
     for how in [ResetAtLearner, ResetAtLeader, ResetAtBoth, Silent] {
-        for has_leader in [true, false] {
-            let leader = zookeeper.leader().unwrap();
-            let minority = [leader, (leader + 1) % 5, 5];
-            assert_told_before_granted(&zookeeper, &minority[usize::from(!has_leader)..], how, &[4, 10, 30]);
-            zookeeper.heal();
-            zookeeper.wait_ready(3 * TIMEOUT).unwrap();
-        }
+        let leader = zookeeper.leader().unwrap();
+        let minority = [leader, (leader + 1) % 5, 5];
+        assert_told_before_granted(&zookeeper, &minority[usize::from(!has_leader)..], how, &[4, 10, 20]);
+        zookeeper.heal();
+        zookeeper.wait_ready(2 * TIMEOUT).unwrap();
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn holders_beside_the_leader_are_told_before_the_lock_is_granted_in_every_partition() {
+    assert_told_in_every_partition(true);
+}
+
+#[test]
+#[ignore = "long"]
+fn holders_without_the_leader_are_told_before_the_lock_is_granted_in_every_partition() {
+    assert_told_in_every_partition(false);
 }

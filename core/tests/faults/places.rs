@@ -1,13 +1,7 @@
 //! A waiter keeps its place through an outage that ends its lease, as long as its session lives.
 
-use std::time::Duration;
-
-use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, machine};
+use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, is_waiting};
 use zkcoord::{Client, Guard, Loss, Op};
-use zkcoord_testkit::shared;
-
-/// Long enough that the session outlives the end of its lease for a while.
-const SESSION: Duration = Duration::from_secs(8);
 
 /// The directories in which the waiters of a lock queue, and a way to acquire it.
 type Lock = (&'static str, fn(&Client) -> Op<Guard>);
@@ -23,16 +17,10 @@ const LOCKS: [Lock; 6] = [
 
 #[test]
 fn the_first_waiter_stays_the_first_when_its_lease_ends() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let [holder, first, second] = [shared().hosts(), proxy.address(), shared().hosts()].map(|address| {
-        Client::builder(format!("{address}{}", sandbox.root))
-            .session_timeout(SESSION)
-            .connect()
-            .wait()
-            .unwrap()
-    });
+    let (holder, second) = (sandbox.client(), sandbox.client());
+    let first = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
     // Of several locks only the last is taken, so that the first waiter holds the others.
     let mut held: Vec<_> = LOCKS[..5].iter().map(|(_, acquire)| granted(&mut acquire(&holder))).collect();
     held.push(granted(&mut holder.mutex("/multi/b").acquire()));

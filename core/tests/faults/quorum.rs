@@ -5,12 +5,9 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use crate::support::peer::{Peer, java};
-use crate::support::{SESSION, Sandbox, TIMEOUT, machine};
+use crate::support::{SESSION, SHORT_SESSION, Sandbox, TIMEOUT, size};
 use zkcoord::{Client, ErrorCode, Guard, Op};
 use zkcoord_testkit::{Observer, Op as Request, Proxy, ZooKeeper, eventually};
-
-/// Long enough that no session ends unless the test ends it.
-const LONG_SESSION: Duration = Duration::from_secs(10);
 
 /// Three servers, each behind a proxy.
 struct Trio {
@@ -49,7 +46,7 @@ impl Trio {
 }
 
 fn connect(hosts: &str) -> Client {
-    Client::builder(hosts).session_timeout(LONG_SESSION).connect().wait().unwrap()
+    Client::builder(hosts).session_timeout(SESSION).connect().wait().unwrap()
 }
 
 /// Starts an operation that cannot complete yet.
@@ -71,12 +68,11 @@ fn assert_free(rival: &Client) {
 
 #[test]
 fn a_reply_to_create_lost_on_the_way_to_another_server_leaves_one_holder_and_no_orphan() {
-    let _busy = machine::busy();
     let trio = Trio::start();
     let (client, rival) = (trio.client_through_proxies(), connect(&trio.zookeeper.hosts()));
     let session = client.session_id().unwrap();
     assert_free(&rival);
-    for round in 0..12 {
+    for round in 0..size(4, 12) {
         let old = trio.server_in_use();
         let proxy = &trio.proxies[old];
         proxy.clear_frames();
@@ -104,14 +100,13 @@ fn a_reply_to_create_lost_on_the_way_to_another_server_leaves_one_holder_and_no_
 /// the client has concluded that it never will be.
 #[test]
 fn a_create_that_arrives_after_the_session_has_moved_is_not_applied() {
-    let _busy = machine::busy();
     let trio = Trio::start();
     let leader = trio.zookeeper.leader().unwrap();
     trio.proxies[leader].refuse(true);
     let (client, rival) = (trio.client_through_proxies(), connect(&trio.zookeeper.host(leader)));
     let session = client.session_id().unwrap();
     assert_free(&rival);
-    for _ in 0..4 {
+    for _ in 0..size(2, 4) {
         let old = trio.server_in_use();
         let proxy = &trio.proxies[old];
         proxy.clear_frames();
@@ -156,7 +151,6 @@ fn proposals(zookeeper: &ZooKeeper, leader: usize) -> u64 {
 /// server whether the node exists. After a "no" the client would create a second node and wait for the first one forever.
 #[test]
 fn a_create_confirmed_only_after_the_session_has_moved_is_found() {
-    let _busy = machine::busy();
     let debugger = "-agentlib:jdwp=transport=dt_socket,server=y,suspend=n,address=127.0.0.1:0";
     // With a large limit the leader does not drop slow servers.
     let builder = ZooKeeper::builder().nodes(3).java_option(debugger).property("syncLimit", "80");
@@ -168,7 +162,7 @@ fn a_create_confirmed_only_after_the_session_has_moved_is_found() {
     let (client, rival) = (trio.client_through_proxies(), connect(&trio.zookeeper.hosts()));
     let session = client.session_id().unwrap();
     assert_free(&rival);
-    for _ in 0..4 {
+    for _ in 0..size(2, 4) {
         let old = trio.server_in_use();
         let other = &trio.proxies[3 - leader - old];
         other.clear_frames();
@@ -192,7 +186,6 @@ fn a_create_confirmed_only_after_the_session_has_moved_is_found() {
 
 #[test]
 fn eight_waiters_survive_the_leader_and_keep_their_order() {
-    let _busy = machine::busy();
     let zookeeper = ZooKeeper::start(3).unwrap();
     let leader = zookeeper.leader().unwrap();
     let observer = Observer::connect(&zookeeper.host((leader + 1) % 3)).unwrap();
@@ -223,7 +216,7 @@ fn eight_waiters_survive_the_leader_and_keep_their_order() {
 fn a_holder_cut_off_for_three_session_timeouts_cannot_write() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = sandbox.short_client_through(&proxy);
     let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     guard.create("/data", b"first").timeout(TIMEOUT).wait().unwrap();
     let next = start(sandbox.client().mutex("/lock").acquire());
@@ -231,7 +224,7 @@ fn a_holder_cut_off_for_three_session_timeouts_cannot_write() {
     // This write is under way at the cut, and arrives after another client has acquired the lock.
     let under_way = start(guard.set_data("/data", b"under way", None));
     // This does not wait for anything. The duration is the fault itself.
-    std::thread::sleep(3 * SESSION);
+    std::thread::sleep(3 * SHORT_SESSION);
     let next = next.wait().unwrap();
     assert!(next.token() > guard.token());
     next.set_data("/data", b"next", None).timeout(TIMEOUT).wait().unwrap();

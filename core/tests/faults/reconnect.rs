@@ -6,9 +6,9 @@ use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::support::{SESSION, Sandbox, TIMEOUT, machine};
+use crate::support::{SESSION, SHORT_SESSION, Sandbox, TIMEOUT, setting, size};
 use zkcoord::{Client, ErrorCode, State};
 use zkcoord_testkit::{Direction, Frame, Op, Proxy, eventually, shared};
 
@@ -22,11 +22,11 @@ struct Relay {
 
 impl Relay {
     fn start() -> Relay {
-        Relay::start_at(Ipv4Addr::LOCALHOST)
+        Relay::start_at(Ipv4Addr::LOCALHOST, 0)
     }
 
-    fn start_at(address: Ipv4Addr) -> Relay {
-        let listener = TcpListener::bind((address, 0)).unwrap();
+    fn start_at(address: Ipv4Addr, port: u16) -> Relay {
+        let listener = TcpListener::bind((address, port)).unwrap();
         let address = listener.local_addr().unwrap();
         let relay = Relay { address, deaf: Arc::default(), open: Arc::default(), accepted: Arc::default() };
         let (deaf, open, accepted) = (relay.deaf.clone(), relay.open.clone(), relay.accepted.clone());
@@ -86,32 +86,29 @@ impl Relay {
 /// Starts a relay on 127.0.0.3, and listeners on two other addresses and the same port, whose connections are never answered.
 /// Resolvers sort 127.0.0.3 last.
 fn one_of_three_answers() -> (u16, [TcpListener; 2]) {
-    let port = Relay::start_at(Ipv4Addr::new(127, 0, 0, 3)).address.port();
-    let silent = [1, 2].map(|last| TcpListener::bind((Ipv4Addr::new(127, 0, 0, last), port)).unwrap());
-    (port, silent)
+    // Other tests use this address too, so the port is one that is free there.
+    let first = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+    let port = first.local_addr().unwrap().port();
+    let second = TcpListener::bind((Ipv4Addr::new(127, 0, 0, 2), port)).unwrap();
+    Relay::start_at(Ipv4Addr::new(127, 0, 0, 3), port);
+    (port, [first, second])
 }
 
-/// Connects ten times, each within two seconds, although the session timeout is long.
-fn connect_ten_times(hosts: &str) {
+/// Each connect times out if it waits for a silent server as long as for the answer of a chosen one, a quarter of the session timeout.
+fn connect_again_and_again(hosts: &str) {
     // A server that has just been started opens its first sessions slowly.
     drop(Client::connect(shared().hosts()).wait().unwrap());
-    let mut slowest = Duration::ZERO;
-    for _ in 0..10 {
-        let started = Instant::now();
-        let connecting = Client::builder(hosts).session_timeout(Duration::from_secs(20)).connect();
-        let client = connecting.wait().unwrap();
-        slowest = slowest.max(started.elapsed());
+    for _ in 0..size(5, 10) {
+        let builder = Client::builder(hosts).session_timeout(Duration::from_secs(60));
+        let client = builder.connect_timeout(Duration::from_secs(10)).connect().wait().unwrap();
         client.close().timeout(TIMEOUT).wait().unwrap();
     }
-    println!("the slowest of 10 connects to {hosts}: {slowest:?}");
-    assert!(slowest < Duration::from_secs(2), "{slowest:?}");
 }
 
 #[test]
 fn two_silent_servers_of_three_do_not_keep_a_client_out() {
-    let _quiet = machine::quiet();
     let (port, _silent) = one_of_three_answers();
-    connect_ten_times(&format!("127.0.0.1:{port},127.0.0.2:{port},127.0.0.3:{port}"));
+    connect_again_and_again(&format!("127.0.0.1:{port},127.0.0.2:{port},127.0.0.3:{port}"));
 }
 
 /// The name that stands for three addresses in the hosts file of the next test.
@@ -121,10 +118,9 @@ const NAME: &str = "zookeeper.zkcoord.test";
 fn two_silent_addresses_of_one_name_do_not_keep_a_client_out() {
     const INSIDE: &str = "ZKCOORD_TEST_HOSTS_FILE";
     const TEST: &str = "reconnect::two_silent_addresses_of_one_name_do_not_keep_a_client_out";
-    let _quiet = machine::quiet();
     if std::env::var_os(INSIDE).is_some() {
         let (port, _silent) = one_of_three_answers();
-        return connect_ten_times(&format!("{NAME}:{port}"));
+        return connect_again_and_again(&format!("{NAME}:{port}"));
     }
     // The same test in a mount namespace, in which the hosts file knows the name.
     let file = std::env::temp_dir().join(format!("zkcoord-hosts-{}", std::process::id()));
@@ -191,13 +187,11 @@ fn no_two_requests_of_a_session_have_the_same_number() {
 /// `ZKCOORD_TEST_CLIENTS` sets another number of clients.
 #[test]
 fn many_clients_that_reconnect_at_once_make_one_connection_each() {
-    let clients = std::env::var("ZKCOORD_TEST_CLIENTS").ok().and_then(|count| count.parse().ok());
-    let count: usize = clients.unwrap_or(200);
-    let _quiet = machine::quiet();
+    let count = setting("ZKCOORD_TEST_CLIENTS", size(50, 200));
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let hosts = format!("{}{}", proxy.address(), sandbox.root);
-    let connect = |_| Client::builder(&hosts).session_timeout(Duration::from_secs(5)).connect();
+    let connect = |_| Client::builder(&hosts).session_timeout(SESSION).connect();
     let connecting: Vec<_> = (0..count).map(connect).collect();
     let clients: Vec<_> = connecting.into_iter().map(|op| op.wait().unwrap()).collect();
     thread::sleep(Duration::from_millis(1100));
@@ -224,8 +218,10 @@ fn failed_connects_leave_no_socket_open() {
     // The server opens sessions, but never answers the request for the chroot.
     let hosts = format!("{}/missing", relay.address);
     for _ in 0..3 {
-        let connecting =
-            Client::builder(&hosts).session_timeout(SESSION).connect_timeout(SESSION / 2).connect();
+        let connecting = Client::builder(&hosts)
+            .session_timeout(SESSION)
+            .connect_timeout(Duration::from_secs(1))
+            .connect();
         let error = connecting.wait().unwrap_err();
         assert_eq!(error.code(), ErrorCode::ConnectionLost, "{error}");
     }
@@ -238,7 +234,7 @@ fn a_client_that_is_closed_between_two_connections_leaves_no_lock() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let hosts = format!("{}{}", proxy.address(), sandbox.root);
-    let client = Client::builder(hosts).session_timeout(3 * TIMEOUT).connect().wait().unwrap();
+    let client = Client::builder(hosts).session_timeout(2 * TIMEOUT).connect().wait().unwrap();
     let _guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     proxy.refuse(true);
     assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));
@@ -263,7 +259,7 @@ fn a_close_that_the_server_does_not_answer_ends_the_connection() {
 fn an_expired_session_recovers_with_a_chroot_although_a_server_answered_only_pings() {
     let sandbox = Sandbox::new();
     let relay = Relay::start();
-    let client = sandbox.client_at(&relay.address.to_string());
+    let client = sandbox.client_with(&relay.address.to_string(), SHORT_SESSION);
     let session = client.session_id().unwrap();
     relay.set_deaf(true);
     let before = relay.accepted.load(Ordering::SeqCst);

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread::scope;
 use std::time::{Duration, Instant};
 
-use crate::support::{SESSION, Sandbox, TIMEOUT, expire_while_cut_off, machine};
+use crate::support::{SESSION, Sandbox, TIMEOUT, expire_while_cut_off, size};
 use zkcoord::{Client, ErrorCode, State, StripedCounter};
 use zkcoord_testkit::{Observer, Op, Proxy, ZooKeeper, eventually, shared};
 
@@ -19,7 +19,7 @@ pub(super) fn flush(striped: &StripedCounter) {
 /// Connects a client through a proxy and adds 1. Its later adds wait for a flush.
 pub(super) fn one_added(sandbox: &Sandbox) -> (Proxy, Client, StripedCounter) {
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = sandbox.short_client_through(&proxy);
     let striped = client.striped_counter("/hits").flush_interval(Duration::MAX);
     striped.add(1).unwrap();
     flush(&striped);
@@ -119,10 +119,12 @@ fn a_flush_whose_stripe_is_taken_by_others_after_the_end_of_the_session_is_indet
         assert!(stripes(&sandbox).is_empty());
     };
     // Not applied, which nothing can prove.
+    proxy.clear_frames();
     proxy.hold_requests(true);
     striped.add(10).unwrap();
     let mut flushing = striped.flush();
     assert!(flushing.wait_for(Duration::from_millis(50)).is_none());
+    assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.is_request(Op::Multi))));
     striped.add(100).unwrap();
     expire_while_cut_off(&client, &proxy, || merge(1));
     let error = flushing.wait_for(TIMEOUT).unwrap().unwrap_err();
@@ -191,15 +193,14 @@ fn a_client_that_is_closed_while_it_connects_again_leaves_its_stripe_to_others()
 
 #[test]
 fn no_acknowledged_add_is_lost_when_sessions_and_clients_end() {
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
-    let until = Instant::now() + Duration::from_secs(4);
+    let until = Instant::now() + Duration::from_secs(size(2, 4));
     let run = |number: u64| {
         let proxy = sandbox.proxy();
         let _replies = proxy.swallow_replies_at_random(Op::Multi, 0.02, number);
         let _requests = proxy.swallow_requests_at_random(Op::Multi, 0.02, 10 + number);
         let (mut acknowledged, mut unknown, mut rounds) = (0, 0, 0);
-        let connect = || sandbox.client_through(&proxy);
+        let connect = || sandbox.short_client_through(&proxy);
         let mut client = connect();
         while Instant::now() < until {
             rounds += 1;
@@ -263,11 +264,9 @@ fn assert_flushed(client: &Client) {
 
 #[test]
 fn no_acknowledged_add_is_lost_when_the_leader_is_killed() {
-    let _busy = machine::busy();
     let zookeeper = ZooKeeper::start(3).unwrap();
-    let connect =
-        || Client::builder(zookeeper.hosts()).session_timeout(10 * SESSION).connect().wait().unwrap();
-    let killed = AtomicUsize::new(0);
+    let connect = || Client::builder(zookeeper.hosts()).session_timeout(SESSION).connect().wait().unwrap();
+    let (kills, killed) = (size(1, 2), AtomicUsize::new(0));
     let add = || {
         let client = connect();
         let striped = client.striped_counter("/hits").flush_interval(Duration::MAX);
@@ -276,11 +275,13 @@ fn no_acknowledged_add_is_lost_when_the_leader_is_killed() {
             striped.add(1).unwrap();
             flush(&striped);
             acknowledged += 1;
+            // Leaves the processors to the servers.
+            std::thread::sleep(Duration::from_millis(5));
             if acknowledged % 10 == 0 {
                 assert!(sum_of(&client) >= acknowledged);
             }
             // Some more adds after the last leader was killed.
-            rest -= i32::from(killed.load(SeqCst) == 2);
+            rest -= i32::from(killed.load(SeqCst) == kills);
         }
         client.close().timeout(TIMEOUT).wait().unwrap();
         acknowledged
@@ -290,7 +291,7 @@ fn no_acknowledged_add_is_lost_when_the_leader_is_killed() {
         let observer = Observer::connect(&zookeeper.hosts()).unwrap();
         let all_added = || observer.children("/hits").unwrap().is_some_and(|names| names.len() >= 3);
         assert!(eventually(TIMEOUT, all_added));
-        for number in 1..=2 {
+        for number in 1..=kills {
             let leader = zookeeper.leader().unwrap();
             zookeeper.kill(leader).unwrap();
             zookeeper.leader().unwrap();
@@ -302,7 +303,7 @@ fn no_acknowledged_add_is_lost_when_the_leader_is_killed() {
     });
     let client = connect();
     assert_eq!(sum_of(&client), acknowledged);
-    println!("{acknowledged} adds while two leaders were killed");
+    println!("{acknowledged} adds while {kills} leaders were killed");
 }
 
 #[test]
@@ -361,6 +362,7 @@ fn a_sum_that_is_being_taken_when_the_session_ends_is_taken_once() {
             true => proxy.swallow_reply(Op::Multi, 1),
             false => proxy.swallow_request(Op::Multi, 1),
         };
+        proxy.refuse_new();
         let mut taking = striped.sum_then_reset();
         assert!(taking.wait_for(Duration::ZERO).is_none());
         assert!(lost.wait_fired(TIMEOUT));

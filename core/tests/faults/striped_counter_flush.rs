@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::striped_counter::{flush, one_added, stripes, sum_of};
-use crate::support::{SESSION, Sandbox, TIMEOUT};
+use crate::support::{SHORT_SESSION, Sandbox, TIMEOUT};
 use zkcoord::{Acl, Client, ErrorCode};
 use zkcoord_testkit::{eventually, shared};
 
@@ -62,15 +62,15 @@ fn a_close_that_cannot_flush_times_out() {
         if let Some(timeout) = timeout {
             closing = closing.timeout(timeout);
         }
-        let error = closing.wait_for(SESSION + TIMEOUT).unwrap().unwrap_err();
+        let error = closing.wait_for(TIMEOUT).unwrap().unwrap_err();
         assert_eq!(error.code(), ErrorCode::Timeout, "{error}");
         assert!(error.message().contains("striped"), "{error}");
         assert_eq!(striped.add(1).unwrap_err().code(), ErrorCode::Closed);
         // The error is reported once.
-        client.close().timeout(SESSION + TIMEOUT).wait().unwrap();
+        client.close().timeout(TIMEOUT).wait().unwrap();
     }
     let proxy = sandbox.proxy();
-    let cancelled = sandbox.client_through(&proxy);
+    let cancelled = sandbox.short_client_through(&proxy);
     proxy.refuse(true);
     cancelled.striped_counter("/hits").add(1).unwrap();
     let mut closing = cancelled.close();
@@ -110,11 +110,11 @@ fn adds_dropped_while_no_server_answers_are_discarded_in_the_end() {
 fn adds_through_an_upgraded_client_are_kept_while_the_original_is_in_use() {
     let sandbox = Sandbox::new();
     let (proxy, client, striped) = one_added(&sandbox);
-    let dropped = sandbox.client_through(&proxy);
+    let dropped = sandbox.short_client_through(&proxy);
     proxy.refuse(true);
     client.downgrade().unwrap().upgrade().unwrap().striped_counter("/hits").add(10).unwrap();
     // The adds of a client that is out of use begin later, and show when those would have been discarded.
-    assert_eq!(striped.flush().timeout(SESSION / 4).wait().unwrap_err().code(), ErrorCode::Timeout);
+    assert_eq!(striped.flush().timeout(SHORT_SESSION / 4).wait().unwrap_err().code(), ErrorCode::Timeout);
     let (sender, states) = std::sync::mpsc::channel();
     let _subscription = dropped.on_state(move |state| _ = sender.send(state)).unwrap();
     dropped.striped_counter("/other").add(1).unwrap();

@@ -9,11 +9,11 @@ use zkcoord::Client;
 use zkcoord_testkit::{Op, eventually, shared};
 
 /// The shortest session that the kit's servers grant. A client looks for idle stripes each time that two of these have passed.
-const SHORT_SESSION: Duration = Duration::from_millis(500);
+const SHORTEST_SESSION: Duration = Duration::from_millis(500);
 
 fn connect(sandbox: &Sandbox, address: &str) -> Client {
     let hosts = format!("{address}{}", sandbox.root);
-    Client::builder(hosts).session_timeout(SHORT_SESSION).connect().wait().unwrap()
+    Client::builder(hosts).session_timeout(SHORTEST_SESSION).connect().wait().unwrap()
 }
 
 #[test]
@@ -38,13 +38,14 @@ fn adds_at_the_moment_of_the_merge_count_once() {
     let lost = proxy.swallow_replies_at_random(Op::Multi, 0.05, 1);
     let paths: Vec<_> = (0..20).map(|number| format!("/hits-{number}")).collect();
     scope(|scope| {
-        for path in &paths {
+        for (seed, path) in (0..).zip(&paths) {
+            let mut random = fastrand::Rng::with_seed(seed);
             let striped = client.striped_counter(path).flush_interval(Duration::ZERO);
             scope.spawn(move || {
                 for _ in 0..ROUNDS {
                     striped.add(1).unwrap();
                     flush(&striped);
-                    sleep(SHORT_SESSION * 2 + Duration::from_millis(fastrand::u64(0..1000)));
+                    sleep(SHORTEST_SESSION * 2 + Duration::from_millis(random.u64(0..1000)));
                 }
             });
         }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::support::{SESSION, Sandbox, TIMEOUT, machine};
-use zkcoord::{Client, Loss};
+use crate::support::{OUTLASTING_SESSION, SHORT_SESSION, Sandbox, TIMEOUT};
+use zkcoord::Loss;
 use zkcoord_testkit::{eventually, shared};
 
 /// A proxy that can swallow all answers on one connection, except those to pings.
@@ -64,24 +64,19 @@ fn forward(mut from: TcpStream, mut to: TcpStream, passes: impl Fn(&[u8]) -> boo
     drop((from.shutdown(Shutdown::Both), to.shutdown(Shutdown::Both)));
 }
 
-fn connect(sandbox: &Sandbox, address: &str) -> Client {
-    Client::builder(format!("{address}{}", sandbox.root)).session_timeout(SESSION).connect().wait().unwrap()
-}
-
 #[test]
 fn a_lock_is_kept_at_a_server_that_answers_pings_only_while_requests_time_out() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let (proxy, address) = PingsOnly::start();
-    let client = connect(&sandbox, &address);
+    let client = sandbox.client_with(&address, OUTLASTING_SESSION);
     let counter = client.counter("/counter");
     counter.add(1).timeout(TIMEOUT).wait().unwrap();
     let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     let connections = proxy.get_stuck();
     let start = Instant::now();
     // Each of these requests is given up before it is overdue.
-    while start.elapsed() < 2 * SESSION {
-        let _outcome = counter.get().timeout(SESSION / 8).wait();
+    while start.elapsed() < OUTLASTING_SESSION {
+        let _outcome = counter.get().timeout(OUTLASTING_SESSION / 8).wait();
     }
     assert!(proxy.connections.load(Ordering::SeqCst) > connections, "no new connection was made");
     assert_eq!(guard.loss().unwrap(), None::<Loss>);
@@ -91,32 +86,32 @@ fn a_lock_is_kept_at_a_server_that_answers_pings_only_while_requests_time_out() 
 
 #[test]
 fn a_client_without_locks_notices_a_server_that_answers_pings_only_although_its_requests_time_out() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let (proxy, address) = PingsOnly::start();
-    let counter = connect(&sandbox, &address).counter("/counter");
+    let counter = sandbox.client_with(&address, SHORT_SESSION).counter("/counter");
     counter.add(1).timeout(TIMEOUT).wait().unwrap();
     let connections = proxy.get_stuck();
-    counter.get().timeout(SESSION / 16).wait().unwrap_err();
+    counter.get().timeout(SHORT_SESSION / 16).wait().unwrap_err();
     let noticed = || proxy.connections.load(Ordering::SeqCst) > connections;
-    assert!(eventually(SESSION, noticed), "no new connection was made");
+    assert!(eventually(TIMEOUT, noticed), "no new connection was made");
     assert_eq!(counter.get().timeout(TIMEOUT).wait().unwrap(), 1);
 }
 
 #[test]
 fn requests_that_time_out_before_their_answers_arrive_do_not_end_the_connection() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
     let counter = client.counter("/counter");
     counter.add(1).timeout(TIMEOUT).wait().unwrap();
-    proxy.delay(SESSION / 40);
-    let start = Instant::now();
-    while start.elapsed() < SESSION {
-        counter.get_stale().timeout(SESSION / 80).wait().unwrap_err();
-        std::thread::sleep(SESSION / 10);
+    proxy.delay(OUTLASTING_SESSION / 40);
+    let (start, mut timed_out) = (Instant::now(), 0);
+    // Twice the time after which a request is overdue.
+    while start.elapsed() < OUTLASTING_SESSION / 2 {
+        timed_out += usize::from(counter.get_stale().timeout(OUTLASTING_SESSION / 80).wait().is_err());
+        std::thread::sleep(OUTLASTING_SESSION / 10);
     }
+    assert!(timed_out > 0);
     proxy.delay(Duration::ZERO);
     let connects = proxy.frames().iter().filter(|it| it.is_request(zkcoord_testkit::Op::Connect)).count();
     assert_eq!(connects, 1);

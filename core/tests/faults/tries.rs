@@ -2,15 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use crate::support::{Sandbox, TIMEOUT};
+use crate::support::{OUTLASTING_SESSION, ROOM, Sandbox, TIMEOUT};
 use zkcoord::{Client, Error, ErrorCode, Guard, Once, Scheme};
-use zkcoord_testkit::{Op, Proxy, eventually};
-
-/// The promise is 250 ms after the server's last answer. The rest is for a busy machine.
-const SOON: Duration = Duration::from_millis(600);
-
-/// Long, so that it is the try that gives up, and not the connection.
-const LONG_SESSION: Duration = Duration::from_secs(5);
+use zkcoord_testkit::{Op, eventually};
 
 type Try = fn(&Client) -> zkcoord::Result<Option<Guard>>;
 
@@ -39,11 +33,6 @@ fn zero(op: zkcoord::Op<Guard>) -> zkcoord::Result<Option<Guard>> {
     }
 }
 
-fn client(sandbox: &Sandbox, proxy: &Proxy) -> Client {
-    let hosts = format!("{}{}", proxy.address(), sandbox.root);
-    Client::builder(hosts).session_timeout(LONG_SESSION).connect().wait().unwrap()
-}
-
 /// Holds every lock of [`TRIES`], from a client with a connection of its own.
 fn hold_all(sandbox: &Sandbox) -> Vec<Guard> {
     let other = sandbox.client();
@@ -54,41 +43,81 @@ fn hold_all(sandbox: &Sandbox) -> Vec<Guard> {
     ]
 }
 
+/// The number of nodes in each directory after [`hold_all`].
+const CLEAN: [(&str, usize); 5] =
+    [("/lock", 1), ("/kazoo", 1), ("/sem/leases", 1), ("/sem/locks", 0), ("/free", 0)];
+
 fn await_clean(sandbox: &Sandbox) {
-    for (directory, held) in
-        [("/lock", 1), ("/kazoo", 1), ("/sem/leases", 1), ("/sem/locks", 0), ("/free", 0)]
-    {
+    for (directory, held) in CLEAN {
         sandbox.await_children(directory, held);
+    }
+}
+
+/// Asserts that each try returns within `soon`, although its delete is lost and the client cannot connect again.
+fn lose_deletes(tries: &[(&str, Try)], soon: Duration) {
+    let sandbox = Sandbox::new();
+    let _held = hold_all(&sandbox);
+    for (name, try_once) in tries {
+        let proxy = sandbox.proxy();
+        let client = sandbox.client_through(&proxy);
+        // A connection's first semaphore sends a fence, which is a delete too.
+        client.semaphore("/warm", 1).acquire(1).wait().unwrap().release().wait().unwrap();
+        sandbox.await_children("/warm/locks", 0);
+        let rule = proxy.swallow_request(Op::Delete, 1);
+        proxy.refuse_new();
+        let start = Instant::now();
+        let outcome = try_once(&client);
+        let took = start.elapsed();
+        assert!(took < soon, "{name} took {took:?}: {outcome:?}");
+        assert!(matches!(outcome, Ok(None)), "{name}: {outcome:?}");
+        assert!(rule.wait_fired(TIMEOUT), "{name}");
+        proxy.refuse(false);
+        await_clean(&sandbox);
     }
 }
 
 #[test]
 fn a_try_returns_soon_if_its_delete_gets_no_answer() {
+    lose_deletes(TRIES, ROOM);
+}
+
+/// The promise is 250 ms after the server's last answer.
+#[test]
+fn timed_a_try_waits_a_quarter_of_a_second_for_its_delete() {
+    lose_deletes(&TRIES[..1], Duration::from_millis(600));
+}
+
+/// That holds if the server answers the delete within a quarter of a second.
+#[test]
+fn timed_a_call_that_gives_up_has_deleted_its_nodes_when_it_returns() {
+    const BRIEF: Duration = Duration::from_millis(100);
+    let timeouts: [(&str, Try); 4] = [
+        ("timeout", |client| client.mutex("/lock").acquire().timeout(BRIEF).wait().map(Some)),
+        ("timeout, hand-over", |client| {
+            client.mutex("/lock").handoff(8).acquire().timeout(BRIEF).wait().map(Some)
+        }),
+        ("timeout, semaphore", |client| {
+            client.semaphore("/sem", 1).acquire(1).timeout(BRIEF).wait().map(Some)
+        }),
+        ("timeout, several", |client| {
+            client.multi_mutex(["/free", "/lock"]).acquire().timeout(BRIEF).wait().map(Some)
+        }),
+    ];
     let sandbox = Sandbox::new();
     let _held = hold_all(&sandbox);
-    for (name, try_once) in TRIES {
-        let proxy = sandbox.proxy();
-        let client = client(&sandbox, &proxy);
-        // A connection's first semaphore sends a fence, which is a delete too.
-        client.semaphore("/warm", 1).acquire(1).wait().unwrap().release().wait().unwrap();
-        sandbox.await_children("/warm/locks", 0);
-        let rule = proxy.swallow_request(Op::Delete, 1);
-        let start = Instant::now();
-        std::thread::scope(|scope| {
-            // Nobody can connect for a while once the delete is lost.
-            scope.spawn(|| {
-                if rule.wait_fired(TIMEOUT) {
-                    proxy.refuse(true);
-                }
-            });
-            let outcome = try_once(&client);
-            let took = start.elapsed();
-            assert!(took < SOON, "{name} took {took:?}: {outcome:?}");
-            assert!(matches!(outcome, Ok(None)), "{name}: {outcome:?}");
-        });
-        assert_eq!(rule.fired(), 1, "{name}");
-        proxy.refuse(false);
-        await_clean(&sandbox);
+    await_clean(&sandbox);
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    // So a delete in the background would come too late.
+    proxy.delay(Duration::from_millis(5));
+    for (name, call) in TRIES.iter().chain(&timeouts) {
+        let outcome = call(&client).map_err(|error| error.code());
+        assert!(matches!(outcome, Ok(None) | Err(ErrorCode::Timeout)), "{name}: {outcome:?}");
+        assert_eq!(
+            CLEAN.map(|(directory, _)| (directory, sandbox.children(directory).len())),
+            CLEAN,
+            "{name}"
+        );
     }
 }
 
@@ -97,20 +126,14 @@ fn a_try_returns_soon_if_the_connection_dies_while_directories_are_made() {
     for (name, try_once) in TRIES {
         let sandbox = Sandbox::new();
         let proxy = sandbox.proxy();
-        let client = client(&sandbox, &proxy);
+        let client = sandbox.client_through(&proxy);
         let rule = proxy.swallow_reply(Op::Create, 2);
-        std::thread::scope(|scope| {
-            scope.spawn(|| {
-                if rule.wait_fired(TIMEOUT) {
-                    proxy.refuse(true);
-                }
-            });
-            let start = Instant::now();
-            let error = try_once(&client).unwrap_err();
-            let took = start.elapsed();
-            assert!(took < SOON, "{name} took {took:?}: {error}");
-            assert_eq!(error.code(), ErrorCode::ConnectionLost, "{name}: {error}");
-        });
+        proxy.refuse_new();
+        let start = Instant::now();
+        let error = try_once(&client).unwrap_err();
+        let took = start.elapsed();
+        assert!(took < ROOM, "{name} took {took:?}: {error}");
+        assert_eq!(error.code(), ErrorCode::ConnectionLost, "{name}: {error}");
         assert_eq!(rule.fired(), 1, "{name}");
         proxy.refuse(false);
         let free = try_eventually(&client, *try_once);
@@ -127,7 +150,7 @@ fn a_try_waits_for_an_answer_no_longer_than_its_timeout() {
     let sandbox = Sandbox::new();
     let held = hold_all(&sandbox);
     let proxy = sandbox.proxy();
-    let client = client(&sandbox, &proxy);
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
     let limiter = client.rate_limiter("/limit", 5, Duration::from_secs(1));
     proxy.stall(true);
     let limit = Duration::from_millis(300);
@@ -142,7 +165,7 @@ fn a_try_waits_for_an_answer_no_longer_than_its_timeout() {
         let took = start.elapsed();
         assert_eq!(error.code(), ErrorCode::Timeout, "{name}: {error}");
         assert!(error.message().contains("did not answer"), "{name}: {error}");
-        assert!(took >= limit && took < limit + SOON, "{name} took {took:?}");
+        assert!(took >= limit && took < limit + ROOM, "{name} took {took:?}");
         proxy.stall(false);
         await_clean(&sandbox);
         proxy.stall(true);
@@ -155,7 +178,7 @@ fn a_try_waits_for_an_answer_no_longer_than_its_timeout() {
         let error = try_once(&client).unwrap_err();
         let took = start.elapsed();
         assert!(matches!(error.code(), ErrorCode::Timeout | ErrorCode::ConnectionLost), "{error}");
-        assert!(took < LONG_SESSION / 4 + SOON, "{took:?}");
+        assert!(took < OUTLASTING_SESSION / 4 + ROOM, "{took:?}");
     }
     proxy.stall(false);
     await_clean(&sandbox);
@@ -174,10 +197,9 @@ fn a_job_that_is_asked_for_once_or_forgotten_does_not_wait_for_the_end_of_an_out
     ];
     for (op, nth, call) in calls {
         let proxy = sandbox.proxy();
-        let client = client(&sandbox, &proxy);
+        let client = sandbox.client_through(&proxy);
         let job = client.once("/job");
-        // So the client cannot connect again before the proxy refuses it.
-        proxy.delay(Duration::from_millis(50));
+        proxy.refuse_new();
         let rule = proxy.swallow_request(op, nth);
         let calling = std::thread::spawn(move || call(&job));
         assert!(rule.wait_fired(TIMEOUT));
@@ -191,14 +213,17 @@ fn a_job_that_is_asked_for_once_or_forgotten_does_not_wait_for_the_end_of_an_out
 fn a_limiter_that_tries_once_returns_when_the_connection_dies() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = client(&sandbox, &proxy);
+    let client = sandbox.client_through(&proxy);
     for (number, timeout) in [None, Some(Duration::ZERO)].into_iter().enumerate() {
         let limiter = client.rate_limiter(format!("/limit{number}"), 5, Duration::from_secs(1));
+        proxy.clear_frames();
         proxy.hold_replies(true);
         let start = Instant::now();
         let outcome = std::thread::scope(|scope| {
             scope.spawn(|| {
-                std::thread::sleep(Duration::from_millis(100));
+                assert!(
+                    proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.is_request(Op::Any)))
+                );
                 proxy.refuse(true);
             });
             match timeout {
@@ -207,7 +232,7 @@ fn a_limiter_that_tries_once_returns_when_the_connection_dies() {
             }
         });
         let took = start.elapsed();
-        assert!(took < SOON, "{took:?}: {outcome:?}");
+        assert!(took < ROOM, "{took:?}: {outcome:?}");
         assert_eq!(outcome.unwrap_err().code(), ErrorCode::ConnectionLost);
         proxy.hold_replies(false);
         proxy.refuse(false);

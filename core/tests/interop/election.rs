@@ -3,12 +3,10 @@
 //! Each leader writes its token to a record again and again. The server accepts a write only if the leader's lock exists and nobody
 //! else has written in the meantime. So two leaders at a time would refuse each other's writes, which the candidates report.
 
-use std::ffi::OsStr;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::support::peer::{Peer, java, python};
-use crate::support::{SESSION, Sandbox, TIMEOUT, example};
+use crate::support::{SHORT_SESSION, Sandbox, TIMEOUT, program};
 use zkcoord_testkit::{eventually, shared};
 
 /// One candidate of each library.
@@ -23,15 +21,15 @@ struct Leader {
     pid: u32,
 }
 
-/// Starts a candidate: the program `ours`, Curator's or kazoo's. tests/peers/README.md describes them.
-fn start(sandbox: &Sandbox, ours: &OsStr, number: usize) -> Peer {
+/// Starts a candidate: ours, Curator's or kazoo's. tests/peers/README.md describes them.
+fn start(sandbox: &Sandbox, number: usize) -> Peer {
     let mut command = match number {
-        0 => Command::new(ours),
+        0 => program("leader"),
         1 => java("CuratorLeader"),
         _ => python("kazoo_leader"),
     };
     command.args([&shared().hosts(), &sandbox.path("/leader"), &sandbox.path("/record")]);
-    Peer::start(command.arg(SESSION.as_millis().to_string()))
+    Peer::start(command.arg(SHORT_SESSION.as_millis().to_string()))
 }
 
 fn leader(sandbox: &Sandbox) -> Leader {
@@ -62,12 +60,12 @@ fn describe(mut times: Vec<Duration>) -> String {
 fn candidates_of_three_libraries_lead_one_after_the_other() {
     let given = std::env::var("ZKCOORD_TEST_LEADERS").map_or(CHANGES, |changes| changes.parse().unwrap());
     let changes = given.max(CHANGES);
-    let ours = example("leader").get_program().to_owned();
+
     let sandbox = Sandbox::new();
     // Plain nodes: the server removes empty containers, and kazoo does not create its directory again.
     sandbox.observer.create(&sandbox.path("/leader"), b"").unwrap();
     sandbox.observer.create(&sandbox.path("/record"), b"0 0").unwrap();
-    let mut candidates: Vec<_> = (0..CANDIDATES).map(|number| start(&sandbox, &ours, number)).collect();
+    let mut candidates: Vec<_> = (0..CANDIDATES).map(|number| start(&sandbox, number)).collect();
     await_next(&sandbox, 0);
     let (mut killed, mut resigned) = (Vec::new(), Vec::new());
     for change in 0..changes {
@@ -81,7 +79,7 @@ fn candidates_of_three_libraries_lead_one_after_the_other() {
         if (change / CANDIDATES).is_multiple_of(2) {
             candidates[number].kill();
             candidates[number] = std::thread::scope(|scope| {
-                let restarted = scope.spawn(|| start(&sandbox, &ours, number));
+                let restarted = scope.spawn(|| start(&sandbox, number));
                 await_next(&sandbox, token);
                 killed.push(begin.elapsed());
                 restarted.join().unwrap()
@@ -94,7 +92,7 @@ fn candidates_of_three_libraries_lead_one_after_the_other() {
     }
     candidates.iter_mut().for_each(|candidate| assert_eq!(candidate.ask("check"), "ok"));
     let writes = sandbox.observer.exists(&sandbox.path("/record")).unwrap().unwrap().version;
-    eprintln!("{changes} changes of leader, {writes} writes, session timeout {SESSION:?}");
+    eprintln!("{changes} changes of leader, {writes} writes, session timeout {SHORT_SESSION:?}");
     eprintln!("a new leader, kill -9: {}", describe(killed));
     eprintln!("a new leader, clean resign: {}", describe(resigned));
 }

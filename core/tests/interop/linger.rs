@@ -15,10 +15,10 @@ use zkcoord::{Client, Guard};
 use zkcoord_testkit::{Proxy, shared};
 
 use crate::support::peer::{ExclusionFolder, Peer};
-use crate::support::{Sandbox, TIMEOUT, example};
+use crate::support::{Sandbox, TIMEOUT, program, seed, setting};
 
 /// Long enough that a holder, once it has looked at its lock, proves that it is alone before the session can end.
-const SESSION: Duration = Duration::from_secs(4);
+const SESSION: Duration = Duration::from_secs(8);
 
 /// Longer than the attack.
 const LINGER: Duration = Duration::from_secs(3600);
@@ -29,14 +29,10 @@ const CLIENTS: [Duration; 4] = [LINGER, LINGER, Duration::from_millis(20), Durat
 /// A program that wants the lock, connected to the given servers, and its name for that kind of lock.
 type Program = (fn(&str) -> Peer, &'static str);
 
-const OURS: Program = (|hosts| Peer::start(example("contender").arg(hosts)), "linger");
-
-fn setting(name: &str, default: u64) -> u64 {
-    std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
-}
+const OURS: Program = (|hosts| Peer::start(program("contender").arg(hosts)), "linger");
 
 #[test]
-#[ignore = "starts a Java program for each process that is killed; the attack beside kazoo is the short form"]
+#[ignore = "long"]
 fn a_lock_that_lingers_has_one_holder_beside_curator() {
     attack((Peer::curator, "mutex"));
 }
@@ -47,7 +43,7 @@ fn a_lock_that_lingers_has_one_holder_beside_kazoo() {
 }
 
 fn attack(theirs: Program) {
-    let seed = setting("ZKCOORD_TEST_SEED", u64::from(std::process::id()));
+    let seed = seed();
     let sandbox = Sandbox::new();
     let path = sandbox.path("/lock");
     sandbox.observer.create_all(&path).unwrap();

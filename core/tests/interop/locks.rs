@@ -221,8 +221,10 @@ fn contenders_that_queued_before_a_downgrade_respect_it() {
         sandbox.observer.create_all(&sandbox.path(write)).unwrap();
         let mut next = ours(&sandbox.client()).acquire().timeout(TIMEOUT);
         assert!(is_waiting(&mut next));
+        sandbox.await_children("/lock", 2);
         let mut reader = sandbox.client().rw_lock("/lock").read().acquire().timeout(TIMEOUT);
         assert!(is_waiting(&mut reader));
+        sandbox.await_children("/lock", 3);
         let mut last = sandbox.client().mutex("/lock").acquire().timeout(TIMEOUT);
         assert!(is_waiting(&mut last));
         sandbox.observer.create(&sandbox.path(read), b"").unwrap();

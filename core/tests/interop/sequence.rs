@@ -25,7 +25,8 @@ impl Server {
         let mut write = java("StuckSequence");
         assert!(write.arg(&data.0).arg("/lock").arg(next.to_string()).status().unwrap().success());
         let builder = ZooKeeper::builder().property("dataDir", &data.0.display().to_string());
-        let zookeeper = builder.start().unwrap();
+        // While the server waits for the disk, it numbers the creates that follow.
+        let zookeeper = builder.java_option("-Dzookeeper.forceSync=yes").start().unwrap();
         let observer = Observer::connect(&zookeeper.hosts()).unwrap();
         Server { zookeeper, observer, _data: data }
     }
@@ -157,8 +158,7 @@ fn negative_numbers_are_refused() {
     let proxy = Proxy::start(&server.zookeeper.host(0)).unwrap();
     let builder = Client::builder(proxy.address()).session_timeout(SESSION);
     let mutex = builder.connect().wait().unwrap().mutex("/lock");
-    // Usually the first attempt is enough.
-    assert!(eventually(TIMEOUT, || numbers_turn_negative(&mutex, &proxy)));
+    assert!(numbers_turn_negative(&mutex, &proxy));
     server.await_children(0);
 }
 

@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::misses::{KEY, contenders, is_absent, load, misses, strict, turn};
-use crate::support::{Sandbox, TIMEOUT, machine};
+use crate::support::{Sandbox, TIMEOUT, size};
 use zkcoord::{Client, Lookup};
 use zkcoord_testkit::eventually;
 
@@ -49,7 +49,6 @@ fn a_void_miss_answers_no_lookup() {
 
 #[test]
 fn no_lookup_after_a_forget_is_answered_from_before_it() {
-    let _busy = machine::busy();
     let sandbox = Sandbox::new();
     let clients: Vec<_> = (0..6).map(|_| sandbox.client()).collect();
     let (exists, ended) = (AtomicBool::new(false), AtomicBool::new(false));
@@ -58,11 +57,12 @@ fn no_lookup_after_a_forget_is_answered_from_before_it() {
             scope.spawn(|| {
                 while !ended.load(Ordering::SeqCst) {
                     load(&strict(client), || exists.load(Ordering::SeqCst));
+                    thread::sleep(Duration::from_millis(5));
                 }
             });
         }
         let (writer, reader) = (sandbox.client(), sandbox.client());
-        for round in 0..15 {
+        for round in 0..size(5, 15) {
             assert!(eventually(TIMEOUT, || is_absent(&strict(&reader), KEY)), "{round}");
             exists.store(true, Ordering::SeqCst);
             strict(&writer).forget(KEY).timeout(TIMEOUT).wait().unwrap();

@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::misses::{KEY, contenders, misses, turn};
-use crate::support::{SESSION, Sandbox, TIMEOUT, is_waiting};
+use crate::support::{DEADLINE, SHORT_SESSION, Sandbox, TIMEOUT, is_waiting};
 use zkcoord::{ErrorCode, LoadTurn, Lookup, MissGuard, OnUnreachable, Op, SharedLookup, State};
 use zkcoord_testkit::eventually;
 
@@ -108,9 +108,7 @@ fn without_sharing_each_caller_loads_and_a_failed_load_is_not_shared() {
 #[test]
 fn a_load_that_takes_too_long_lets_others_go_on_and_does_not_count() {
     let sandbox = Sandbox::new();
-    let guard = |client: &zkcoord::Client| {
-        client.miss_guard("/misses").threshold(5).load_timeout(Duration::from_millis(300))
-    };
+    let guard = |client: &zkcoord::Client| client.miss_guard("/misses").threshold(5).load_timeout(DEADLINE);
     let (client, other) = (sandbox.client(), sandbox.client());
     let slow = turn(&guard(&client), KEY);
     let (mut here, mut there) = (begin(&guard(&client)), begin(&guard(&other)));
@@ -128,7 +126,7 @@ fn a_load_that_takes_too_long_lets_others_go_on_and_does_not_count() {
 fn without_servers_a_guard_does_what_was_chosen() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = sandbox.short_client_through(&proxy);
     let guard = |choice| client.miss_guard("/misses").on_unreachable(choice);
     proxy.refuse(true);
     proxy.cut();
@@ -144,7 +142,7 @@ fn without_servers_a_guard_does_what_was_chosen() {
         assert!(!first.is_held(), "others may load the key");
         let mut waiting = begin(&patient);
         // Longer than it takes the servers for unreachable.
-        assert!(waiting.wait_for(SESSION).is_none());
+        assert!(waiting.wait_for(SHORT_SESSION / 2).is_none());
         if is_found {
             first.share(Arc::new(7_u32));
             assert_eq!(loaded(&mut waiting), 7);
@@ -163,7 +161,7 @@ fn without_servers_a_guard_does_what_was_chosen() {
 fn a_miss_from_an_outage_answers_no_lookup_that_begins_after_it() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = sandbox.short_client_through(&proxy);
     let guard = client.miss_guard("/misses").on_unreachable(OnUnreachable::Allow);
     proxy.refuse(true);
     assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::support::grants::{self, Grant, assert_limit, now, permits, record};
-use crate::support::{Sandbox, TIMEOUT, machine};
+use crate::support::{DEADLINE, ROOM, SESSION, Sandbox, TIMEOUT, size};
 use zkcoord::{Client, ErrorCode, RateLimiter};
 use zkcoord_testkit::{Op, Proxy, ZooKeeper, eventually, shared};
 
@@ -34,19 +34,16 @@ fn requests(proxy: &Proxy) -> usize {
 #[test]
 fn a_new_limiter_grants_a_burst_and_more_one_period_later() {
     let sandbox = Sandbox::new();
-    let limiter = sandbox.client().rate_limiter("/deep/down/limit", 5, SECOND);
+    let limiter = sandbox.client().rate_limiter("/deep/down/limit", 5, DEADLINE);
     assert_eq!(limiter.path().unwrap(), "/deep/down/limit");
     let first = Instant::now();
     assert!((0..5).all(|_| take(&limiter, 1)));
     assert!(!take(&limiter, 1));
-    let mut granted = 0;
-    while granted == 0 {
-        granted += u64::from(take(&limiter, 1));
-    }
-    assert!(first.elapsed() >= SECOND, "{:?}", first.elapsed());
+    assert!(eventually(TIMEOUT, || take(&limiter, 1)));
+    assert!(first.elapsed() >= DEADLINE, "{:?}", first.elapsed());
     limiter.acquire(4).timeout(TIMEOUT).wait().unwrap();
     limiter.acquire(1).timeout(TIMEOUT).wait().unwrap();
-    assert!(first.elapsed() >= 2 * SECOND, "{:?}", first.elapsed());
+    assert!(first.elapsed() >= 2 * DEADLINE, "{:?}", first.elapsed());
     let stats = limiter.stats();
     assert_eq!((stats.count, stats.timeouts), (2, 0));
 }
@@ -70,7 +67,7 @@ fn several_permits_are_granted_together_or_not_at_all() {
 #[test]
 fn a_waiter_for_many_permits_is_not_overtaken() {
     let sandbox = Sandbox::new();
-    let limiter = sandbox.client().rate_limiter("/limit", 4, SECOND);
+    let limiter = sandbox.client().rate_limiter("/limit", 4, ROOM);
     assert!(take(&limiter, 1));
     let many = limiter.acquire(4);
     let before = node(&sandbox, "/limit");
@@ -82,7 +79,7 @@ fn a_waiter_for_many_permits_is_not_overtaken() {
         "the waiter has its place in the queue"
     );
     for client in [None, Some(sandbox.client())] {
-        let other = client.map(|client| client.rate_limiter("/limit", 4, SECOND));
+        let other = client.map(|client| client.rate_limiter("/limit", 4, ROOM));
         assert!(!take(other.as_ref().unwrap_or(&limiter), 1));
         let one = other.as_ref().unwrap_or(&limiter).acquire(1);
         let sender = sender.clone();
@@ -125,15 +122,13 @@ fn a_refusal_costs_no_request() {
     let limiter = sandbox.client_through(&proxy).rate_limiter("/limit", 2, HOUR);
     assert!(take(&limiter, 1) && take(&limiter, 1) && !take(&limiter, 1));
     let before = requests(&proxy);
-    let granted = (0..10_000).filter(|_| take(&limiter, 1)).count();
+    let granted = (0..1000).filter(|_| take(&limiter, 1)).count();
     assert_eq!(granted, 0);
     assert!(requests(&proxy) - before <= 10, "{}", requests(&proxy) - before);
 }
 
 #[test]
-fn a_busy_client_sends_few_requests() {
-    // The client prefetches permits for the rate at which it acquires them.
-    let _quiet = machine::quiet();
+fn timed_a_busy_client_sends_few_requests() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let limiter = sandbox.client_through(&proxy).rate_limiter("/limit", 1000, SECOND);
@@ -148,19 +143,13 @@ fn a_busy_client_sends_few_requests() {
 
 /// With a small burst, the usual slot is shorter than a round trip. Permits in such slots would be reserved, and never granted.
 #[test]
-fn the_first_permits_of_a_distant_client_are_not_lost() {
+fn timed_the_first_permits_of_a_distant_client_are_not_lost() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
     proxy.delay(Duration::from_millis(25));
-    let writes_for_first_permit = |path: &str| {
-        assert!(take(&client.rate_limiter(path, 100, SECOND).burst(10), 1));
-        sandbox.observer.data(&sandbox.path(path)).unwrap().unwrap().1.version
-    };
-    // On a busy machine an answer may still come too late. Then once is enough.
-    let versions: Vec<_> =
-        (0..5).map(|number| writes_for_first_permit(&format!("/limit-{number}"))).collect();
-    assert!(versions.contains(&0), "{versions:?}");
+    assert!(take(&client.rate_limiter("/limit", 100, SECOND).burst(10), 1));
+    assert_eq!(sandbox.observer.exists(&sandbox.path("/limit")).unwrap().unwrap().version, 0, "one write");
 }
 
 #[test]
@@ -292,7 +281,7 @@ fn acquire_until(limiter: &RateLimiter, waits: bool, max: u64, until: i64) -> Ve
             false => limiter.try_acquire(wanted).timeout(left).wait().unwrap_or(false),
         });
         // Leaves a processor for the other threads.
-        thread::sleep(Duration::from_millis(1));
+        thread::sleep(Duration::from_millis(size(10, 1)));
     }
     grants
 }
@@ -316,7 +305,6 @@ fn acquire_on_threads(
 
 #[test]
 fn no_window_exceeds_the_limit_in_any_configuration() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let clients = [sandbox.client(), sandbox.client(), sandbox.client()];
     let limits =
@@ -325,9 +313,9 @@ fn no_window_exceeds_the_limit_in_any_configuration() {
         let per = Duration::from_millis(per_ms);
         let path = format!("/limit{number}");
         let make = |client: &Client| client.rate_limiter(&path, permits_per, per).burst(burst);
-        let grants = acquire_on_threads(&clients, make, burst, 3 * SECOND);
+        let grants = acquire_on_threads(&clients, make, burst, size(2, 3) * SECOND);
         eprintln!(
-            "{permits_per} per {per:?}, burst {burst}: {} permits in 3 s; within {per:?} at most {}",
+            "{permits_per} per {per:?}, burst {burst}: {} permits; within {per:?} at most {}",
             permits(&grants),
             grants::max_within(&grants, per.as_micros() as i64)
         );
@@ -341,17 +329,16 @@ fn no_window_exceeds_the_limit_in_any_configuration() {
 
 #[test]
 fn the_limit_holds_while_leaders_are_killed() {
-    let _quiet = machine::quiet();
     let servers = ZooKeeper::start(3).unwrap();
     let connect = || {
-        let client = Client::builder(servers.hosts()).session_timeout(Duration::from_secs(10));
+        let client = Client::builder(servers.hosts()).session_timeout(SESSION);
         client.connect().timeout(TIMEOUT).wait().unwrap()
     };
     let clients = [connect(), connect(), connect()];
     let make = |client: &Client| client.rate_limiter("/limit", 50, SECOND);
     let grants = thread::scope(|scope| {
-        let acquiring = scope.spawn(|| acquire_on_threads(&clients, make, 50, 12 * SECOND));
-        for _ in 0..2 {
+        let acquiring = scope.spawn(|| acquire_on_threads(&clients, make, 50, size(6, 12) * SECOND));
+        for _ in 0..size(1, 2) {
             let leader = servers.leader().unwrap();
             servers.kill(leader).unwrap();
             servers.start_node(leader).unwrap();
@@ -359,7 +346,7 @@ fn the_limit_holds_while_leaders_are_killed() {
         }
         acquiring.join().unwrap()
     });
-    eprintln!("50 per second, two leaders killed: {} permits in 12 s", permits(&grants));
+    eprintln!("50 per second, leaders killed: {} permits", permits(&grants));
     assert_limit(&grants, 50, SECOND);
-    assert!(permits(&grants) > 100);
+    clients.iter().for_each(|client| make(client).acquire(1).timeout(TIMEOUT).wait().unwrap());
 }

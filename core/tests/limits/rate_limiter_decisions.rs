@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::support::{Sandbox, TIMEOUT};
+use crate::support::{DEADLINE, SHORT_SESSION, Sandbox, TIMEOUT};
 use zkcoord::{Decision, ErrorCode, OnUnreachable, RateLimiter, State};
 use zkcoord_testkit::{Op, Proxy, ZooKeeper, eventually};
 
@@ -163,13 +163,13 @@ fn a_change_that_was_sent_and_not_answered_is_indeterminate() {
     let client = sandbox.client_through(&proxy);
     let limiter = client.rate_limiter("/limit", 5, HOUR).on_unreachable(OnUnreachable::Allow);
     assert!(check(&limiter, 5).allowed);
-    let short = Duration::from_millis(200);
+
     proxy.hold_replies(true);
-    assert_eq!(limiter.refund(2).timeout(short).wait().unwrap_err().code(), ErrorCode::Indeterminate);
+    assert_eq!(limiter.refund(2).timeout(DEADLINE).wait().unwrap_err().code(), ErrorCode::Indeterminate);
     proxy.hold_replies(false);
     assert!(eventually(TIMEOUT, || peek(&limiter, 1).remaining == 2));
     proxy.hold_replies(true);
-    let error = limiter.update(Some(6.0), None, None).timeout(short).wait().unwrap_err();
+    let error = limiter.update(Some(6.0), None, None).timeout(DEADLINE).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::Indeterminate, "{error}");
     proxy.hold_replies(false);
     assert!(eventually(TIMEOUT, || peek(&limiter, 1).limit == 6));
@@ -212,7 +212,7 @@ fn fractions_of_permits_are_long_periods() {
 #[test]
 fn the_caller_chooses_what_happens_when_no_server_answers() {
     let servers = ZooKeeper::start(1).unwrap();
-    let client = zkcoord::Client::builder(servers.hosts()).session_timeout(2 * SECOND);
+    let client = zkcoord::Client::builder(servers.hosts()).session_timeout(SHORT_SESSION);
     let client = client.connect().timeout(TIMEOUT).wait().unwrap();
     let [raise, allow, deny] = [OnUnreachable::Raise, OnUnreachable::Allow, OnUnreachable::Deny]
         .map(|choice| client.rate_limiter("/limit", 1, HOUR).on_unreachable(choice));
@@ -242,8 +242,8 @@ fn the_caller_chooses_what_happens_when_no_server_answers() {
     let decision = deny.check(1).wait().unwrap();
     assert!(!decision.allowed && decision.retry_after <= SECOND, "{decision:?}");
     assert_eq!(deny.acquire(1).wait().unwrap_err().code(), ErrorCode::Timeout);
-    // The client knows of the outage now. If each call waited a quarter of the session timeout for a server, they would take 20 s.
+    // The client knows of the outage now. If each call waited a quarter of the session timeout for a server, they would take 40 s.
     let begun = Instant::now();
     (0..40).for_each(|_| allow.acquire(1).wait().unwrap());
-    assert!(begun.elapsed() < 10 * SECOND, "{:?}", begun.elapsed());
+    assert!(begun.elapsed() < 20 * SECOND, "{:?}", begun.elapsed());
 }

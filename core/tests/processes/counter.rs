@@ -1,7 +1,7 @@
 //! Several processes that add to one counter: no add is lost, and no thread starves.
 
 use crate::support::peer::Peer;
-use crate::support::{Sandbox, example, machine};
+use crate::support::{Sandbox, program};
 use zkcoord_testkit::shared;
 
 const PROCESSES: usize = 4;
@@ -9,11 +9,10 @@ const THREADS: usize = 4;
 const ADDS: usize = 2000;
 
 #[test]
-fn four_processes_of_four_threads_count_exactly_and_fairly() {
-    let _quiet = machine::quiet();
+fn timed_four_processes_of_four_threads_count_exactly_and_fairly() {
     let sandbox = Sandbox::new();
     let hosts = format!("{}{}", shared().hosts(), sandbox.root);
-    let mut adders: Vec<_> = (0..PROCESSES).map(|_| Peer::start(example("adder").arg(&hosts))).collect();
+    let mut adders: Vec<_> = (0..PROCESSES).map(|_| Peer::start(program("adder").arg(&hosts))).collect();
     for adder in &mut adders {
         adder.send(&format!("race /c {THREADS} {ADDS}"));
     }

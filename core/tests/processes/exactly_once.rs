@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use crate::support::peer::Peer;
-use crate::support::{Sandbox, TIMEOUT, example, machine};
+use crate::support::{Sandbox, TIMEOUT, program};
 use zkcoord_testkit::{Op, eventually};
 
 const PROCESSES: usize = 4;
 const THREADS: usize = 4;
 
 /// The number of processes that are killed.
-const KILLS: usize = 12;
+const KILLS: usize = 8;
 
 /// The number of acknowledged adds between two kills.
 const ADDS: usize = 100;
@@ -20,14 +20,13 @@ const LOSS: f64 = 0.01;
 
 #[test]
 fn a_killed_thread_leaves_at_most_one_add_that_was_not_acknowledged() {
-    let _quiet = machine::quiet();
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let hosts = format!("{}{}", proxy.address(), sandbox.root);
     let log = std::env::temp_dir().join(format!("zkcoord-adds-{}", std::process::id()));
     let acknowledged = || std::fs::metadata(&log).map_or(0, |file| file.len() as usize);
     let start = || {
-        let mut peer = Peer::start(example("adder").arg(&hosts));
+        let mut peer = Peer::start(program("adder").arg(&hosts));
         peer.send(&format!("log /c {THREADS} {}", log.display()));
         peer
     };

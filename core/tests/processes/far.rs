@@ -4,7 +4,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::support::peer::Peer;
-use crate::support::{Sandbox, example, machine};
+use crate::support::{Sandbox, program};
 use zkcoord::{Client, Counter};
 use zkcoord_testkit::{Op, shared};
 
@@ -20,8 +20,7 @@ const TRIES_VARIABLE: &str = "ZKCOORD_TEST_FAR";
 const NEAR_ADDS_PER_FAR_ADD: usize = 200;
 
 #[test]
-fn a_far_client_gets_its_turns_beside_near_ones() {
-    let _quiet = machine::quiet();
+fn timed_a_far_client_gets_its_turns_beside_near_ones() {
     let tries = std::env::var(TRIES_VARIABLE).unwrap_or_else(|_| TRIES.to_owned());
     for numbers in tries.split(',') {
         let numbers: Vec<usize> = numbers.split(' ').map(|number| number.parse().unwrap()).collect();
@@ -34,7 +33,7 @@ fn compete(round_trip: Duration, threads: usize, goal: usize) {
     let proxy = sandbox.proxy();
     proxy.delay(round_trip / 2);
     let hosts = format!("{}{}", shared().hosts(), sandbox.root);
-    let mut near: Vec<_> = (0..NEAR).map(|_| Peer::start(example("adder").arg(&hosts))).collect();
+    let mut near: Vec<_> = (0..NEAR).map(|_| Peer::start(program("adder").arg(&hosts))).collect();
     let far = (!round_trip.is_zero()).then(|| sandbox.client_through(&proxy));
     let start = Instant::now();
     for peer in &mut near {

@@ -3,35 +3,30 @@
 use std::thread;
 use std::time::Duration;
 
-use crate::support::grants::{Grant, assert_limit, now, permits, record};
-use crate::support::{Sandbox, TIMEOUT, machine};
+use crate::support::grants::{Grant, assert_limit, max_ended_within, now, permits, record};
+use crate::support::{Sandbox, TIMEOUT};
 use zkcoord::Client;
 
 /// The near clients, the far ones, the round trip of these in milliseconds, and the seconds, unless the environment sets others. It
 /// may set several such groups, separated by commas.
-const TRIES: &str = "12 4 10 6";
+const TRIES: &str = "12 4 10 4";
 const TRIES_VARIABLE: &str = "ZKCOORD_TEST_FAR_LIMITER";
 
 const PERMITS: u64 = 200;
 
-/// A loaded machine may not run every client when its permits become free.
-const ATTEMPTS: usize = 3;
-
 #[test]
-fn far_clients_get_their_share_of_the_permits_and_few_are_left_over() {
-    let _quiet = machine::quiet();
+fn timed_far_clients_get_their_share_of_the_permits() {
     let tries = std::env::var(TRIES_VARIABLE).unwrap_or_else(|_| TRIES.to_owned());
     for numbers in tries.split(',') {
         let numbers: Vec<usize> = numbers.split(' ').map(|number| number.parse().unwrap()).collect();
         let round_trip = Duration::from_millis(numbers[2] as u64);
-        let attempt = |_| compete(numbers[0], numbers[1], round_trip, numbers[3] as u64);
-        assert!((0..ATTEMPTS).any(attempt), "{numbers:?}");
+        compete(numbers[0], numbers[1], round_trip, numbers[3] as u64);
     }
 }
 
-/// Lets each client acquire permits in a loop. Returns whether at least three fifths of the permits were used, and whether a far client
-/// got a half of a near one's on average.
-fn compete(near: usize, far: usize, round_trip: Duration, seconds: u64) -> bool {
+/// Lets each client acquire permits in a loop. Asserts that the limit holds, and that a far client gets half of a near one's
+/// permits on average.
+fn compete(near: usize, far: usize, round_trip: Duration, seconds: u64) {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     proxy.delay(round_trip / 2);
@@ -56,7 +51,9 @@ fn compete(near: usize, far: usize, round_trip: Duration, seconds: u64) -> bool 
         by_near + by_far
     );
     assert_limit(&grants.concat(), PERMITS, Duration::from_secs(1));
-    (by_near + by_far) * 5 >= all * 3 && by_far * near as u64 * 2 >= by_near * far as u64
+    // A caller runs soon after its grant on a quiet machine, so the limit also holds for the ends of the calls within half a window.
+    assert!(max_ended_within(&grants.concat(), 500_000) <= PERMITS);
+    assert!(by_far * near as u64 * 2 >= by_near * far as u64, "{shares:?}");
 }
 
 /// Acquires one permit after the other. Returns those that were granted before `end`.

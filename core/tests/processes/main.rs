@@ -1,5 +1,4 @@
-//! Several processes that compete as fast as they can. This is a program of its own, and its tests run one by one, so that
-//! the processes share one counter or rate limiter and do not share the machine with other tests.
+//! Several processes that compete as fast as they can, are stopped, or are killed.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot set up has failed")]
 

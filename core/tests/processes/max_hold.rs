@@ -1,22 +1,24 @@
 //! Processes that hang while they hold a lock with `max_hold`: others get the lock, and the holder learns of the loss.
 
 use std::process::Command;
+use std::time::Duration;
 
 use crate::support::machine_clock::now;
 use crate::support::peer::Peer;
-use crate::support::{Sandbox, TIMEOUT, example};
+use crate::support::{SESSION, SHORT_SESSION, Sandbox, TIMEOUT, program};
 use zkcoord_testkit::shared;
 
-/// A process that holds `/lock`, and hangs.
+/// A process that holds `/lock` with a limit of 500 ms, and hangs.
 struct Hanger {
     peer: Peer,
     token: u64,
 }
 
 impl Hanger {
-    fn start(sandbox: &Sandbox, max_hold: &str) -> Hanger {
+    fn start(sandbox: &Sandbox, session_timeout: Duration) -> Hanger {
         let hosts = format!("{}{}", shared().hosts(), sandbox.root);
-        let peer = Peer::start(example("hanger").args([&hosts, max_hold]));
+        let peer =
+            Peer::start(program("hanger").args([&hosts, &session_timeout.as_millis().to_string(), "500"]));
         let token = peer.answer().strip_prefix("held ").unwrap().parse().unwrap();
         Hanger { peer, token }
     }
@@ -38,7 +40,7 @@ impl Hanger {
 fn a_program_that_hangs_loses_its_lock_after_max_hold_and_learns_it_first() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    let hanger = Hanger::start(&sandbox, "500");
+    let hanger = Hanger::start(&sandbox, SESSION);
     // The process renews its session, so without the limit this would time out.
     let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     let granted = now();
@@ -53,7 +55,7 @@ fn a_program_that_hangs_loses_its_lock_after_max_hold_and_learns_it_first() {
 fn a_process_that_is_stopped_loses_its_lock_with_its_session_and_learns_it_when_it_continues() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    let hanger = Hanger::start(&sandbox, "500");
+    let hanger = Hanger::start(&sandbox, SHORT_SESSION);
     hanger.signal("STOP");
     let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     assert!(guard.token() > hanger.token);

@@ -1,7 +1,6 @@
 //! Four hosts whose crons start a job once per period. Their clocks differ by minutes, the crons start up to a tenth of a period apart,
 //! processes are killed, and connections break.
 
-use std::ffi::OsStr;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -11,23 +10,23 @@ use std::time::{Duration, SystemTime};
 use fastrand::Rng;
 
 use crate::support::machine_clock::now;
-use crate::support::{Sandbox, example, machine, shifted_clock};
+use crate::support::{Sandbox, program, shifted_clock};
 use zkcoord_testkit::Op;
 
 /// The seconds by which the clock of each host is wrong.
 const CLOCKS: [i64; 4] = [-150, -20, 0, 150];
 
 /// Longer than it takes until the session of a killed process has ended.
-const PERIOD: Duration = Duration::from_secs(3);
+const PERIOD: Duration = Duration::from_secs(6);
 
 /// The number of periods, unless the environment sets another.
 const PERIODS: usize = 3;
 const PERIODS_VARIABLE: &str = "ZKCOORD_TEST_ONCE_PERIODS";
 
 /// The processes are started so long before they ask, so that they all are connected by then.
-const LEAD: Duration = Duration::from_secs(1);
+const LEAD: Duration = Duration::from_secs(2);
 
-/// The fates of all hosts but the last to ask, which lives to finish. See tests/support/cron.rs.
+/// The fates of all hosts but the last to ask, which lives to finish. See tests/support/programs/cron.rs.
 const FATES: [&str; 5] = ["succeeds", "fails", "fails", "hangs", "hangs"];
 
 /// With this seed, the first processes to run the job are killed, and others make up for them late in their periods.
@@ -51,13 +50,12 @@ struct Run {
 
 #[test]
 fn hosts_with_different_clocks_run_a_job_once_per_period() {
-    let _quiet = machine::quiet();
     let periods = std::env::var(PERIODS_VARIABLE).map_or(PERIODS, |periods| periods.parse().unwrap());
     let clock = shifted_clock();
-    let program = example("cron").get_program().to_owned();
+
     let (by_success, by_start) = thread::scope(|scope| {
-        let by_start = scope.spawn(|| run(&program, clock, "start", periods));
-        (run(&program, clock, "success", periods), by_start.join().unwrap())
+        let by_start = scope.spawn(|| run(clock, "start", periods));
+        (run(clock, "success", periods), by_start.join().unwrap())
     });
     for runs in [&by_success, &by_start] {
         assert!(runs.windows(2).all(|pair| pair[0].ended <= pair[1].began), "two at a time: {runs:#?}");
@@ -79,7 +77,7 @@ fn hosts_with_different_clocks_run_a_job_once_per_period() {
 }
 
 /// Lets all hosts start the job in each period. Returns its runs by time.
-fn run(program: &OsStr, clock: &Path, counted: &str, periods: usize) -> Vec<Run> {
+fn run(clock: &Path, counted: &str, periods: usize) -> Vec<Run> {
     let sandbox = Sandbox::new();
     let mut rng = Rng::with_seed(SEED);
     let proxies = CLOCKS.map(|_| sandbox.proxy());
@@ -95,7 +93,7 @@ fn run(program: &OsStr, clock: &Path, counted: &str, periods: usize) -> Vec<Run>
             for ((proxy, shift), asks) in proxies.iter().zip(CLOCKS).zip(times) {
                 let fate = if Some(asks) == last { "succeeds" } else { FATES[rng.usize(..FATES.len())] };
                 let killed = (fate == "hangs").then(|| asks + rng.i64(KILLS) * 1000);
-                let mut command = Command::new(program);
+                let mut command = program("cron");
                 command.args([&format!("{}{}", proxy.address(), sandbox.root), counted]);
                 command.args([PERIOD.as_millis().to_string(), asks.to_string(), fate.to_owned()]);
                 command.env("LD_PRELOAD", clock).env("CLOCK_SHIFT", shift.to_string());

@@ -8,6 +8,8 @@
 
 mod chaos;
 mod crew;
+#[path = "../support/tier.rs"]
+mod tier;
 
 use std::alloc::System;
 use std::sync::Arc;
@@ -19,6 +21,7 @@ use zkcoord_testkit::{Observer, eventually};
 
 use chaos::Servers;
 use crew::Crew;
+use tier::{seed, setting, size};
 
 #[global_allocator]
 static MEMORY: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
@@ -33,15 +36,11 @@ const CALM: Duration = Duration::from_secs(40);
 /// The number of bytes that the last part of the storm may keep in addition. The buffers of the proxies vary by less.
 const KEPT: isize = 256 * 1024;
 
-fn setting(name: &str, default: u64) -> u64 {
-    std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
-}
-
 #[test]
 fn nothing_is_left_after_a_storm() {
-    let length = Duration::from_secs(setting("ZKCOORD_TEST_STORM_S", 24));
-    let seed = setting("ZKCOORD_TEST_SEED", u64::from(std::process::id()));
-    eprintln!("a storm of {length:?} with the seed {seed}");
+    let length = Duration::from_secs(setting("ZKCOORD_TEST_STORM_S", size(9, 24)));
+    let seed = seed();
+
     let servers = Servers::start();
     let connect = |_| Client::builder(servers.hosts()).session_timeout(SESSION).connect().wait().unwrap();
     let clients: Vec<Client> = (0..CLIENTS).map(connect).collect();

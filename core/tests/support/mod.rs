@@ -5,24 +5,50 @@
 
 mod exclusion;
 pub(crate) mod grants;
-pub(crate) mod machine;
+
 pub(crate) mod machine_clock;
 pub(crate) mod misses;
 pub(crate) mod peer;
+pub(crate) mod tier;
 
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{LazyLock, OnceLock, mpsc};
 use std::time::Duration;
 
 use zkcoord::{Client, Guard, Loss, Mutex, Op, State};
-use zkcoord_testkit::{Observer, Proxy, eventually, shared};
+use zkcoord_testkit::{Observer, Proxy, ZooKeeper, eventually, shared};
+
+#[allow(unused_imports, reason = "every test program uses a part of it")]
+pub(crate) use tier::{seed, setting, size};
 
 /// The longest wait for anything that must happen: longer than it ever takes, short enough to notice a hang.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A session timeout that the kit's ticks of 250 ms allow, short enough to wait for its end.
-pub(crate) const SESSION: Duration = Duration::from_secs(2);
+/// The usual session timeout. No stall of the machine loses a lock or a connection with it.
+pub(crate) const SESSION: Duration = Duration::from_secs(20);
+
+/// The session timeout of tests that wait for the end of a lease or a session. A lock survives a stall of 2 s with it.
+pub(crate) const SHORT_SESSION: Duration = Duration::from_secs(4);
+
+/// The session timeout of tests in which a session outlasts its lease. It does so by 3 s.
+pub(crate) const OUTLASTING_SESSION: Duration = Duration::from_secs(8);
+
+/// A timeout that is meant to pass, but only after the call has sent its requests and read the answers that it gets.
+pub(crate) const DEADLINE: Duration = Duration::from_secs(2);
+
+/// The time by which a call may miss its deadline on a busy machine.
+pub(crate) const ROOM: Duration = Duration::from_secs(3);
+
+/// Held by a test that sets the logger, of which the process has one.
+pub(crate) static LOG: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+
+/// Returns three servers that the tests of this process share. No test may stop one of them.
+pub(crate) fn ensemble() -> &'static ZooKeeper {
+    static ENSEMBLE: LazyLock<ZooKeeper> = LazyLock::new(|| ZooKeeper::start(3).unwrap());
+    &ENSEMBLE
+}
 
 /// Returns a path that no other test uses.
 pub(crate) fn fresh_root() -> String {
@@ -54,9 +80,23 @@ impl Sandbox {
         self.client_at(&proxy.address())
     }
 
+    /// A client with a [`SHORT_SESSION`] that connects through `proxy`.
+    pub(crate) fn short_client_through(&self, proxy: &Proxy) -> Client {
+        self.client_with(&proxy.address(), SHORT_SESSION)
+    }
+
     pub(crate) fn client_at(&self, address: &str) -> Client {
+        self.client_with(address, SESSION)
+    }
+
+    pub(crate) fn client_with(&self, address: &str, session_timeout: Duration) -> Client {
         let hosts = format!("{address}{}", self.root);
-        Client::builder(hosts).session_timeout(SESSION).connect().wait().unwrap()
+        Client::builder(hosts)
+            .session_timeout(session_timeout)
+            .connect_timeout(TIMEOUT)
+            .connect()
+            .wait()
+            .unwrap()
     }
 
     pub(crate) fn proxy(&self) -> Proxy {
@@ -81,8 +121,46 @@ impl Sandbox {
 }
 
 /// Returns whether an operation is still pending. Starts the operation if necessary.
+///
+/// The operation gets a tenth of a second and five round trips to the server, so that it gets more time on a slow machine.
 pub(crate) fn is_waiting<T: Send + 'static>(op: &mut Op<T>) -> bool {
-    op.wait_for(Duration::from_millis(100)).is_none()
+    static OBSERVER: LazyLock<Observer> = LazyLock::new(|| Observer::connect(&shared().hosts()).unwrap());
+    (0..5).all(|_| op.wait_for(Duration::from_millis(20)).is_none() && OBSERVER.exists("/").is_ok())
+}
+
+/// Returns when the client has handled the answers to all requests that it has sent. Costs one read, of `/none`.
+pub(crate) fn settle(client: &Client) {
+    client.counter("/none").get_stale().timeout(TIMEOUT).wait().unwrap();
+}
+
+/// Calls `start` while the worker of all clients is paused, so that the client finds all operations that were started at one moment. Costs
+/// one read, of `/none`.
+pub(crate) fn while_paused<T>(client: &Client, start: impl FnOnce() -> T) -> T {
+    let (pause, paused) = mpsc::channel();
+    let (_resume, resumed) = mpsc::channel::<()>();
+    client.counter("/none").get_stale().on_done(move |_| {
+        pause.send(()).unwrap();
+        let _disconnected = resumed.recv();
+    });
+    paused.recv_timeout(TIMEOUT).unwrap();
+    start()
+}
+
+/// Starts operations that cannot be done yet.
+pub(crate) fn started<T: Send + 'static>(ops: impl IntoIterator<Item = Op<T>>) -> Vec<Op<T>> {
+    let start = |mut op: Op<T>| {
+        assert!(op.wait_for(Duration::ZERO).is_none());
+        op
+    };
+    ops.into_iter().map(start).collect()
+}
+
+/// Starts all operations before `proxy` passes on an answer, and returns their results. None may fail.
+pub(crate) fn all_while_held<T: Send + 'static>(proxy: &Proxy, ops: impl Iterator<Item = Op<T>>) -> Vec<T> {
+    proxy.hold_replies(true);
+    let ops = started(ops);
+    proxy.hold_replies(false);
+    all_at_once(ops)
 }
 
 /// Waits until a lock is granted.
@@ -92,12 +170,7 @@ pub(crate) fn granted(op: &mut Op<Guard>) -> Guard {
 
 /// Starts to acquire a mutex `count` times, one after the other.
 pub(crate) fn start_waiting(mutex: &Mutex, count: usize) -> Vec<Op<Guard>> {
-    let acquire = |_| {
-        let mut op = mutex.acquire();
-        assert!(op.wait_for(Duration::ZERO).is_none());
-        op
-    };
-    (0..count).map(acquire).collect()
+    started((0..count).map(|_| mutex.acquire()))
 }
 
 /// Ends the session of a client that connects through `proxy`, and its connection together with the messages that are held
@@ -121,7 +194,7 @@ pub(crate) fn lose_while_cut_off(
     write: impl FnOnce() -> Op<()>,
 ) -> Op<()> {
     // The node stays until this has returned.
-    guard.on_lost(|_| std::thread::sleep(SESSION)).unwrap();
+    guard.on_lost(|_| std::thread::sleep(SHORT_SESSION)).unwrap();
     proxy.refuse(true);
     assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));
     let mut writing = write().timeout(TIMEOUT);
@@ -132,16 +205,32 @@ pub(crate) fn lose_while_cut_off(
     writing
 }
 
-/// The command that runs one of the examples. Builds the example first if necessary.
-pub(crate) fn example(name: &str) -> std::process::Command {
-    let mut build = std::process::Command::new(env!("CARGO"));
-    build.args(["build", "--quiet", "--package", "zkcoord", "--example", name]);
-    if !cfg!(debug_assertions) {
-        build.arg("--release");
+/// Runs `body` in a process of its own, for a test that occupies the worker which all clients of a process share. `test` is the full
+/// name of the calling test.
+pub(crate) fn in_own_process(test: &str, body: impl FnOnce()) {
+    const INSIDE: &str = "ZKCOORD_TEST_OWN_PROCESS";
+    if std::env::var_os(INSIDE).is_some() {
+        return body();
     }
-    assert!(build.status().unwrap().success());
+    let mut process = Command::new(std::env::current_exe().unwrap());
+    let output = process.args(["--exact", test, "--include-ignored"]).env(INSIDE, "1").output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && text.contains("1 passed"), "{text}");
+}
+
+/// The command that runs one of the examples.
+pub(crate) fn example(name: &str) -> Command {
     let tests = std::env::current_exe().unwrap();
-    std::process::Command::new(tests.parent().unwrap().with_file_name("examples").join(name))
+    let example = tests.parent().unwrap().with_file_name("examples").join(name);
+    assert!(example.is_file(), "{} is missing: run `cargo build -p zkcoord --examples`", example.display());
+    Command::new(example)
+}
+
+/// The command that runs one of the programs in `programs/`.
+pub(crate) fn program(name: &str) -> Command {
+    let mut command = example("test-program");
+    command.arg(name);
+    command
 }
 
 /// Returns the library that shifts the wall clock of a process (`clock.c`). Compiles it first.
@@ -152,7 +241,7 @@ pub(crate) fn shifted_clock() -> &'static Path {
         // Renamed into place, because other test programs may have loaded it.
         let new = library.with_extension(std::process::id().to_string());
         let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/clock.c");
-        let mut compile = std::process::Command::new("cc");
+        let mut compile = Command::new("cc");
         assert!(compile.args(["-shared", "-fPIC", "-o"]).arg(&new).arg(source).status().unwrap().success());
         std::fs::rename(new, &library).unwrap();
         library

@@ -132,6 +132,7 @@ pub(crate) fn java(main: &str) -> Command {
     let mut command = Command::new("java");
     // The programs run for seconds, so the time to start matters, and peak speed does not.
     command.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-Xmx64m"]);
+    command.args(["-XX:-UsePerfData", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"]);
     command.arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=warn");
     command.args(["-cp", &format!("{}:{}", class_path(), classes().display()), main]);
     command

@@ -3,7 +3,7 @@
 use std::sync::mpsc;
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT};
+use crate::support::{Sandbox, TIMEOUT, size};
 use zkcoord::{CounterFormat, State};
 use zkcoord_testkit::{Op, eventually};
 
@@ -47,8 +47,8 @@ fn increments_and_sets_at_the_same_time_do_not_fail() {
     let sandbox = Sandbox::new();
     let (adding, setting) = (sandbox.client().counter("/c"), sandbox.client().counter("/c"));
     std::thread::scope(|scope| {
-        scope.spawn(|| (0..300).for_each(|_| assert!(adding.increment().wait().unwrap() > 0)));
-        scope.spawn(|| (0..300).for_each(|_| setting.set(0).wait().unwrap()));
+        scope.spawn(|| (0..size(100, 300)).for_each(|_| assert!(adding.increment().wait().unwrap() > 0)));
+        scope.spawn(|| (0..size(100, 300)).for_each(|_| setting.set(0).wait().unwrap()));
     });
     setting.set(0).wait().unwrap();
     assert_eq!(adding.increment().wait().unwrap(), 1);

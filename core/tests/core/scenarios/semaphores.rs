@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::{SESSION, Sandbox, TIMEOUT, granted, is_waiting};
+use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, is_waiting};
 use zkcoord::{Client, CounterFormat, ErrorCode, Guard, Op};
 use zkcoord_testkit::{ZooKeeper, eventually, shared};
 
@@ -109,7 +109,8 @@ fn a_raised_number_of_permits_is_used_by_handles_that_name_it() {
 #[test]
 fn a_semaphore_works_again_when_two_of_three_servers_return() {
     let zookeeper = ZooKeeper::start(3).unwrap();
-    let connect = || Client::builder(zookeeper.hosts()).session_timeout(SESSION).connect().wait().unwrap();
+    let connect =
+        || Client::builder(zookeeper.hosts()).session_timeout(OUTLASTING_SESSION).connect().wait().unwrap();
     let clients: Vec<_> = (0..5).map(|_| connect()).collect();
     let held = clients[0].semaphore("/sem", 1).acquire(1).wait().unwrap();
     let mut waiting: Vec<_> = clients.iter().map(|client| client.semaphore("/sem", 1).acquire(1)).collect();

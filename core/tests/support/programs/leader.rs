@@ -8,9 +8,10 @@ use std::time::Duration;
 use zkcoord::{Client, Election, ErrorCode, Guard};
 use zkcoord_testkit::Observer;
 
-fn main() -> Result<(), Box<dyn Error>> {
-    let arguments: Vec<_> = std::env::args().skip(1).collect();
-    let [hosts, path, record, session_ms] = &arguments[..] else {
+use crate::Outcome;
+
+pub(crate) fn main(arguments: &[String]) -> Outcome {
+    let [hosts, path, record, session_ms] = arguments else {
         return Err("usage: leader HOSTS ELECTION RECORD SESSION_MS".into());
     };
     let session_timeout = Duration::from_millis(session_ms.parse()?);

@@ -13,24 +13,27 @@ use std::time::{Duration, Instant};
 
 use zkcoord::{Client, Op, Result, Tls};
 
+use crate::Outcome;
+
 /// The deadline of each call while the server may be hostile.
 const CALL: Duration = Duration::from_secs(3);
 /// The deadline of a connect, and of each call after the attack.
-const PATIENT: Duration = Duration::from_secs(10);
+const PATIENT: Duration = Duration::from_secs(20);
 /// The time by which a call may miss its deadline on a busy machine.
-const SLACK: Duration = Duration::from_secs(2);
+const SLACK: Duration = Duration::from_secs(5);
 
 static LONGEST: AtomicU64 = AtomicU64::new(0);
 
-fn main() {
-    let hosts = std::env::args().nth(1).unwrap_or_default();
-    let outcome = visit(&hosts, std::env::args().nth(2));
+pub(crate) fn main(arguments: &[String]) -> Outcome {
+    let hosts = arguments.first().ok_or("usage: guest HOSTS [CA]")?;
+    let outcome = visit(hosts, arguments.get(1));
     let text = outcome.map_or_else(|wrong| wrong, |()| "whole".to_owned());
     println!("{}", text.replace('\n', " "));
     println!("{} {}", largest_memory(), LONGEST.load(Ordering::Relaxed));
+    Ok(())
 }
 
-fn visit(hosts: &str, ca: Option<String>) -> std::result::Result<(), String> {
+fn visit(hosts: &str, ca: Option<&String>) -> std::result::Result<(), String> {
     let mut builder = Client::builder(hosts).session_timeout(Duration::from_secs(2)).connect_timeout(PATIENT);
     if let Some(ca) = ca {
         builder = builder.tls(Tls::new().ca(ca));

@@ -10,23 +10,20 @@
 //!
 //! Its lines are `began TIME CLOCK`, with the host's wall clock in seconds since 1970, `ended TIME` and `succeeded`.
 
-#[path = "machine_clock.rs"]
-mod machine_clock;
-
-use std::error::Error;
 use std::thread;
 use std::time::{Duration, SystemTime};
 
-use machine_clock::now;
 use zkcoord::{Client, Counted, ErrorCode, OnceRun, Turn};
+
+use crate::Outcome;
+use crate::machine_clock::now;
 
 /// The job has this many steps, and ends at once when it has lost its lock.
 const STEPS: usize = 20;
 const STEP: Duration = Duration::from_millis(5);
 
-fn main() -> Result<(), Box<dyn Error>> {
-    let arguments: Vec<_> = std::env::args().skip(1).collect();
-    let [hosts, counted, every, hour, fate] = &arguments[..] else {
+pub(crate) fn main(arguments: &[String]) -> Outcome {
+    let [hosts, counted, every, hour, fate] = arguments else {
         return Err("usage: cron HOSTS COUNTED EVERY HOUR FATE".into());
     };
     let client = Client::builder(hosts).session_timeout(Duration::from_secs(2)).connect().wait()?;

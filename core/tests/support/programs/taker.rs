@@ -8,19 +8,18 @@
 //! CALL is `try` or `acquire`, PER is in milliseconds. Each acquired permit adds a line to FILE: the times just before and
 //! just after the call, in microseconds of the machine's monotonic clock. The lines remain if the process is killed.
 
-#[path = "machine_clock.rs"]
-mod machine_clock;
-
 use std::fs::{File, OpenOptions};
 use std::io::{BufRead, Write};
 use std::thread;
 use std::time::Duration;
 
-use machine_clock::now;
 use zkcoord::{Client, RateLimiter};
 
-fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let hosts = std::env::args().nth(1).ok_or("usage: taker HOSTS")?;
+use crate::Outcome;
+use crate::machine_clock::now;
+
+pub(crate) fn main(arguments: &[String]) -> Outcome {
+    let hosts = arguments.first().ok_or("usage: taker HOSTS")?;
     let client = Client::connect(hosts).wait()?;
     println!("ok");
     for line in std::io::stdin().lock().lines() {
@@ -66,6 +65,9 @@ fn acquire(limiter: &RateLimiter, call: &str, until: i64, mut file: &File) -> (u
         } else if call == "acquire" {
             // No permit becomes free before the end.
             return (calls, acquired);
+        } else {
+            // Leaves the processors to others.
+            thread::sleep(Duration::from_millis(1));
         }
     }
 }

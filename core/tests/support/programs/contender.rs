@@ -6,19 +6,16 @@
 //! | `session` | `ok ID`, the id of its session |
 //! | `contend linger PATH ROUNDS FOLDER` | `ok` after it has acquired the lock, proved mutual exclusion and released the lock that many times |
 
-#![allow(clippy::unwrap_used, reason = "its end is noticed by the test")]
-
-#[path = "exclusion.rs"]
-mod exclusion;
-
 use std::io::BufRead;
 use std::path::Path;
 use std::time::Duration;
 
 use zkcoord::Client;
 
-fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let hosts = std::env::args().nth(1).ok_or("usage: contender HOSTS")?;
+use crate::{Outcome, exclusion};
+
+pub(crate) fn main(arguments: &[String]) -> Outcome {
+    let hosts = arguments.first().ok_or("usage: contender HOSTS")?;
     let client = Client::connect(hosts).wait()?;
     let holder = format!("zkcoord-{}", std::process::id());
     println!("ok");

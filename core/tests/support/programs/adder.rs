@@ -12,8 +12,10 @@ use std::thread;
 
 use zkcoord::{Client, Counter};
 
-fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let hosts = std::env::args().nth(1).ok_or("usage: adder HOSTS")?;
+use crate::Outcome;
+
+pub(crate) fn main(arguments: &[String]) -> Outcome {
+    let hosts = arguments.first().ok_or("usage: adder HOSTS")?;
     let client = Client::connect(hosts).wait()?;
     println!("ok");
     for line in std::io::stdin().lock().lines() {

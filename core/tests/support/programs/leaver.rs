@@ -11,12 +11,13 @@ use std::time::Duration;
 
 use zkcoord::Client;
 
-fn main() -> zkcoord::Result<()> {
-    let mut arguments = std::env::args().skip(1);
-    let (hosts, way) = (arguments.next().unwrap_or_default(), arguments.next().unwrap_or_default());
-    let client = Client::builder(hosts).session_timeout(Duration::from_secs(30)).connect().wait()?;
+use crate::Outcome;
+
+pub(crate) fn main(arguments: &[String]) -> Outcome {
+    let [hosts, way] = arguments else { return Err("usage: leaver HOSTS WAY".into()) };
+    let client = Client::builder(hosts).session_timeout(Duration::from_secs(60)).connect().wait()?;
     let guard = client.mutex("/lock").acquire().timeout(Duration::from_secs(10)).wait()?;
-    match &*way {
+    match way.as_str() {
         "free" => drop((guard, client)),
         "hold" => {
             let bytes = client.striped_counter("/bytes").flush_interval(Duration::from_secs(3600));
