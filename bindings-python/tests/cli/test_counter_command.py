@@ -2,45 +2,45 @@ import json
 
 from conftest import Sandbox
 from zkcoord import Client
-from zkcoord_command import Running, run
+from zkcoord_command import Running, call
 
 
 def test_get_add_and_set(sandbox: Sandbox, client: Client) -> None:
     counter = client.counter("/n")
-    assert run(sandbox, "counter", "/n") == (0, "0\n", "")
-    assert run(sandbox, "counter", "/n", "add") == (0, "1\n", "")
-    assert run(sandbox, "counter", "/n", "add", "41") == (0, "42\n", "")
-    assert run(sandbox, "counter", "/n", "add", "-50") == (0, "-8\n", "")
-    assert run(sandbox, "counter", "/n", "set", "7") == (0, "7\n", "")
-    assert run(sandbox, "counter", "/n", "get") == (0, "7\n", "")
+    assert call(sandbox, "counter", "/n") == (0, "0\n", "")
+    assert call(sandbox, "counter", "/n", "add") == (0, "1\n", "")
+    assert call(sandbox, "counter", "/n", "add", "41") == (0, "42\n", "")
+    assert call(sandbox, "counter", "/n", "add", "-50") == (0, "-8\n", "")
+    assert call(sandbox, "counter", "/n", "set", "7") == (0, "7\n", "")
+    assert call(sandbox, "counter", "/n", "get") == (0, "7\n", "")
     assert counter.get() == 7
 
 
 def test_delete_and_repair(sandbox: Sandbox) -> None:
-    assert run(sandbox, "counter", "/n", "add", "3") == (0, "3\n", "")
-    assert run(sandbox, "counter", "/n", "repair", "5") == (0, "3\n", "")
-    assert run(sandbox, "counter", "/n", "delete") == (0, "0\n", "")
+    assert call(sandbox, "counter", "/n", "add", "3") == (0, "3\n", "")
+    assert call(sandbox, "counter", "/n", "repair", "5") == (0, "3\n", "")
+    assert call(sandbox, "counter", "/n", "delete") == (0, "0\n", "")
     assert sandbox.observer.exists(sandbox.root + "/n") is None
     sandbox.observer.create(sandbox.root + "/n", b"seven")
-    assert run(sandbox, "counter", "/n", "delete").code == 65
-    assert run(sandbox, "counter", "/n", "repair", "5") == (0, "5\n", "")
-    assert run(sandbox, "counter", "/n", "repair").code == 64
+    assert call(sandbox, "counter", "/n", "delete").code == 65
+    assert call(sandbox, "counter", "/n", "repair", "5") == (0, "5\n", "")
+    assert call(sandbox, "counter", "/n", "repair").code == 64
 
 
 def test_json_output(sandbox: Sandbox) -> None:
-    assert run(sandbox, "counter", "--json", "/n", "add", "3").json() == {"path": "/n", "value": 3}
-    assert run(sandbox, "--json", "counter", "/n").json() == {"path": "/n", "value": 3}
+    assert call(sandbox, "counter", "--json", "/n", "add", "3").json() == {"path": "/n", "value": 3}
+    assert call(sandbox, "--json", "counter", "/n").json() == {"path": "/n", "value": 3}
 
 
 def test_formats_of_other_libraries(sandbox: Sandbox) -> None:
-    assert run(sandbox, "counter", "--format", "text", "/n", "set", "-12").code == 0
+    assert call(sandbox, "counter", "--format", "text", "/n", "set", "-12").code == 0
     found = sandbox.observer.data(sandbox.root + "/n")
     assert found is not None
     assert found[0] == b"-12"
-    ran = run(sandbox, "counter", "/n")
+    ran = call(sandbox, "counter", "/n")
     assert (ran.code, ran.out) == (65, "")
     assert "/n" in ran.err
-    ran = run(sandbox, "counter", "--json", "--format", "i32", "/m", "set", "2147483648")
+    ran = call(sandbox, "counter", "--json", "--format", "i32", "/m", "set", "2147483648")
     assert ran.code == 65
     assert json.loads(ran.err)["error"]["code"] == "OVERFLOW"
 

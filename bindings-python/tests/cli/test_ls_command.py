@@ -1,22 +1,22 @@
 from conftest import Sandbox
 from zkcoord import Client
-from zkcoord_command import run
+from zkcoord_command import call
 
 
 def test_objects_are_listed_with_their_holders(sandbox: Sandbox, client: Client) -> None:
     client.counter("/app/runs").add(42)
     with client.mutex("/app/report"):
-        ran = run(sandbox, "ls", "-r", "/")
+        ran = call(sandbox, "ls", "-r", "/")
         header, mutex, counter = (line.split() for line in ran.out.splitlines())
         assert (ran.code, ran.err, header[:2]) == (0, "", ["KIND", "PATH"])
         assert mutex[:2] == ["mutex", "/app/report"]
         assert counter == ["counter", "/app/runs", "-", "-", "0", "42"]
-        found = run(sandbox, "ls", "--json", "/").json()
+        found = call(sandbox, "ls", "--json", "/").json()
     assert found["path"] == "/"
     assert [(each["kind"], each["path"]) for each in found["objects"]] == [("directory", "/app")]
-    assert run(sandbox, "ls", "/none").out == "there is no lock, counter or other object at or below /none\n"
+    assert call(sandbox, "ls", "/none").out == "there is no lock, counter or other object at or below /none\n"
 
 
 def test_the_parent_of_locks_points_to_ls(sandbox: Sandbox, client: Client) -> None:
     with client.mutex("/locks/report"):
-        assert "`zkcoord ls /locks`" in run(sandbox, "inspect", "/locks").out
+        assert "`zkcoord ls /locks`" in call(sandbox, "inspect", "/locks").out

@@ -5,7 +5,7 @@ import signal
 import pytest
 from conftest import TIMEOUT, Sandbox
 from zkcoord import Client
-from zkcoord_command import SHORT_SESSION, Running, run
+from zkcoord_command import SHORT_SESSION, Running, call, run
 from zkcoord_testkit import Kit
 
 JOB = ["once", "--every", "1d", "/job"]
@@ -79,6 +79,6 @@ def test_silent_servers_are_not_taken_for_another_host_that_runs_it(
     ],
 )
 def test_invalid_jobs_are_refused(sandbox: Sandbox, options: list[str], message: str) -> None:
-    ran = run(sandbox, "once", *options, "/job", "--", "true")
+    ran = call(sandbox, "once", *options, "/job", "--", "true")
     assert (ran.code, ran.out) == (64, "")
     assert message in ran.err

@@ -1,5 +1,5 @@
 from conftest import Sandbox
-from zkcoord_command import run
+from zkcoord_command import call
 from zkcoord_testkit import ZooKeeper
 
 
@@ -7,18 +7,18 @@ def test_tls_options_encrypt_connections(secure: ZooKeeper) -> None:
     sandbox, tls = Sandbox(secure), secure.tls
     hosts = tls["hosts"] + sandbox.root
     known = ["--hosts", hosts, "--tls-ca", tls["ca"], "--tls-cert", tls["cert"], "--tls-key", tls["key"]]
-    assert run(sandbox, *known, "counter", "/n", "add") == (0, "1\n", "")
-    assert run(sandbox, "counter", *known, "/n") == (0, "1\n", "")
-    ran = run(sandbox, *known, "doctor", "/lock")
+    assert call(sandbox, *known, "counter", "/n", "add") == (0, "1\n", "")
+    assert call(sandbox, "counter", *known, "/n") == (0, "1\n", "")
+    ran = call(sandbox, *known, "doctor", "/lock")
     assert ran.code == 0, ran
     assert "answers: standalone, ZooKeeper 3." in ran.out
     misnamed = hosts.replace("localhost", "127.0.0.1")
-    assert run(sandbox, *known, "--no-verify-hostname", "--hosts", misnamed, "counter", "/n").code == 0
+    assert call(sandbox, *known, "--no-verify-hostname", "--hosts", misnamed, "counter", "/n").code == 0
     brief = ["--connect-timeout", "0.3"]
     for wrong in ([*known, "--hosts", misnamed], ["--hosts", hosts, "--tls"], ["--hosts", hosts]):
-        assert run(sandbox, *wrong, *brief, "counter", "/n").code == 69
-    ran = run(sandbox, "--hosts", hosts, "--tls", *brief, "doctor", "/lock")
+        assert call(sandbox, *wrong, *brief, "counter", "/n").code == 69
+    ran = call(sandbox, "--hosts", hosts, "--tls", *brief, "doctor", "/lock")
     assert ran.code == 1
     assert "fail  server" in ran.out
-    ran = run(sandbox, *known, "--tls-key", "/nowhere", "counter", "/n")
+    ran = call(sandbox, *known, "--tls-key", "/nowhere", "counter", "/n")
     assert (ran.code, "/nowhere" in ran.err) == (64, True), ran

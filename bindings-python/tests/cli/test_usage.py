@@ -7,7 +7,7 @@ import pytest
 import zkcoord
 from conftest import Sandbox
 from zkcoord.cli import main
-from zkcoord_command import environment, run
+from zkcoord_command import call, environment, run
 
 COMMANDS = ("lock", "once", "elect", "inspect", "counter", "doctor")
 
@@ -54,19 +54,8 @@ COMMANDS = ("lock", "once", "elect", "inspect", "counter", "doctor")
         (["--hosts", "a b", "inspect", "/lock"], "hosts"),
     ],
 )
-def test_invalid_usage_is_reported(
-    sandbox: Sandbox,
-    capsys: pytest.CaptureFixture[str],
-    monkeypatch: pytest.MonkeyPatch,
-    arguments: list[str],
-    message: str,
-) -> None:
-    monkeypatch.setenv("ZKCOORD_HOSTS", sandbox.hosts)
-    try:
-        code: object = main(arguments)
-    except SystemExit as ended:
-        code = ended.code
-    out, err = capsys.readouterr()
+def test_invalid_usage_is_reported(sandbox: Sandbox, arguments: list[str], message: str) -> None:
+    code, out, err = call(sandbox, *arguments)
     assert (code, out) == (64, ""), err
     assert message in err
     assert "secret" not in err
@@ -81,7 +70,7 @@ def test_a_path_that_is_not_valid_utf8_is_refused(sandbox: Sandbox) -> None:
 
 def test_help_shows_examples_and_version_shows_the_version() -> None:
     for arguments in (["--help"], *([name, "--help"] for name in COMMANDS)):
-        ran = run(None, *arguments)
+        ran = call(None, *arguments)
         assert (ran.code, ran.err) == (0, "")
         assert "examples:" in ran.out
         assert max(map(len, ran.out.splitlines())) <= 105
@@ -91,11 +80,11 @@ def test_help_shows_examples_and_version_shows_the_version() -> None:
 @pytest.mark.parametrize("name", ["lock", "inspect", "counter"])
 def test_no_reachable_server_exits_with_69(name: str) -> None:
     command = ["--", "true"] if name == "lock" else []
-    ran = run(None, "--hosts", "127.0.0.1:1", "--connect-timeout", "0.2", name, "/x", *command)
+    ran = call(None, "--hosts", "127.0.0.1:1", "--connect-timeout", "0.2", name, "/x", *command)
     assert (ran.code, ran.out) == (69, "")
     assert "zkcoord: error: could not connect within 0.2 s" in ran.err
     assert "127.0.0.1:1" in ran.err
-    ran = run(None, name, "--json", "--connect-timeout", "0.2", "/x", *command, ZKCOORD_HOSTS="127.0.0.1:1")
+    ran = call(None, name, "--json", "--connect-timeout", "0.2", "/x", *command, ZKCOORD_HOSTS="127.0.0.1:1")
     assert ran.code == 69
     assert '{"error": {"code": "CONNECTION_LOST", "message": "could not connect within 0.2 s' in ran.err
 
@@ -109,7 +98,7 @@ def test_no_reachable_server_exits_with_69(name: str) -> None:
     ],
 )
 def test_the_timeout_includes_connecting(options: list[str], seconds: str) -> None:
-    ran = run(None, "--hosts", "127.0.0.1:1", "lock", *options, "/x", "--", "true")
+    ran = call(None, "--hosts", "127.0.0.1:1", "lock", *options, "/x", "--", "true")
     assert ran.code == 69
     assert f"could not connect within {seconds} s" in ran.err
 
@@ -130,7 +119,7 @@ def test_credentials_come_from_a_file_or_the_environment(
 
 @pytest.mark.parametrize("command", [["doctor", "/lock"], ["counter", "/n"]])
 def test_credentials_among_the_hosts_are_refused_and_not_shown(command: list[str]) -> None:
-    ran = run(None, "--hosts", "s3cret@127.0.0.1:1", *command)
+    ran = call(None, "--hosts", "s3cret@127.0.0.1:1", *command)
     assert ran.code != 0
     assert "must not contain credentials" in ran.out + ran.err
     assert "s3cret" not in ran.out + ran.err
@@ -179,8 +168,8 @@ def test_a_misspelled_chroot_is_refused_without_its_secrets(
 ) -> None:
     hosts = f"{sandbox.hosts}?password=s3cret"
     for ran in (
-        run(None, *command, ZKCOORD_HOSTS=hosts),
-        run(None, command[0], "--hosts", hosts, *command[1:]),
+        call(None, *command, ZKCOORD_HOSTS=hosts),
+        call(None, command[0], "--hosts", hosts, *command[1:]),
     ):
         assert ran.code == 64
         assert f'as in "{sandbox.hosts}"' in ran.err

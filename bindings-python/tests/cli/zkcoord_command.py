@@ -1,13 +1,17 @@
-"""Runs the command line as users do, in separate processes."""
+"""Runs the command line: as users do, in separate processes, or more cheaply in this one."""
 
+import io
 import json
 import os
 import subprocess
 import sys
+from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
 from typing import Any, NamedTuple
+from unittest import mock
 
 from conftest import SESSION_TIMEOUT, TIMEOUT, Sandbox, eventually
+from zkcoord.cli import main
 
 # The options for tests that wait for the end of a lease. A stall of less than 1.75 s does not end the command.
 SHORT_SESSION = ["--session-timeout", "8", "--grace", "1.5"]
@@ -60,6 +64,21 @@ def run(sandbox: Sandbox | None, *arguments: str | bytes, **more: str) -> Ran:
     )
     assert "Traceback" not in ran.stderr, ran.stderr
     return Ran(ran.returncode, ran.stdout, ran.stderr)
+
+
+def call(sandbox: Sandbox | None, *arguments: str, **more: str) -> Ran:
+    """Does what :func:`run` does without the cost of an interpreter, for command lines that start no command."""
+    out, err = io.StringIO(), io.StringIO()
+    with (
+        mock.patch.dict(os.environ, environment(sandbox, **more)),
+        redirect_stdout(out),
+        redirect_stderr(err),
+    ):
+        try:
+            code = main(arguments)
+        except SystemExit as ended:
+            code = int(ended.code or 0)
+    return Ran(code, out.getvalue(), err.getvalue())
 
 
 class Running:

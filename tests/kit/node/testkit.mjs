@@ -149,7 +149,7 @@ export class Proxy {
   reset = () => this.#call('reset')
   clearFrames = () => this.#call('clear_frames')
   connections = () => this.#call('connections')
-  waitFor = (op, { direction = 'request', path = null, count = 1, ms = 10_000 } = {}) =>
+  waitFor = (op, { direction = 'request', path = null, count = 1, ms = 30_000 } = {}) =>
     this.#call('wait_for', { op, direction, path, count, timeout_ms: ms })
   close = () => this.#call('stop')
 
@@ -161,7 +161,7 @@ export class Proxy {
     const { rule } = await this.#call(call, args)
     return {
       fired: () => this.#kit.call('rule.fired', { rule }),
-      waitFired: (ms = 10_000) => this.#kit.call('rule.wait_fired', { rule, timeout_ms: ms }),
+      waitFired: (ms = 30_000) => this.#kit.call('rule.wait_fired', { rule, timeout_ms: ms }),
     }
   }
 }

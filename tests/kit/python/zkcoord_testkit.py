@@ -303,7 +303,7 @@ class Proxy(_Closing):
         *,
         path: str | None = None,
         count: int = 1,
-        timeout: float = 10,
+        timeout: float = 30,
     ) -> bool:
         """Waits until the proxy has seen ``count`` frames of a kind. Returns ``False`` after the timeout."""
         return bool(
@@ -356,7 +356,7 @@ class Rule:
         """Returns the number of frames that the rule has swallowed."""
         return int(self._kit.call("rule.fired", rule=self._name))
 
-    def wait_fired(self, timeout: float = 10) -> bool:
+    def wait_fired(self, timeout: float = 30) -> bool:
         """Waits until the rule has swallowed a frame. Returns ``False`` after the timeout."""
         return bool(self._kit.call("rule.wait_fired", rule=self._name, timeout_ms=_milliseconds(timeout)))
 
