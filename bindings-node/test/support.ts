@@ -10,7 +10,7 @@ import { type Client, type ConnectOptions, connect, type Guard } from 'zkcoord'
 
 import { type HostileServer, Kit, type Proxy as KitProxy, type Observer } from '../../tests/kit/node/testkit.mjs'
 
-/** Whether tests take their long forms: all cases, more rounds, random seeds. */
+/** The choice of the long forms of tests: all cases, more rounds, random seeds. */
 export const FULL = process.env.ZKCOORD_FULL === '1'
 /** Longer than any step of a test takes on a loaded machine, in milliseconds. */
 export const TIMEOUT = 30_000

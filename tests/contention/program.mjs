@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url'
 /** Returns the path of a file in this folder. */
 export const here = (name) => fileURLToPath(new URL(name, import.meta.url))
 
-/** Whether the tests take their long forms. */
+/** The choice of the long forms of the tests. */
 export const FULL = process.env.ZKCOORD_FULL === '1'
 
 /** Polls until `condition` gives a result, and returns it. The limit has room for a loaded machine. */
