@@ -10,6 +10,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwap;
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
@@ -17,7 +18,6 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::op::Retry;
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{ClientOptions, Moment, ServerClock, Session, Supervisor};
-use crate::util::join::join_all;
 use crate::util::time::BootInstant;
 use crate::util::uuids::Uuids;
 
@@ -92,8 +92,7 @@ impl Context {
         self.slots.load().iter().find(|(other, _)| *other == key).map(|(_, slot)| slot.clone())
     }
 
-    /// Adds a slot, unless another thread was faster. Not inlined: the code would be there once for each kind of state.
-    #[inline(never)]
+    /// Adds a slot, unless another thread was faster.
     fn add_slot(&self, key: TypeId, made: Slot) -> Slot {
         self.slots.rcu(|slots| match slots.iter().any(|(other, _)| *other == key) {
             true => slots.clone(),

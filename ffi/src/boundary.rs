@@ -3,8 +3,6 @@
 //! These functions take raw pointers and are not `unsafe`: only exported functions call them, with the pointers of
 //! their own callers, which satisfy preamble.h.
 
-use std::thread;
-
 use zkcoord_core::Error;
 
 use crate::error::zkcoord_error;
@@ -15,14 +13,7 @@ use crate::status::zkcoord_status;
 
 /// Runs the body of an exported function. Stores its error in `*err`; a panic becomes an `INTERNAL` error.
 pub(crate) fn run(err: *mut *mut zkcoord_error, body: impl FnOnce() -> Result<(), Error>) -> zkcoord_status {
-    store_outcome(uninterrupted(body), err)
-}
-
-/// The part of [`run`] that does not depend on the body. Not inlined, because every exported function has a copy of
-/// `run`.
-#[inline(never)]
-fn store_outcome(outcome: thread::Result<Result<(), Error>>, err: *mut *mut zkcoord_error) -> zkcoord_status {
-    let outcome = outcome.unwrap_or_else(|panic| Err(internal_error(&*panic)));
+    let outcome = uninterrupted(body).unwrap_or_else(|panic| Err(internal_error(&*panic)));
     let status = outcome.as_ref().err().into();
     if !err.is_null() {
         let error =

@@ -56,8 +56,6 @@ macro_rules! exported {
     ) => {
         #[allow(unreachable_pub, reason = "the library exports them")]
         const _: () = {
-            // Not inlined, so that it exists once, and not in both functions.
-            #[inline(never)]
             fn make_op(
                 $($arg: $type),*
             ) -> Result<zkcoord_core::Op<impl $crate::into_c::IntoC<C = $out> + Send + 'static>, zkcoord_core::Error> {
@@ -81,7 +79,6 @@ macro_rules! exported {
     ) => {
         #[allow(unreachable_pub, reason = "the library exports them")]
         const _: () = {
-            #[inline(never)]
             fn make_op($($arg: $type),*) -> Result<zkcoord_core::Op<()>, zkcoord_core::Error> {
                 Ok($op)
             }

@@ -98,10 +98,6 @@ pub(crate) fn wait<T: IntoC + Send + 'static>(op: Op<T>) -> Result<T::C, Error> 
 
 /// Runs the body of an asynchronous function: starts the operation that `make` returns. `done` is called if and only if
 /// this returns OK.
-///
-/// Not inlined, and with a pointer to `make`, so that this code exists once for each kind of result, and not in each of the dozens
-/// of functions. [`run_call`] and [`Call`] have the part that does not depend on the result.
-#[inline(never)]
 pub(crate) fn start<T, D>(
     done: Option<D>,
     user_data: *mut c_void,
@@ -115,56 +111,34 @@ where
     D: DoneFn<T::C>,
 {
     // Before anything can fail: from here on it is destroyed in any case.
-    let call = Call { user_data: UserData::new(user_data, destroy), out };
-    run_call(call, err, &|call| {
+    let user_data = UserData::new(user_data, destroy);
+    if !out.is_null() {
+        // Not later, because destroying the user data may free the memory that contains `*out`.
+        // SAFETY: the caller's pointer to a place for an op.
+        unsafe { out.write(std::ptr::null_mut()) };
+    }
+    run(err, move || {
+        let user_data = user_data;
+        callback::start()?;
         let done = given("done", done)?;
         let op = {
             let _starts = StartsOperation::begin();
             make()?
         };
         let op = op.checked()?;
-        let (canceller, completion) = call.publish();
+        let (canceller, completed) = (Canceller::new(), Arc::<Latch>::default());
+        // Before the start, so that `done` finds it there.
+        if !out.is_null() {
+            let started = zkcoord_op { canceller: canceller.clone(), completed: completed.clone() };
+            // SAFETY: the caller's pointer to a place for an op; nothing that could have freed it has been started.
+            unsafe { out.write(handle(started)) };
+        }
+        let completion = Completion { user_data, open_latch: OpenOnDrop(completed) };
         op.on_done_unless(&canceller, move |outcome| {
-            completion.run(Box::new(move |user_data| call_done(done, outcome, user_data)));
+            completion.run(move |user_data| call_done(done, outcome, user_data))
         });
         Ok(())
     })
-}
-
-/// A call of an asynchronous function, until its operation starts.
-struct Call {
-    user_data: UserData,
-    out: *mut *mut zkcoord_op,
-}
-
-fn run_call(
-    call: Call,
-    err: *mut *mut zkcoord_error,
-    body: &dyn Fn(Call) -> Result<(), Error>,
-) -> zkcoord_status {
-    if !call.out.is_null() {
-        // Not later, because destroying the user data may free the memory that contains `*out`.
-        // SAFETY: the caller's pointer to a place for an op.
-        unsafe { call.out.write(std::ptr::null_mut()) };
-    }
-    run(err, move || {
-        let call = call;
-        callback::start()?;
-        body(call)
-    })
-}
-
-impl Call {
-    /// Gives the caller its op. Before the start, so that `done` finds it there.
-    fn publish(self) -> (Canceller, Completion) {
-        let (canceller, completed) = (Canceller::new(), Arc::<Latch>::default());
-        if !self.out.is_null() {
-            let started = zkcoord_op { canceller: canceller.clone(), completed: completed.clone() };
-            // SAFETY: the caller's pointer to a place for an op; nothing that could have freed it has been started.
-            unsafe { self.out.write(handle(started)) };
-        }
-        (canceller, Completion { user_data: self.user_data, open_latch: OpenOnDrop(completed) })
-    }
 }
 
 /// The user data and the latch of an operation that has started, until it has completed.
@@ -175,7 +149,7 @@ struct Completion {
 
 impl Completion {
     /// Calls `done` on the callback thread, destroys the user data, and then opens the latch.
-    fn run(self, done: Box<dyn FnOnce(*mut c_void) + Send>) {
+    fn run(self, done: impl FnOnce(*mut c_void) + Send + 'static) {
         callback::dispatch(move || {
             let _open_latch = self.open_latch;
             self.user_data.with_pointer(done);
@@ -189,18 +163,13 @@ pub(crate) fn call_done<T: IntoC, D: DoneFn<T::C>>(
     outcome: Result<T, Error>,
     user_data: *mut c_void,
 ) {
-    let (status, error) = failure(outcome.as_ref().err());
+    let status = outcome.as_ref().err().into();
+    let error = outcome.as_ref().err().cloned().map(zkcoord_error::from);
     let error = error.as_ref().map_or(std::ptr::null(), std::ptr::from_ref);
     // SAFETY: the type is Zeroable.
     let result = outcome.map_or_else(|_| unsafe { MaybeUninit::zeroed().assume_init() }, T::into_c);
     // SAFETY: the caller passed the function, and the user data for it.
     unsafe { done.call(status, result, error, user_data) };
-}
-
-/// Returns the status of an outcome, and the error as C sees it.
-#[inline(never)]
-fn failure(error: Option<&Error>) -> (zkcoord_status, Option<zkcoord_error>) {
-    (error.into(), error.map(|error| zkcoord_error::from(error.clone())))
 }
 
 /// A function of the caller that receives the outcome of an operation whose result is a `C`.

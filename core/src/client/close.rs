@@ -4,6 +4,8 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
 
+use futures_util::future::join_all;
+
 use super::Client;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
@@ -11,7 +13,6 @@ use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op};
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::Supervisor;
-use crate::util::join::join_all;
 
 /// A reference to a client that does not keep it open. Returned by [`Client::downgrade`].
 ///

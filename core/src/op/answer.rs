@@ -24,7 +24,7 @@ where
     spawned_boxed(runtime, Box::pin(recipe))
 }
 
-/// As [`spawned`]. This code exists once for each kind of result, and not for each recipe.
+/// As [`spawned`], for a recipe that is boxed already.
 pub(super) fn spawned_boxed<T: Send + 'static>(runtime: &Runtime, recipe: Recipe<T>) -> Answer<T> {
     let (sender, answer) = oneshot::channel();
     let _detached = runtime.spawn(run(recipe, sender));

@@ -27,7 +27,7 @@ pub use canceller::Canceller;
 pub(crate) use deadline::{Deadline, Retry};
 use outcome::ObserverFn;
 pub use outcome::Outcome;
-use report::Report;
+use report::report;
 
 /// A pending operation. Await it on any executor, [`wait`](Op::wait) for it on a thread, or
 /// [pass a callback](Op::on_done).
@@ -354,9 +354,7 @@ impl<T: Send + 'static> Op<T> {
 
     fn on_outcome_unless(mut self, canceller: &Canceller, done: impl FnOnce(Outcome<T>) + Send + 'static) {
         self.start(PollSite::Here);
-        let runtime = self.runtime.take();
-        let failure = if let Stage::Failed(error) = &self.stage { Some(error.clone()) } else { None };
-        report::begin(runtime, failure, Box::new(Report::new(self, done)), canceller.shared());
+        report(self, canceller, done);
     }
 }
 
@@ -382,9 +380,7 @@ impl<T> fmt::Debug for Op<T> {
     }
 }
 
-/// Returns the deadline of an operation that starts now, or an error in a child of fork(). The library contains this once, and not for each
-/// kind of result.
-#[inline(never)]
+/// Returns the deadline of an operation that starts now, or an error in a child of fork().
 fn begin(runtime: Option<&Runtime>, timeout: Option<Duration>) -> Result<Deadline> {
     if let Some(runtime) = runtime {
         runtime.process().check()?;
@@ -393,13 +389,11 @@ fn begin(runtime: Option<&Runtime>, timeout: Option<Duration>) -> Result<Deadlin
 }
 
 #[cold]
-#[inline(never)]
 fn used_again() -> Error {
     Error::internal("an operation was used again after its end")
 }
 
 #[cold]
-#[inline(never)]
 fn lost_task() -> Error {
     Error::internal("the operation's task ended without an answer")
 }

@@ -1,6 +1,6 @@
 //! Tasks that others depend on, and that may nevertheless panic.
 //!
-//! Everything is boxed here, so that the library contains this code once and not for every kind of task.
+//! The tasks are boxed, because an `async fn` has room for its arguments twice, and thousands of held nodes have such a task each.
 
 use std::future::Future;
 use std::panic::AssertUnwindSafe;

@@ -12,14 +12,12 @@
 //! 4. A wait that takes longer than [`LONGEST_LOAN`] returns the runtime and goes on without it, because it has little to gain.
 
 use std::cell::Cell;
-use std::future::{Future, poll_fn};
-use std::pin::{Pin, pin};
+use std::future::poll_fn;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
-use futures_util::FutureExt;
 use tokio::runtime::{Handle, Runtime as Tokio};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout_at;
@@ -62,7 +60,7 @@ impl Lending {
     pub(super) fn run(&self, tokio: &Tokio) {
         self.own_thread.get_or_init(thread::current);
         loop {
-            run_until(tokio, pin!(self.wanted.notified().map(|()| true)));
+            tokio.block_on(self.wanted.notified());
             self.wait_until_unused();
             self.is_lent.store(false, Ordering::SeqCst);
         }
@@ -99,13 +97,8 @@ impl Lending {
         if !self.is_lent.swap(true, Ordering::SeqCst) {
             self.wanted.notify_one();
         }
-        run_until(tokio, pin!(async { timeout_at(until, poll_fn(poll)).await.is_ok() }))
+        tokio.block_on(async { timeout_at(until, poll_fn(poll)).await.is_ok() })
     }
-}
-
-/// Runs the tasks of `tokio` until `end` is ready. The library contains tokio's code for this once, and not for each kind of future.
-fn run_until(tokio: &Tokio, end: Pin<&mut dyn Future<Output = bool>>) -> bool {
-    tokio.block_on(end)
 }
 
 /// Returns whether the current thread should borrow the runtime for a wait until then. A thread of another tokio runtime cannot, and

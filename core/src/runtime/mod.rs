@@ -22,7 +22,6 @@ mod subscription;
 pub(crate) mod urgent;
 
 use std::future::Future;
-use std::pin::Pin;
 use std::sync::{Arc, OnceLock, mpsc};
 use std::thread;
 
@@ -145,14 +144,11 @@ impl Runtime {
             std::mem::forget(future);
             return None;
         }
-        // Boxed, so that the library contains tokio's code for a task once, and not twice for every kind of future.
-        let future: Pin<Box<dyn Future<Output = F::Output> + Send>> = Box::pin(future);
         Some(self.0.tokio.spawn(future))
     }
 }
 
-/// Spawns a task on the runtime that runs the caller. It is boxed for the reason given in [`Runtime::spawn`].
+/// Spawns a task on the runtime that runs the caller.
 pub(crate) fn spawn(future: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
-    let task: Task = Box::pin(future);
-    tokio::spawn(task)
+    tokio::spawn(future)
 }

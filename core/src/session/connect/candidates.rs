@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::time::timeout;
 
 use crate::session::config::ConnectString;
-use crate::session::wire::lookup_host;
-use crate::util::join::join_all;
+use crate::session::wire;
 use crate::util::random;
 
 /// The time in which a client gets through all of its servers, if all but the last one are silent.
@@ -26,7 +26,7 @@ const RESOLVE_LIMIT: Duration = Duration::from_secs(1);
 pub(super) async fn resolve(hosts: &ConnectString, failures: u32) -> Vec<String> {
     let limit = RESOLVE_LIMIT * 2u32.pow(failures.min(4));
     let lookups = hosts.servers.iter().map(|server| async move {
-        let found = timeout(limit, lookup_host((server.host.as_str(), server.port))).await;
+        let found = timeout(limit, wire::resolve((server.host.as_str(), server.port))).await;
         let Ok(Ok(addresses)) = found else { return Vec::new() };
         let endpoint = |address: String| hosts.endpoint(&address);
         addresses

@@ -8,12 +8,12 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::error::shown;
 use crate::session::config::{ClientOptions, Server};
 use crate::session::wire::Socket;
-use crate::util::join::join_all;
 
 /// Longer than a handshake takes, and short enough not to delay the next attempt to connect.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);

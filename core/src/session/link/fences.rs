@@ -68,16 +68,10 @@ impl Link {
         group.await
     }
 
-    /// Reads a node behind a fence. Boxed, so that its code exists once.
-    pub(crate) fn get_fenced<'a>(
-        self: &'a Arc<Link>,
-        path: &'a str,
-    ) -> Pin<Box<dyn Future<Output = Result<Entry, Fault>> + Send + 'a>> {
-        Box::pin(async move {
-            let (fenced, entry) = join(self.send_fence().await.answer(), self.get(path)).await;
-            fenced?;
-            entry
-        })
+    /// Reads a node behind a fence.
+    pub(crate) async fn get_fenced(self: &Arc<Link>, path: &str) -> Result<Entry, Fault> {
+        let (fenced, entry) = join(self.send_fence().await.answer(), self.get(path)).await;
+        fenced.and(entry)
     }
 
     /// Returns whether the server has answered a fence that was sent no longer than `age` ago. It belonged to a quorum then.

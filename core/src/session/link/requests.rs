@@ -9,6 +9,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
+use futures_util::future::join_all;
 
 use super::Link;
 use super::exchange::{Exchange, Kind};
@@ -18,7 +19,6 @@ use crate::session::protocol::{
     Created, Entry, Fault, Found, MultiFault, NodeMode, Read, Refusal, Watch, Write, Written,
 };
 use crate::session::wire::{self, Client};
-use crate::util::join::join_all;
 
 /// The path that [`Link::heartbeat`] deletes. It is not that of a fence, so that a server's audit log tells the two apart.
 const HEARTBEAT_PATH: &str = "/zkcoord-fence/none/heartbeat";

@@ -20,4 +20,4 @@ pub(super) use client::{Client, SessionKey};
 pub(super) use connect::{Settings, connect};
 pub(super) use error::{Error, ErrorKind};
 pub(super) use tls::TlsOptions;
-pub(super) use tokio::net::{TcpStream as Socket, lookup_host};
+pub(super) use tokio::net::{TcpStream as Socket, lookup_host as resolve};
