@@ -1,5 +1,5 @@
-//! The layers of the core: imports run downwards only, in the order that ARCHITECTURE.md states, and no circle of files
-//! reaches over more than one folder.
+//! The layers of the core: imports run downwards only, in the order that ARCHITECTURE.md states; within a folder, no subfolder is
+//! part of a circle; and only the seam reaches the network.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot set up has failed")]
 
@@ -21,12 +21,43 @@ fn imports_run_downwards_in_the_order_of_the_architecture_page() {
 }
 
 #[test]
-fn no_circle_of_files_reaches_over_more_than_one_folder() {
-    let files = read_sources();
-    let imports: usize = files.iter().map(|(file, text)| imports_of(file, text, &files).len()).sum();
-    let circles = circles_over_folders(&files);
-    println!("{} files, {imports} imports between them, {} circles over folders", files.len(), circles.len());
-    assert!(circles.is_empty(), "circles of files over more than one folder: {circles:#?}");
+fn no_folder_is_part_of_a_circle() {
+    let circles = circles_over_folders(&read_sources());
+    assert!(circles.is_empty(), "the imports of each circle: {circles:#?}");
+}
+
+#[test]
+fn only_the_seam_names_zookeeper_client_and_sockets() {
+    assert_eq!(past_the_seam(&read_sources()), Vec::<String>::new());
+}
+
+#[test]
+fn a_way_past_the_seam_is_found() {
+    for code in [
+        "use zookeeper_client as zk;",
+        "use tokio::{net::TcpStream, time};",
+        "fn f(_: std::net::TcpStream) {}",
+    ] {
+        let files = ["session/link/mod.rs", "session/wire/mod.rs"].map(|file| (file.into(), code.into()));
+        assert_eq!(past_the_seam(&Files::from(files)), ["session/link/mod.rs"], "{code}");
+    }
+}
+
+#[test]
+fn a_circle_of_subfolders_is_found_although_their_files_form_none() {
+    let mut files = Files::from([
+        ("limits/local/driver.rs".into(), "use crate::limits::shared::node::Node;".into()),
+        ("limits/local/caller.rs".into(), String::new()),
+        ("limits/shared/node.rs".into(), "use super::window::Window;".into()),
+        ("limits/shared/window.rs".into(), "use super::node::Node;".into()),
+    ]);
+    assert_eq!(circles_over_folders(&files), Vec::<Vec<String>>::new());
+    files.insert("limits/shared/limit.rs".into(), "use crate::limits::local::caller::Caller;".into());
+    let circle = [
+        "limits/local/driver.rs imports limits/shared/node.rs",
+        "limits/shared/limit.rs imports limits/local/caller.rs",
+    ];
+    assert_eq!(circles_over_folders(&files), [circle]);
 }
 
 #[test]
@@ -57,7 +88,7 @@ fn an_import_turned_round_is_found() {
             upwards[0].starts_with("session/link.rs imports crate::locks::mutex"),
             "{import}: {upwards:?}"
         );
-        let circle = [["locks/mutex.rs", "session/link.rs", "session/mod.rs"]];
+        let circle = [["locks/mutex.rs imports session/mod.rs", "session/link.rs imports locks/mutex.rs"]];
         assert_eq!(circles_over_folders(&files), circle, "{import}");
     }
     for import in ["use crate::Mutex;", "use crate::*;", "use crate::{Mutex, error::Error};"] {
@@ -246,29 +277,52 @@ fn imports_of(file: &str, text: &str, files: &Files) -> BTreeSet<String> {
     targets.filter(|target| target != file).collect()
 }
 
-/// Returns the groups of files that import each other in a circle and stand in more than one folder.
-fn circles_over_folders(files: &Files) -> Vec<Vec<String>> {
-    let imports: BTreeMap<_, _> =
-        files.iter().map(|(file, text)| (file.clone(), imports_of(file, text, files))).collect();
-    let reached: BTreeMap<_, _> =
-        files.keys().map(|file| (file.clone(), reachable(file, &imports))).collect();
-    let mut circles = BTreeSet::new();
-    for (file, targets) in &reached {
-        if targets.contains(file) {
-            let circle: Vec<_> =
-                targets.iter().filter(|other| reached[*other].contains(file)).cloned().collect();
-            circles.insert(circle);
-        }
-    }
-    let folder = |file: &String| file.rsplit_once('/').map_or("", |(folder, _)| folder).to_owned();
-    let is_wide = |circle: &Vec<String>| circle.iter().map(folder).collect::<BTreeSet<_>>().len() > 1;
-    circles.into_iter().filter(is_wide).collect()
+/// Returns the files outside the seam that name zookeeper-client, or the sockets and the resolver of tokio or std.
+fn past_the_seam(files: &Files) -> Vec<String> {
+    const NAMES: [&str; 5] = ["zookeeper_client", "TcpStream", "TcpSocket", "lookup_host", "ToSocketAddrs"];
+    let names_one =
+        |text: &str| tokens_of(&code_of(text)).iter().any(|token| NAMES.contains(&token.as_str()));
+    let past = files.iter().filter(|(file, text)| !file.starts_with("session/wire/") && names_one(text));
+    past.map(|(file, _)| file.clone()).collect()
 }
 
-fn reachable(file: &str, imports: &BTreeMap<String, BTreeSet<String>>) -> BTreeSet<String> {
-    let (mut reached, mut open) = (BTreeSet::new(), vec![file.to_owned()]);
+/// Returns the circles among the entries of any folder of which a subfolder is a part, each as the imports between its entries.
+/// A subfolder counts as one entry, with all that is in it.
+fn circles_over_folders(files: &Files) -> Vec<Vec<String>> {
+    let mut imports = Vec::new();
+    let mut graph: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for (file, text) in files {
+        for target in imports_of(file, text, files) {
+            let (from, to) = entries_of(file, &target);
+            graph.entry(from.clone()).or_default().insert(to.clone());
+            imports.push((from, to, format!("{file} imports {target}")));
+        }
+    }
+    let circle_of = |entry: &String| -> BTreeSet<String> {
+        reachable(entry, &graph)
+            .into_iter()
+            .filter(|other| reachable(other, &graph).contains(entry))
+            .collect()
+    };
+    let circles: BTreeSet<_> = graph.keys().filter(|entry| entry.ends_with('/')).map(circle_of).collect();
+    let imports_within = |circle: &BTreeSet<String>| {
+        let within = imports.iter().filter(|(from, to, _)| circle.contains(from) && circle.contains(to));
+        within.map(|(.., import)| import.clone()).collect()
+    };
+    circles.iter().filter(|circle| !circle.is_empty()).map(imports_within).collect()
+}
+
+/// Returns the entries that hold two files, in the innermost folder that holds both. A subfolder ends with a slash.
+fn entries_of(one: &str, other: &str) -> (String, String) {
+    let common = one.split('/').zip(other.split('/')).take_while(|(one, other)| one == other).count();
+    let entry = |file: &str| file.split_inclusive('/').take(common + 1).collect();
+    (entry(one), entry(other))
+}
+
+fn reachable(entry: &str, imports: &BTreeMap<String, BTreeSet<String>>) -> BTreeSet<String> {
+    let (mut reached, mut open) = (BTreeSet::new(), vec![entry.to_owned()]);
     while let Some(next) = open.pop() {
-        for target in &imports[&next] {
+        for target in imports.get(&next).into_iter().flatten() {
             if reached.insert(target.clone()) {
                 open.push(target.clone());
             }
