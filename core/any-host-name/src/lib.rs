@@ -1,5 +1,8 @@
 //! TLS without the verification of host names. It is a crate of its own, because zookeeper-client marks that choice `unsafe`
-//! and the core of zkcoord forbids unsafe code.
+//! and the core of zkcoord forbids unsafe code. There is no other way, because a verifier cannot be passed in.
+//!
+//! That crate's verifier checks signatures of TLS 1.3 by the routine for 1.2, which accepts some schemes that 1.3 rules out. A forged
+//! signature passes neither.
 
 use zookeeper_client::TlsOptions;
 

@@ -3,7 +3,7 @@
 //!
 //! After such a failure, each server gets the four-letter command `srvr`, which servers answer without a session and without
 //! authentication. The step at which this fails tells the user what is wrong. The answer also tells servers apart that lack
-//! operations (`create_support.rs`).
+//! operations (`create_support.rs`). Reconnections do without it: it would double the load of servers that are coming back.
 
 use std::io::ErrorKind;
 use std::time::Duration;

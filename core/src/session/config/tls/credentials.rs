@@ -2,6 +2,9 @@
 //!
 //! zookeeper-client takes PEM, has no default authorities, and skips certificates that it cannot use. So the files are read
 //! and tried out with rustls here, which tells which file is at fault, and why.
+//!
+//! The default authorities are the system's PEM file, found by openssl-probe: rustls-native-certs would give DER, which would have to be
+//! encoded again. The cryptography is AWS-LC, because zookeeper-client brings it with the default features of rustls anyway.
 
 use std::fmt;
 use std::fs;
