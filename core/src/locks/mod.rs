@@ -3,8 +3,9 @@
 //! | file or folder | contents |
 //! | --- | --- |
 //! | `mutex.rs`, `reentrant_mutex.rs`, `rw_lock.rs`, `semaphore/`, `multi_mutex.rs` | the public lock types |
-//! | `owner/` | acquiring a lock for an owner that may already hold it |
+//! | `owned_attempt.rs` | acquiring a lock for an owner that may already hold it |
 //! | `handoff/` | handing a mutex over within the process |
+//! | `owner/` | the holds of each owner, and what it may acquire beside them |
 //! | `queue/` | the queue in a lock's directory |
 //! | `acquire.rs` | the part of acquiring that all locks share: the deadline, a single try or a wait, the cleanup |
 //! | `succession.rs` | passing a mutex from one attempt of a client to the next, through the server |
@@ -17,6 +18,7 @@ pub(crate) mod handoff;
 pub(crate) mod held;
 pub(crate) mod multi_mutex;
 pub(crate) mod mutex;
+pub(crate) mod owned_attempt;
 pub(crate) mod owner;
 pub(crate) mod queue;
 pub(crate) mod reentrant_mutex;

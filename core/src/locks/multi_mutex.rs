@@ -12,7 +12,7 @@ use crate::context::{Context, SharedContext};
 use crate::error::{Error, Result};
 use crate::locks::acquire::{self, Attempt};
 use crate::locks::guard::Guard;
-use crate::locks::owner::acquire::OwnedLockAttempt;
+use crate::locks::owned_attempt::OwnedLockAttempt;
 use crate::locks::owner::{
     self,
     role::{Requester, Role},

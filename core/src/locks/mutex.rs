@@ -11,7 +11,7 @@ use crate::locks::acquire;
 use crate::locks::guard::Guard;
 use crate::locks::handoff::{LocalQueue, LocalQueues, Waiter};
 use crate::locks::held::hold::HandoffOptions;
-use crate::locks::owner::acquire::OwnedLockAttempt;
+use crate::locks::owned_attempt::OwnedLockAttempt;
 use crate::locks::owner::{
     self,
     role::{Requester, Role},

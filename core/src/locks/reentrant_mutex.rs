@@ -1,4 +1,4 @@
-//! The public mutex that its owner may acquire several times. The steps are in `owner/acquire.rs`.
+//! The public mutex that its owner may acquire several times. The steps are in `owned_attempt.rs`.
 
 use crate::error::Result;
 use crate::locks::guard::Guard;

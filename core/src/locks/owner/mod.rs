@@ -4,7 +4,6 @@
 //! An owner is a number that the caller gives for a thread or a task. Its holds are recorded for each path of a client. Only a
 //! lock that is certainly held counts: a lost lock is queued for again.
 
-pub(crate) mod acquire;
 pub(crate) mod downgrade;
 pub(crate) mod role;
 

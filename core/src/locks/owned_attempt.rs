@@ -3,7 +3,7 @@
 //! 1. An owner that may share the lock with itself runs one attempt at a time. Further attempts wait for that one.
 //! 2. If it holds the lock in a role that it can share, it gets one more hold, without any request.
 //! 3. If it holds the write lock and asks for the read lock, the write lock is downgraded at its position in the queue
-//!    (`downgrade.rs`).
+//!    (`owner/downgrade.rs`).
 //! 4. If it holds the lock in another role, the attempt fails with `WOULD_DEADLOCK`.
 //! 5. If it has lost the lock and the loss was not reported yet, it is reported now. The lost node may still exist, and is deleted
 //!    when the handlers of the loss have returned (`session/lost_nodes.rs`).
@@ -13,16 +13,15 @@ use std::sync::Arc;
 
 use tokio::sync::OwnedMutexGuard;
 
-use super::downgrade::Downgrade;
-use super::role::{Requester, Role};
-use super::{Entry, Owners, Route};
 use crate::context::Context;
 use crate::error::Result;
 use crate::locks::acquire::Attempt;
 use crate::locks::guard::Guard;
 use crate::locks::handoff::{HELD_IN_PROCESS, LocalQueues};
 use crate::locks::held::hold::HandoffOptions;
-use crate::locks::owner;
+use crate::locks::owner::downgrade::Downgrade;
+use crate::locks::owner::role::{Requester, Role};
+use crate::locks::owner::{self, Entry, Owners, Route};
 use crate::locks::queue::LockAttempt;
 use crate::locks::queue::node_name::Scheme;
 use crate::op::{CallOptions, Retry};
