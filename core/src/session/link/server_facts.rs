@@ -1,4 +1,4 @@
-//! What the links of one client have found out about its servers.
+//! The facts that the links of one client have found out about its servers.
 
 use super::multi_read::RefusedIn;
 use super::unlistable::FailedListings;
