@@ -64,7 +64,7 @@ impl dyn AnyLedger {
         let Some(path) = memory.dedupe_path() else {
             return Err(Error::internal(format!(
                 "{} has no dedupe record to learn the time from",
-                self.about().name()
+                self.info().name()
             )));
         };
         // A node without this client's record may vanish. It is read again behind the creation.

@@ -74,7 +74,7 @@ impl ExpiringNodes {
         }
         self.learn_time(context, link).await;
         while let Some(now) = context.server_time_now() {
-            let expired = self.0.lock().take_expired(now);
+            let expired = self.0.lock().take_expired(now, Instant::now());
             if expired.is_empty() {
                 return;
             }
@@ -106,8 +106,9 @@ impl ExpiringNodes {
 }
 
 impl Queue {
-    /// Takes out some of the nodes that have expired. If there are none, notes when the next one expires.
-    fn take_expired(&mut self, now: Moment) -> Vec<Expiring> {
+    /// Takes out some of the nodes that have expired. If there are none, notes when the next one expires. `now` and `instant` are
+    /// the same time on the leader's clock and on this one.
+    fn take_expired(&mut self, now: Moment, instant: Instant) -> Vec<Expiring> {
         let mut expired = Vec::new();
         while expired.len() < PARALLEL
             && let Some(first) = self.nodes.peek()
@@ -118,7 +119,7 @@ impl Queue {
         if expired.is_empty() {
             self.nodes.shrink_to(self.nodes.len() * 2);
             let wait = self.nodes.peek().map(|first| first.0.expiry.saturating_sub(now.earliest));
-            self.next = wait.and_then(|wait| Instant::now().checked_add(Duration::from_micros(wait as u64)));
+            self.next = wait.and_then(|wait| instant.checked_add(Duration::from_micros(wait as u64)));
         }
         expired
     }

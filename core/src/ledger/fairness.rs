@@ -26,6 +26,8 @@
 //!    writes rarely has no recent Stat to compare with. It notices that nobody has written since the child was deleted.
 //! 8. All such pauses together take a quarter of the time at most: each client counts those that it sees, its own included, and
 //!    asks only when three times as long has passed since the last one.
+//!
+//! This file only decides. The writer passes it the time, and random numbers in `0.0..1.0`.
 
 use std::time::Duration;
 
@@ -43,7 +45,7 @@ const RESTS: u8 = 16;
 const MAX_REST: u32 = 2;
 
 /// A client whose writes take longer does not rest. It may be far away, and then its reads last long enough.
-const NEAR: Duration = Duration::from_millis(4);
+const LOW_LATENCY: Duration = Duration::from_millis(4);
 
 /// The time by which a timer may be late.
 const TIMER_GRAIN: Duration = Duration::from_millis(1);
@@ -93,6 +95,17 @@ impl Ask {
         let needed = (notice + round_trip * 2).as_millis() as u64;
         Ask { doublings: (u64::BITS - needed.leading_zeros()).min(MAX_DOUBLINGS), notice }
     }
+}
+
+/// What a client does before its next write, in this order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Yield {
+    /// The time for which it sleeps.
+    pub(super) rest: Duration,
+    /// The number of times that it reads the node.
+    pub(super) reads: usize,
+    /// The time for which it pauses, because another client has asked for a turn.
+    pub(super) pause: Duration,
 }
 
 fn pause_of(doublings: u32) -> Duration {
@@ -150,8 +163,7 @@ impl Default for Fairness {
 
 impl Fairness {
     /// Records that a write, sent at `sent`, was applied.
-    pub(super) fn write_applied(&mut self, sent: BootInstant) {
-        let now = BootInstant::now();
+    pub(super) fn write_applied(&mut self, sent: BootInstant, now: BootInstant) {
         self.successes_in_a_row += 1;
         self.refused /= 2;
         self.rests = self.rests.saturating_sub(1);
@@ -159,19 +171,18 @@ impl Fairness {
     }
 
     /// Records that a write, sent at `sent`, was refused because another client wrote first.
-    pub(super) fn write_refused(&mut self, sent: BootInstant) {
+    pub(super) fn write_refused(&mut self, sent: BootInstant, now: BootInstant) {
         if self.successes_in_a_row == 0 {
             self.rests = RESTS;
         }
         self.successes_in_a_row = 0;
         self.refused = (self.refused + 1).min(MAX_REFUSED);
         self.expects_change = true;
-        self.round_trip = sent.until(BootInstant::now());
+        self.round_trip = sent.until(now);
     }
 
     /// Takes note of the node's children, and of the requests for a turn since the last time.
-    pub(super) fn see(&mut self, children: Children) {
-        let now = BootInstant::now();
+    pub(super) fn see(&mut self, children: Children, now: BootInstant) {
         let before = self.seen.replace((children, now));
         let Some((before, at)) = before else { return };
         let longest = match at.until(now) < RECENT {
@@ -196,25 +207,28 @@ impl Fairness {
         self.successes_in_a_row < UNCONTENDED_AFTER
     }
 
-    /// Returns how many times to read the node before the next write.
-    pub(super) fn reads_before_write(&self) -> usize {
-        let at_once = self.last_success.is_some_and(|at| at.until(BootInstant::now()) < self.round_trip);
-        let yields = self.is_contended() || self.successes_in_a_row.is_multiple_of(UNCONTENDED_AFTER);
-        if at_once && yields { fastrand::usize(1..=2) } else { 0 }
+    /// Returns how to let the others write first: steps 2 to 5, and 7. Step 5 is for clients that [back off](super::Model::BACKS_OFF).
+    pub(super) fn before_write(&self, backs_off: bool, now: BootInstant, random: f64) -> Yield {
+        let pause = self.pause_before_write(now);
+        if !pause.is_zero() {
+            return Yield { pause, ..Yield::default() };
+        }
+        let is_recent = |at: BootInstant| at.until(now) < self.round_trip;
+        let is_due = self.is_contended() || self.successes_in_a_row.is_multiple_of(UNCONTENDED_AFTER);
+        if !is_due || !self.last_success.is_some_and(is_recent) {
+            let has_changed = self.expects_change && self.seen.is_some_and(|(_, at)| !is_recent(at));
+            return Yield { reads: usize::from(backs_off && has_changed), ..Yield::default() };
+        }
+        let rest = if backs_off { Duration::ZERO } else { self.rest() };
+        Yield { rest, reads: if rest.is_zero() && random >= 0.5 { 2 } else { 1 }, pause }
     }
 
     /// Returns for how long to sleep if this client yields: a round trip for each of the others but one, who keeps the server busy.
-    pub(super) fn rest(&self) -> Duration {
-        if self.rests == 0 || self.round_trip > NEAR {
+    fn rest(&self) -> Duration {
+        if self.rests == 0 || self.round_trip > LOW_LATENCY {
             return Duration::ZERO;
         }
         (self.round_trip * self.clients().saturating_sub(2).min(MAX_REST)).saturating_sub(TIMER_GRAIN)
-    }
-
-    /// Returns whether the node has probably changed since it was seen last.
-    pub(super) fn expects_change(&self) -> bool {
-        self.expects_change
-            && self.seen.is_some_and(|(_, at)| at.until(BootInstant::now()) >= self.round_trip)
     }
 
     /// Records whether the node had changed when it was read before a write.
@@ -222,11 +236,11 @@ impl Fairness {
         self.expects_change = changed;
     }
 
-    /// Returns for how long to wait after a refused write: step 6.
-    pub(super) fn wait_after_refusal(&self) -> Duration {
+    /// Returns for how long to wait after a refused write: step 6, or longer if another client has asked for a turn.
+    pub(super) fn wait_after_refusal(&self, now: BootInstant, random: f64) -> Duration {
         let others = self.clients().min(1 << self.refused).saturating_sub(COMPETITORS.0);
         let longest = (self.round_trip.min(MAX_WAIT_FOR_ONE) * others).min(MAX_WAIT);
-        longest.mul_f64(fastrand::f64())
+        longest.mul_f64(random).max(self.pause_before_write(now))
     }
 
     /// Returns the time that the last answer to a write took.
@@ -240,16 +254,15 @@ impl Fairness {
     }
 
     /// Returns for how long to pause before the next write, because another client has asked for a turn.
-    pub(super) fn pause_before_write(&self) -> Duration {
-        self.pause_until.map_or(Duration::ZERO, |until| BootInstant::now().until(until))
+    pub(super) fn pause_before_write(&self, now: BootInstant) -> Duration {
+        self.pause_until.map_or(Duration::ZERO, |until| now.until(until))
     }
 
     /// Returns the request for a turn to be made now, if any. `version` is that of the node, read behind a refused write.
-    pub(super) fn ask(&mut self, version: i32) -> Option<Ask> {
+    pub(super) fn ask(&mut self, version: i32, now: BootInstant) -> Option<Ask> {
         if self.successes_in_a_row > 0 {
             return None;
         }
-        let now = BootInstant::now();
         let competitors = self.clients().clamp(COMPETITORS.0, COMPETITORS.1);
         let lost = self.lost.get_or_insert(Lost { since: now, version, times: 0 });
         lost.times += 1;
@@ -270,148 +283,147 @@ impl Fairness {
 mod tests {
     use super::*;
 
-    /// Records a write that took a minute, so that the next one comes within a round trip.
-    fn succeed(fairness: &mut Fairness) {
-        fairness.write_applied(a_minute_ago());
+    fn ms(millis: u64) -> Duration {
+        Duration::from_millis(millis)
+    }
+
+    fn at(millis: u64) -> BootInstant {
+        BootInstant::from_micros(0) + ms(millis)
     }
 
     fn seen(count: usize, deleted: u32) -> Children {
         Children { count, deleted, changed_last: false }
     }
 
-    fn a_minute_ago() -> BootInstant {
-        BootInstant::from_micros(BootInstant::now().as_micros() - 60_000_000)
+    /// Returns one of so many clients, whose writes were refused so many times, each after `round_trip` milliseconds.
+    fn refused(clients: usize, refusals: u32, round_trip: u64) -> Fairness {
+        let mut fairness = Fairness::default();
+        fairness.see(seen(clients, 0), at(0));
+        (0..refusals).for_each(|_| fairness.write_refused(at(0), at(round_trip)));
+        fairness
+    }
+
+    /// Records a write that took `round_trip` milliseconds. Returns what the client does if it wants to write again at once.
+    fn succeed(fairness: &mut Fairness, round_trip: u64, random: f64) -> Yield {
+        fairness.write_applied(at(0), at(round_trip));
+        fairness.before_write(false, at(round_trip), random)
     }
 
     #[test]
     fn a_client_without_competitors_rarely_yields() {
         let mut fairness = Fairness::default();
-        assert_eq!((fairness.reads_before_write(), fairness.is_contended()), (0, false));
-        let yields = (0..UNCONTENDED_AFTER * 10).filter(|_| {
-            succeed(&mut fairness);
-            fairness.reads_before_write() > 0
-        });
-        assert_eq!(yields.count(), 10);
+        assert_eq!(fairness.before_write(false, at(0), 0.0), Yield::default());
+        assert!(!fairness.is_contended());
+        let yields: Vec<_> = (1..=200).filter(|_| succeed(&mut fairness, 1, 0.0).reads > 0).collect();
+        assert_eq!(yields, [64, 128, 192]);
     }
 
     #[test]
     fn a_client_yields_after_a_refused_write_until_no_competitor_is_noticed() {
-        let mut fairness = Fairness::default();
-        fairness.write_refused(a_minute_ago());
-        for _ in 1..UNCONTENDED_AFTER {
+        let mut fairness = refused(2, 1, 1);
+        for (random, reads) in [(0.49, 1), (0.5, 2)].repeat(UNCONTENDED_AFTER as usize / 2) {
             assert!(fairness.is_contended());
-            succeed(&mut fairness);
-            assert!((1..=2).contains(&fairness.reads_before_write()));
+            assert_eq!(succeed(&mut fairness, 1, random), Yield { reads, ..Yield::default() });
         }
-        succeed(&mut fairness);
         assert!(!fairness.is_contended());
+        assert_eq!(succeed(&mut fairness, 1, 0.5), Yield::default());
     }
 
     #[test]
-    fn only_a_near_client_in_a_crowd_rests_and_only_for_a_while() {
-        let rests = |clients, refusals, round_trip_ms| {
-            let mut fairness = Fairness::default();
-            fairness.see(seen(clients, 0));
-            (0..refusals).for_each(|_| fairness.write_refused(a_minute_ago()));
-            let rests = (0..100).map(|_| {
-                succeed(&mut fairness);
-                fairness.round_trip = Duration::from_millis(round_trip_ms);
-                fairness.rest().as_millis()
-            });
-            rests.filter(|rest| *rest > 0).collect::<Vec<_>>()
+    fn only_a_contended_client_with_low_latency_rests_and_only_for_a_while() {
+        let rests = |clients, refusals, round_trip| {
+            let mut fairness = refused(clients, refusals, round_trip);
+            let yields = (0..100).map(|_| succeed(&mut fairness, round_trip, 0.9));
+            yields.filter(|it| !it.rest.is_zero()).map(|it| (it.rest, it.reads)).collect::<Vec<_>>()
         };
-        assert_eq!(rests(3, 2, 3), [2; 15]);
-        assert_eq!(rests(50, 2, 3), [5; 15]);
+        assert_eq!(rests(3, 2, 3), [(ms(2), 1); 15]);
+        assert_eq!(rests(50, 2, 3), [(ms(5), 1); 15]);
         assert_eq!([rests(2, 9, 3), rests(50, 1, 3), rests(50, 9, 5)].concat(), []);
+        let mut fairness = refused(50, 2, 3);
+        succeed(&mut fairness, 3, 0.9);
+        assert_eq!(
+            fairness.before_write(true, at(3), 0.9),
+            Yield { reads: 2, ..Yield::default() },
+            "it backs off"
+        );
     }
 
     #[test]
-    fn a_client_that_paused_does_not_yield() {
-        let mut fairness = Fairness::default();
-        fairness.write_refused(a_minute_ago());
-        fairness.write_applied(BootInstant::now());
-        while fairness.last_success.is_some_and(|at| at.until(BootInstant::now()) < fairness.round_trip) {}
-        assert_eq!(fairness.reads_before_write(), 0);
+    fn a_client_that_paused_for_a_round_trip_does_not_yield() {
+        let mut fairness = refused(2, 1, 10);
+        succeed(&mut fairness, 10, 0.0);
+        assert_eq!([19, 20].map(|now| fairness.before_write(false, at(now), 0.0).reads), [1, 0]);
     }
 
     #[test]
     fn a_client_beside_many_others_waits_after_repeated_refusals() {
-        let longest = |others, refusals| {
-            let mut fairness = Fairness::default();
-            fairness.see(seen(others, 0));
-            (0..refusals).for_each(|_| fairness.write_refused(a_minute_ago()));
-            (0..1000).map(|_| fairness.wait_after_refusal()).max().unwrap()
+        let wait = |clients, refusals, round_trip| {
+            refused(clients, refusals, round_trip).wait_after_refusal(at(0), 0.5)
         };
-        assert_eq!([longest(50, 0), longest(50, 2), longest(4, 100)], [Duration::ZERO; 3]);
-        let (some, most) = (longest(50, 4), longest(50, 100));
-        assert!(some > MAX_WAIT_FOR_ONE && some <= MAX_WAIT_FOR_ONE * 12, "{some:?}");
-        assert!(most > MAX_WAIT_FOR_ONE * 12 && most <= MAX_WAIT, "{most:?}");
+        assert_eq!([wait(50, 0, 10), wait(50, 2, 10), wait(4, 100, 10)], [Duration::ZERO; 3]);
+        assert_eq!([wait(50, 4, 10), wait(50, 100, 10)], [ms(60), ms(230)]);
+        assert_eq!([wait(50, 4, 1000), wait(500, 100, 10)], [MAX_WAIT_FOR_ONE * 6, MAX_WAIT / 2]);
     }
 
     #[test]
-    fn a_client_reads_before_it_writes_while_others_write_in_between() {
-        let mut fairness = Fairness::default();
-        fairness.see(seen(2, 0));
-        assert!(!fairness.expects_change());
-        fairness.write_refused(BootInstant::now());
-        while !fairness.expects_change() {}
+    fn a_client_that_backs_off_reads_before_it_writes_while_others_write_in_between() {
+        let reads = |fairness: &Fairness, now| fairness.before_write(true, at(now), 0.9).reads;
+        assert_eq!(reads(&refused(2, 0, 10), 10), 0);
+        let mut fairness = refused(2, 1, 10);
+        assert_eq!([reads(&fairness, 9), reads(&fairness, 10)], [0, 1]);
+        assert_eq!(fairness.before_write(false, at(10), 0.9).reads, 0);
         fairness.note_change(false);
-        assert!(!fairness.expects_change());
+        assert_eq!(reads(&fairness, 10), 0);
     }
 
     #[test]
     fn a_client_asks_for_a_turn_when_others_have_written_many_times_since_it_lost() {
         let mut fairness = Fairness::default();
-        assert_eq!(fairness.ask(1000), None, "it has not lost");
-        fairness.write_refused(a_minute_ago());
+        assert_eq!(fairness.ask(1000, at(0)), None, "it has not lost");
+        fairness.write_refused(at(0), at(20));
         let needed = (LOST_TURNS * COMPETITORS.0) as i32;
-        assert_eq!(
-            (fairness.ask(i32::MAX), fairness.ask(i32::MIN + needed)),
-            (None, None),
-            "it has lost twice"
-        );
-        succeed(&mut fairness);
-        fairness.write_refused(a_minute_ago());
-        assert_eq!(
-            [i32::MAX, i32::MIN, i32::MIN + needed - 2].map(|version| fairness.ask(version)),
-            [None; 3]
-        );
-        let ask = fairness.ask(i32::MIN + needed - 1).unwrap();
-        assert_eq!(ask.doublings, MAX_DOUBLINGS);
-        assert_eq!((fairness.ask(0), fairness.ask(1000)), (None, None), "the others are still pausing");
+        let asks = [i32::MAX, i32::MIN + needed].map(|version| fairness.ask(version, at(20)));
+        assert_eq!(asks, [None; 2], "it has lost twice");
+        succeed(&mut fairness, 20, 0.0);
+        fairness.write_refused(at(0), at(20));
+        let asks = [i32::MAX, i32::MIN, i32::MIN + needed - 2].map(|version| fairness.ask(version, at(20)));
+        assert_eq!(asks, [None; 3]);
+        // Each of four others has written every 10 ms.
+        assert_eq!(fairness.ask(i32::MIN + needed - 1, at(60)), Some(Ask { doublings: 6, notice: ms(10) }));
+        let asks = [0, 1000, 2000].map(|version| fairness.ask(version, at(60 + 255)));
+        assert_eq!(asks, [None; 3], "pauses of 64 ms take a quarter of the time at most");
+        assert!(fairness.ask(3000, at(60 + 256)).is_some());
     }
 
     #[test]
     fn a_request_lasts_for_two_writes() {
         for (round_trip, pause) in [(0, 4), (1, 8), (5, 16), (20, 64), (50, 128), (200, 512), (10_000, 512)] {
-            let ask = Ask::new(Duration::from_millis(round_trip), Duration::ZERO);
-            assert_eq!(pause_of(ask.doublings), Duration::from_millis(pause), "{round_trip} ms");
+            let ask = Ask::new(ms(round_trip), Duration::ZERO);
+            assert_eq!(pause_of(ask.doublings), ms(pause), "{round_trip} ms");
         }
     }
 
     #[test]
     fn a_client_pauses_when_it_sees_that_another_asked() {
-        let mut fairness = Fairness::default();
+        let (mut fairness, mut now) = (Fairness::default(), 0);
         let mut see = |count, deleted| {
-            fairness.pause_until = None;
-            fairness.see(seen(count, deleted));
-            !fairness.pause_before_write().is_zero()
+            now += 600;
+            fairness.see(seen(count, deleted), at(now));
+            fairness.before_write(false, at(now), 0.0).pause.as_millis()
         };
-        assert!(!see(3, 100), "before this client came");
-        assert!(!see(4, 100) && !see(4, 100), "a client came");
-        assert!(!see(2, 102), "two have gone");
-        assert!(see(2, 111) && see(3, 113));
-        assert!(!see(3, 113));
+        assert_eq!(see(3, 100), 0, "before this client came");
+        assert_eq!([see(4, 100), see(4, 100)], [0, 0], "a client came");
+        assert_eq!(see(2, 102), 0, "two have gone");
+        assert_eq!([see(2, 111), see(3, 113), see(3, 113)], [512, 4, 0]);
     }
 
     #[test]
     fn a_client_that_writes_rarely_pauses_if_nobody_has_written_since_another_asked() {
         let pause = |changed_last| {
-            let mut fairness = Fairness { seen: Some((seen(3, 100), a_minute_ago())), ..Fairness::default() };
-            fairness.see(Children { changed_last, ..seen(3, 120) });
-            fairness.pause_before_write()
+            let (mut fairness, now) = (refused(3, 0, 0), at(0) + RECENT);
+            fairness.see(Children { changed_last, ..seen(3, 20) }, now);
+            fairness.pause_before_write(now)
         };
-        assert_eq!(pause(false), Duration::ZERO);
-        assert!(pause(true) > Duration::ZERO && pause(true) <= pause_of(MAX_OLD_DOUBLINGS));
+        assert_eq!([pause(false), pause(true)], [Duration::ZERO, pause_of(MAX_OLD_DOUBLINGS)]);
     }
 }

@@ -13,15 +13,15 @@
 //! | `expired.rs` | the nodes that are worth nothing after some time, and when they are deleted |
 //! | `node.rs` | the node as last seen |
 //! | `fairness.rs` | fairness between clients that write at the same time |
-//! | `gathering.rs` | how threads that ask again and again share each write |
+//! | `batch_window.rs` | how threads that ask again and again share each write |
 //!
 //! A ledger does not interpret the bytes of its node; its [`Model`] does.
 
 mod batch;
+mod batch_window;
 mod dedupe;
 mod expired;
 mod fairness;
-mod gathering;
 mod node;
 mod outcome;
 mod pending;
@@ -32,15 +32,14 @@ mod writer;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::context::{Context, PerClient};
 use crate::error::{Error, ErrorCode, Result};
-use crate::op::Answer;
-use crate::op::Deadline;
+use crate::op::{Answer, Deadline};
 use crate::path::ZnodePath;
 use crate::session::Moment;
 use crate::util::time::Instant;
@@ -48,6 +47,7 @@ use crate::util::weak_map::WeakMap;
 
 pub(crate) use batch::Reply;
 use batch::{AnyBatch, Batch, Request};
+use batch_window::BatchWindow;
 use expired::Expiring;
 use node::{Memory, Node, State};
 use pending::{Pending, Writer};
@@ -70,9 +70,9 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     /// `true` if [`apply`](Model::apply) needs the server's time, and a state [expires](Model::expiry) some time after its last
     /// change. Otherwise `apply` gets the time only if that is known.
     const TIMED: bool;
-    /// `true` if a client that has written need not write again soon. Then the others can wait long for their turns without being
-    /// overtaken by it.
-    const PATIENT: bool = false;
+    /// `true` if a client that has written need not write again soon. Then the others can back off with jitter without being overtaken
+    /// by it.
+    const BACKS_OFF: bool = false;
 
     /// Returns the state of a missing node.
     fn absent(&self) -> Self::State;
@@ -140,14 +140,14 @@ impl<M: Model> Ledgers<M> {
 
     fn find(&self, path: &ZnodePath, model: &M, deduped: bool) -> Arc<Ledger<M>> {
         self.0.get((path.clone(), model.clone(), deduped), |(path, model, deduped)| Ledger {
-            about: About {
+            info: LedgerInfo {
                 path: path.clone(),
                 noun: M::NOUN,
                 is_timed: M::TIMED,
                 is_deduped: *deduped,
-                is_patient: M::PATIENT,
+                backs_off: M::BACKS_OFF,
                 clients: AtomicU32::new(0),
-                waits_in_vain: AtomicU8::new(0),
+                batch_window: BatchWindow::default(),
             },
             model: model.clone(),
             pending: Mutex::default(),
@@ -158,14 +158,14 @@ impl<M: Model> Ledgers<M> {
 /// One node, as one client changes and reads it.
 #[derive(Debug)]
 pub(crate) struct Ledger<M: Model> {
-    about: About,
+    info: LedgerInfo,
     model: M,
     pending: Mutex<Pending<M>>,
 }
 
 /// The description of a ledger.
 #[derive(Debug)]
-struct About {
+struct LedgerInfo {
     path: ZnodePath,
     /// The name of this kind of node in messages.
     noun: &'static str,
@@ -173,17 +173,16 @@ struct About {
     is_timed: bool,
     /// Set if the ledger uses a dedupe record.
     is_deduped: bool,
-    /// See [`Model::PATIENT`].
-    is_patient: bool,
+    /// See [`Model::BACKS_OFF`].
+    backs_off: bool,
     /// The number of clients that have written the node lately, as far as this one knows.
     clients: AtomicU32,
-    /// See `gathering.rs`.
-    waits_in_vain: AtomicU8,
+    batch_window: BatchWindow,
 }
 
 /// A ledger as its writer sees it, whatever its model is. So the code of the writer exists once.
 trait AnyLedger: Owner {
-    fn about(&self) -> &About;
+    fn info(&self) -> &LedgerInfo;
 
     /// Returns the state of a missing node.
     fn absent(&self) -> State;
@@ -233,7 +232,7 @@ impl<M: Model> Owner for Ledger<M> {
         Some(Expiring {
             expiry,
             czxid: *czxid,
-            path: self.about.path.as_str().into(),
+            path: self.info.path.as_str().into(),
             version: *version,
             tries: 0,
         })
@@ -251,8 +250,8 @@ impl<M: Model> Owner for Ledger<M> {
 }
 
 impl<M: Model> AnyLedger for Ledger<M> {
-    fn about(&self) -> &About {
-        &self.about
+    fn info(&self) -> &LedgerInfo {
+        &self.info
     }
 
     fn absent(&self) -> State {
@@ -260,7 +259,7 @@ impl<M: Model> AnyLedger for Ledger<M> {
     }
 
     fn decode(&self, data: &[u8]) -> Result<State> {
-        Ok(Arc::new(self.model.decode(self.about.path.as_str(), data)?))
+        Ok(Arc::new(self.model.decode(self.info.path.as_str(), data)?))
     }
 
     fn encode(&self, state: &State) -> Result<Vec<u8>> {
@@ -308,7 +307,7 @@ impl<M: Model> Ledger<M> {
 
     /// Returns how many clients have written the node lately, as far as this one knows: at least one.
     pub(crate) fn clients(&self) -> u32 {
-        self.about.clients.load(Ordering::Relaxed).max(1)
+        self.info.clients.load(Ordering::Relaxed).max(1)
     }
 
     /// Requests a change, to be made before the deadline. `reply` selects the part of the outcome that is sent to the caller.
@@ -344,19 +343,19 @@ impl<M: Model> Ledger<M> {
             ),
             false => (ErrorCode::Timeout, "timed out before the change was applied; nothing was written"),
         };
-        Error::new(code, format!("{}: {problem}", self.about.name()))
+        Error::new(code, format!("{}: {problem}", self.info.name()))
     }
 
     /// Queues a request, and starts the writer if it is not running.
     fn submit(self: &Arc<Self>, context: &Arc<Context>, request: Request<M>) {
-        let memory = self.pending.lock().push(request);
+        let memory = self.pending.lock().push(request, Instant::now);
         if let Some(memory) = memory {
             (self.clone() as Arc<dyn AnyLedger>).start_writer(context, memory);
         }
     }
 }
 
-impl About {
+impl LedgerInfo {
     /// Returns the name of the ledger in messages.
     fn name(&self) -> String {
         format!("{} {}", self.noun, self.path.as_str())

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::fairness::Fairness;
 use crate::session::{Children, Entry, Write, Written};
+use crate::util::time::BootInstant;
 
 /// A state that a model has decoded. Only the model looks inside, so that the code of the writer exists once for all models.
 pub(super) type State = Arc<dyn Any + Send + Sync>;
@@ -49,7 +50,7 @@ impl Memory {
     /// Remembers the node as it was just read or written.
     pub(super) fn learn(&mut self, node: Node) {
         if let Some(children) = node.children() {
-            self.fairness.see(children);
+            self.fairness.see(children, BootInstant::now());
         }
         self.node = Some(node);
     }

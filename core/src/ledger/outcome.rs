@@ -20,8 +20,6 @@
 //! The node alone never proves that the write *was* applied, because another client may have written the same bytes. The
 //! outcome is then `INDETERMINATE`.
 
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join3};
@@ -52,7 +50,7 @@ pub(super) struct Sent {
 }
 
 /// The nodes as they are behind a write of step 4.
-struct Look {
+struct Probe {
     written: Result<(), Fault>,
     /// `None` if the ledger has no dedupe record.
     dedupe: Option<Result<Entry, Fault>>,
@@ -97,32 +95,32 @@ impl dyn AnyLedger {
             if let Some(path) = &sent.dedupe {
                 writes.extend(self.dedupe_writes(path, sent.dedupe_version, &content)?);
             }
-            let look = match look(&link, self.about().path.as_str(), sent.dedupe.as_deref(), &writes).await {
-                Ok(look) => look,
+            let probe = match probe(&link, self.info().path.as_str(), sent.dedupe.as_deref(), &writes).await {
+                Ok(probe) => probe,
                 Err(Fault::Unknown) => {
                     session.wait_reconnect(&link).await;
                     continue;
                 }
                 Err(_) => continue,
             };
-            let is_written = look.written.is_ok() && !writes.is_empty();
-            let verdict = match &look.dedupe {
+            let is_written = probe.written.is_ok() && !writes.is_empty();
+            let verdict = match &probe.dedupe {
                 _ if writes_node && is_written => Verdict::NotApplied,
                 Some(dedupe) => judge(sent.number, sent.dedupe_version, is_written, dedupe),
                 None => Verdict::Missing,
             };
-            let now = self.node(look.node);
+            let now = self.node(probe.node);
             // The parent of a record that was to be created is missing. A write that was to create both may still come. It cannot come
             // if the record exists: an earlier attempt has created it.
-            let record_exists = is_written || matches!(look.dedupe, Some(Ok(_)));
+            let record_exists = is_written || matches!(probe.dedupe, Some(Ok(_)));
             let may_come = sent.dedupe_version.is_none() && !record_exists;
             if verdict == Verdict::Missing && may_come {
                 let was_absent = matches!(sent.before, Node::Absent);
                 let is_absent = was_absent && matches!(now, Ok(Ok(Node::Absent)));
-                match look.written {
+                match probe.written {
                     Err(Fault::Refused(Refusal::NoNode)) if writes_node && is_absent => {
                         // The directory above it is missing too.
-                        match make_parents(&link, &self.about().path).await {
+                        match make_parents(&link, &self.info().path).await {
                             Ok(()) | Err(ParentsError::Fault(_)) => continue,
                             Err(ParentsError::Refused(error)) => {
                                 return Err(self.indeterminate(error.message()));
@@ -142,7 +140,7 @@ impl dyn AnyLedger {
                 }
             }
             let is_settled = sent.dedupe.is_some() && verdict == Verdict::Missing && !may_come;
-            match look.dedupe {
+            match probe.dedupe {
                 Some(Ok(dedupe)) if verdict != Verdict::Unreadable => {
                     memory.note_dedupe(Some(dedupe.version));
                 }
@@ -155,7 +153,7 @@ impl dyn AnyLedger {
                 (verdict, Ok(Ok(now))) if self.proves_not_applied(&now, &sent, verdict, is_settled) => {
                     Ok(WriteOutcome::NotApplied(Some(now)))
                 }
-                _ => Err(self.indeterminate(match self.about().is_deduped {
+                _ => Err(self.indeterminate(match self.info().is_deduped {
                     false => "the reply to a write was lost, and exactly_once is off",
                     true => "the reply to a write was lost, and this client's record below it was deleted or cannot be read",
                 })),
@@ -175,31 +173,24 @@ impl dyn AnyLedger {
     }
 
     fn indeterminate(&self, why: &str) -> Error {
-        let message = format!("{}: {why}; it may or may not have been applied", self.about().name());
+        let message = format!("{}: {why}; it may or may not have been applied", self.info().name());
         Error::new(ErrorCode::Indeterminate, message)
     }
 }
 
 /// Does step 4 over one link: makes the writes, and reads both nodes behind them. Fails with [`Fault::Unknown`] or
-/// [`Fault::Gone`] if the link or the session was lost first. Boxed, so that its code exists once.
-fn look<'a>(
-    link: &'a Link,
-    node: &'a str,
-    dedupe: Option<&'a str>,
-    writes: &'a [Write<'a>],
-) -> Pin<Box<dyn Future<Output = Result<Look, Fault>> + Send + 'a>> {
-    Box::pin(async move {
-        let write = async {
-            match writes {
-                [] => Ok(()),
-                writes => link.multi(writes).await.map(drop).map_err(|fault| fault.fault),
-            }
-        };
-        let read_dedupe = OptionFuture::from(dedupe.map(|dedupe| link.get(dedupe)));
-        let (written, dedupe, node) = join3(write, read_dedupe, link.get(node)).await;
-        let written = not_lost(written)?;
-        Ok(Look { written, dedupe: dedupe.map(not_lost).transpose()?, node: not_lost(node)? })
-    })
+/// [`Fault::Gone`] if the link or the session was lost first.
+async fn probe(link: &Link, node: &str, dedupe: Option<&str>, writes: &[Write<'_>]) -> Result<Probe, Fault> {
+    let write = async {
+        match writes {
+            [] => Ok(()),
+            writes => link.multi(writes).await.map(drop).map_err(|fault| fault.fault),
+        }
+    };
+    let read_dedupe = OptionFuture::from(dedupe.map(|dedupe| link.get(dedupe)));
+    let (written, dedupe, node) = join3(write, read_dedupe, link.get(node)).await;
+    let written = not_lost(written)?;
+    Ok(Probe { written, dedupe: dedupe.map(not_lost).transpose()?, node: not_lost(node)? })
 }
 
 /// Judges by the dedupe record and the write of step 4, after which it was read. All writes of the record that were ever sent

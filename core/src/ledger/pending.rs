@@ -38,10 +38,11 @@ impl<M: Model> Default for Pending<M> {
 }
 
 impl<M: Model> Pending<M> {
-    /// Queues a request. If no writer runs, returns the memory for the next one, which then counts as running.
-    pub(super) fn push(&mut self, request: Request<M>) -> Option<Box<Memory>> {
+    /// Queues a request. If no writer runs, returns the memory for the next one, which then counts as running. The clock `now`
+    /// is read only while the writer waits.
+    pub(super) fn push(&mut self, request: Request<M>, now: impl FnOnce() -> Instant) -> Option<Box<Memory>> {
         self.queue.push(request);
-        self.writer.notice(self.queue.len())
+        self.writer.notice(self.queue.len(), now)
     }
 }
 
@@ -74,7 +75,7 @@ impl Writer {
     }
 
     /// Notices that another request was queued, so many in all.
-    fn notice(&mut self, queued: usize) -> Option<Box<Memory>> {
+    fn notice(&mut self, queued: usize, now: impl FnOnce() -> Instant) -> Option<Box<Memory>> {
         match self {
             Writer::Stopped(memory) => {
                 let memory = memory.take().unwrap_or_default();
@@ -82,7 +83,7 @@ impl Writer {
                 Some(memory)
             }
             Writer::Running(wanted) => {
-                drop(wanted.take_if(|wanted| queued >= wanted.requests || Instant::now() >= wanted.until));
+                drop(wanted.take_if(|wanted| queued >= wanted.requests || now() >= wanted.until));
                 None
             }
         }
@@ -104,31 +105,31 @@ mod tests {
     use crate::ledger::batch::tests::Sum;
 
     /// Queues so many requests. Returns whether one of them needs a new writer.
-    fn push(pending: &mut Pending<Sum>, count: u64) -> bool {
-        let push = |change| pending.push(Request::new(change, oneshot::channel().0).0).is_some();
+    fn push(pending: &mut Pending<Sum>, count: u64, now: Instant) -> bool {
+        let push = |change| pending.push(Request::new(change, oneshot::channel().0).0, || now).is_some();
         (0..count).map(push).filter(|needs| *needs).count() > 0
     }
 
     #[test]
     fn one_writer_runs_until_it_stops() {
-        let mut pending = Pending::default();
-        assert!(!pending.writer.is_running() && push(&mut pending, 1));
-        assert!(pending.writer.is_running() && !push(&mut pending, 2));
+        let (mut pending, now) = (Pending::default(), Instant::now());
+        assert!(!pending.writer.is_running() && push(&mut pending, 1, now));
+        assert!(pending.writer.is_running() && !push(&mut pending, 2, now));
         pending.writer = Writer::Stopped(None);
-        assert!(push(&mut pending, 1));
+        assert!(push(&mut pending, 1, now));
     }
 
     #[test]
     fn a_wait_ends_with_the_last_request_or_with_the_first_that_is_late() {
-        let mut pending = Pending::default();
-        push(&mut pending, 1);
-        let mut complete = pending.writer.wait_for(3, Instant::now() + Duration::from_secs(60));
-        push(&mut pending, 1);
+        let (mut pending, now) = (Pending::default(), Instant::now());
+        push(&mut pending, 1, now);
+        let mut complete = pending.writer.wait_for(3, now + Duration::from_nanos(1));
+        push(&mut pending, 1, now);
         assert_eq!(complete.try_recv(), Err(oneshot::error::TryRecvError::Empty));
-        push(&mut pending, 1);
+        push(&mut pending, 1, now);
         assert_eq!(complete.try_recv(), Err(oneshot::error::TryRecvError::Closed));
-        let mut complete = pending.writer.wait_for(9, Instant::now());
-        push(&mut pending, 1);
+        let mut complete = pending.writer.wait_for(9, now);
+        push(&mut pending, 1, now);
         assert_eq!(complete.try_recv(), Err(oneshot::error::TryRecvError::Closed));
     }
 }

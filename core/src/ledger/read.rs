@@ -61,12 +61,12 @@ impl dyn AnyLedger {
 
     /// Reads the node as it is now. The inner result is an error if its bytes are not those of the model.
     pub(super) async fn read_latest_node(&self, link: &Arc<Link>) -> Result<Result<Node>, Fault> {
-        self.node(link.get_fenced(self.about().path.as_str()).await)
+        self.node(link.get_fenced(self.info().path.as_str()).await)
     }
 
     /// Reads the node as the connected server has it. The results are those of `read_latest_node`.
     pub(super) async fn read_stale_node(&self, link: &Link) -> Result<Result<Node>, Fault> {
-        self.node(link.get(self.about().path.as_str()).await)
+        self.node(link.get(self.info().path.as_str()).await)
     }
 
     pub(super) fn state_of(&self, node: &Node) -> State {
@@ -86,6 +86,6 @@ impl dyn AnyLedger {
     }
 
     pub(super) fn read_error(&self, fault: Fault) -> Error {
-        fault.into_error(&format!("reading {}", self.about().name()))
+        fault.into_error(&format!("reading {}", self.info().name()))
     }
 }

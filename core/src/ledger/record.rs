@@ -17,10 +17,8 @@
 //!
 //! An owner that is cut off for longer than [`KEEP`] with an unanswered write finds its record missing, and cannot know the outcome.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -34,7 +32,9 @@ use crate::error::Result;
 use crate::path::ZnodePath;
 use crate::session::{Connection, Entry, Fault, Link, Refusal, Supervisor, Write};
 use crate::util::join::join_all;
+use crate::util::random;
 use crate::util::time::Instant;
+use crate::util::uuids;
 
 /// The number of session timeouts without a write after which a ledger gives up its record.
 pub(crate) const IDLE_TIMEOUTS: u32 = 4;
@@ -88,7 +88,8 @@ pub(super) struct Records {
     named: AtomicU64,
     /// The content of a record after its number: for how many seconds it must be kept.
     keep: u32,
-    tracked: Mutex<HashMap<Arc<str>, Tracked>>,
+    /// Ordered, so that requests for the records go out in the same order in each run.
+    tracked: Mutex<BTreeMap<Arc<str>, Tracked>>,
     /// `true` while [`tidy`] runs.
     is_tidied: AtomicBool,
     expiring: ExpiringNodes,
@@ -102,7 +103,7 @@ impl PerClient for Records {
     fn for_client(context: &Context) -> Records {
         let keep = KEEP.max(context.options().session_timeout * 10).as_secs();
         Records {
-            client: Uuid::new_v4(),
+            client: uuids::random(),
             named: AtomicU64::new(0),
             keep: u32::try_from(keep).unwrap_or(u32::MAX),
             tracked: Mutex::default(),
@@ -160,7 +161,7 @@ impl Records {
 
     /// Takes note of the ledgers that write, and of those that have given up their records. Returns the paths of the records to
     /// be deleted, and of one record for each node at which to look for others.
-    fn inspect(&self) -> (Vec<Arc<str>>, Vec<Arc<str>>) {
+    fn inspect(&self, now: Instant) -> (Vec<Arc<str>>, Vec<Arc<str>>) {
         let (mut unused, mut unswept) = (Vec::new(), Vec::new());
         for (path, tracked) in &mut *self.tracked.lock() {
             if let Some(owner) = &tracked.owner {
@@ -175,21 +176,17 @@ impl Records {
             }
             if tracked.owner.is_none() {
                 unused.push(path.clone());
-            } else if tracked.swept.elapsed() >= KEEP {
-                tracked.swept = Instant::now();
+            } else if now >= tracked.swept + KEEP {
+                tracked.swept = now;
                 unswept.push(path.clone());
             }
         }
         (unused, unswept)
     }
 
-    /// Returns whether there is nothing left to do, and frees memory. The next record starts another [`tidy`].
+    /// Returns whether there is nothing left to do. The next record starts another [`tidy`].
     fn stop_if_empty(&self) -> bool {
-        let mut tracked = self.tracked.lock();
-        // It may have had many.
-        if tracked.capacity() / 4 > tracked.len() {
-            tracked.shrink_to_fit();
-        }
+        let tracked = self.tracked.lock();
         let is_empty = tracked.is_empty() && self.expiring.is_empty();
         if is_empty {
             self.is_tidied.store(false, Ordering::Release);
@@ -223,7 +220,7 @@ async fn tidy(records: Arc<Records>, context: Weak<Context>, period: Duration) {
         let Some(context) = context.upgrade() else { return };
         let link = context.connected_now().ok().and_then(|session| session.linked_now());
         if let Some(link) = link {
-            let (unused, unswept) = records.inspect();
+            let (unused, unswept) = records.inspect(Instant::now());
             records.delete(&link, &unused).await;
             for path in unswept {
                 sweep(link.clone(), path).await;
@@ -262,13 +259,11 @@ async fn delete_all(
 }
 
 /// Does step 3: deletes the records beside `own` that nobody has changed for as long as they had to be kept. A delete that
-/// fails is left to the next client. Boxed, so that its code exists once.
-pub(super) fn sweep(link: Arc<Connection>, own: Arc<str>) -> Pin<Box<dyn Future<Output = ()> + Send>> {
-    Box::pin(async move {
-        if let (Some((node, _)), Ok(youngest)) = (own.rsplit_once('/'), link.get(&own).await) {
-            delete_old_records(&link, node, youngest.mtime).await;
-        }
-    })
+/// fails is left to the next client.
+pub(super) async fn sweep(link: Arc<Connection>, own: Arc<str>) {
+    if let (Some((node, _)), Ok(youngest)) = (own.rsplit_once('/'), link.get(&own).await) {
+        delete_old_records(&link, node, youngest.mtime).await;
+    }
 }
 
 /// Deletes the records of a node that have expired at the time `now` of the server, in milliseconds.
@@ -276,7 +271,7 @@ pub(super) async fn delete_old_records(link: &Link, node: &str, now: i64) {
     let Ok(names) = link.children(node).await else { return };
     let mut paths: Vec<_> =
         names.iter().filter(|name| is_record(name)).map(|name| format!("{node}/{name}")).collect();
-    fastrand::shuffle(&mut paths);
+    random::shuffle(&mut paths);
     paths.truncate(MAX_SWEPT);
     let found = join_all(paths.iter().map(|path| link.get(path))).await;
     let expired = paths.iter().zip(found).filter_map(|(path, entry)| {

@@ -2,7 +2,7 @@
 //! requested meanwhile.
 //!
 //! 1. Requests are queued. A writer task takes all of them as one batch and applies them to the state that it remembers. After a write it
-//!    waits for a moment for the next requests of the same threads (`gathering.rs`).
+//!    waits for a moment for the next requests of the same threads (`batch_window.rs`).
 //! 2. The result is written in one `multi`: a `setData` of the node, conditional on the remembered version (or a `create`), and
 //!    a `setData` (or `create`) of the dedupe record, conditional on its version. The record is a persistent child of the node
 //!    that only this client writes, each time with a larger number. This takes one round trip.
@@ -28,18 +28,17 @@
 //!
 //! If a model needs the time and the time is not known, the record is written first: its `mtime` is the leader's time.
 
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join;
+use tokio::time::{sleep, timeout};
 
 use super::AnyLedger;
 use super::batch::AnyBatch;
-use super::fairness::{Ask, Fairness};
-use super::gathering::STEADY;
+use super::batch_window::WindowEnd;
+use super::fairness::{Ask, Fairness, Yield};
 use super::node::{Dedupe, Memory, Node, State, conditional_writes};
 use super::outcome::Sent;
 use super::record::{KEPT, Records};
@@ -47,10 +46,12 @@ use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Retry;
 use crate::path::ZnodePath;
-use crate::session::Moment;
 use crate::session::parents::{ParentsError, make_parents};
-use crate::session::{Entry, Fault, Link, MultiFault, NodeMode, Refusal, Session, Write};
-use crate::util::time::BootInstant;
+use crate::session::{
+    BootInstant, Entry, Fault, Link, Moment, MultiFault, NodeMode, Refusal, Session, Write,
+};
+use crate::util::random;
+use crate::util::time::{BootInstant, Instant};
 
 /// The outcome of one write.
 pub(super) enum WriteOutcome {
@@ -84,31 +85,25 @@ impl Drop for Writing<'_> {
         let mut unwritten = self.ledger.stop(memory);
         unwritten.fail(&Error::internal(format!(
             "{}: the task that writes it panicked",
-            self.ledger.about().name()
+            self.ledger.info().name()
         )));
     }
 }
 
 /// Asks for a turn, and reads the node when the other clients have noticed. The outcome of the request does not matter: without
-/// it, this client has to go on trying. Boxed, so that its code exists once.
-fn ask_and_read<'a>(
-    link: &'a Link,
-    node: &'a ZnodePath,
-    ask: Ask,
-) -> Pin<Box<dyn Future<Output = Result<Entry, Fault>> + Send + 'a>> {
-    Box::pin(async move {
-        let path = node.child("_zkcoord-turn");
-        let once = [
-            Write::Create { path: &path, data: b"", mode: NodeMode::Persistent },
-            Write::Delete { path: &path, version: None },
-        ];
-        let writes: Vec<_> = (0..ask.doublings).flat_map(|_| once.clone()).collect();
-        let read = async {
-            tokio::time::sleep(ask.notice).await;
-            link.get(node.as_str()).await
-        };
-        join(link.multi(&writes), read).await.1
-    })
+/// it, this client has to go on trying.
+async fn ask_and_read(link: &Link, node: &ZnodePath, ask: Ask) -> Result<Entry, Fault> {
+    let path = node.child("_zkcoord-turn");
+    let once = [
+        Write::Create { path: &path, data: b"", mode: NodeMode::Persistent },
+        Write::Delete { path: &path, version: None },
+    ];
+    let writes: Vec<_> = (0..ask.doublings).flat_map(|_| once.clone()).collect();
+    let read = async {
+        sleep(ask.notice).await;
+        link.get(node.as_str()).await
+    };
+    join(link.multi(&writes), read).await.1
 }
 
 impl dyn AnyLedger {
@@ -130,48 +125,56 @@ impl dyn AnyLedger {
             let callers = batch.len() + self.queued();
             batch.complete();
             written = written.saturating_add(1);
-            if written >= STEADY && !memory.fairness.is_contended() {
-                self.gather(callers, memory.fairness.round_trip()).await;
+            if !memory.fairness.is_contended() {
+                self.wait_for_callers(written, callers, memory.fairness.round_trip()).await;
             }
         }
+    }
+
+    /// Waits for the next requests of so many callers, after so many writes of which the last took so long: see `batch_window.rs`.
+    async fn wait_for_callers(&self, writes: u32, callers: usize, took: Duration) {
+        let window = &self.info().batch_window;
+        let Some(length) = window.length(writes, callers, took, random::fraction()) else { return };
+        let until = Instant::now() + length;
+        let Some(filled) = self.wait_for(callers, until) else { return };
+        window.record(match timeout(length, filled).await {
+            Ok(_) if Instant::now() < until => WindowEnd::Filled,
+            Ok(_) => WindowEnd::Late,
+            Err(_) => WindowEnd::TimedOut,
+        });
     }
 
     /// Lets other clients write first if it is their turn: see `fairness.rs`.
     async fn yield_to_others(&self, context: &Context, memory: &mut Memory) {
-        let pause = memory.fairness.pause_before_write();
-        let rest = memory.fairness.rest();
-        let reads = match memory.fairness.reads_before_write() {
-            _ if !pause.is_zero() => 0,
-            0 if self.about().is_patient && memory.fairness.expects_change() => 1,
-            1.. if !self.about().is_patient && !rest.is_zero() => {
-                tokio::time::sleep(rest).await;
-                1
-            }
-            reads => reads,
-        };
+        let backs_off = self.info().backs_off;
+        let Yield { rest, reads, pause } =
+            memory.fairness.before_write(backs_off, BootInstant::now(), random::fraction());
+        if !rest.is_zero() {
+            sleep(rest).await;
+        }
         let Ok(session) = context.connected_now() else { return };
         let before = memory.node.as_ref().and_then(Node::version);
         for _ in 0..reads {
-            self.look_again(&session, memory).await;
+            self.read_again(&session, memory).await;
             let now = memory.node.as_ref().and_then(Node::version);
             memory.fairness.note_change(now != before);
         }
         // The reads may have shown another request for a turn.
-        let pause = if self.about().is_patient { memory.fairness.pause_before_write() } else { pause };
-        self.wait_and_look(&session, memory, pause).await;
+        let pause = if backs_off { memory.fairness.pause_before_write(BootInstant::now()) } else { pause };
+        self.wait_and_read(&session, memory, pause).await;
     }
 
     /// Waits and reads the node, until no other client has asked for a turn.
-    async fn wait_and_look(&self, session: &Session, memory: &mut Memory, mut wait: Duration) {
+    async fn wait_and_read(&self, session: &Session, memory: &mut Memory, mut wait: Duration) {
         while !wait.is_zero() {
-            tokio::time::sleep(wait).await;
-            self.look_again(session, memory).await;
-            wait = memory.fairness.pause_before_write();
+            sleep(wait).await;
+            self.read_again(session, memory).await;
+            wait = memory.fairness.pause_before_write(BootInstant::now());
         }
     }
 
     /// Reads the node if there is a connection.
-    async fn look_again(&self, session: &Session, memory: &mut Memory) {
+    async fn read_again(&self, session: &Session, memory: &mut Memory) {
         if let Some(link) = session.linked_now()
             && let Ok(Ok(node)) = self.read_stale_node(&link).await
         {
@@ -182,16 +185,16 @@ impl dyn AnyLedger {
     /// Prepares another attempt after a refused write. Asks the other clients for a turn if this one has lost too often, and reads the
     /// node when they pause: step 7 of `fairness.rs`. Otherwise waits as in step 6.
     async fn prepare_retry(&self, session: &Session, memory: &mut Memory) {
-        let version = memory.node.as_ref().and_then(Node::version).filter(|_| self.about().is_deduped);
-        let Some(ask) = version.and_then(|version| memory.fairness.ask(version)) else {
-            if self.about().is_patient {
-                let wait = memory.fairness.wait_after_refusal().max(memory.fairness.pause_before_write());
-                self.wait_and_look(session, memory, wait).await;
+        let version = memory.node.as_ref().and_then(Node::version).filter(|_| self.info().is_deduped);
+        let Some(ask) = version.and_then(|version| memory.fairness.ask(version, BootInstant::now())) else {
+            if self.info().backs_off {
+                let wait = memory.fairness.wait_after_refusal(BootInstant::now(), random::fraction());
+                self.wait_and_read(session, memory, wait).await;
             }
             return;
         };
         let Some(link) = session.linked_now() else { return };
-        let entry = ask_and_read(&link, &self.about().path, ask).await;
+        let entry = Box::pin(ask_and_read(&link, &self.info().path, ask)).await;
         memory.node = None;
         if let Ok(Ok(node)) = self.node(entry) {
             memory.learn(node);
@@ -209,8 +212,8 @@ impl dyn AnyLedger {
             let session = context.session(Retry::UntilDone).await?;
             // Until there is a connection, callers can withdraw their requests.
             let Ok(_) = session.link().await else { continue };
-            if self.about().is_deduped && memory.dedupe.is_none() {
-                let path = context.shared::<Records>().begin(context, &self.about().path, self.clone());
+            if self.info().is_deduped && memory.dedupe.is_none() {
+                let path = context.shared::<Records>().begin(context, &self.info().path, self.clone());
                 memory.dedupe = Some(Dedupe { path, version: None });
             }
             let (node, fresh) = match memory.node.take() {
@@ -221,7 +224,7 @@ impl dyn AnyLedger {
                 },
             };
             let now = match context.server_time(&session) {
-                None if self.about().is_timed => {
+                None if self.info().is_timed => {
                     self.learn_time(context, &session, node, memory).await?;
                     continue;
                 }
@@ -241,8 +244,8 @@ impl dyn AnyLedger {
                 batch.requeue();
                 continue;
             };
-            let may_vanish = self.about().is_timed && node.version().is_some();
-            if self.about().is_deduped
+            let may_vanish = self.info().is_timed && node.version().is_some();
+            if self.info().is_deduped
                 && memory.dedupe_version().is_none()
                 && (node.has_children() || may_vanish)
             {
@@ -257,7 +260,7 @@ impl dyn AnyLedger {
             match self.try_write(context, &session, node, state, memory).await? {
                 WriteOutcome::Applied(node) => {
                     memory.learn(node);
-                    self.about().clients.store(memory.fairness.clients(), Ordering::Relaxed);
+                    self.info().clients.store(memory.fairness.clients(), Ordering::Relaxed);
                     return Ok(());
                 }
                 WriteOutcome::NotApplied(node) => {
@@ -273,14 +276,14 @@ impl dyn AnyLedger {
 
     /// Does step 7. Returns whether the node can be written now.
     async fn keep(&self, session: &Arc<Session>, node: &Node) -> bool {
-        if !self.about().is_deduped || !node.may_be_container() {
+        if !self.info().is_deduped || !node.may_be_container() {
             return true;
         }
         let Ok(link) = session.link().await else { return false };
         if !link.has_containers() {
             return true;
         }
-        match link.create(&self.about().path.child(KEPT), b"", NodeMode::Persistent).await {
+        match link.create(&self.info().path.child(KEPT), b"", NodeMode::Persistent).await {
             Err(Fault::Unknown) => {
                 session.wait_reconnect(&link).await;
                 false
@@ -328,14 +331,14 @@ impl dyn AnyLedger {
         }
         let sent = BootInstant::now();
         let (outcome, read_after) = if memory.fairness.is_contended() {
-            let (outcome, entry) = join(link.multi(&writes), link.get(self.about().path.as_str())).await;
+            let (outcome, entry) = join(link.multi(&writes), link.get(self.info().path.as_str())).await;
             (outcome, Some(entry))
         } else {
             (link.multi(&writes).await, None)
         };
         match outcome {
             Ok(written) => {
-                memory.fairness.write_applied(sent);
+                memory.fairness.write_applied(sent, BootInstant::now());
                 memory.note_written(&written);
                 context.clock().note(&link, &written, sent);
                 Ok(WriteOutcome::Applied(node.after(state, &written[..node_writes.min(written.len())])))
@@ -343,7 +346,8 @@ impl dyn AnyLedger {
             Err(MultiFault { fault: Fault::Unknown, .. }) => {
                 session.wait_reconnect(&link).await;
                 let sent = Sent { before: node, state, data, number: memory.number, dedupe, dedupe_version };
-                self.resolve(context, sent, memory).await
+                // Rare, and the future of a writer is allocated for each burst of requests.
+                Box::pin(self.resolve(context, sent, memory)).await
             }
             // The session had ended before the write, so it was not applied.
             Err(MultiFault { fault: Fault::Gone, .. }) => Ok(WriteOutcome::NotApplied(Some(node))),
@@ -351,7 +355,7 @@ impl dyn AnyLedger {
                 if let Some((Refusal::NodeExists | Refusal::BadVersion, member)) = fault.refusal()
                     && member < node_writes
                 {
-                    memory.fairness.write_refused(sent);
+                    memory.fairness.write_refused(sent, BootInstant::now());
                 }
                 self.handle_refusal(context, &link, fault, node_writes, read_after, memory).await
             }
@@ -360,7 +364,7 @@ impl dyn AnyLedger {
 
     /// Returns the writes of the node itself that are conditional on `node`.
     pub(super) fn node_writes<'a>(&'a self, node: &Node, data: &'a [u8]) -> Result<Vec<Write<'a>>> {
-        let path = self.about().path.as_str();
+        let path = self.info().path.as_str();
         Ok(match node {
             Node::Absent => vec![Write::Create { path, data, mode: NodeMode::Persistent }],
             Node::Present { version, .. } => {
@@ -370,7 +374,7 @@ impl dyn AnyLedger {
     }
 
     pub(super) fn version_error(&self, path: &str) -> Error {
-        let name = self.about().name();
+        let name = self.info().name();
         let message = format!("{name}: the version of {path} is -1, which no write can be conditional on");
         Error::new(ErrorCode::Unsupported, message)
     }
@@ -397,7 +401,7 @@ impl dyn AnyLedger {
             // Somebody has deleted it.
             Refusal::NoNode if on_dedupe => self.give_up_dedupe(context, memory),
             // The node was believed to be absent, and its parent is absent too.
-            Refusal::NoNode if !on_dedupe => match make_parents(link, &self.about().path).await {
+            Refusal::NoNode if !on_dedupe => match make_parents(link, &self.info().path).await {
                 Ok(()) | Err(ParentsError::Fault(_)) => {}
                 Err(ParentsError::Refused(error)) => return Err(error),
             },
@@ -413,13 +417,13 @@ impl dyn AnyLedger {
 
     pub(super) fn write_error(&self, refusal: &Refusal, on_dedupe: bool) -> Error {
         if on_dedupe && *refusal == Refusal::NotAuthorized {
-            let reason = match self.about().is_timed {
+            let reason = match self.info().is_timed {
                 true => "the client reads the leader's time from one; allow CREATE on the node",
                 false => "exactly_once needs one; allow CREATE on the node, or set exactly_once to false",
             };
-            let message = format!("{}: the node's ACL forbids children, and {reason}", self.about().name());
+            let message = format!("{}: the node's ACL forbids children, and {reason}", self.info().name());
             return Error::new(ErrorCode::NotAuthorized, message);
         }
-        refusal.clone().into_error(&format!("writing {}", self.about().name()))
+        refusal.clone().into_error(&format!("writing {}", self.info().name()))
     }
 }

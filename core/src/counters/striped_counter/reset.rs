@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::future::join;
-use uuid::Uuid;
 
 use super::StripedCounter;
 use super::adder::Adder;
@@ -25,6 +24,7 @@ use crate::ledger::KEEP;
 use crate::op::{Op, Retry};
 use crate::session::{Fault, NodeMode, Refusal, Write};
 use crate::util::time::BootInstant;
+use crate::util::uuids;
 
 impl StripedCounter {
     /// Returns the [`sum`](StripedCounter::sum) and subtracts it, so that the next sum starts at 0. Each add that was flushed is in the
@@ -99,7 +99,7 @@ impl Adder {
         })?;
         let session = context.session(Retry::UntilDone).await?;
         let Ok(link) = session.link().await else { return Ok(false) };
-        let receipt = self.path.child(&format!("{PREFIX}{}", Uuid::new_v4().simple()));
+        let receipt = self.path.child(&format!("{PREFIX}{}", uuids::random().simple()));
         let (owner, zero) = (live_of(&receipt), CounterFormat::I64.encode(0));
         let create = |path, data| Write::Create { path, data, mode: NodeMode::Persistent };
         let rest = CounterFormat::I64.encode(rest);

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use futures_util::future::join;
-use uuid::Uuid;
 
 use super::adder::{Adder, Batch};
 use super::sum::Snapshot;
@@ -15,6 +14,7 @@ use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::parents::{ParentsError, make_parents};
 use crate::session::{Entry, Fault, Link, MultiFault, NodeMode, Refusal, Session, Write, Written};
+use crate::util::uuids;
 
 /// The prefix of a stripe's name. A UUID follows.
 pub(super) const PREFIX: &str = "stripe-";
@@ -166,7 +166,7 @@ impl Adder {
         if !self.ensure_base(link, &snapshot).await? {
             return Ok(None);
         }
-        let new_name = || format!("{PREFIX}{}", Uuid::new_v4().simple());
+        let new_name = || format!("{PREFIX}{}", uuids::random().simple());
         // After a lost reply the same name is tried again, so that no second stripe is left behind.
         let name = self.next_name.lock().get_or_insert_with(new_name).clone();
         let path = self.path.join(&name);

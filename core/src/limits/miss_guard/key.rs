@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use sha2::{Digest, Sha256};
-use uuid::Uuid;
 
 use super::MissGuardState;
 use super::Rules;
@@ -20,6 +19,7 @@ use crate::session::Moment;
 use crate::session::parents::{ParentsError, make_parents};
 use crate::session::{Connection, Fault, MultiFault, NodeMode, Refusal, Write, time_probe};
 use crate::util::time::{BootInstant, Instant};
+use crate::util::uuids;
 
 /// The number of bytes of a key's SHA-256 in the name of its node.
 const NAME_BYTES: usize = 16;
@@ -197,7 +197,7 @@ impl Key {
     /// `create` is set, the same transaction creates the node itself. The node has then had a child, so the server deletes it some
     /// time, even if this client dies: before ZOOKEEPER-4915, a container that never had a child stays forever.
     async fn write_probe(&self, link: &Connection, create: bool) -> Result<(), MultiFault> {
-        let child = self.node.child(&format!("_zkcoord-{}", Uuid::new_v4().simple()));
+        let child = self.node.child(&format!("_zkcoord-{}", uuids::random().simple()));
         let node = Write::Create { path: self.path(), data: b"", mode: NodeMode::Container };
         let writes: Vec<_> = create.then_some(node).into_iter().chain(time_probe(&child)).collect();
         let sent = BootInstant::now();

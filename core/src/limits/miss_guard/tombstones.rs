@@ -15,7 +15,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use uuid::Uuid;
 
 use crate::context::Context;
 use crate::path::ZnodePath;
@@ -23,6 +22,7 @@ use crate::runtime::{Task, restarted};
 use crate::session::{NodeMode, Session, Write};
 use crate::util::join::join_all;
 use crate::util::time::Instant;
+use crate::util::uuids;
 
 /// The maximum number of bytes of the tombstones' paths in a session. If the session has little room, they get a quarter of it.
 /// The rest is for locks.
@@ -88,7 +88,7 @@ impl Tombstones {
             tombstone.expires = tombstone.expires.max(expires);
             return tombstone.clone();
         }
-        let path = node.child(&format!("{PREFIX}{}", Uuid::new_v4().simple()));
+        let path = node.child(&format!("{PREFIX}{}", uuids::random().simple()));
         let bytes = session.ephemerals().bytes_of(&path);
         let tombstone = Tombstone { path, bytes, expires, exists: false };
         let max_bytes = MAX_BYTES.min(context.options().max_ephemeral_bytes / 4);

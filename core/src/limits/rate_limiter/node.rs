@@ -44,7 +44,7 @@ impl Model for LimiterNode {
 
     const NOUN: &'static str = "rate limiter";
     const TIMED: bool = true;
-    const PATIENT: bool = true;
+    const BACKS_OFF: bool = true;
 
     fn absent(&self) -> Reservations {
         Reservations::default()

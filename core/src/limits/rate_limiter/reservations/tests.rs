@@ -8,7 +8,6 @@ use crate::ledger::Model;
 use crate::limits::rate_limiter::limit::LimitChange;
 use crate::limits::rate_limiter::node::LimiterNode;
 use crate::limits::rate_limiter::request::{Demand, WaitLimit};
-use crate::util::time::{BootInstant, Instant};
 
 const SECOND: i64 = 1_000_000;
 
