@@ -47,9 +47,14 @@ pub(super) struct Configuration {
 }
 
 impl Configuration {
-    /// Returns the configuration after an offer, or after the update in it.
-    pub(super) fn after(before: Option<Configuration>, offer: &Offer, now: Moment) -> Configuration {
-        let age = micros(offer.made.until(BootInstant::now()));
+    /// Returns the configuration after an offer, or after the update in it. `boot` is `now` on this machine's clock.
+    pub(super) fn after(
+        before: Option<Configuration>,
+        offer: &Offer,
+        now: Moment,
+        boot: BootInstant,
+    ) -> Configuration {
+        let age = micros(offer.made.until(boot));
         let (limit, made) = (offer.limit, now.earliest.saturating_sub(age).max(0));
         let first = Configuration { in_force: limit, is_updated: false, offered: limit, made, changed: 0 };
         let before = before.unwrap_or(first);

@@ -20,6 +20,7 @@ use crate::ledger::Ledger;
 use crate::op::{Answer, Deadline};
 use crate::path::ZnodePath;
 use crate::runtime::guarded;
+use crate::util::random;
 use crate::util::time::{BootInstant, Instant};
 
 /// The longest time after which the driver notices that all waiters have gone, and the client with them.
@@ -133,7 +134,7 @@ impl Driver {
             tokio::select! {
                 outcome = outcome => {
                     pending = None;
-                    answer(self.learn(|scheduler| scheduler.handle_answer(outcome, Instant::now())));
+                    answer(self.learn(|scheduler| scheduler.handle_answer(outcome, Instant::now(), random::fraction())));
                 }
                 () = tokio::time::sleep(wake_after.unwrap_or(MAX_SLEEP).min(MAX_SLEEP)) => {}
                 () = self.wake.notified() => {}

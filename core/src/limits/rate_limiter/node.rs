@@ -1,4 +1,4 @@
-//! The bytes of a limiter's node, and what a client's request changes in it.
+//! The bytes of a limiter's node.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::error::{Result, shown};
 use crate::format::{Format, Spelling};
 use crate::ledger::Model;
 use crate::session::Moment;
-use crate::util::time::Instant;
+use crate::util::time::{BootInstant, Instant};
 
 /// Version 1 has two layouts, because two releases wrote this number: see [`with_offer`]. The later one is written, under the same
 /// number, because clients of that release refuse every other text and may share the node.
@@ -102,22 +102,7 @@ impl Model for LimiterNode {
         request: &Request,
         now: Moment,
     ) -> Result<(Reservation, bool)> {
-        let mut changed = reservations.follow_clock(now);
-        let before = request.is_look().then(|| reservations.clone());
-        let (limit, is_new) = reservations.configure(&request.offer, now);
-        reservations.prune(now.earliest);
-        let without_offer = before.filter(|before| is_new && before.configuration.is_some());
-        // A caller that only looks changes nothing. An update may set the limit that is in force already.
-        changed = ((changed || is_new) && !request.demands.is_empty()) || request.offer.update.is_some();
-        changed |= reservations.apply_usages(&request.usages, now);
-        let (slots, refused) = reservations.reserve(&limit, request, now);
-        changed |= !slots.is_empty();
-        if changed {
-            reservations.written = now.earliest.max(reservations.written);
-        }
-        let reservations = reservations.clone();
-        let decided = Instant::now();
-        Ok((Reservation { slots, refused, reservations, without_offer, decided }, changed))
+        Ok(reservations.apply(request, now, Instant::now(), BootInstant::now()))
     }
 }
 

@@ -60,13 +60,13 @@ pub(super) enum WaitLimit {
 }
 
 impl WaitLimit {
-    /// Returns whether permits that are free from `moment` on come too late.
-    pub(super) fn is_over_at(self, moment: i64, now: Moment) -> bool {
+    /// Returns whether permits that are free from `moment` on come too late. `instant` is `now` on this machine's clock.
+    pub(super) fn is_over_at(self, moment: i64, now: Moment, instant: Instant) -> bool {
         match self {
             WaitLimit::Endless => false,
             WaitLimit::None => moment > now.latest,
             WaitLimit::Until(deadline) => {
-                let left = micros(deadline.saturating_duration_since(Instant::now()));
+                let left = micros(deadline.saturating_duration_since(instant));
                 moment > now.latest.saturating_add(left)
             }
         }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use super::configuration::{Configuration, Offer};
 use super::limit::{Limit, SLOTS_PER_WINDOW};
-use super::request::{Request, Slot, Usage, micros};
+use super::request::{Request, Reservation, Slot, Usage, micros};
 use super::window::Window;
 use crate::session::Moment;
+use crate::util::time::{BootInstant, Instant};
 
 /// A client whose callers are in a loop reserves at least the permits of this time at once, in microseconds. So the node is written
 /// about 50 times a second, which leaves clients that are further away time for their writes.
@@ -70,9 +71,35 @@ impl Reservations {
         self.windows.first().map_or(0, |window| window.reserved_after(now.latest.saturating_add(slot)))
     }
 
+    /// Applies a request. Returns its answer, and whether there is anything to write. `instant` and `boot` are `now` on this machine's
+    /// clocks.
+    pub(super) fn apply(
+        &mut self,
+        request: &Request,
+        now: Moment,
+        instant: Instant,
+        boot: BootInstant,
+    ) -> (Reservation, bool) {
+        let mut changed = self.follow_clock(now);
+        let before = request.is_look().then(|| self.clone());
+        let (limit, is_new) = self.configure(&request.offer, now, boot);
+        self.prune(now.earliest);
+        let without_offer = before.filter(|before| is_new && before.configuration.is_some());
+        // A caller that only looks changes nothing. An update may set the limit that is in force already.
+        changed = ((changed || is_new) && !request.demands.is_empty()) || request.offer.update.is_some();
+        changed |= self.apply_usages(&request.usages, now);
+        let (slots, refused) = self.reserve(&limit, request, now, instant);
+        changed |= !slots.is_empty();
+        if changed {
+            self.written = now.earliest.max(self.written);
+        }
+        let reservations = self.clone();
+        (Reservation { slots, refused, reservations, without_offer, decided: instant }, changed)
+    }
+
     /// Moves everything back if the time has gone back, because another server leads whose clock is behind. Otherwise all would
     /// wait for the difference. Returns whether that was necessary.
-    pub(super) fn follow_clock(&mut self, now: Moment) -> bool {
+    fn follow_clock(&mut self, now: Moment) -> bool {
         let back = self.written.saturating_sub(now.latest);
         if back <= 0 {
             return false;
@@ -88,9 +115,9 @@ impl Reservations {
     }
 
     /// Takes a client's limit into account. Returns the limit in force, and whether it is another one than before.
-    pub(super) fn configure(&mut self, offer: &Offer, now: Moment) -> (Limit, bool) {
+    fn configure(&mut self, offer: &Offer, now: Moment, boot: BootInstant) -> (Limit, bool) {
         let before = self.limit();
-        let configuration = Configuration::after(self.configuration, offer, now);
+        let configuration = Configuration::after(self.configuration, offer, now, boot);
         self.configuration = Some(configuration);
         let limit = configuration.in_force;
         if before == Some(limit) {
@@ -121,7 +148,7 @@ impl Reservations {
     }
 
     /// Applies a client's report. Returns whether that changes anything.
-    pub(super) fn apply_usages(&mut self, usages: &[Usage], now: Moment) -> bool {
+    fn apply_usages(&mut self, usages: &[Usage], now: Moment) -> bool {
         let (mut changed, mut unused) = (false, 0);
         for (index, window) in self.windows.iter_mut().enumerate() {
             for Usage { slot, until } in usages {
@@ -143,7 +170,13 @@ impl Reservations {
 
     /// Reserves the permits that the request asks for, as early as possible. Returns their slots, and the tickets of the demands
     /// that would be met too late.
-    pub(super) fn reserve(&mut self, limit: &Limit, request: &Request, now: Moment) -> (Vec<Slot>, Vec<u64>) {
+    fn reserve(
+        &mut self,
+        limit: &Limit,
+        request: &Request,
+        now: Moment,
+        instant: Instant,
+    ) -> (Vec<Slot>, Vec<u64>) {
         let (mut slots, mut refused) = (Vec::new(), Vec::new());
         let mut quota = request.quota;
         // A client that has had no answer from this limiter asks for the usual length, which may be too short for it. The leader's time
@@ -153,7 +186,7 @@ impl Reservations {
         for demand in &request.demands {
             // After a change of the limit a demand may be too large for ever.
             let from = if demand.permits > limit.burst { i64::MAX } else { self.free_from(demand.permits) };
-            if from == i64::MAX || demand.wait_limit.is_over_at(from, now) {
+            if from == i64::MAX || demand.wait_limit.is_over_at(from, now, instant) {
                 refused.push(demand.ticket);
                 continue;
             }
@@ -165,7 +198,7 @@ impl Reservations {
             }
             push(&mut slots, self.reserve_slot(limit, demand.permits, from, now, length));
         }
-        let turn = turn(limit, request, self.free_from(1).saturating_sub(now.latest));
+        let turn = turn(limit, request, self.free_from(1).saturating_sub(now.latest), instant);
         let mut prefetched = 0;
         loop {
             let from = self.free_from(1);
@@ -212,9 +245,10 @@ impl Reservations {
 ///
 /// The further `ahead` the next permit is, in microseconds, the fewer they are. Otherwise other callers would wait longer and longer. A
 /// fixed bound would leave nothing to the same clients again and again, because their turns follow each other in the same order.
-fn turn(limit: &Limit, request: &Request, ahead: i64) -> u64 {
+fn turn(limit: &Limit, request: &Request, ahead: i64, instant: Instant) -> u64 {
     let Some(since) = request.in_loop_since else { return 0 };
-    let share = (micros(since.elapsed()) / i64::from(request.clients)).max(SHORTEST_TURN);
+    let share =
+        (micros(instant.saturating_duration_since(since)) / i64::from(request.clients)).max(SHORTEST_TURN);
     let usual = limit.length().min(AHEAD);
     let left = (usual * 7 / 4).saturating_sub(ahead).clamp(0, usual);
     let permits = limit.permits as u128 * share as u128 * left as u128 / (limit.per as u128 * usual as u128);

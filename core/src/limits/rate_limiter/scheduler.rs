@@ -161,7 +161,7 @@ impl Scheduler {
             let free_from = self
                 .known_state(instant)
                 .map(|reservations| reservations.free_from(permits.saturating_sub(spare)));
-            free_from.is_some_and(|free_from| wait_limit.is_over_at(free_from, now))
+            free_from.is_some_and(|free_from| wait_limit.is_over_at(free_from, now, instant))
         };
         (only_later || too_late()).then_some(Verdict::Refused)
     }
@@ -217,11 +217,12 @@ impl Scheduler {
         Some(Duration::from_micros(wait.try_into().unwrap_or_default()))
     }
 
-    /// Takes in the answer to the request.
+    /// Takes in the answer to the request. `random` is in `0.0..1.0`.
     pub(super) fn handle_answer(
         &mut self,
         outcome: Result<Reservation>,
         instant: Instant,
+        random: f64,
     ) -> Vec<(Caller, Verdict)> {
         self.asking = false;
         let mut verdicts = Vec::new();
@@ -232,8 +233,7 @@ impl Scheduler {
                 self.served = Some(decided).filter(|_| !slots.is_empty()).or(self.served);
                 slots.into_iter().for_each(|slot| self.permit_cache.insert(slot));
                 self.refuse(|waiter| refused.binary_search(&waiter.ticket).is_ok(), &mut verdicts);
-                let horizon = horizon(&self.limit);
-                self.lookahead = random::within(horizon / 2..=horizon);
+                self.lookahead = (horizon(&self.limit) as f64 * (1.0 + random) / 2.0) as i64;
                 let needed = Slot::shortest(instant.saturating_duration_since(decided));
                 self.slot_length = (self.slot_length * 31 / 32).max(self.limit.slot_length()).max(needed);
             }

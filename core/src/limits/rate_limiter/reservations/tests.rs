@@ -1,15 +1,23 @@
 //! Tests of the node's state: what it reserves, and that no window ever has too many permits.
 
-use std::time::Duration;
+use std::sync::LazyLock;
 
 use super::*;
 use crate::error::ErrorCode;
 use crate::ledger::Model;
+use crate::limits::rate_limiter::configuration::KNOWN_FOR;
 use crate::limits::rate_limiter::limit::LimitChange;
 use crate::limits::rate_limiter::node::LimiterNode;
 use crate::limits::rate_limiter::request::{Demand, WaitLimit};
 
 const SECOND: i64 = 1_000_000;
+
+/// The time on this machine's clocks, which stand still.
+static NOW: LazyLock<Instant> = LazyLock::new(Instant::now);
+
+fn boot() -> BootInstant {
+    BootInstant::from_micros(1000 * SECOND)
+}
 
 fn limit(permits: u64, per_ms: u64, burst: u64) -> Limit {
     let limit = Limit::new(permits, Duration::from_millis(per_ms)).unwrap();
@@ -21,7 +29,7 @@ fn at(moment: i64) -> Moment {
 }
 
 fn offer(limit: Limit) -> Offer {
-    Offer { limit, made: BootInstant::now(), update: None }
+    Offer { limit, made: boot(), update: None }
 }
 
 /// The node of a limiter, and a client that asks.
@@ -34,12 +42,12 @@ impl Node {
     fn new(permits: u64, per_ms: u64, burst: u64) -> Node {
         let limit = limit(permits, per_ms, burst);
         let mut reservations = Reservations::default();
-        reservations.configure(&offer(limit), at(0));
+        reservations.configure(&offer(limit), at(0), boot());
         Node { limit, reservations }
     }
 
     fn reserve(&mut self, request: &Request, now: Moment) -> (Vec<Slot>, Vec<u64>) {
-        self.reservations.reserve(&self.limit, request, now)
+        self.reservations.reserve(&self.limit, request, now, *NOW)
     }
 }
 
@@ -93,8 +101,8 @@ fn demands_that_would_be_met_too_late_are_refused_and_the_others_are_met() {
     assert_eq!(granted.iter().map(|slot| slot.permits).sum::<u64>(), 5);
     assert_eq!(refused, [1]);
     asked = request(&[1, 1], 20_000);
-    asked.demands[0].wait_limit = WaitLimit::Until(Instant::now() + Duration::from_millis(500));
-    asked.demands[1].wait_limit = WaitLimit::Until(Instant::now() + Duration::from_secs(500));
+    asked.demands[0].wait_limit = WaitLimit::Until(*NOW + Duration::from_millis(500));
+    asked.demands[1].wait_limit = WaitLimit::Until(*NOW + Duration::from_secs(500));
     let (granted, refused) = node.reserve(&asked, at(10 * SECOND));
     assert_eq!(slots(&granted), [(11 * SECOND + 20_000, 11 * SECOND + 40_000, 1)]);
     assert_eq!(refused, [0]);
@@ -157,7 +165,7 @@ fn a_client_in_a_loop_reserves_what_became_free_since_its_last_turn() {
     let reserved = |seconds, clients, spare| {
         let mut node = Node::new(1000, 1000, 1000);
         node.reserve(&request(&[1000], 20_000), at(10 * SECOND));
-        let since = Instant::now() - Duration::from_secs(seconds);
+        let since = *NOW - Duration::from_secs(seconds);
         let asked = Request { in_loop_since: Some(since), clients, spare, ..request(&[1], 20_000) };
         let (granted, _) = node.reserve(&asked, at(10 * SECOND + SECOND / 2));
         granted.iter().map(|slot| slot.permits).sum::<u64>()
@@ -169,7 +177,7 @@ fn a_client_in_a_loop_reserves_what_became_free_since_its_last_turn() {
 #[test]
 fn clients_in_a_loop_reserve_fewer_permits_the_further_ahead_they_are() {
     let mut node = Node::new(200, 1000, 200);
-    let asked = || Request { in_loop_since: Some(Instant::now()), clients: 50, ..request(&[1], 20_000) };
+    let asked = || Request { in_loop_since: Some(*NOW), clients: 50, ..request(&[1], 20_000) };
     let mut reserve =
         || node.reserve(&asked(), at(10 * SECOND)).0.iter().map(|slot| slot.permits).sum::<u64>();
     let reserved: Vec<_> = (0..200).map(|_| reserve()).collect();
@@ -278,21 +286,20 @@ fn use_permits(rng: &mut fastrand::Rng, limits: &[Limit]) -> Vec<i64> {
             if index > 0 && round == 0 {
                 asked.offer.update = LimitChange::new(Some(limit.permits as f64), None, None).ok();
                 // Those reserved for later than the others learn of the change are void.
-                let end = moment + micros(super::super::configuration::KNOWN_FOR);
+                let end = moment + micros(KNOWN_FOR);
                 used.retain(|at| *at <= end);
                 usages.retain(|(at, _): &(i64, Usage)| *at <= end);
             }
             asked.prefetch_now = rng.u64(0..5);
             asked.prefetch_later = rng.u64(0..5);
             asked.horizon = limit.length() / 8;
-            asked.in_loop_since =
-                rng.bool().then(|| Instant::now() - Duration::from_millis(rng.u64(0..1000)));
+            asked.in_loop_since = rng.bool().then(|| *NOW - Duration::from_millis(rng.u64(0..1000)));
             let (reported, others): (Vec<_>, Vec<_>) =
                 usages.drain(..).partition(|(known, _)| *known <= moment && rng.bool());
             usages = others;
             asked.usages = reported.into_iter().map(|(_, usage)| usage).collect();
             reservations = LimiterNode.decode("/limit", &LimiterNode.encode(&reservations)).unwrap();
-            let (reservation, _) = LimiterNode.apply(&mut reservations, &asked, now).unwrap();
+            let (reservation, _) = reservations.apply(&asked, now, *NOW, boot());
             for slot in reservation.slots {
                 for _ in 0..slot.permits {
                     // A permit cannot be used before it was granted.
@@ -318,7 +325,7 @@ fn unused_permits_are_free_again_when_they_are_reported() {
     asked.usages = vec![unused];
     asked.offer = offer(node.limit);
     let now = at(10 * SECOND + 30_000);
-    let (reservation, changed) = LimiterNode.apply(&mut node.reservations, &asked, now).unwrap();
+    let (reservation, changed) = node.reservations.apply(&asked, now, *NOW, boot());
     assert!(changed);
     assert_eq!(slots(&reservation.slots), [(10 * SECOND + 30_000, 10 * SECOND + 50_000, 4)]);
 }
@@ -368,7 +375,7 @@ fn a_leader_whose_clock_was_ahead_blocks_nobody() {
     let day = 86_400 * SECOND;
     let ask = |node: &mut Node, permits: u64, now: i64| {
         let asked = Request { offer: offer(node.limit), ..request(&[permits], 20_000) };
-        let outcome = LimiterNode.apply(&mut node.reservations, &asked, at(now)).unwrap();
+        let outcome = node.reservations.apply(&asked, at(now), *NOW, boot());
         node.reservations = LimiterNode.decode("/limit", &LimiterNode.encode(&node.reservations)).unwrap();
         outcome.0.slots[0].from
     };
@@ -385,14 +392,13 @@ fn a_leader_whose_clock_was_ahead_blocks_nobody() {
 #[test]
 fn the_limit_of_the_newest_client_applies_unless_an_update_has_set_another() {
     let now = at(1_700_000_000 * SECOND);
-    let made = BootInstant::now();
     let limits = [100, 50, 70].map(|permits| limit(permits, 1000, permits));
     let [old, new, third] = limits;
     let mut reservations = Reservations::default();
     let mut offered = |limit, age, update| {
-        let made = BootInstant::from_micros(made.as_micros() - age * SECOND);
+        let made = BootInstant::from_micros(boot().as_micros() - age * SECOND);
         reservations = LimiterNode.decode("/limit", &LimiterNode.encode(&reservations)).unwrap();
-        let limit = reservations.configure(&Offer { limit, made, update }, now).0;
+        let limit = reservations.configure(&Offer { limit, made, update }, now, boot()).0;
         (limit, LimiterNode.expiry(&reservations).is_some())
     };
     assert_eq!(offered(old, 60, None), (old, true));
@@ -417,6 +423,6 @@ fn a_new_limit_frees_those_who_waited_for_a_slow_one() {
     let update = LimitChange::new(Some(10.0), Some(Duration::from_secs(1)), None).unwrap();
     let offer = Offer { update: Some(update), ..offer(node.limit) };
     let asked = Request { offer, ..request(&[1], 20_000) };
-    let (reservation, _) = LimiterNode.apply(&mut node.reservations, &asked, at(now + SECOND)).unwrap();
+    let (reservation, _) = node.reservations.apply(&asked, at(now + SECOND), *NOW, boot());
     assert!(reservation.slots[0].from <= now + SECOND, "{:?}", reservation.slots);
 }

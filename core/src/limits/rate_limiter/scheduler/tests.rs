@@ -4,8 +4,6 @@ use tokio::sync::oneshot;
 
 use super::*;
 use crate::error::Error;
-use crate::ledger::Model;
-use crate::limits::rate_limiter::node::LimiterNode;
 use crate::util::time::BootInstant;
 
 const MS: i64 = 1000;
@@ -26,7 +24,7 @@ impl Simulation {
     /// Makes one with a limit of `permits` per second. At most those that become free in an eighth of a second are prefetched.
     fn new(permits: u64) -> Simulation {
         let limit = Limit::new(permits, Duration::from_secs(1)).unwrap();
-        let offer = Offer { limit, made: BootInstant::now(), update: None };
+        let offer = Offer { limit, made: boot_time(START), update: None };
         Simulation {
             reservations: Reservations::default(),
             scheduler: Scheduler::new(offer),
@@ -63,10 +61,9 @@ impl Simulation {
             let Some(request) = step.request.take() else { return step };
             let Now { instant, leader } = self.now();
             let (reservation, changed) =
-                LimiterNode.apply(&mut self.reservations, &request, leader.unwrap()).unwrap();
+                self.reservations.apply(&request, leader.unwrap(), instant, boot_time(self.now));
             self.writes += u32::from(changed);
-            let answer = Ok(Reservation { decided: instant, ..reservation });
-            for (caller, verdict) in self.scheduler.handle_answer(answer, instant) {
+            for (caller, verdict) in self.scheduler.handle_answer(Ok(reservation), instant, 0.5) {
                 caller.answer(verdict);
             }
         }
@@ -77,6 +74,11 @@ impl Simulation {
         self.now = START + millis * MS;
         self.run()
     }
+}
+
+/// Returns a moment of the simulation on the clock that counts from the machine's start.
+fn boot_time(moment: i64) -> BootInstant {
+    BootInstant::from_micros(moment - START)
 }
 
 /// Returns whether permits were granted, or `None` while the caller waits.
@@ -239,7 +241,12 @@ fn every_waiter_is_answered_and_no_window_has_too_many_permits() {
                 let (horizon, slot_length) = (500 * MS, 20 * MS);
                 let other = Request { prefetch_now, prefetch_later, horizon, slot_length, ..look };
                 let leader = simulation.now().leader.unwrap();
-                LimiterNode.apply(&mut simulation.reservations, &other, leader).unwrap();
+                simulation.reservations.apply(
+                    &other,
+                    leader,
+                    simulation.now().instant,
+                    boot_time(simulation.now),
+                );
             }
             simulation.run();
         }
@@ -288,7 +295,7 @@ fn an_error_fails_only_the_waiters_without_reserved_permits() {
     let (sender, mut failed) = oneshot::channel();
     simulation.scheduler.enqueue(1, WaitLimit::Endless, Caller::Trying(sender));
     let error = Error::new(ErrorCode::BadData, "for the test");
-    for (caller, verdict) in simulation.scheduler.handle_answer(Err(error), Instant::now()) {
+    for (caller, verdict) in simulation.scheduler.handle_answer(Err(error), Instant::now(), 0.5) {
         caller.answer(verdict);
     }
     assert_eq!(failed.try_recv().unwrap().unwrap_err().code(), ErrorCode::BadData);
