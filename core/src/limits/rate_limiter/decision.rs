@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::limit::Limit;
+use super::shared::Limit;
 
 /// The shortest time after which a refused caller is told to try again.
 pub(super) const MIN_RETRY: Duration = Duration::from_millis(1);

@@ -1,9 +1,9 @@
 //! A rate limiter: a number of permits in any period of a given length, for all clients together.
 //!
-//! 1. The node records, for the permits reserved last, until when each may be used, in the leader's time (`reservations.rs`). It
+//! 1. The node records, for the permits reserved last, until when each may be used, in the leader's time (`shared/reservations/`). It
 //!    records as many as may be used in one window, and drops those that are a window old.
 //! 2. A client reserves permits for itself in one conditional write of the node (`ledger/`). Each may be used from the first
-//!    moment on at which no window gets too many (`window.rs` proves it), until a fiftieth of the window after that. This
+//!    moment on at which no window gets too many (`shared/window.rs` proves it), until a fiftieth of the window after that. This
 //!    interval is a *slot*. If all permits of a window are taken, the moment lies in the future: the queue of the waiters of all
 //!    clients is in the node.
 //! 3. From the first permit on that a caller has to wait for, permits are spread: the next one may be used a period divided by
@@ -11,10 +11,10 @@
 //!    served evenly.
 //! 4. The client grants a permit if it is certain that the leader's clock is within the slot (`session/link/server_clock.rs`). A slot
 //!    that was missed is never granted.
-//! 5. The waiters of one client are served in the order of arrival (`scheduler.rs`), with any of the permits that the client
-//!    has (`permit_cache.rs`). So the permits of a caller that has gone are used by the next one. One write asks for what all
+//! 5. The waiters of one client are served in the order of arrival (`local/scheduler/`), with any of the permits that the client
+//!    has (`local/permit_cache.rs`). So the permits of a caller that has gone are used by the next one. One write asks for what all
 //!    waiters lack, while others still wait for their moment. A client reserves at most a quarter of a window's permits at a time.
-//! 6. A client that uses many permits of a fast limiter reserves some in advance (`prefetch.rs`): most callers are then served
+//! 6. A client that uses many permits of a fast limiter reserves some in advance (`local/prefetch.rs`): most callers are then served
 //!    without a request.
 //!    Where many clients compete, one whose callers are in a loop reserves its share of the permits that became free since its last
 //!    turn. So the clients write rarely enough for those that are further away.
@@ -22,22 +22,12 @@
 //!    has slow servers, asks for longer ones, and reports that they were used earlier. Permits that a client held when it died
 //!    stay counted until the end of their slots.
 //! 8. While the last known state of the node shows that nothing becomes free in time, callers are refused without a request.
-//! 9. The limit is in the node, and `configuration.rs` describes how it changes. If the leader's clock goes back, because another
+//! 9. The limit is in the node, and `shared/configuration.rs` describes how it changes. If the leader's clock goes back, because another
 //!    server leads, the client that notices it moves all moments in the node back by the difference.
 
-mod caller;
-mod configuration;
 mod decision;
-mod driver;
-mod drivers;
-mod limit;
-mod node;
-mod permit_cache;
-mod prefetch;
-mod request;
-mod reservations;
-mod scheduler;
-mod window;
+mod local;
+mod shared;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -54,13 +44,10 @@ use crate::path::ZnodePath;
 use crate::stats::{Recorder, WaitStats};
 use crate::util::time::Instant;
 
-use caller::{Caller, timed_out};
 pub use decision::Decision;
-use driver::Driver;
-use drivers::Drivers;
-use limit::{Limit, LimitChange};
-pub(crate) use node::describe;
-use request::WaitLimit;
+use local::{Caller, Driver, Drivers, timed_out};
+pub(crate) use shared::describe;
+use shared::{Limit, LimitChange, WaitLimit};
 
 const NOT_CONNECTED: &str =
     "timed out acquiring permits: not connected to a server at the deadline, and none were acquired";

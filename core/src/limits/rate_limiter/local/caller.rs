@@ -11,7 +11,7 @@ use crate::util::time::Instant;
 
 /// The receiver of an answer.
 #[derive(Debug)]
-pub(super) enum Caller {
+pub(crate) enum Caller {
     Trying(oneshot::Sender<Result<bool>>),
     /// `budget` is the time that it may wait.
     Waiting {
@@ -24,7 +24,7 @@ pub(super) enum Caller {
 
 /// The answer to a call.
 #[derive(Debug)]
-pub(super) enum Verdict {
+pub(crate) enum Verdict {
     Granted,
     /// No permits are free, or none become free in time.
     Refused,
@@ -32,14 +32,14 @@ pub(super) enum Verdict {
 }
 
 impl Caller {
-    pub(super) fn has_gone(&self) -> bool {
+    pub(crate) fn has_gone(&self) -> bool {
         match self {
             Caller::Trying(answer) => answer.is_closed(),
             Caller::Waiting { answer, .. } => answer.is_closed(),
         }
     }
 
-    pub(super) fn answer(self, verdict: Verdict) {
+    pub(crate) fn answer(self, verdict: Verdict) {
         let outcome = match verdict {
             Verdict::Granted => Ok(true),
             Verdict::Refused => Ok(false),
@@ -62,7 +62,7 @@ impl Caller {
     }
 }
 
-pub(super) fn timed_out() -> Error {
+pub(crate) fn timed_out() -> Error {
     Error::new(
         ErrorCode::Timeout,
         "timed out acquiring permits: none become free before the deadline, and none were acquired",

@@ -4,12 +4,10 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::{KNOWN_STATE_VALIDITY, Now, Scheduler, Waiter, new_prefetch};
-use crate::limits::rate_limiter::caller::{Caller, Verdict};
-use crate::limits::rate_limiter::configuration::KNOWN_FOR;
 use crate::limits::rate_limiter::decision::{Decision, MIN_RETRY};
-use crate::limits::rate_limiter::permit_cache::PermitCache;
-use crate::limits::rate_limiter::request::{Request, Usage, micros};
-use crate::limits::rate_limiter::reservations::Reservations;
+use crate::limits::rate_limiter::local::caller::{Caller, Verdict};
+use crate::limits::rate_limiter::local::permit_cache::PermitCache;
+use crate::limits::rate_limiter::shared::{KNOWN_FOR, Request, Reservations, Usage, micros};
 use crate::session::Moment;
 use crate::util::time::Instant;
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::{KNOWN_STATE_VALIDITY, Now, Scheduler, Waiter, horizon};
-use crate::limits::rate_limiter::caller::{Caller, Verdict};
-use crate::limits::rate_limiter::request::{Demand, Request, WaitLimit, micros};
+use crate::limits::rate_limiter::local::caller::{Caller, Verdict};
+use crate::limits::rate_limiter::shared::{Demand, Request, WaitLimit, micros};
 use crate::util::time::Instant;
 
 /// The number of demands that go into one write at most.

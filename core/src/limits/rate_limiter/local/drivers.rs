@@ -5,12 +5,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::configuration::Offer;
 use super::driver::Driver;
-use super::limit::Limit;
-use super::node::LimiterNode;
 use crate::context::{Context, PerClient};
 use crate::ledger::{Ledgers, when_idle};
+use crate::limits::rate_limiter::shared::{Limit, LimiterNode, Offer};
 use crate::path::ZnodePath;
 use crate::util::time::BootInstant;
 
@@ -41,7 +39,7 @@ impl PerClient for Drivers {
 
 impl Drivers {
     /// Returns the driver of the limiter at `path`, for a handle with this limit.
-    pub(super) fn driver(&self, path: &ZnodePath, limit: Limit) -> Arc<Driver> {
+    pub(crate) fn driver(&self, path: &ZnodePath, limit: Limit) -> Arc<Driver> {
         let make = || {
             let offer = Offer { limit, made: self.made, update: None };
             Arc::new(Driver::new(path, self.ledgers.ledger(path, &LimiterNode), offer))

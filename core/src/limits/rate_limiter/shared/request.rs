@@ -15,44 +15,44 @@ const TIMER_SLACK: Duration = Duration::from_millis(4);
 
 /// Permits that one client may use between two moments, in microseconds since 1970 on the leader's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Slot {
+pub(crate) struct Slot {
     /// The first moment at which they may be used.
-    pub(super) from: i64,
+    pub(crate) from: i64,
     /// The moment at which the length of the slot begins: `from`, or later if the permits were free at once and the time was
     /// not known exactly.
-    pub(super) start: i64,
+    pub(crate) start: i64,
     /// The last moment at which they may be used.
-    pub(super) until: i64,
-    pub(super) permits: u64,
+    pub(crate) until: i64,
+    pub(crate) permits: u64,
 }
 
 impl Slot {
     /// Returns the length of the shortest slot that a client can use if its answers take `round_trip`.
-    pub(super) fn shortest(round_trip: Duration) -> Duration {
+    pub(crate) fn shortest(round_trip: Duration) -> Duration {
         round_trip.min(MAX_DELAY) * 2 + TIMER_SLACK
     }
 
     /// Returns a slot for permits that were granted without a server: the node has none of that time.
-    pub(super) fn without_server(permits: u64) -> Slot {
+    pub(crate) fn without_server(permits: u64) -> Slot {
         Slot { from: 0, start: 0, until: 0, permits }
     }
 
-    pub(super) fn is_without_server(&self) -> bool {
+    pub(crate) fn is_without_server(&self) -> bool {
         self.until == 0
     }
 }
 
 /// A client's report on permits of a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Usage {
-    pub(super) slot: Slot,
+pub(crate) struct Usage {
+    pub(crate) slot: Slot,
     /// The moment until which they need to be counted, or `None` if they were not used and will not be.
-    pub(super) until: Option<i64>,
+    pub(crate) until: Option<i64>,
 }
 
 /// The time for which a caller is ready to wait for permits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WaitLimit {
+pub(crate) enum WaitLimit {
     Endless,
     Until(Instant),
     /// Not at all.
@@ -61,7 +61,7 @@ pub(super) enum WaitLimit {
 
 impl WaitLimit {
     /// Returns whether permits that are free from `moment` on come too late. `instant` is `now` on this machine's clock.
-    pub(super) fn is_over_at(self, moment: i64, now: Moment, instant: Instant) -> bool {
+    pub(crate) fn is_over_at(self, moment: i64, now: Moment, instant: Instant) -> bool {
         match self {
             WaitLimit::Endless => false,
             WaitLimit::None => moment > now.latest,
@@ -73,46 +73,46 @@ impl WaitLimit {
     }
 }
 
-pub(super) fn micros(duration: Duration) -> i64 {
+pub(crate) fn micros(duration: Duration) -> i64 {
     i64::try_from(duration.as_micros()).unwrap_or(i64::MAX)
 }
 
 /// The permits that one waiter lacks.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Demand {
-    pub(super) ticket: u64,
-    pub(super) permits: u64,
-    pub(super) wait_limit: WaitLimit,
+pub(crate) struct Demand {
+    pub(crate) ticket: u64,
+    pub(crate) permits: u64,
+    pub(crate) wait_limit: WaitLimit,
 }
 
 /// All that a client reports and asks for in one write.
 #[derive(Debug)]
 pub(crate) struct Request {
-    pub(super) offer: Offer,
-    pub(super) usages: Vec<Usage>,
+    pub(crate) offer: Offer,
+    pub(crate) usages: Vec<Usage>,
     /// In the order in which the waiters are to be served.
-    pub(super) demands: Vec<Demand>,
+    pub(crate) demands: Vec<Demand>,
     /// The number of permits that the demands may reserve for later than now.
-    pub(super) quota: u64,
+    pub(crate) quota: u64,
     /// The number of permits to reserve for callers still to come, if they are free now.
-    pub(super) prefetch_now: u64,
+    pub(crate) prefetch_now: u64,
     /// The same, if they become free within `horizon`.
-    pub(super) prefetch_later: u64,
+    pub(crate) prefetch_later: u64,
     /// In microseconds.
-    pub(super) horizon: i64,
+    pub(crate) horizon: i64,
     /// Set if the callers are in a loop: the time at which permits were reserved for them last.
-    pub(super) in_loop_since: Option<Instant>,
+    pub(crate) in_loop_since: Option<Instant>,
     /// The number of permits that the client has in advance.
-    pub(super) spare: u64,
+    pub(crate) spare: u64,
     /// In microseconds.
-    pub(super) slot_length: i64,
+    pub(crate) slot_length: i64,
     /// The number of clients that have written the node lately.
-    pub(super) clients: u32,
+    pub(crate) clients: u32,
 }
 
 impl Request {
     /// Returns a request for no permits, whose answer tells the state of the node.
-    pub(super) fn look(offer: Offer) -> Request {
+    pub(crate) fn look(offer: Offer) -> Request {
         Request {
             offer,
             usages: Vec::new(),
@@ -129,7 +129,7 @@ impl Request {
     }
 
     /// Returns whether the request changes nothing.
-    pub(super) fn is_look(&self) -> bool {
+    pub(crate) fn is_look(&self) -> bool {
         self.demands.is_empty() && self.usages.is_empty() && self.offer.update.is_none()
     }
 }
@@ -137,12 +137,12 @@ impl Request {
 /// The answer to a [`Request`].
 #[derive(Debug)]
 pub(crate) struct Reservation {
-    pub(super) slots: Vec<Slot>,
+    pub(crate) slots: Vec<Slot>,
     /// The tickets of the demands that would be met too late, in ascending order.
-    pub(super) refused: Vec<u64>,
+    pub(crate) refused: Vec<u64>,
     /// The state of the node after this.
-    pub(super) reservations: Reservations,
+    pub(crate) reservations: Reservations,
     /// The state of the node before it, if the client only looked and would put another limit in force with its first permits.
-    pub(super) without_offer: Option<Reservations>,
-    pub(super) decided: Instant,
+    pub(crate) without_offer: Option<Reservations>,
+    pub(crate) decided: Instant,
 }

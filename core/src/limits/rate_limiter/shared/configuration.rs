@@ -17,38 +17,38 @@ use crate::session::Moment;
 use crate::util::time::BootInstant;
 
 /// The time for which a client may use its permits without another look at the node.
-pub(super) const KNOWN_FOR: Duration = Duration::from_secs(3);
+pub(crate) const KNOWN_FOR: Duration = Duration::from_secs(3);
 
 /// The time for which permits that were reserved before a change may be used after it: [`KNOWN_FOR`] and the length of a slot.
-pub(super) const GRACE: Duration = KNOWN_FOR.saturating_add(MAX_SLOT_LENGTH);
+pub(crate) const GRACE: Duration = KNOWN_FOR.saturating_add(MAX_SLOT_LENGTH);
 
 /// The limit that a client brings.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Offer {
-    pub(super) limit: Limit,
+pub(crate) struct Offer {
+    pub(crate) limit: Limit,
     /// The time at which the client was made, or got this limit in place of another one.
-    pub(super) made: BootInstant,
+    pub(crate) made: BootInstant,
     /// The change of the limit in force that the client asks for. One without values ends earlier ones.
-    pub(super) update: Option<LimitChange>,
+    pub(crate) update: Option<LimitChange>,
 }
 
 /// The limits in the node. Moments are in microseconds since 1970 on the leader's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Configuration {
-    pub(super) in_force: Limit,
+pub(crate) struct Configuration {
+    pub(crate) in_force: Limit,
     /// The limit in force was set by an update.
-    pub(super) is_updated: bool,
+    pub(crate) is_updated: bool,
     /// The offer that counts.
-    pub(super) offered: Limit,
+    pub(crate) offered: Limit,
     /// The time at which the client with that offer was made.
-    pub(super) made: i64,
+    pub(crate) made: i64,
     /// The time of the last change of the limit in force.
-    pub(super) changed: i64,
+    pub(crate) changed: i64,
 }
 
 impl Configuration {
     /// Returns the configuration after an offer, or after the update in it. `boot` is `now` on this machine's clock.
-    pub(super) fn after(
+    pub(crate) fn after(
         before: Option<Configuration>,
         offer: &Offer,
         now: Moment,
@@ -86,7 +86,7 @@ impl Configuration {
     }
 
     /// Returns the moment until which permits count that were reserved before the last change.
-    pub(super) fn grace_end(&self) -> i64 {
+    pub(crate) fn grace_end(&self) -> i64 {
         self.changed.saturating_add(micros(GRACE))
     }
 }

@@ -21,37 +21,37 @@ const AHEAD: i64 = 1_000_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Reservations {
     /// `None` in a node that no client has used.
-    pub(super) configuration: Option<Configuration>,
+    pub(crate) configuration: Option<Configuration>,
     /// The first is the limit itself. A second one spreads the permits.
-    pub(super) windows: Vec<Window>,
+    pub(crate) windows: Vec<Window>,
     /// The moment from which the next permit may be used while permits are spread: from the first one on that a caller had to wait
     /// for, until a window passes without such callers.
-    pub(super) paced_from: Option<i64>,
+    pub(crate) paced_from: Option<i64>,
     /// The time of the last write.
-    pub(super) written: i64,
+    pub(crate) written: i64,
 }
 
 impl Reservations {
     /// Returns the limit in force.
-    pub(super) fn limit(&self) -> Option<Limit> {
+    pub(crate) fn limit(&self) -> Option<Limit> {
         self.configuration.map(|configuration| configuration.in_force)
     }
 
     /// Returns the moment from which `permits` may be used, `i64::MIN` if at any time. Reservations of other clients only make it
     /// later.
-    pub(super) fn free_from(&self, permits: u64) -> i64 {
+    pub(crate) fn free_from(&self, permits: u64) -> i64 {
         let free_from = self.windows.iter().filter_map(|window| window.free_from(permits)).max();
         free_from.max(self.paced_from).unwrap_or(i64::MIN)
     }
 
     /// Returns the moment from which callers may have used `permits`, one after the other.
-    pub(super) fn all_free_from(&self, permits: u64) -> i64 {
+    pub(crate) fn all_free_from(&self, permits: u64) -> i64 {
         let pace = self.limit().map_or(0, |limit| limit.pace(permits.saturating_sub(1)));
         self.free_from(permits).max(self.paced_from.map_or(i64::MIN, |next| next.saturating_add(pace)))
     }
 
     /// Returns how many permits callers may use at `moment`.
-    pub(super) fn free_at(&self, moment: i64) -> u64 {
+    pub(crate) fn free_at(&self, moment: i64) -> u64 {
         let free = self.windows.iter().map(|window| window.free_at(moment)).min().unwrap_or(0);
         match self.paced_from.zip(self.limit()) {
             Some((next, _)) if next > moment => 0,
@@ -61,7 +61,7 @@ impl Reservations {
     }
 
     /// Returns the moment from which the limiter is as if it had never been used.
-    pub(super) fn idle_from(&self) -> Option<i64> {
+    pub(crate) fn idle_from(&self) -> Option<i64> {
         self.windows.iter().map(Window::expiry).max().filter(|moment| *moment > 0)
     }
 
@@ -73,7 +73,7 @@ impl Reservations {
 
     /// Applies a request. Returns its answer, and whether there is anything to write. `instant` and `boot` are `now` on this machine's
     /// clocks.
-    pub(super) fn apply(
+    pub(crate) fn apply(
         &mut self,
         request: &Request,
         now: Moment,
@@ -138,7 +138,7 @@ impl Reservations {
     }
 
     /// Forgets what does not matter from `moment` on.
-    pub(super) fn prune(&mut self, moment: i64) {
+    pub(crate) fn prune(&mut self, moment: i64) {
         for window in &mut self.windows {
             window.prune(moment);
         }
@@ -148,7 +148,7 @@ impl Reservations {
     }
 
     /// Applies a client's report. Returns whether that changes anything.
-    fn apply_usages(&mut self, usages: &[Usage], now: Moment) -> bool {
+    pub(crate) fn apply_usages(&mut self, usages: &[Usage], now: Moment) -> bool {
         let (mut changed, mut unused) = (false, 0);
         for (index, window) in self.windows.iter_mut().enumerate() {
             for Usage { slot, until } in usages {

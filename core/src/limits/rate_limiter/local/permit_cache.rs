@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::request::{Slot, Usage};
+use crate::limits::rate_limiter::shared::{Slot, Usage};
 use crate::session::Moment;
 
 #[derive(Debug, Default)]

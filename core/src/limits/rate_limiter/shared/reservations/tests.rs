@@ -5,10 +5,10 @@ use std::sync::LazyLock;
 use super::*;
 use crate::error::ErrorCode;
 use crate::ledger::Model;
-use crate::limits::rate_limiter::configuration::KNOWN_FOR;
-use crate::limits::rate_limiter::limit::LimitChange;
-use crate::limits::rate_limiter::node::LimiterNode;
-use crate::limits::rate_limiter::request::{Demand, WaitLimit};
+use crate::limits::rate_limiter::shared::configuration::KNOWN_FOR;
+use crate::limits::rate_limiter::shared::limit::LimitChange;
+use crate::limits::rate_limiter::shared::node::LimiterNode;
+use crate::limits::rate_limiter::shared::request::{Demand, WaitLimit};
 
 const SECOND: i64 = 1_000_000;
 

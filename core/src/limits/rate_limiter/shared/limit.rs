@@ -6,15 +6,15 @@ use std::time::Duration;
 use super::window::Window;
 use crate::error::{ArgumentValue, Error, Result};
 
-pub(super) const MAX_PERMITS: u64 = 1_000_000;
+pub(crate) const MAX_PERMITS: u64 = 1_000_000;
 const MIN_PER: Duration = Duration::from_millis(1);
 const MAX_PER: Duration = Duration::from_secs(31 * 24 * 3600);
 
 /// The number of slots of the usual length that a window consists of.
-pub(super) const SLOTS_PER_WINDOW: i64 = 50;
+pub(crate) const SLOTS_PER_WINDOW: i64 = 50;
 
 /// The usual length of a slot of a limiter with a long window.
-pub(super) const MAX_SLOT_LENGTH: Duration = Duration::from_secs(1);
+pub(crate) const MAX_SLOT_LENGTH: Duration = Duration::from_secs(1);
 
 /// The longest time that permits which are spread may share, in microseconds. A timer is not more precise.
 const MAX_GRAIN: i64 = 5000;
@@ -25,10 +25,10 @@ const MAX_FACTOR: u32 = 1000;
 /// A limit, as a client gives it and as it is stored in the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Limit {
-    pub(super) permits: u64,
+    pub(crate) permits: u64,
     /// In microseconds.
-    pub(super) per: i64,
-    pub(super) burst: u64,
+    pub(crate) per: i64,
+    pub(crate) burst: u64,
     /// The period that was given, in microseconds. `per` is longer if the number of permits was a fraction.
     given_per: i64,
     /// The burst was given, so it stays when `permits` change. Otherwise it is as large as they are.
@@ -36,7 +36,7 @@ pub(crate) struct Limit {
 }
 
 impl Limit {
-    pub(super) fn new(permits: u64, per: Duration) -> Result<Limit> {
+    pub(crate) fn new(permits: u64, per: Duration) -> Result<Limit> {
         check_count("permits", permits)?;
         if per < MIN_PER || per > MAX_PER {
             return Err(Error::invalid_argument("per", per, "must be from 1 ms to 31 days"));
@@ -46,7 +46,7 @@ impl Limit {
     }
 
     /// Returns this limit with another number of permits, which may have a fraction, and the default burst.
-    pub(super) fn with_permits(self, permits: f64) -> Result<Limit> {
+    pub(crate) fn with_permits(self, permits: f64) -> Result<Limit> {
         let (permits, per) = Limit::whole(permits, Duration::from_micros(self.given_per as u64))?;
         Ok(Limit { given_per: self.given_per, ..Limit::new(permits, per)? })
     }
@@ -91,13 +91,13 @@ impl Limit {
         Ok(((permits * factor).round() as u64, period))
     }
 
-    pub(super) fn with_burst(self, burst: u64) -> Result<Limit> {
+    pub(crate) fn with_burst(self, burst: u64) -> Result<Limit> {
         check_count("burst", burst)?;
         Ok(Limit { burst, is_burst_given: true, ..self })
     }
 
     /// Returns the window of the limit itself, and for a smaller burst also the window that spreads the permits.
-    pub(super) fn windows(&self) -> Vec<Window> {
+    pub(crate) fn windows(&self) -> Vec<Window> {
         let of = |permits| Window::new(permits, self.length_of(permits));
         match self.burst < self.permits {
             true => vec![of(self.permits), of(self.burst)],
@@ -106,48 +106,48 @@ impl Limit {
     }
 
     /// Returns the period.
-    pub(super) fn per(&self) -> Duration {
+    pub(crate) fn per(&self) -> Duration {
         Duration::from_micros(self.per as u64)
     }
 
     /// Returns the length of the window of the limit itself, in microseconds.
-    pub(super) fn length(&self) -> i64 {
+    pub(crate) fn length(&self) -> i64 {
         self.length_of(self.max_permits())
     }
 
     /// Returns the length of the shortest window, in microseconds.
-    pub(super) fn shortest(&self) -> i64 {
+    pub(crate) fn shortest(&self) -> i64 {
         self.length_of(self.burst)
     }
 
     /// Returns the number of permits in the window of the limit itself.
-    pub(super) fn max_permits(&self) -> u64 {
+    pub(crate) fn max_permits(&self) -> u64 {
         self.permits.max(self.burst)
     }
 
     /// Returns how many permits a client may reserve in advance: an eighth of a window's, and at most those that become free in
     /// an eighth of a second. A slower limiter costs the servers little without that, and its permits are worth little if they
     /// come late.
-    pub(super) fn max_prefetch(&self) -> u64 {
+    pub(crate) fn max_prefetch(&self) -> u64 {
         let soon = self.permits as u128 * 125_000 / self.per as u128;
         (self.max_permits() / 8).min(soon as u64)
     }
 
     /// Returns the time that permits which were waited for stay apart, for `permits` of them, in microseconds.
-    pub(super) fn pace(&self, permits: u64) -> i64 {
+    pub(crate) fn pace(&self, permits: u64) -> i64 {
         // Rounded down: the windows keep the limit, and rounding up would slow down a limiter of very many permits.
         (self.per as u128 * permits as u128 / self.permits as u128) as i64
     }
 
     /// Returns the number of permits that share a moment when permits are spread: one, unless there are many in a few
     /// milliseconds.
-    pub(super) fn group(&self) -> u64 {
+    pub(crate) fn group(&self) -> u64 {
         let grain = MAX_GRAIN.min(self.length() / 200);
         (self.permits as u128 * grain as u128 / self.per as u128).max(1) as u64
     }
 
     /// Returns the length of a slot while servers and threads keep up.
-    pub(super) fn slot_length(&self) -> Duration {
+    pub(crate) fn slot_length(&self) -> Duration {
         Duration::from_micros((self.shortest() / SLOTS_PER_WINDOW) as u64).min(MAX_SLOT_LENGTH)
     }
 
@@ -158,7 +158,7 @@ impl Limit {
     }
 
     /// Parses a text that `Display` wrote.
-    pub(super) fn parse(text: &str) -> Option<Limit> {
+    pub(crate) fn parse(text: &str) -> Option<Limit> {
         let (permits, rest) = text.split_once(" permits per ")?;
         let (per, burst) = rest.split_once(" us, burst ")?;
         let (per, given_per) = per.split_once(" us from ").unwrap_or((per, per));
@@ -183,7 +183,7 @@ pub(crate) struct LimitChange {
 }
 
 impl LimitChange {
-    pub(super) fn new(
+    pub(crate) fn new(
         permits: Option<f64>,
         per: Option<Duration>,
         burst: Option<u64>,
@@ -197,12 +197,12 @@ impl LimitChange {
     }
 
     /// Returns whether no value is given.
-    pub(super) fn is_empty(self) -> bool {
+    pub(crate) fn is_empty(self) -> bool {
         self.permits.is_none() && self.per.is_none() && self.burst.is_none()
     }
 
     /// Returns the changed limit. A burst that was not given stays as large as the permits.
-    pub(super) fn apply(self, limit: Limit) -> Limit {
+    pub(crate) fn apply(self, limit: Limit) -> Limit {
         let changed = match (self.permits, self.per) {
             (None, None) => Ok(limit),
             (None, Some(per)) => limit.with_per(per),

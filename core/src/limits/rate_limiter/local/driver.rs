@@ -8,15 +8,14 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::caller::{Caller, Verdict};
-use super::configuration::Offer;
-use super::decision::Decision;
-use super::limit::{Limit, LimitChange};
-use super::node::LimiterNode;
-use super::request::{Request, Reservation, WaitLimit};
 use super::scheduler::{Now, Scheduler, Step, Wake};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::Ledger;
+use crate::limits::rate_limiter::decision::Decision;
+use crate::limits::rate_limiter::shared::{
+    Limit, LimitChange, LimiterNode, Offer, Request, Reservation, WaitLimit,
+};
 use crate::op::{Answer, Deadline};
 use crate::path::ZnodePath;
 use crate::runtime::guarded;
@@ -30,7 +29,7 @@ const MAX_SLEEP: Duration = Duration::from_secs(1);
 const MAX_OFFERED: usize = 8;
 
 #[derive(Debug)]
-pub(super) struct Driver {
+pub(crate) struct Driver {
     path: ZnodePath,
     ledger: Arc<Ledger<LimiterNode>>,
     scheduler: Mutex<Scheduler>,
@@ -41,7 +40,7 @@ pub(super) struct Driver {
 }
 
 impl Driver {
-    pub(super) fn new(path: &ZnodePath, ledger: Arc<Ledger<LimiterNode>>, offer: Offer) -> Driver {
+    pub(crate) fn new(path: &ZnodePath, ledger: Arc<Ledger<LimiterNode>>, offer: Offer) -> Driver {
         Driver {
             path: path.clone(),
             ledger,
@@ -52,12 +51,12 @@ impl Driver {
     }
 
     /// Returns whether the limiter was not used for a while.
-    pub(super) fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.ledger.is_idle()
     }
 
     /// Takes the limit of a handle into account. One that this client did not have before is the newest.
-    pub(super) fn offer(&self, limit: Limit) {
+    pub(crate) fn offer(&self, limit: Limit) {
         let mut offered = self.offered.lock();
         if !offered.contains(&limit) {
             offered.push(limit);
@@ -68,7 +67,7 @@ impl Driver {
     }
 
     /// Takes in a call for permits. Returns whether the caller has to wait for its answer.
-    pub(super) fn enter(
+    pub(crate) fn enter(
         self: &Arc<Self>,
         context: &Arc<Context>,
         permits: u64,
@@ -144,7 +143,7 @@ impl Driver {
     }
 
     /// Returns whether `permits` would be granted now, if that is known without a request.
-    pub(super) fn peek(&self, context: &Context, permits: u64) -> Result<Option<Decision>> {
+    pub(crate) fn peek(&self, context: &Context, permits: u64) -> Result<Option<Decision>> {
         let (now, scheduler) = (now(context), self.scheduler.lock());
         scheduler.check_permits(permits, now.instant)?;
         let allowed = scheduler.peek(permits, now, false);
@@ -152,7 +151,7 @@ impl Driver {
     }
 
     /// Takes in the answer to a [`look`](Driver::look), and returns whether `permits` would be granted now.
-    pub(super) fn peek_at(&self, context: &Context, permits: u64, mut seen: Reservation) -> Decision {
+    pub(crate) fn peek_at(&self, context: &Context, permits: u64, mut seen: Reservation) -> Decision {
         let now = now(context);
         if let Some(reservations) = seen.without_offer.take() {
             // The limit of this client is not in force before it acquires permits, so it learns nothing for its own callers.
@@ -168,19 +167,19 @@ impl Driver {
     }
 
     /// Returns what to tell a caller that asked for `permits` and got them, or not.
-    pub(super) fn decision(&self, context: &Context, permits: u64, allowed: bool) -> Decision {
+    pub(crate) fn decision(&self, context: &Context, permits: u64, allowed: bool) -> Decision {
         let now = now(context);
         self.scheduler.lock().decision(permits, allowed, now)
     }
 
     /// Requests the state of the node.
-    pub(super) fn look(&self, context: &Arc<Context>) -> Result<Answer<Reservation>> {
+    pub(crate) fn look(&self, context: &Arc<Context>) -> Result<Answer<Reservation>> {
         let offer = self.scheduler.lock().offer();
         self.ledger.request(context, Deadline::Never, Request::look(offer), |caller| caller)
     }
 
     /// Changes the limit in force.
-    pub(super) async fn update(
+    pub(crate) async fn update(
         &self,
         context: &Arc<Context>,
         deadline: Deadline,
@@ -191,12 +190,12 @@ impl Driver {
     }
 
     /// Notes that a caller was granted permits without a server.
-    pub(super) fn note_without_server(&self, permits: u64) {
+    pub(crate) fn note_without_server(&self, permits: u64) {
         self.scheduler.lock().note_without_server(permits);
     }
 
     /// Returns used permits to the node, if they are not free again.
-    pub(super) async fn refund(
+    pub(crate) async fn refund(
         &self,
         context: &Arc<Context>,
         deadline: Deadline,

@@ -15,7 +15,7 @@ const PARTS: i64 = 200;
 /// `max` permits at least one has a moment no later than that `max`-th, so at least `length` lies between these two. They cannot
 /// be in one window. This also holds if a moment is moved to an earlier one after which the permit will certainly not be used.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Window {
+pub(crate) struct Window {
     max: u64,
     length: i64,
     /// In ascending order, with at most twice `max` permits in all.
@@ -28,18 +28,18 @@ pub(super) struct Window {
 
 /// Permits with the same moment, in microseconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Run {
-    pub(super) moment: i64,
-    pub(super) permits: u64,
+pub(crate) struct Run {
+    pub(crate) moment: i64,
+    pub(crate) permits: u64,
 }
 
 impl Window {
-    pub(super) fn new(max: u64, length: i64) -> Window {
+    pub(crate) fn new(max: u64, length: i64) -> Window {
         Window { max, length, runs: VecDeque::new(), permits: 0, latest_dropped: None }
     }
 
     /// Returns a window of another size with the permits that count until `end` at most, all of them `back` earlier.
-    pub(super) fn resized(&self, max: u64, length: i64, end: i64, back: i64) -> Window {
+    pub(crate) fn resized(&self, max: u64, length: i64, end: i64, back: i64) -> Window {
         let mut resized = Window::new(max, length);
         for run in self.runs.iter().take_while(|run| run.moment <= self.round_up(end)) {
             resized.add(run.permits, run.moment.min(end).saturating_sub(back).max(0));
@@ -59,30 +59,30 @@ impl Window {
         resized
     }
 
-    pub(super) fn max(&self) -> u64 {
+    pub(crate) fn max(&self) -> u64 {
         self.max
     }
 
     /// Returns the length, in microseconds.
-    pub(super) fn length(&self) -> i64 {
+    pub(crate) fn length(&self) -> i64 {
         self.length
     }
 
-    pub(super) fn runs(&self) -> impl Iterator<Item = Run> {
+    pub(crate) fn runs(&self) -> impl Iterator<Item = Run> {
         self.runs.iter().copied()
     }
 
-    pub(super) fn latest_dropped(&self) -> Option<i64> {
+    pub(crate) fn latest_dropped(&self) -> Option<i64> {
         self.latest_dropped
     }
 
     /// Notes that permits with this moment were dropped.
-    pub(super) fn note_dropped(&mut self, moment: i64) {
+    pub(crate) fn note_dropped(&mut self, moment: i64) {
         self.latest_dropped = self.latest_dropped.max(Some(moment));
     }
 
     /// Returns the moment from which `permits` more may be used, or `None` if they may be used at any time.
-    pub(super) fn free_from(&self, permits: u64) -> Option<i64> {
+    pub(crate) fn free_from(&self, permits: u64) -> Option<i64> {
         let mut excess = (self.permits + permits).checked_sub(self.max).filter(|excess| *excess > 0)?;
         for run in &self.runs {
             if run.permits >= excess {
@@ -95,25 +95,25 @@ impl Window {
     }
 
     /// Returns the moment from which on none of the permits matters any more.
-    pub(super) fn expiry(&self) -> i64 {
+    pub(crate) fn expiry(&self) -> i64 {
         let last = self.runs.back().map(|run| run.moment).max(self.latest_dropped);
         last.map_or(0, |moment| moment.saturating_add(self.length))
     }
 
     /// Returns how many permits may be used later than `moment`.
-    pub(super) fn reserved_after(&self, moment: i64) -> u64 {
+    pub(crate) fn reserved_after(&self, moment: i64) -> u64 {
         let moment = self.round_up(moment);
         self.runs.iter().rev().take_while(|run| run.moment > moment).map(|run| run.permits).sum()
     }
 
     /// Returns how many more permits may be used at `moment`.
-    pub(super) fn free_at(&self, moment: i64) -> u64 {
+    pub(crate) fn free_at(&self, moment: i64) -> u64 {
         let expired = self.runs.iter().take_while(|run| run.moment.saturating_add(self.length) <= moment);
         (self.max + expired.map(|run| run.permits).sum::<u64>()).saturating_sub(self.permits)
     }
 
     /// Counts permits that may be used until `moment`.
-    pub(super) fn add(&mut self, permits: u64, moment: i64) {
+    pub(crate) fn add(&mut self, permits: u64, moment: i64) {
         let moment = self.round_up(moment);
         let index = self.runs.partition_point(|run| run.moment < moment);
         match self.runs.get_mut(index) {
@@ -136,7 +136,7 @@ impl Window {
 
     /// Corrects the moment of permits that were counted until `moment`: they were not used after `earlier`, or not at all if it is
     /// `None`. Returns whether that changes anything.
-    pub(super) fn correct(&mut self, permits: u64, moment: i64, earlier: Option<i64>) -> bool {
+    pub(crate) fn correct(&mut self, permits: u64, moment: i64, earlier: Option<i64>) -> bool {
         let moment = self.round_up(moment);
         // Permits that were dropped matter again when later ones go: the corrected ones count until the latest dropped moment at
         // least.
@@ -163,7 +163,7 @@ impl Window {
     }
 
     /// Removes the permits that do not matter from `moment` on.
-    pub(super) fn prune(&mut self, moment: i64) {
+    pub(crate) fn prune(&mut self, moment: i64) {
         while let Some(first) = self.runs.front()
             && first.moment.saturating_add(self.length) <= moment
         {

@@ -15,15 +15,13 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::caller::{Caller, Verdict};
-use super::configuration::Offer;
-use super::limit::{Limit, MAX_PERMITS};
 use super::permit_cache::PermitCache;
 use super::prefetch::Prefetch;
-use super::request::{Request, Reservation, Slot, WaitLimit, micros};
-use super::reservations::Reservations;
 use crate::error::{Error, ErrorCode, Result};
+use crate::limits::rate_limiter::shared::{
+    Limit, MAX_PERMITS, Offer, Request, Reservation, Reservations, Slot, WaitLimit, micros,
+};
 use crate::session::Moment;
-use crate::util::random;
 use crate::util::time::Instant;
 
 /// The time for which the last known state of the node is taken to show that nothing is free. It does so until another client

@@ -1,0 +1,12 @@
+//! One client's side of a rate limiter: its callers, the permits that it has, and the task that asks for more.
+
+mod caller;
+mod driver;
+mod drivers;
+mod permit_cache;
+mod prefetch;
+mod scheduler;
+
+pub(super) use caller::{Caller, timed_out};
+pub(super) use driver::Driver;
+pub(super) use drivers::Drivers;

@@ -1,0 +1,14 @@
+//! The node that all clients of a rate limiter share: its bytes, its state, and the requests that change it.
+
+mod configuration;
+mod limit;
+mod node;
+mod request;
+mod reservations;
+mod window;
+
+pub(crate) use configuration::{KNOWN_FOR, Offer};
+pub(crate) use limit::{Limit, LimitChange, MAX_PERMITS};
+pub(crate) use node::{LimiterNode, describe};
+pub(crate) use request::{Demand, Request, Reservation, Slot, Usage, WaitLimit, micros};
+pub(crate) use reservations::Reservations;
