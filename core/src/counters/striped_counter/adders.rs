@@ -1,6 +1,6 @@
 //! The adders of one client: they are flushed when it is closed, and forgotten when they are idle.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -30,7 +30,8 @@ pub(crate) struct Adders {
 struct AddersByPath {
     /// The client is being closed.
     closed: bool,
-    adders: HashMap<ZnodePath, Arc<Adder>>,
+    /// Ordered, so that they are flushed in the same order in each run.
+    adders: BTreeMap<ZnodePath, Arc<Adder>>,
     /// `true` while [`tidy`] runs.
     is_tidied: bool,
 }
@@ -63,10 +64,8 @@ impl AddersByPath {
     /// Forgets the adders that nobody uses. Returns whether none is left: the next one starts another [`tidy`].
     fn forget_unused(&mut self) -> bool {
         self.adders.retain(|_, adder| Arc::strong_count(adder) > 1 || !adder.is_empty());
-        let len = self.adders.len();
-        self.adders.shrink_to(len * 2);
-        self.is_tidied = len > 0;
-        len == 0
+        self.is_tidied = !self.adders.is_empty();
+        self.adders.is_empty()
     }
 }
 

@@ -10,7 +10,7 @@
 //!    (`session/link/ephemerals.rs`). The tombstone that expires first is deleted early.
 //! 4. When the session ends, the server deletes its tombstones.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,8 +43,8 @@ pub(super) struct Tombstones {
 #[derive(Debug, Default)]
 struct List {
     session: i64,
-    /// By the node of their key.
-    tombstones: HashMap<String, Tombstone>,
+    /// By the node of their key. Ordered, so that they are deleted in the same order in each run.
+    tombstones: BTreeMap<String, Tombstone>,
     bytes: usize,
     has_sweeper: bool,
 }
@@ -159,11 +159,11 @@ impl List {
 
     /// Takes out the expired tombstones.
     fn take_expired(&mut self, now: Instant) -> Vec<Tombstone> {
-        let expired: Vec<_> = self
-            .tombstones
-            .extract_if(|_, tombstone| tombstone.expires <= now)
-            .map(|(_, tombstone)| tombstone)
-            .collect();
+        let mut expired = Vec::new();
+        self.tombstones.retain(|_, tombstone| {
+            expired.extend((tombstone.expires <= now).then(|| tombstone.clone()));
+            tombstone.expires > now
+        });
         self.bytes -= expired.iter().map(|tombstone| tombstone.bytes).sum::<usize>();
         expired
     }

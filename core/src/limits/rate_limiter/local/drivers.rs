@@ -1,6 +1,6 @@
 //! The limiters that a client uses. All handles of one path share the permits that the client has.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -12,7 +12,7 @@ use crate::limits::rate_limiter::shared::{Limit, LimiterNode, Offer};
 use crate::path::ZnodePath;
 use crate::util::time::BootInstant;
 
-type ByPath = HashMap<ZnodePath, Arc<Driver>>;
+type ByPath = BTreeMap<ZnodePath, Arc<Driver>>;
 
 /// The limiters of one client. Idle ones without a handle are forgotten.
 #[derive(Debug)]
@@ -28,10 +28,7 @@ impl PerClient for Drivers {
         let (ledgers, by_path) = (context.shared(), Arc::<Mutex<ByPath>>::default());
         let all = by_path.clone();
         when_idle(context, move || {
-            let mut by_path = all.lock();
-            by_path.retain(|_, driver| Arc::strong_count(driver) > 1 || !driver.is_idle());
-            let len = by_path.len();
-            by_path.shrink_to(len * 2);
+            all.lock().retain(|_, driver| Arc::strong_count(driver) > 1 || !driver.is_idle());
         });
         Drivers { ledgers, made: context.created(), by_path }
     }
