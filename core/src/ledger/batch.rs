@@ -6,8 +6,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 
 use tokio::sync::oneshot;
 
-use super::node::State;
-use super::{Model, state_of};
+use super::Model;
 use crate::error::{Error, Result};
 use crate::session::Moment;
 
@@ -75,72 +74,54 @@ impl<M: Model> Request<M> {
     }
 }
 
-/// Requests that share one write, whatever their model is.
-pub(super) trait AnyBatch: Send {
-    fn len(&self) -> usize;
-
-    /// Marks the requests as in flight, and removes those whose callers no longer wait.
-    fn mark_in_flight(&mut self);
-
-    /// Marks the requests as certainly not written, so that they can be tried again. Removes those whose callers no longer wait.
-    fn requeue(&mut self);
-
-    /// Applies the requests to `state` in order. A request that fails does not affect the others. Returns the state to be
-    /// written, if any.
-    fn plan(&mut self, state: &State, now: Moment) -> Result<Option<State>>;
-
-    /// Sends each caller the outcome that was planned last for its request.
-    fn complete(&mut self);
-
-    /// Sends `error` to every caller.
-    fn fail(&mut self, error: &Error);
-}
-
 /// Requests that share one write.
 pub(super) struct Batch<M: Model> {
-    model: M,
     requests: Vec<Request<M>>,
     outcomes: Vec<Result<M::Outcome>>,
 }
 
 impl<M: Model> Batch<M> {
-    pub(super) fn new(model: M, requests: Vec<Request<M>>) -> Batch<M> {
-        Batch { model, requests, outcomes: Vec::new() }
+    pub(super) fn new(requests: Vec<Request<M>>) -> Batch<M> {
+        Batch { requests, outcomes: Vec::new() }
     }
-}
 
-impl<M: Model> AnyBatch for Batch<M> {
-    fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.requests.len()
     }
 
-    fn mark_in_flight(&mut self) {
+    /// Marks the requests as in flight, and removes those whose callers no longer wait.
+    pub(super) fn mark_in_flight(&mut self) {
         self.requests.retain(Request::mark_in_flight);
     }
 
-    fn requeue(&mut self) {
+    /// Marks the requests as certainly not written, so that they can be tried again. Removes those whose callers no longer wait.
+    pub(super) fn requeue(&mut self) {
         self.requests.retain(Request::requeue);
     }
 
-    fn plan(&mut self, state: &State, now: Moment) -> Result<Option<State>> {
-        let (mut state, mut written) = (state_of::<M>(state)?.clone(), false);
+    /// Applies the requests to `state` in order. A request that fails does not affect the others. Returns the state to be
+    /// written, if any.
+    pub(super) fn plan(&mut self, model: &M, mut state: M::State, now: Moment) -> Option<M::State> {
+        let mut written = false;
         let outcomes = self.requests.iter().map(|request| {
-            let (outcome, writes) = self.model.apply(&mut state, &request.change, now)?;
+            let (outcome, writes) = model.apply(&mut state, &request.change, now)?;
             written |= writes;
             Ok(outcome)
         });
         self.outcomes = outcomes.collect();
-        Ok(written.then(|| Arc::new(state) as State))
+        written.then_some(state)
     }
 
-    fn complete(&mut self) {
-        for (request, outcome) in self.requests.drain(..).zip(self.outcomes.drain(..)) {
+    /// Sends each caller the outcome that was planned last for its request.
+    pub(super) fn complete(self) {
+        for (request, outcome) in self.requests.into_iter().zip(self.outcomes) {
             request.reply.send(outcome);
         }
     }
 
-    fn fail(&mut self, error: &Error) {
-        for request in self.requests.drain(..) {
+    /// Sends `error` to every caller.
+    pub(super) fn fail(self, error: &Error) {
+        for request in self.requests {
             request.reply.send(Err(error.clone()));
         }
     }
@@ -190,19 +171,13 @@ pub(super) mod tests {
             (Request::new(*change, sender).0, receiver)
         });
         let (requests, receivers) = with_callers.unzip();
-        (Batch::new(Sum, requests), receivers)
-    }
-
-    /// Returns the state to be written after the state `before`.
-    fn plan(batch: &mut Batch<Sum>, before: u64) -> Option<u64> {
-        let state = batch.plan(&(Arc::new(before) as State), Moment::UNKNOWN).unwrap();
-        state.map(|state| *state_of::<Sum>(&state).unwrap())
+        (Batch::new(requests), receivers)
     }
 
     #[test]
     fn each_caller_gets_its_own_outcome_or_error() {
         let (mut batch, callers) = batch(&[5, 99, 0, 7]);
-        assert_eq!(plan(&mut batch, 10), Some(22));
+        assert_eq!(batch.plan(&Sum, 10, Moment::UNKNOWN), Some(22));
         batch.complete();
         let values =
             callers.into_iter().map(|mut caller| caller.try_recv().unwrap().map_err(|error| error.code()));
@@ -212,7 +187,7 @@ pub(super) mod tests {
     #[test]
     fn a_batch_that_changes_nothing_writes_nothing() {
         let (mut batch, _callers) = batch(&[0, 101]);
-        assert_eq!(plan(&mut batch, 10), None);
+        assert_eq!(batch.plan(&Sum, 10, Moment::UNKNOWN), None);
     }
 
     #[test]
@@ -220,7 +195,7 @@ pub(super) mod tests {
         let (mut batch, mut callers) = batch(&[1, 10]);
         callers.remove(0);
         batch.mark_in_flight();
-        assert_eq!(plan(&mut batch, 0), Some(10));
+        assert_eq!(batch.plan(&Sum, 0, Moment::UNKNOWN), Some(10));
         assert!(batch.requests[0].progress.abandon(), "it was in flight");
         batch.requeue();
         assert_eq!(batch.len(), 0);

@@ -4,22 +4,22 @@ use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join};
 
-use super::AnyLedger;
 use super::node::{Memory, Node, conditional_writes};
 use super::record::{Records, sweep};
 use super::writer::WriteOutcome;
+use super::{Ledger, Model};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::session::{Fault, Link, MultiFault, NodeMode, Refusal, Session, Write};
 use crate::util::time::BootInstant;
 
-impl dyn AnyLedger {
+impl<M: Model> Ledger<M> {
     /// Does step 6: creates the dedupe record, reads the node behind that, and looks for records that other clients have left.
     pub(super) async fn create_dedupe(
         &self,
         context: &Arc<Context>,
         session: &Arc<Session>,
-        memory: &mut Memory,
+        memory: &mut Memory<M>,
     ) -> Result<()> {
         let (Some(path), Ok(link)) = (memory.dedupe_path(), session.link().await) else { return Ok(()) };
         memory.number += 1;
@@ -49,8 +49,8 @@ impl dyn AnyLedger {
         &self,
         context: &Context,
         session: &Arc<Session>,
-        node: Node,
-        memory: &mut Memory,
+        node: Node<M>,
+        memory: &mut Memory<M>,
     ) -> Result<()> {
         let state = self.state_of(&node);
         if let Node::Absent = node {
@@ -64,7 +64,7 @@ impl dyn AnyLedger {
         let Some(path) = memory.dedupe_path() else {
             return Err(Error::internal(format!(
                 "{} has no dedupe record to learn the time from",
-                self.info().name()
+                self.name()
             )));
         };
         // A node without this client's record may vanish. It is read again behind the creation.
@@ -122,7 +122,7 @@ impl dyn AnyLedger {
     }
 
     /// Learns the version of the dedupe record.
-    pub(super) async fn reread_dedupe(&self, link: &Link, memory: &mut Memory) -> Result<()> {
+    pub(super) async fn reread_dedupe(&self, link: &Link, memory: &mut Memory<M>) -> Result<()> {
         let Some(path) = memory.dedupe_path() else { return Ok(()) };
         let version = match link.get(&path).await {
             Ok(entry) => Some(entry.version),
@@ -134,7 +134,7 @@ impl dyn AnyLedger {
     }
 
     /// Forgets the dedupe record, so that the next one gets another name.
-    pub(super) fn give_up_dedupe(&self, context: &Context, memory: &mut Memory) {
+    pub(super) fn give_up_dedupe(&self, context: &Context, memory: &mut Memory<M>) {
         if let Some(dedupe) = memory.dedupe.take() {
             context.shared::<Records>().release(&dedupe.path);
         }

@@ -46,10 +46,10 @@ use crate::util::time::Instant;
 use crate::util::weak_map::WeakMap;
 
 pub(crate) use batch::Reply;
-use batch::{AnyBatch, Batch, Request};
+use batch::Request;
 use batch_window::BatchWindow;
 use expired::Expiring;
-use node::{Memory, Node, State};
+use node::Node;
 use pending::{Pending, Writer};
 pub(crate) use record::{IDLE_TIMEOUTS, KEEP, STRIPED, is_record};
 use record::{Owner, Records};
@@ -101,9 +101,6 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     ) -> Result<(Self::Outcome, bool)>;
 }
 
-/// The largest number of changes that share a write. With more, the callers would mostly wait for the changes to be computed.
-const MAX_BATCH: usize = 10_000;
-
 /// A path, a model, and whether there is a dedupe record.
 type Key<M> = (ZnodePath, M, bool);
 
@@ -140,15 +137,10 @@ impl<M: Model> Ledgers<M> {
 
     fn find(&self, path: &ZnodePath, model: &M, deduped: bool) -> Arc<Ledger<M>> {
         self.0.get((path.clone(), model.clone(), deduped), |(path, model, deduped)| Ledger {
-            info: LedgerInfo {
-                path: path.clone(),
-                noun: M::NOUN,
-                is_timed: M::TIMED,
-                is_deduped: *deduped,
-                backs_off: M::BACKS_OFF,
-                clients: AtomicU32::new(0),
-                batch_window: BatchWindow::default(),
-            },
+            path: path.clone(),
+            is_deduped: *deduped,
+            clients: AtomicU32::new(0),
+            batch_window: BatchWindow::default(),
             model: model.clone(),
             pending: Mutex::default(),
         })
@@ -158,63 +150,14 @@ impl<M: Model> Ledgers<M> {
 /// One node, as one client changes and reads it.
 #[derive(Debug)]
 pub(crate) struct Ledger<M: Model> {
-    info: LedgerInfo,
-    model: M,
-    pending: Mutex<Pending<M>>,
-}
-
-/// The description of a ledger.
-#[derive(Debug)]
-struct LedgerInfo {
     path: ZnodePath,
-    /// The name of this kind of node in messages.
-    noun: &'static str,
-    /// See [`Model::TIMED`].
-    is_timed: bool,
     /// Set if the ledger uses a dedupe record.
     is_deduped: bool,
-    /// See [`Model::BACKS_OFF`].
-    backs_off: bool,
     /// The number of clients that have written the node lately, as far as this one knows.
     clients: AtomicU32,
     batch_window: BatchWindow,
-}
-
-/// A ledger as its writer sees it, whatever its model is. So the code of the writer exists once.
-trait AnyLedger: Owner {
-    fn info(&self) -> &LedgerInfo;
-
-    /// Returns the state of a missing node.
-    fn absent(&self) -> State;
-
-    /// Decodes the bytes of the node.
-    fn decode(&self, data: &[u8]) -> Result<State>;
-
-    fn encode(&self, state: &State) -> Result<Vec<u8>>;
-
-    /// Returns the number of queued requests.
-    fn queued(&self) -> usize;
-
-    /// Returns what ends when so many requests are queued, or with the first request after `until`. `None` if they are queued
-    /// already.
-    fn wait_for(&self, requests: usize, until: Instant) -> Option<oneshot::Receiver<()>>;
-
-    /// Returns the requests of the next write.
-    fn take_batch(&self) -> Box<dyn AnyBatch>;
-
-    /// Returns the memory if requests are queued. Otherwise stops the writer: the next request starts another one, which takes over the
-    /// memory.
-    fn stop_if_idle(&self, memory: Box<Memory>) -> Option<Box<Memory>>;
-
-    /// Stops the writer, and returns the queued requests.
-    fn stop(&self, memory: Box<Memory>) -> Box<dyn AnyBatch>;
-}
-
-/// Returns the state that a model has decoded.
-fn state_of<M: Model>(state: &State) -> Result<&M::State> {
-    state
-        .downcast_ref()
-        .ok_or_else(|| Error::internal(format!("the state of another model than {}", M::NOUN)))
+    model: M,
+    pending: Mutex<Pending<M>>,
 }
 
 impl<M: Model> Owner for Ledger<M> {
@@ -228,14 +171,8 @@ impl<M: Model> Owner for Ledger<M> {
         let Some(Node::Present { state, version, czxid, .. }) = &pending.writer.memory()?.node else {
             return None;
         };
-        let expiry = self.model.expiry(state_of::<M>(state).ok()?)?;
-        Some(Expiring {
-            expiry,
-            czxid: *czxid,
-            path: self.info.path.as_str().into(),
-            version: *version,
-            tries: 0,
-        })
+        let expiry = self.model.expiry(state)?;
+        Some(Expiring { expiry, czxid: *czxid, path: self.path.as_str().into(), version: *version, tries: 0 })
     }
 
     fn give_up(&self, number: u64) -> bool {
@@ -249,55 +186,6 @@ impl<M: Model> Owner for Ledger<M> {
     }
 }
 
-impl<M: Model> AnyLedger for Ledger<M> {
-    fn info(&self) -> &LedgerInfo {
-        &self.info
-    }
-
-    fn absent(&self) -> State {
-        Arc::new(self.model.absent())
-    }
-
-    fn decode(&self, data: &[u8]) -> Result<State> {
-        Ok(Arc::new(self.model.decode(self.info.path.as_str(), data)?))
-    }
-
-    fn encode(&self, state: &State) -> Result<Vec<u8>> {
-        Ok(self.model.encode(state_of::<M>(state)?))
-    }
-
-    fn queued(&self) -> usize {
-        self.pending.lock().queue.len()
-    }
-
-    fn wait_for(&self, requests: usize, until: Instant) -> Option<oneshot::Receiver<()>> {
-        let mut pending = self.pending.lock();
-        (pending.queue.len() < requests).then(|| pending.writer.wait_for(requests, until))
-    }
-
-    fn take_batch(&self) -> Box<dyn AnyBatch> {
-        let mut pending = self.pending.lock();
-        let size = pending.queue.len().min(MAX_BATCH);
-        let later = pending.queue.split_off(size);
-        Box::new(Batch::new(self.model.clone(), std::mem::replace(&mut pending.queue, later)))
-    }
-
-    fn stop_if_idle(&self, memory: Box<Memory>) -> Option<Box<Memory>> {
-        let mut pending = self.pending.lock();
-        if !pending.queue.is_empty() {
-            return Some(memory);
-        }
-        pending.writer.stop(memory);
-        None
-    }
-
-    fn stop(&self, memory: Box<Memory>) -> Box<dyn AnyBatch> {
-        let mut pending = self.pending.lock();
-        pending.writer.stop(memory);
-        Box::new(Batch::new(self.model.clone(), std::mem::take(&mut pending.queue)))
-    }
-}
-
 impl<M: Model> Ledger<M> {
     /// Returns whether nothing was written for a while, so that there is nothing to remember.
     pub(crate) fn is_idle(&self) -> bool {
@@ -307,7 +195,7 @@ impl<M: Model> Ledger<M> {
 
     /// Returns how many clients have written the node lately, as far as this one knows: at least one.
     pub(crate) fn clients(&self) -> u32 {
-        self.info.clients.load(Ordering::Relaxed).max(1)
+        self.clients.load(Ordering::Relaxed).max(1)
     }
 
     /// Requests a change, to be made before the deadline. `reply` selects the part of the outcome that is sent to the caller.
@@ -329,7 +217,10 @@ impl<M: Model> Ledger<M> {
             }
             at => at,
         };
-        self.submit(context, request);
+        let memory = self.pending.lock().push(request, Instant::now);
+        if let Some(memory) = memory {
+            context.spawn(self.clone().write_all(context.clone(), memory));
+        }
         let ledger = self.clone();
         // At the deadline a request that is not in flight is withdrawn.
         Ok(deadline.race(context.runtime(), answer, move || ledger.timed_out(progress.abandon())))
@@ -343,21 +234,11 @@ impl<M: Model> Ledger<M> {
             ),
             false => (ErrorCode::Timeout, "timed out before the change was applied; nothing was written"),
         };
-        Error::new(code, format!("{}: {problem}", self.info.name()))
+        Error::new(code, format!("{}: {problem}", self.name()))
     }
 
-    /// Queues a request, and starts the writer if it is not running.
-    fn submit(self: &Arc<Self>, context: &Arc<Context>, request: Request<M>) {
-        let memory = self.pending.lock().push(request, Instant::now);
-        if let Some(memory) = memory {
-            (self.clone() as Arc<dyn AnyLedger>).start_writer(context, memory);
-        }
-    }
-}
-
-impl LedgerInfo {
     /// Returns the name of the ledger in messages.
     fn name(&self) -> String {
-        format!("{} {}", self.noun, self.path.as_str())
+        format!("{} {}", M::NOUN, self.path.as_str())
     }
 }

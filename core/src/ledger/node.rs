@@ -1,21 +1,18 @@
 //! A ledger's node as last seen.
 
-use std::any::Any;
 use std::sync::Arc;
 
+use super::Model;
 use super::fairness::Fairness;
 use crate::session::{Children, Entry, Write, Written};
 use crate::util::time::BootInstant;
 
-/// A state that a model has decoded. Only the model looks inside, so that the code of the writer exists once for all models.
-pub(super) type State = Arc<dyn Any + Send + Sync>;
-
 /// The node as last seen, with its decoded content.
 #[derive(Clone, Debug)]
-pub(super) enum Node {
+pub(super) enum Node<M: Model> {
     Absent,
     Present {
-        state: State,
+        state: M::State,
         version: i32,
         /// The transaction that created the node; it changes if the node is deleted and created again. `None` just after this
         /// client created the node: see [`Written::Created`].
@@ -36,9 +33,9 @@ pub(super) struct Dedupe {
 }
 
 /// The writer's memory between writes.
-#[derive(Debug, Default)]
-pub(super) struct Memory {
-    pub(super) node: Option<Node>,
+#[derive(Debug)]
+pub(super) struct Memory<M: Model> {
+    pub(super) node: Option<Node<M>>,
     /// `None` if no record has been named.
     pub(super) dedupe: Option<Dedupe>,
     /// The last number written into a dedupe record.
@@ -46,9 +43,15 @@ pub(super) struct Memory {
     pub(super) fairness: Fairness,
 }
 
-impl Memory {
+impl<M: Model> Default for Memory<M> {
+    fn default() -> Memory<M> {
+        Memory { node: None, dedupe: None, number: 0, fairness: Fairness::default() }
+    }
+}
+
+impl<M: Model> Memory<M> {
     /// Remembers the node as it was just read or written.
-    pub(super) fn learn(&mut self, node: Node) {
+    pub(super) fn learn(&mut self, node: Node<M>) {
         if let Some(children) = node.children() {
             self.fairness.see(children, BootInstant::now());
         }
@@ -94,9 +97,9 @@ pub(super) fn conditional_writes<'a>(path: &'a str, data: &'a [u8], version: i32
     }
 }
 
-impl Node {
+impl<M: Model> Node<M> {
     /// Returns a node that was read, with its decoded content.
-    pub(super) fn read(state: State, entry: &Entry) -> Node {
+    pub(super) fn read(state: M::State, entry: &Entry) -> Node<M> {
         let Entry { version, czxid, children, .. } = *entry;
         let may_be_container = entry.data.is_empty();
         Node::Present { state, version, czxid: Some(czxid), children: Some(children), may_be_container }
@@ -129,7 +132,7 @@ impl Node {
 
     /// Returns the node after a write of `state` that was conditional on this one. `written` is the server's answer to the write
     /// of the node; it is empty if the reply was lost.
-    pub(super) fn after(&self, state: State, written: &[Written]) -> Node {
+    pub(super) fn after(&self, state: M::State, written: &[Written]) -> Node<M> {
         let answered = written.iter().rev().find_map(|written| match written {
             Written::Set { version, czxid, children, .. } => Some((*version, *czxid, *children)),
             _ => None,
@@ -144,7 +147,7 @@ impl Node {
     }
 
     /// Returns whether this node proves that none of its children was deleted since `before`.
-    pub(super) fn lost_no_child_since(&self, before: &Node) -> bool {
+    pub(super) fn lost_no_child_since(&self, before: &Node<M>) -> bool {
         match (self, before) {
             (Node::Present { children: Some(children), .. }, Node::Absent) => children.deleted == 0,
             (
@@ -156,7 +159,7 @@ impl Node {
     }
 
     /// Returns whether this node proves that nothing was written since `before`.
-    pub(super) fn is_unchanged_since(&self, before: &Node) -> bool {
+    pub(super) fn is_unchanged_since(&self, before: &Node<M>) -> bool {
         match (self, before) {
             (Node::Absent, Node::Absent) => true,
             (
@@ -168,7 +171,7 @@ impl Node {
     }
 
     /// Returns whether exactly one write was made since `before`.
-    pub(super) fn is_one_write_after(&self, before: &Node) -> bool {
+    pub(super) fn is_one_write_after(&self, before: &Node<M>) -> bool {
         match (self, before) {
             (
                 Node::Present { version, czxid: Some(czxid), .. },

@@ -24,10 +24,10 @@ use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join3};
 
-use super::AnyLedger;
-use super::node::{Memory, Node, State};
+use super::node::{Memory, Node};
 use super::record::{Records, number_in};
 use super::writer::WriteOutcome;
+use super::{Ledger, Model};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Retry;
@@ -35,11 +35,11 @@ use crate::session::parents::{ParentsError, make_parents};
 use crate::session::{Entry, Fault, Link, Refusal, Write};
 
 /// A write that was sent.
-pub(super) struct Sent {
+pub(super) struct Sent<M: Model> {
     /// The node that the write was conditional on.
-    pub(super) before: Node,
+    pub(super) before: Node<M>,
     /// The state to be written, and its bytes.
-    pub(super) state: State,
+    pub(super) state: M::State,
     pub(super) data: Vec<u8>,
     /// The number that was written to the dedupe record.
     pub(super) number: u64,
@@ -68,7 +68,7 @@ enum Verdict {
     Unreadable,
 }
 
-impl dyn AnyLedger {
+impl<M: Model> Ledger<M> {
     /// Determines the outcome of a write after its connection was lost.
     ///
     /// # Errors
@@ -76,10 +76,10 @@ impl dyn AnyLedger {
     pub(super) async fn resolve(
         &self,
         context: &Context,
-        sent: Sent,
-        memory: &mut Memory,
-    ) -> Result<WriteOutcome> {
-        let unchanged = self.encode(&self.state_of(&sent.before))?;
+        sent: Sent<M>,
+        memory: &mut Memory<M>,
+    ) -> Result<WriteOutcome<M>> {
+        let unchanged = self.model.encode(&self.state_of(&sent.before));
         // The node is written only if nothing else makes the condition of the lost write false.
         let mut writes_node = sent.dedupe.is_none();
         loop {
@@ -95,7 +95,7 @@ impl dyn AnyLedger {
             if let Some(path) = &sent.dedupe {
                 writes.extend(self.dedupe_writes(path, sent.dedupe_version, &content)?);
             }
-            let probe = match probe(&link, self.info().path.as_str(), sent.dedupe.as_deref(), &writes).await {
+            let probe = match probe(&link, self.path.as_str(), sent.dedupe.as_deref(), &writes).await {
                 Ok(probe) => probe,
                 Err(Fault::Unknown) => {
                     session.wait_reconnect(&link).await;
@@ -120,7 +120,7 @@ impl dyn AnyLedger {
                 match probe.written {
                     Err(Fault::Refused(Refusal::NoNode)) if writes_node && is_absent => {
                         // The directory above it is missing too.
-                        match make_parents(&link, &self.info().path).await {
+                        match make_parents(&link, &self.path).await {
                             Ok(()) | Err(ParentsError::Fault(_)) => continue,
                             Err(ParentsError::Refused(error)) => {
                                 return Err(self.indeterminate(error.message()));
@@ -153,7 +153,7 @@ impl dyn AnyLedger {
                 (verdict, Ok(Ok(now))) if self.proves_not_applied(&now, &sent, verdict, is_settled) => {
                     Ok(WriteOutcome::NotApplied(Some(now)))
                 }
-                _ => Err(self.indeterminate(match self.info().is_deduped {
+                _ => Err(self.indeterminate(match self.is_deduped {
                     false => "the reply to a write was lost, and exactly_once is off",
                     true => "the reply to a write was lost, and this client's record below it was deleted or cannot be read",
                 })),
@@ -162,9 +162,9 @@ impl dyn AnyLedger {
     }
 
     /// Returns whether the node proves that a write was not applied. `is_settled` says that the write cannot be applied any more.
-    fn proves_not_applied(&self, now: &Node, sent: &Sent, verdict: Verdict, is_settled: bool) -> bool {
+    fn proves_not_applied(&self, now: &Node<M>, sent: &Sent<M>, verdict: Verdict, is_settled: bool) -> bool {
         let before = &sent.before;
-        let is_foreign = || self.encode(&self.state_of(now)).is_ok_and(|data| data != sent.data);
+        let is_foreign = || self.model.encode(&self.state_of(now)) != sent.data;
         let created_dedupe = sent.dedupe.is_some() && sent.dedupe_version.is_none();
         let is_missing = verdict == Verdict::Missing;
         now.is_one_write_after(before) && is_foreign()
@@ -173,7 +173,7 @@ impl dyn AnyLedger {
     }
 
     fn indeterminate(&self, why: &str) -> Error {
-        let message = format!("{}: {why}; it may or may not have been applied", self.info().name());
+        let message = format!("{}: {why}; it may or may not have been applied", self.name());
         Error::new(ErrorCode::Indeterminate, message)
     }
 }

@@ -3,21 +3,24 @@
 use tokio::sync::oneshot;
 
 use super::Model;
-use super::batch::Request;
+use super::batch::{Batch, Request};
 use super::node::Memory;
 use crate::util::time::Instant;
+
+/// The largest number of changes that share a write. With more, the callers would mostly wait for the changes to be computed.
+const MAX_BATCH: usize = 10_000;
 
 #[derive(Debug)]
 pub(super) struct Pending<M: Model> {
     pub(super) queue: Vec<Request<M>>,
-    pub(super) writer: Writer,
+    pub(super) writer: Writer<M>,
 }
 
 /// The writer of a ledger. It is small, because a program may have thousands of idle counters.
 #[derive(Debug)]
-pub(super) enum Writer {
+pub(super) enum Writer<M: Model> {
     /// It has left its memory, unless nothing was written for a while.
-    Stopped(Option<Box<Memory>>),
+    Stopped(Option<Box<Memory<M>>>),
     /// It runs, and may wait for more requests.
     Running(Option<Box<Wanted>>),
 }
@@ -40,19 +43,38 @@ impl<M: Model> Default for Pending<M> {
 impl<M: Model> Pending<M> {
     /// Queues a request. If no writer runs, returns the memory for the next one, which then counts as running. The clock `now`
     /// is read only while the writer waits.
-    pub(super) fn push(&mut self, request: Request<M>, now: impl FnOnce() -> Instant) -> Option<Box<Memory>> {
+    pub(super) fn push(
+        &mut self,
+        request: Request<M>,
+        now: impl FnOnce() -> Instant,
+    ) -> Option<Box<Memory<M>>> {
         self.queue.push(request);
         self.writer.notice(self.queue.len(), now)
     }
+
+    /// Returns what ends when so many requests are queued, or with the first request after `until`. `None` if they are queued already.
+    pub(super) fn wait_for(&mut self, requests: usize, until: Instant) -> Option<oneshot::Receiver<()>> {
+        (self.queue.len() < requests).then(|| {
+            let (waits, complete) = oneshot::channel();
+            self.writer = Writer::Running(Some(Box::new(Wanted { requests, until, _waits: waits })));
+            complete
+        })
+    }
+
+    /// Returns the requests of the next write.
+    pub(super) fn take_batch(&mut self) -> Batch<M> {
+        let later = self.queue.split_off(self.queue.len().min(MAX_BATCH));
+        Batch::new(std::mem::replace(&mut self.queue, later))
+    }
 }
 
-impl Writer {
+impl<M: Model> Writer<M> {
     pub(super) fn is_running(&self) -> bool {
         matches!(self, Writer::Running(_))
     }
 
     /// Returns the memory that the last writer has left.
-    pub(super) fn memory(&self) -> Option<&Memory> {
+    pub(super) fn memory(&self) -> Option<&Memory<M>> {
         match self {
             Writer::Stopped(memory) => memory.as_deref(),
             Writer::Running(_) => None,
@@ -65,7 +87,7 @@ impl Writer {
     }
 
     /// Keeps the memory for the next writer.
-    pub(super) fn stop(&mut self, mut memory: Box<Memory>) {
+    pub(super) fn stop(&mut self, mut memory: Box<Memory<M>>) {
         // If the node is deleted and created again, its dedupe record is gone, so a write that expects the record is refused. Without a
         // record only the version is checked, and that could be the same by chance.
         if memory.dedupe_version().is_none() {
@@ -75,7 +97,7 @@ impl Writer {
     }
 
     /// Notices that another request was queued, so many in all.
-    fn notice(&mut self, queued: usize, now: impl FnOnce() -> Instant) -> Option<Box<Memory>> {
+    fn notice(&mut self, queued: usize, now: impl FnOnce() -> Instant) -> Option<Box<Memory<M>>> {
         match self {
             Writer::Stopped(memory) => {
                 let memory = memory.take().unwrap_or_default();
@@ -87,13 +109,6 @@ impl Writer {
                 None
             }
         }
-    }
-
-    /// Returns what ends when so many requests are queued, or with the first request after `until`.
-    pub(super) fn wait_for(&mut self, requests: usize, until: Instant) -> oneshot::Receiver<()> {
-        let (waits, complete) = oneshot::channel();
-        *self = Writer::Running(Some(Box::new(Wanted { requests, until, _waits: waits })));
-        complete
     }
 }
 
@@ -123,12 +138,12 @@ mod tests {
     fn a_wait_ends_with_the_last_request_or_with_the_first_that_is_late() {
         let (mut pending, now) = (Pending::default(), Instant::now());
         push(&mut pending, 1, now);
-        let mut complete = pending.writer.wait_for(3, now + Duration::from_nanos(1));
+        let mut complete = pending.wait_for(3, now + Duration::from_nanos(1)).unwrap();
         push(&mut pending, 1, now);
         assert_eq!(complete.try_recv(), Err(oneshot::error::TryRecvError::Empty));
         push(&mut pending, 1, now);
         assert_eq!(complete.try_recv(), Err(oneshot::error::TryRecvError::Closed));
-        let mut complete = pending.writer.wait_for(9, now);
+        let mut complete = pending.wait_for(9, now).unwrap();
         push(&mut pending, 1, now);
         assert_eq!(complete.try_recv(), Err(oneshot::error::TryRecvError::Closed));
     }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::node::{Node, State};
-use super::{AnyLedger, Ledger, Model, state_of};
+use super::node::Node;
+use super::{Ledger, Model};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Retry;
@@ -17,7 +17,7 @@ impl<M: Model> Ledger<M> {
 
     /// Returns the state as the connected server has it, which may lag. Sends one read.
     pub(crate) async fn read_stale(&self, context: &Context, retry: Retry) -> Result<M::State> {
-        self.content(&self.any().read_node(context, retry, false).await?)
+        Ok(self.state_of(&self.read_node(context, retry, false).await?))
     }
 
     /// Returns the current state and the node's version, which is `None` if the node is missing.
@@ -26,21 +26,11 @@ impl<M: Model> Ledger<M> {
         context: &Context,
         retry: Retry,
     ) -> Result<(M::State, Option<i32>)> {
-        let node = self.any().read_node(context, retry, true).await?;
-        Ok((self.content(&node)?, node.version()))
+        let node = self.read_node(context, retry, true).await?;
+        Ok((self.state_of(&node), node.version()))
     }
 
-    fn any(&self) -> &(dyn AnyLedger + 'static) {
-        self
-    }
-
-    fn content(&self, node: &Node) -> Result<M::State> {
-        state_of::<M>(&self.any().state_of(node)).cloned()
-    }
-}
-
-impl dyn AnyLedger {
-    async fn read_node(&self, context: &Context, retry: Retry, latest: bool) -> Result<Node> {
+    async fn read_node(&self, context: &Context, retry: Retry, latest: bool) -> Result<Node<M>> {
         loop {
             let session = context.session(retry).await?;
             let Ok(link) = session.link().await else { continue };
@@ -60,32 +50,34 @@ impl dyn AnyLedger {
     }
 
     /// Reads the node as it is now. The inner result is an error if its bytes are not those of the model.
-    pub(super) async fn read_latest_node(&self, link: &Arc<Link>) -> Result<Result<Node>, Fault> {
-        self.node(link.get_fenced(self.info().path.as_str()).await)
+    pub(super) async fn read_latest_node(&self, link: &Arc<Link>) -> Result<Result<Node<M>>, Fault> {
+        self.node(link.get_fenced(self.path.as_str()).await)
     }
 
     /// Reads the node as the connected server has it. The results are those of `read_latest_node`.
-    pub(super) async fn read_stale_node(&self, link: &Link) -> Result<Result<Node>, Fault> {
-        self.node(link.get(self.info().path.as_str()).await)
+    pub(super) async fn read_stale_node(&self, link: &Link) -> Result<Result<Node<M>>, Fault> {
+        self.node(link.get(self.path.as_str()).await)
     }
 
-    pub(super) fn state_of(&self, node: &Node) -> State {
+    pub(super) fn state_of(&self, node: &Node<M>) -> M::State {
         match node {
-            Node::Absent => self.absent(),
+            Node::Absent => self.model.absent(),
             Node::Present { state, .. } => state.clone(),
         }
     }
 
     /// Returns the node that an answer to a read shows.
-    pub(super) fn node(&self, entry: Result<Entry, Fault>) -> Result<Result<Node>, Fault> {
+    pub(super) fn node(&self, entry: Result<Entry, Fault>) -> Result<Result<Node<M>>, Fault> {
         match entry {
-            Ok(entry) => Ok(self.decode(&entry.data).map(|state| Node::read(state, &entry))),
+            Ok(entry) => {
+                Ok(self.model.decode(self.path.as_str(), &entry.data).map(|state| Node::read(state, &entry)))
+            }
             Err(Fault::Refused(Refusal::NoNode)) => Ok(Ok(Node::Absent)),
             Err(fault) => Err(fault),
         }
     }
 
     pub(super) fn read_error(&self, fault: Fault) -> Error {
-        fault.into_error(&format!("reading {}", self.info().name()))
+        fault.into_error(&format!("reading {}", self.name()))
     }
 }

@@ -35,58 +35,60 @@ use std::time::Duration;
 use futures_util::future::join;
 use tokio::time::{sleep, timeout};
 
-use super::AnyLedger;
-use super::batch::AnyBatch;
+use super::batch::Batch;
 use super::batch_window::WindowEnd;
 use super::fairness::{Ask, Fairness, Yield};
-use super::node::{Dedupe, Memory, Node, State, conditional_writes};
+use super::node::{Dedupe, Memory, Node, conditional_writes};
 use super::outcome::Sent;
 use super::record::{KEPT, Records};
+use super::{Ledger, Model};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::parents::{ParentsError, make_parents};
-use crate::session::{
-    BootInstant, Entry, Fault, Link, Moment, MultiFault, NodeMode, Refusal, Session, Write,
-};
+use crate::session::{Entry, Fault, Link, Moment, MultiFault, NodeMode, Refusal, Session, Write};
 use crate::util::random;
 use crate::util::time::{BootInstant, Instant};
 
 /// The outcome of one write.
-pub(super) enum WriteOutcome {
+pub(super) enum WriteOutcome<M: Model> {
     /// The write was applied, and this is the node after it.
-    Applied(Node),
+    Applied(Node<M>),
     /// The write was not applied. This is the current node, if it is known.
-    NotApplied(Option<Node>),
+    NotApplied(Option<Node<M>>),
 }
 
 /// A running writer. If it panics, its drop fails what is queued, and lets the next request start another writer.
-struct Writing<'a> {
-    ledger: &'a dyn AnyLedger,
+struct Writing<'a, M: Model> {
+    ledger: &'a Ledger<M>,
     /// `None` once the writer has stopped: another one may be running already.
-    memory: Option<Box<Memory>>,
+    memory: Option<Box<Memory<M>>>,
 }
 
-impl Writing<'_> {
-    /// Returns the memory if there is something to write, and stops the writer otherwise.
-    fn go_on(&mut self) -> Option<&mut Memory> {
-        self.memory = self.ledger.stop_if_idle(self.memory.take()?);
+impl<M: Model> Writing<'_, M> {
+    /// Returns the memory if there is something to write. Otherwise stops the writer: the next request starts another one, which takes
+    /// over the memory.
+    fn go_on(&mut self) -> Option<&mut Memory<M>> {
+        let mut pending = self.ledger.pending.lock();
+        if pending.queue.is_empty() {
+            pending.writer.stop(self.memory.take()?);
+        }
         self.memory.as_deref_mut()
     }
 }
 
-impl Drop for Writing<'_> {
+impl<M: Model> Drop for Writing<'_, M> {
     fn drop(&mut self) {
         let Some(mut memory) = self.memory.take() else { return };
         // The number is kept, because no number may be written twice. So is the record, whose version is not known.
         memory.note_dedupe(None);
         (memory.node, memory.fairness) = (None, Fairness::default());
-        let mut unwritten = self.ledger.stop(memory);
-        unwritten.fail(&Error::internal(format!(
-            "{}: the task that writes it panicked",
-            self.ledger.info().name()
-        )));
+        let mut pending = self.ledger.pending.lock();
+        pending.writer.stop(memory);
+        let unwritten = Batch::new(std::mem::take(&mut pending.queue));
+        drop(pending);
+        unwritten.fail(&Error::internal(format!("{}: the task that writes it panicked", self.ledger.name())));
     }
 }
 
@@ -106,23 +108,19 @@ async fn ask_and_read(link: &Link, node: &ZnodePath, ask: Ask) -> Result<Entry, 
     join(link.multi(&writes), read).await.1
 }
 
-impl dyn AnyLedger {
-    pub(super) fn start_writer(self: Arc<Self>, context: &Arc<Context>, memory: Box<Memory>) {
-        context.spawn(self.write_all(context.clone(), memory));
-    }
-
+impl<M: Model> Ledger<M> {
     /// Runs the writer: writes batch after batch until no request is queued.
-    async fn write_all(self: Arc<Self>, context: Arc<Context>, memory: Box<Memory>) {
-        let mut writing = Writing { ledger: &*self, memory: Some(memory) };
+    pub(super) async fn write_all(self: Arc<Self>, context: Arc<Context>, memory: Box<Memory<M>>) {
+        let mut writing = Writing { ledger: &self, memory: Some(memory) };
         let mut written: u32 = 0;
         while let Some(memory) = writing.go_on() {
             self.yield_to_others(&context, memory).await;
-            let mut batch = self.take_batch();
-            if let Err(error) = self.write(&context, &mut *batch, memory).await {
+            let mut batch = self.pending.lock().take_batch();
+            if let Err(error) = self.write(&context, &mut batch, memory).await {
                 batch.fail(&error);
                 continue;
             }
-            let callers = batch.len() + self.queued();
+            let callers = batch.len() + self.pending.lock().queue.len();
             batch.complete();
             written = written.saturating_add(1);
             if !memory.fairness.is_contended() {
@@ -133,10 +131,10 @@ impl dyn AnyLedger {
 
     /// Waits for the next requests of so many callers, after so many writes of which the last took so long: see `batch_window.rs`.
     async fn wait_for_callers(&self, writes: u32, callers: usize, took: Duration) {
-        let window = &self.info().batch_window;
+        let window = &self.batch_window;
         let Some(length) = window.length(writes, callers, took, random::fraction()) else { return };
         let until = Instant::now() + length;
-        let Some(filled) = self.wait_for(callers, until) else { return };
+        let Some(filled) = self.pending.lock().wait_for(callers, until) else { return };
         window.record(match timeout(length, filled).await {
             Ok(_) if Instant::now() < until => WindowEnd::Filled,
             Ok(_) => WindowEnd::Late,
@@ -145,10 +143,9 @@ impl dyn AnyLedger {
     }
 
     /// Lets other clients write first if it is their turn: see `fairness.rs`.
-    async fn yield_to_others(&self, context: &Context, memory: &mut Memory) {
-        let backs_off = self.info().backs_off;
+    async fn yield_to_others(&self, context: &Context, memory: &mut Memory<M>) {
         let Yield { rest, reads, pause } =
-            memory.fairness.before_write(backs_off, BootInstant::now(), random::fraction());
+            memory.fairness.before_write(M::BACKS_OFF, BootInstant::now(), random::fraction());
         if !rest.is_zero() {
             sleep(rest).await;
         }
@@ -160,12 +157,12 @@ impl dyn AnyLedger {
             memory.fairness.note_change(now != before);
         }
         // The reads may have shown another request for a turn.
-        let pause = if backs_off { memory.fairness.pause_before_write(BootInstant::now()) } else { pause };
+        let pause = if M::BACKS_OFF { memory.fairness.pause_before_write(BootInstant::now()) } else { pause };
         self.wait_and_read(&session, memory, pause).await;
     }
 
     /// Waits and reads the node, until no other client has asked for a turn.
-    async fn wait_and_read(&self, session: &Session, memory: &mut Memory, mut wait: Duration) {
+    async fn wait_and_read(&self, session: &Session, memory: &mut Memory<M>, mut wait: Duration) {
         while !wait.is_zero() {
             sleep(wait).await;
             self.read_again(session, memory).await;
@@ -174,7 +171,7 @@ impl dyn AnyLedger {
     }
 
     /// Reads the node if there is a connection.
-    async fn read_again(&self, session: &Session, memory: &mut Memory) {
+    async fn read_again(&self, session: &Session, memory: &mut Memory<M>) {
         if let Some(link) = session.linked_now()
             && let Ok(Ok(node)) = self.read_stale_node(&link).await
         {
@@ -184,17 +181,17 @@ impl dyn AnyLedger {
 
     /// Prepares another attempt after a refused write. Asks the other clients for a turn if this one has lost too often, and reads the
     /// node when they pause: step 7 of `fairness.rs`. Otherwise waits as in step 6.
-    async fn prepare_retry(&self, session: &Session, memory: &mut Memory) {
-        let version = memory.node.as_ref().and_then(Node::version).filter(|_| self.info().is_deduped);
+    async fn prepare_retry(&self, session: &Session, memory: &mut Memory<M>) {
+        let version = memory.node.as_ref().and_then(Node::version).filter(|_| self.is_deduped);
         let Some(ask) = version.and_then(|version| memory.fairness.ask(version, BootInstant::now())) else {
-            if self.info().backs_off {
+            if M::BACKS_OFF {
                 let wait = memory.fairness.wait_after_refusal(BootInstant::now(), random::fraction());
                 self.wait_and_read(session, memory, wait).await;
             }
             return;
         };
         let Some(link) = session.linked_now() else { return };
-        let entry = Box::pin(ask_and_read(&link, &self.info().path, ask)).await;
+        let entry = Box::pin(ask_and_read(&link, &self.path, ask)).await;
         memory.node = None;
         if let Ok(Ok(node)) = self.node(entry) {
             memory.learn(node);
@@ -205,15 +202,15 @@ impl dyn AnyLedger {
     async fn write(
         self: &Arc<Self>,
         context: &Arc<Context>,
-        batch: &mut dyn AnyBatch,
-        memory: &mut Memory,
+        batch: &mut Batch<M>,
+        memory: &mut Memory<M>,
     ) -> Result<()> {
         loop {
             let session = context.session(Retry::UntilDone).await?;
             // Until there is a connection, callers can withdraw their requests.
             let Ok(_) = session.link().await else { continue };
-            if self.info().is_deduped && memory.dedupe.is_none() {
-                let path = context.shared::<Records>().begin(context, &self.info().path, self.clone());
+            if self.is_deduped && memory.dedupe.is_none() {
+                let path = context.shared::<Records>().begin(context, &self.path, self.clone());
                 memory.dedupe = Some(Dedupe { path, version: None });
             }
             let (node, fresh) = match memory.node.take() {
@@ -224,7 +221,7 @@ impl dyn AnyLedger {
                 },
             };
             let now = match context.server_time(&session) {
-                None if self.info().is_timed => {
+                None if M::TIMED => {
                     self.learn_time(context, &session, node, memory).await?;
                     continue;
                 }
@@ -235,7 +232,7 @@ impl dyn AnyLedger {
                 memory.node = Some(node);
                 return Ok(());
             }
-            let Some(state) = batch.plan(&self.state_of(&node), now)? else {
+            let Some(state) = batch.plan(&self.model, self.state_of(&node), now) else {
                 if fresh {
                     // The state was read after the requests were made, so it can answer them.
                     memory.node = Some(node);
@@ -244,11 +241,8 @@ impl dyn AnyLedger {
                 batch.requeue();
                 continue;
             };
-            let may_vanish = self.info().is_timed && node.version().is_some();
-            if self.info().is_deduped
-                && memory.dedupe_version().is_none()
-                && (node.has_children() || may_vanish)
-            {
+            let may_vanish = M::TIMED && node.version().is_some();
+            if self.is_deduped && memory.dedupe_version().is_none() && (node.has_children() || may_vanish) {
                 batch.requeue();
                 self.create_dedupe(context, &session, memory).await?;
                 continue;
@@ -260,7 +254,7 @@ impl dyn AnyLedger {
             match self.try_write(context, &session, node, state, memory).await? {
                 WriteOutcome::Applied(node) => {
                     memory.learn(node);
-                    self.info().clients.store(memory.fairness.clients(), Ordering::Relaxed);
+                    self.clients.store(memory.fairness.clients(), Ordering::Relaxed);
                     return Ok(());
                 }
                 WriteOutcome::NotApplied(node) => {
@@ -275,15 +269,15 @@ impl dyn AnyLedger {
     }
 
     /// Does step 7. Returns whether the node can be written now.
-    async fn keep(&self, session: &Arc<Session>, node: &Node) -> bool {
-        if !self.info().is_deduped || !node.may_be_container() {
+    async fn keep(&self, session: &Arc<Session>, node: &Node<M>) -> bool {
+        if !self.is_deduped || !node.may_be_container() {
             return true;
         }
         let Ok(link) = session.link().await else { return false };
         if !link.has_containers() {
             return true;
         }
-        match link.create(&self.info().path.child(KEPT), b"", NodeMode::Persistent).await {
+        match link.create(&self.path.child(KEPT), b"", NodeMode::Persistent).await {
             Err(Fault::Unknown) => {
                 session.wait_reconnect(&link).await;
                 false
@@ -295,7 +289,7 @@ impl dyn AnyLedger {
     }
 
     /// Reads the node as it is now. Returns `None` if the link or the session was lost first.
-    async fn reread(&self, session: &Arc<Session>) -> Result<Option<Node>> {
+    async fn reread(&self, session: &Arc<Session>) -> Result<Option<Node<M>>> {
         let Ok(link) = session.link().await else { return Ok(None) };
         match self.read_latest_node(&link).await {
             Ok(node) => node.map(Some),
@@ -313,15 +307,15 @@ impl dyn AnyLedger {
         &self,
         context: &Context,
         session: &Arc<Session>,
-        node: Node,
-        state: State,
-        memory: &mut Memory,
-    ) -> Result<WriteOutcome> {
+        node: Node<M>,
+        state: M::State,
+        memory: &mut Memory<M>,
+    ) -> Result<WriteOutcome<M>> {
         let Ok(link) = session.link().await else {
             return Ok(WriteOutcome::NotApplied(Some(node)));
         };
         memory.number += 1;
-        let data = self.encode(&state)?;
+        let data = self.model.encode(&state);
         let mut writes = self.node_writes(&node, &data)?;
         let node_writes = writes.len();
         let (dedupe, dedupe_version) = (memory.dedupe_path(), memory.dedupe_version());
@@ -331,7 +325,7 @@ impl dyn AnyLedger {
         }
         let sent = BootInstant::now();
         let (outcome, read_after) = if memory.fairness.is_contended() {
-            let (outcome, entry) = join(link.multi(&writes), link.get(self.info().path.as_str())).await;
+            let (outcome, entry) = join(link.multi(&writes), link.get(self.path.as_str())).await;
             (outcome, Some(entry))
         } else {
             (link.multi(&writes).await, None)
@@ -363,8 +357,8 @@ impl dyn AnyLedger {
     }
 
     /// Returns the writes of the node itself that are conditional on `node`.
-    pub(super) fn node_writes<'a>(&'a self, node: &Node, data: &'a [u8]) -> Result<Vec<Write<'a>>> {
-        let path = self.info().path.as_str();
+    pub(super) fn node_writes<'a>(&'a self, node: &Node<M>, data: &'a [u8]) -> Result<Vec<Write<'a>>> {
+        let path = self.path.as_str();
         Ok(match node {
             Node::Absent => vec![Write::Create { path, data, mode: NodeMode::Persistent }],
             Node::Present { version, .. } => {
@@ -374,7 +368,7 @@ impl dyn AnyLedger {
     }
 
     pub(super) fn version_error(&self, path: &str) -> Error {
-        let name = self.info().name();
+        let name = self.name();
         let message = format!("{name}: the version of {path} is -1, which no write can be conditional on");
         Error::new(ErrorCode::Unsupported, message)
     }
@@ -388,8 +382,8 @@ impl dyn AnyLedger {
         fault: MultiFault,
         node_writes: usize,
         read_after: Option<Result<Entry, Fault>>,
-        memory: &mut Memory,
-    ) -> Result<WriteOutcome> {
+        memory: &mut Memory<M>,
+    ) -> Result<WriteOutcome<M>> {
         let Some((refusal, member)) = fault.refusal() else {
             return Ok(WriteOutcome::NotApplied(None));
         };
@@ -401,7 +395,7 @@ impl dyn AnyLedger {
             // Somebody has deleted it.
             Refusal::NoNode if on_dedupe => self.give_up_dedupe(context, memory),
             // The node was believed to be absent, and its parent is absent too.
-            Refusal::NoNode if !on_dedupe => match make_parents(link, &self.info().path).await {
+            Refusal::NoNode if !on_dedupe => match make_parents(link, &self.path).await {
                 Ok(()) | Err(ParentsError::Fault(_)) => {}
                 Err(ParentsError::Refused(error)) => return Err(error),
             },
@@ -417,13 +411,13 @@ impl dyn AnyLedger {
 
     pub(super) fn write_error(&self, refusal: &Refusal, on_dedupe: bool) -> Error {
         if on_dedupe && *refusal == Refusal::NotAuthorized {
-            let reason = match self.info().is_timed {
+            let reason = match M::TIMED {
                 true => "the client reads the leader's time from one; allow CREATE on the node",
                 false => "exactly_once needs one; allow CREATE on the node, or set exactly_once to false",
             };
-            let message = format!("{}: the node's ACL forbids children, and {reason}", self.info().name());
+            let message = format!("{}: the node's ACL forbids children, and {reason}", self.name());
             return Error::new(ErrorCode::NotAuthorized, message);
         }
-        refusal.clone().into_error(&format!("writing {}", self.info().name()))
+        refusal.clone().into_error(&format!("writing {}", self.name()))
     }
 }
