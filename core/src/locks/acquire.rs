@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join;
-use futures_util::{FutureExt, TryFutureExt};
 use tokio::time::{timeout, timeout_at};
 
 use crate::context::Context;
@@ -26,10 +25,6 @@ pub(crate) const TRIES_PER_SESSION_TIMEOUT: u32 = 4;
 
 /// The description of what an attempt waits for, once the servers have been asked for it.
 pub(crate) type Explanation = Pin<Box<dyn Future<Output = Option<String>> + Send>>;
-
-// Boxed, so that the code around them exists once, and not once for each kind of lock.
-type Acquiring<'a, T = Guard> = Pin<Box<dyn Future<Output = Result<Option<T>>> + Send + 'a>>;
-type Leaving<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
 /// One attempt to acquire a lock or permits. Dropping it leaves the queue, in the background.
 pub(crate) trait Attempt: Send + 'static {
@@ -129,13 +124,10 @@ pub(crate) fn run_acquire(
             Err(error) => Some(error),
         };
         if let Some(error) = error {
-            return Err(Box::pin(leave_after(error, Box::pin(attempt.leave()))).await);
+            return Err(Box::pin(leave_after(error, &mut attempt)).await);
         }
         meters.waits.timeout(start.elapsed());
-        let (reason, explanation) = (attempt.wait_reason(), attempt.explanation());
-        let leaving = Box::pin(attempt.leave());
-        let reason = Box::pin(leave_with_reason(reason, explanation, leaving)).await;
-        Err(timed_out(&attempt.subject(), &reason))
+        Err(Box::pin(leave_after_timeout(&mut attempt)).await)
     }
 }
 
@@ -161,9 +153,9 @@ async fn run_try_acquire(
         Ok(Outcome::Taken) => Ok(None),
         Ok(Outcome::TimedOut) => Err(unanswered()),
         Err(error) if error.code() == ErrorCode::WouldDeadlock => Ok(None),
-        Err(error) => return Err(leave_after(error, Box::pin(attempt.leave())).await),
+        Err(error) => return Err(leave_after(error, &mut attempt).await),
     };
-    leave(Box::pin(attempt.leave())).await;
+    leave(&mut attempt).await;
     outcome
 }
 
@@ -207,28 +199,29 @@ async fn end_of_try(context: &Context, deadline: Deadline) -> Result<()> {
 }
 
 /// Leaves the queue. After a limit it returns, and the rest goes on in the background.
-async fn leave(leaving: Leaving<'_>) {
-    let _result = timeout(LEAVE_LIMIT, leaving).await;
+async fn leave(attempt: &mut impl Attempt) {
+    let _result = timeout(LEAVE_LIMIT, Box::pin(attempt.leave())).await;
 }
 
 /// Leaves the queue after `error`, which it returns. If there is no connection, that goes on in the background.
-async fn leave_after(error: Error, leaving: Leaving<'_>) -> Error {
+async fn leave_after(error: Error, attempt: &mut impl Attempt) -> Error {
     if !matches!(error.code(), ErrorCode::ConnectionLost | ErrorCode::Closed) {
-        leave(leaving).await;
+        leave(attempt).await;
     }
     error
 }
 
-/// Leaves the queue, and meanwhile finds out why the lock was not acquired.
-async fn leave_with_reason(reason: String, explanation: Option<Explanation>, leaving: Leaving<'_>) -> String {
+/// Leaves the queue, and meanwhile finds out why the lock was not acquired. Returns the error that says so.
+async fn leave_after_timeout(attempt: &mut impl Attempt) -> Error {
+    let (reason, explanation) = (attempt.wait_reason(), attempt.explanation());
     let explained = async {
         match explanation {
             Some(explanation) => timeout(LEAVE_LIMIT, explanation).await.ok().flatten(),
             None => None,
         }
     };
-    let (explained, ()) = join(explained, leave(leaving)).await;
-    explained.unwrap_or(reason)
+    let (explained, ()) = join(explained, leave(attempt)).await;
+    timed_out(&attempt.subject(), &explained.unwrap_or(reason))
 }
 
 /// Returns the name of the lock at `path` for messages.
@@ -265,25 +258,17 @@ async fn run(
     deadline: Deadline,
     retry: Retry,
 ) -> Result<Outcome> {
-    let acquired = acquire_within(context, deadline, retry, Box::pin(attempt.acquire())).await?;
+    let acquiring = Box::pin(attempt.acquire());
+    // Boxed, so that only a wait with a deadline has room for a timer.
+    let acquired = match (retry, deadline) {
+        (Retry::Never, _) => Box::pin(try_once(context, deadline, acquiring)).await?,
+        (Retry::UntilDone, Deadline::Never) => Some(acquiring.await?),
+        (Retry::UntilDone, _) => Box::pin(deadline.run(acquiring)).await.transpose()?,
+    };
     Ok(match acquired {
         Some(Some(guard)) => Outcome::Acquired(guard),
         Some(None) => Outcome::Taken,
         None if retry.is_never() && attempt.is_behind() => Outcome::Taken,
         None => Outcome::TimedOut,
     })
-}
-
-/// Runs `acquiring` until the deadline. Returns `None` if the time is up. Boxed, so that only a wait with a deadline has a timer.
-fn acquire_within<'a>(
-    context: &'a Context,
-    deadline: Deadline,
-    retry: Retry,
-    acquiring: Acquiring<'a>,
-) -> Acquiring<'a, Option<Guard>> {
-    match (retry, deadline) {
-        (Retry::Never, _) => Box::pin(try_once(context, deadline, acquiring)),
-        (Retry::UntilDone, Deadline::Never) => Box::pin(acquiring.map_ok(Some)),
-        (Retry::UntilDone, _) => Box::pin(deadline.run(acquiring).map(Option::transpose)),
-    }
 }
