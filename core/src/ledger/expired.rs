@@ -17,12 +17,12 @@ use std::collections::BinaryHeap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 
 use super::record::{KEPT, delete_old_records};
 use crate::context::Context;
 use crate::session::{Fault, Link, Moment, Refusal, Write, time_probe};
-use crate::util::join::join_all;
 use crate::util::time::{BootInstant, Instant};
 
 /// The number of nodes that are deleted at the same time.

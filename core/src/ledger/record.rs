@@ -23,6 +23,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -31,7 +32,6 @@ use crate::context::{Context, PerClient};
 use crate::error::Result;
 use crate::path::ZnodePath;
 use crate::session::{Connection, Entry, Fault, Link, Refusal, Supervisor, Write};
-use crate::util::join::join_all;
 use crate::util::random;
 use crate::util::time::Instant;
 use crate::util::uuids;

@@ -21,7 +21,6 @@ use crate::locks::queue::node_name::Scheme;
 use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
 use crate::stats::{Meters, WaitStats};
-use crate::util::sort::sorted;
 
 /// Several mutexes acquired as one. Made by [`Client::multi_mutex`](crate::Client::multi_mutex), without any request.
 ///
@@ -47,7 +46,8 @@ pub struct MultiMutex {
 
 impl MultiMutex {
     pub(crate) fn new(context: SharedContext, paths: Result<Vec<ZnodePath>>) -> MultiMutex {
-        let paths = paths.map(sorted).and_then(|mut paths| {
+        let paths = paths.and_then(|mut paths| {
+            paths.sort_unstable();
             paths.dedup();
             let no_paths = || Error::invalid_argument("paths", "[]", "must name at least one lock");
             if paths.is_empty() { Err(no_paths()) } else { Ok(paths) }

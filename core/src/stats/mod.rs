@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::util::sort::sorted;
 use estimate::Estimate;
 
 /// The number of latest durations that the figures are computed from.
@@ -96,11 +95,11 @@ impl Recorder {
         let (mut times, mut given_up) = (Vec::new(), Vec::new());
         for sample in seen.latest {
             match sample.is_given_up() {
-                false => times.push(sample.time()),
+                false => times.push(sample.time().as_secs_f64()),
                 true => given_up.push(sample.time().as_secs_f64()),
             }
         }
-        let times: Vec<f64> = sorted(times).iter().map(Duration::as_secs_f64).collect();
+        times.sort_unstable_by(f64::total_cmp);
         let n = times.len() as f64;
         let mean = times.iter().sum::<f64>() / n.max(1.0);
         // The variance of a sample, hence n - 1.

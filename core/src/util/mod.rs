@@ -2,7 +2,6 @@
 
 pub(crate) mod join;
 pub(crate) mod random;
-pub(crate) mod sort;
 pub(crate) mod time;
 pub(crate) mod uuids;
 pub(crate) mod weak_map;

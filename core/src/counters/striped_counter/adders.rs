@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 
 use super::adder::Adder;
@@ -12,7 +13,6 @@ use crate::error::{Error, Result};
 use crate::ledger::IDLE_TIMEOUTS;
 use crate::path::ZnodePath;
 use crate::session::Supervisor;
-use crate::util::join::join_all;
 
 /// The time that a closing client gets to let others merge its stripes.
 const FREE_TIMEOUT: Duration = Duration::from_secs(1);

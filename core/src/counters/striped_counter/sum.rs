@@ -16,7 +16,6 @@ use crate::ledger::KEEP;
 use crate::op::Retry;
 use crate::session::parents::ParentsError;
 use crate::session::{Entry, Fault, Fence, Found, Link, Read, Refusal, Write};
-use crate::util::sort::sorted;
 
 /// The largest number of stripes that are merged in one transaction, which must fit in a packet.
 const MAX_STRIPES_PER_TRANSACTION: usize = 100;
@@ -220,7 +219,8 @@ pub(crate) fn is_stripe(name: &str) -> bool {
 /// Returns the names of the stripes, sorted. A plain counter at the path has other children there.
 fn stripes_among(mut names: Vec<String>) -> Vec<String> {
     names.retain(|name| is_stripe(name));
-    sorted(names)
+    names.sort_unstable();
+    names
 }
 
 #[cfg(test)]

@@ -14,13 +14,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 
 use crate::context::Context;
 use crate::path::ZnodePath;
 use crate::runtime::{Task, restarted};
 use crate::session::{NodeMode, Session, Write};
-use crate::util::join::join_all;
 use crate::util::time::Instant;
 use crate::util::uuids;
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use tokio::sync::oneshot;
 
 use super::{Guard, GuardState};
@@ -13,7 +14,6 @@ use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Answer, Op, answered};
 use crate::runtime::ProcessBound;
 use crate::session::Tenant;
-use crate::util::join::join_all;
 
 impl Guard {
     /// Releases the lock and waits until the server has confirmed it. May be called again. Returns at once while another guard

@@ -1,6 +1,5 @@
 //! The order of a whole queue. It is read once from a listing, and shared by all attempts that got that listing.
 
-use std::collections::BinaryHeap;
 use std::ops::Range;
 
 use super::node_name::{ContenderName, Kind};
@@ -65,17 +64,17 @@ impl Order {
     pub(crate) fn new(names: &[String]) -> Order {
         let parsed = names.iter().zip(0_u32..);
         let parsed = parsed.filter_map(|(name, index)| Some((ContenderName::parse(name)?, index)));
-        let keys = parsed.map(|(name, index)| Key::new(&name, index).0);
-        // Sorting by a heap takes the least code.
-        let keys = keys.collect::<BinaryHeap<u64>>().into_sorted_vec();
+        // Equal numbers stay in the order of the listing.
+        let mut keys: Vec<_> =
+            parsed.map(|(name, index)| (name.sequence, index, name.excludes(Kind::Read))).collect();
+        keys.sort_unstable();
         let mut order = Order { places: Vec::with_capacity(keys.len()), exhausted: None };
         let (mut writers, mut last_writer) = (0, 0);
-        for key in keys.into_iter().map(Key) {
-            let (sequence, name) = (key.sequence(), key.name());
+        for (sequence, name, excludes_readers) in keys {
             if is_used_up(sequence) {
                 order.exhausted.get_or_insert(name);
             }
-            if key.excludes_readers() {
+            if excludes_readers {
                 (writers, last_writer) = (writers + 1, order.places.len() as u32);
             }
             order.places.push(Place { sequence, name, writers, last_writer });
@@ -158,32 +157,6 @@ impl Order {
             Kind::Read => Some((&self.places[last.last_writer as usize], last.writers as usize)),
             _ => Some((last, count)),
         }
-    }
-}
-
-/// A contender as one number, by which contenders are sorted: by their sequence numbers, and equal ones in the order of the
-/// listing.
-#[derive(Clone, Copy)]
-struct Key(u64);
-
-impl Key {
-    /// `index` is below 2^31: a listing holds far fewer names.
-    fn new(name: &ContenderName<'_>, index: u32) -> Key {
-        let rank = u64::from(name.sequence as u32 ^ (1 << 31));
-        Key((rank << 32) | (u64::from(index) << 1) | u64::from(name.excludes(Kind::Read)))
-    }
-
-    fn sequence(self) -> i32 {
-        ((self.0 >> 32) as u32 ^ (1 << 31)) as i32
-    }
-
-    /// The index of its name in the listing.
-    fn name(self) -> u32 {
-        self.0 as u32 >> 1
-    }
-
-    fn excludes_readers(self) -> bool {
-        self.0 & 1 == 1
     }
 }
 

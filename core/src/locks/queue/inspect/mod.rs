@@ -30,7 +30,6 @@ use crate::op::Retry;
 use crate::path::{ZnodePath, name_of};
 use crate::runtime::compute;
 use crate::session::{Entry, Fault, Link, Refusal};
-use crate::util::sort::sorted;
 use look::Look;
 pub(crate) use summary::Summary;
 use warnings::warnings;
@@ -145,10 +144,11 @@ async fn read_all(
         let session = context.session(retry).await?;
         let Ok(link) = session.link().await else { continue };
         let read = async {
-            let names = sorted(match depth {
+            let mut names = match depth {
                 Depth::Queue => vec![name_of(path.as_str()).to_owned()],
                 Depth::Queues => children(&link, path.as_str()).await?,
-            });
+            };
+            names.sort_unstable();
             let directory = |name: &String| match depth {
                 Depth::Queue => path.as_str().to_owned(),
                 Depth::Queues => path.child(name),
@@ -287,8 +287,9 @@ impl Contender {
 
 /// Returns the contenders among the names of a directory's children, ordered by number.
 fn contenders_among(names: &[String]) -> Vec<ContenderName<'_>> {
-    let keys = names.iter().filter_map(|name| Some((ContenderName::parse(name)?.sequence, name.as_str())));
-    sorted(keys.collect()).into_iter().filter_map(|(_, name)| ContenderName::parse(name)).collect()
+    let mut contenders: Vec<_> = names.iter().filter_map(|name| ContenderName::parse(name)).collect();
+    contenders.sort_unstable_by_key(|contender| (contender.sequence, contender.name));
+    contenders
 }
 
 /// Returns for each of the contenders, which are ordered by number, whether it holds the lock: no other contender ahead excludes
