@@ -471,7 +471,7 @@ fn peek(
         return Ok(answered(Ok(decision)));
     }
     context.connected_now()?;
-    let seen = tried(context.clone(), deadline, choice, driver.look(context)?);
+    let seen = tried(context.clone(), deadline, choice, driver.read(context)?);
     let given = context.clone();
     Ok(then(context, seen, move |seen| Ok(driver.peek_at(&given, permits, seen?))))
 }

@@ -150,7 +150,7 @@ impl Driver {
         Ok(allowed.map(|allowed| scheduler.decision(permits, allowed, now)))
     }
 
-    /// Takes in the answer to a [`look`](Driver::look), and returns whether `permits` would be granted now.
+    /// Takes in the answer to a [`read`](Driver::read), and returns whether `permits` would be granted now.
     pub(crate) fn peek_at(&self, context: &Context, permits: u64, mut seen: Reservation) -> Decision {
         let now = now(context);
         if let Some(reservations) = seen.without_offer.take() {
@@ -173,9 +173,9 @@ impl Driver {
     }
 
     /// Requests the state of the node.
-    pub(crate) fn look(&self, context: &Arc<Context>) -> Result<Answer<Reservation>> {
+    pub(crate) fn read(&self, context: &Arc<Context>) -> Result<Answer<Reservation>> {
         let offer = self.scheduler.lock().offer();
-        self.ledger.request(context, Deadline::Never, Request::look(offer), |caller| caller)
+        self.ledger.request(context, Deadline::Never, Request::read(offer), |caller| caller)
     }
 
     /// Changes the limit in force.
@@ -186,7 +186,7 @@ impl Driver {
         change: LimitChange,
     ) -> Result<()> {
         let offer = Offer { update: Some(change), ..self.scheduler.lock().offer() };
-        self.change(context, deadline, Request::look(offer)).await
+        self.change(context, deadline, Request::read(offer)).await
     }
 
     /// Notes that a caller was granted permits without a server.

@@ -16,7 +16,7 @@ use super::request::micros;
 use crate::session::Moment;
 use crate::util::time::BootInstant;
 
-/// The time for which a client may use its permits without another look at the node.
+/// The time for which a client may use its permits without reading the node again.
 pub(crate) const KNOWN_FOR: Duration = Duration::from_secs(3);
 
 /// The time for which permits that were reserved before a change may be used after it: [`KNOWN_FOR`] and the length of a slot.

@@ -112,7 +112,7 @@ pub(crate) struct Request {
 
 impl Request {
     /// Returns a request for no permits, whose answer tells the state of the node.
-    pub(crate) fn look(offer: Offer) -> Request {
+    pub(crate) fn read(offer: Offer) -> Request {
         Request {
             offer,
             usages: Vec::new(),
@@ -129,7 +129,7 @@ impl Request {
     }
 
     /// Returns whether the request changes nothing.
-    pub(crate) fn is_look(&self) -> bool {
+    pub(crate) fn is_read(&self) -> bool {
         self.demands.is_empty() && self.usages.is_empty() && self.offer.update.is_none()
     }
 }
@@ -142,7 +142,7 @@ pub(crate) struct Reservation {
     pub(crate) refused: Vec<u64>,
     /// The state of the node after this.
     pub(crate) reservations: Reservations,
-    /// The state of the node before it, if the client only looked and would put another limit in force with its first permits.
+    /// The state of the node before it, if the client only read and would put another limit in force with its first permits.
     pub(crate) without_offer: Option<Reservations>,
     pub(crate) decided: Instant,
 }

@@ -14,12 +14,12 @@ const MAX_DEMANDS: usize = 4096;
 /// late to be used; each time their slots are longer.
 const MAX_TRIES: u32 = 4;
 
-/// The time after which a client whose callers wait looks at the node again, to learn of another limit.
-const LOOK_AGAIN: Duration = Duration::from_secs(10);
+/// The time after which a client whose callers wait reads the node again, to learn of another limit.
+const READ_AGAIN: Duration = Duration::from_secs(10);
 
-/// The time before the use of permits at which the client looks at the node. The driver takes a step each second, so this and
+/// The time before the use of permits at which the client reads the node. The driver takes a step each second, so this and
 /// [`KNOWN_STATE_VALIDITY`] are together less than the time for which it may use them.
-const LOOK_AHEAD: Duration = Duration::from_millis(1500);
+const READ_AHEAD: Duration = Duration::from_millis(1500);
 
 impl Scheduler {
     /// Returns what to ask the server for, if anything.
@@ -45,7 +45,7 @@ impl Scheduler {
         let needs_time = now.leader.is_none() && !self.waiters.is_empty();
         let reports_unused = self.waiters.is_empty() && self.permit_cache.has_unused();
         let prefetches = !demands.is_empty() || self.needs_prefetch(now, spare);
-        if !prefetches && !needs_time && !reports_unused && !self.must_look(now) {
+        if !prefetches && !needs_time && !reports_unused && !self.must_read(now) {
             return None;
         }
         let first = demands.first().map_or(0, |demand| demand.permits);
@@ -116,11 +116,11 @@ impl Scheduler {
         self.prefetch.amount_now(instant, self.slot_length)
     }
 
-    /// Returns whether to look at the node because waiters have had permits for a while: before they use them, and now and then.
-    fn must_look(&self, now: Now) -> bool {
+    /// Returns whether to read the node because waiters have had permits for a while: before they use them, and now and then.
+    fn must_read(&self, now: Now) -> bool {
         let Some((leader, next)) = now.leader.zip(self.permit_cache.next()) else { return false };
         let age = self.known_age(now.instant).unwrap_or(Duration::MAX);
-        let is_due = next <= leader.latest.saturating_add(micros(LOOK_AHEAD));
-        !self.waiters.is_empty() && (age >= LOOK_AGAIN || (is_due && age >= KNOWN_STATE_VALIDITY))
+        let is_due = next <= leader.latest.saturating_add(micros(READ_AHEAD));
+        !self.waiters.is_empty() && (age >= READ_AGAIN || (is_due && age >= KNOWN_STATE_VALIDITY))
     }
 }

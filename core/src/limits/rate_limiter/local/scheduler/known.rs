@@ -67,7 +67,7 @@ impl Scheduler {
     pub(in crate::limits::rate_limiter) fn refund(&mut self, permits: u64) -> Option<Request> {
         let usages = self.permit_cache.take_used(permits);
         let is_known = usages.iter().any(|usage| !usage.slot.is_without_server());
-        is_known.then(|| Request { usages, ..Request::look(self.offer) })
+        is_known.then(|| Request { usages, ..Request::read(self.offer) })
     }
 
     /// Notes that a caller was granted permits without a server.

@@ -90,7 +90,7 @@ pub(super) struct Scheduler {
     /// `true` while a request is under way.
     asking: bool,
     has_driver: bool,
-    /// The leader's time when it was looked at last.
+    /// The leader's time when it was read last.
     clock: Option<(Moment, Instant)>,
 }
 

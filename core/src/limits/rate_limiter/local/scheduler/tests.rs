@@ -236,10 +236,10 @@ fn every_waiter_is_answered_and_no_window_has_too_many_permits() {
             assert!(step < 10_000, "seed {seed}: {waiting:?}");
             simulation.now += if rng.bool() { wake } else { rng.i64(0..100 * MS) };
             if rng.u8(0..10) == 0 {
-                let look = Request::look(simulation.scheduler.offer());
+                let read = Request::read(simulation.scheduler.offer());
                 let (prefetch_now, prefetch_later) = (2, 2);
                 let (horizon, slot_length) = (500 * MS, 20 * MS);
-                let other = Request { prefetch_now, prefetch_later, horizon, slot_length, ..look };
+                let other = Request { prefetch_now, prefetch_later, horizon, slot_length, ..read };
                 let leader = simulation.now().leader.unwrap();
                 simulation.reservations.apply(
                     &other,

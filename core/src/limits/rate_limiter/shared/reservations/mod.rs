@@ -81,11 +81,11 @@ impl Reservations {
         boot: BootInstant,
     ) -> (Reservation, bool) {
         let mut changed = self.follow_clock(now);
-        let before = request.is_look().then(|| self.clone());
+        let before = request.is_read().then(|| self.clone());
         let (limit, is_new) = self.configure(&request.offer, now, boot);
         self.prune(now.earliest);
         let without_offer = before.filter(|before| is_new && before.configuration.is_some());
-        // A caller that only looks changes nothing. An update may set the limit that is in force already.
+        // A caller that only reads changes nothing. An update may set the limit that is in force already.
         changed = ((changed || is_new) && !request.demands.is_empty()) || request.offer.update.is_some();
         changed |= self.apply_usages(&request.usages, now);
         let (slots, refused) = self.reserve(&limit, request, now, instant);

@@ -58,8 +58,8 @@ fn request(demands: &[u64], slot_length: i64) -> Request {
         permits: *permits,
         wait_limit: WaitLimit::Endless,
     };
-    let look = Request::look(offer(limit(1, 1000, 1)));
-    Request { demands: demands.map(demand).collect(), quota: u64::MAX, slot_length, ..look }
+    let read = Request::read(offer(limit(1, 1000, 1)));
+    Request { demands: demands.map(demand).collect(), quota: u64::MAX, slot_length, ..read }
 }
 
 fn slots(slots: &[Slot]) -> Vec<(i64, i64, u64)> {
