@@ -1,14 +1,8 @@
 //! The random numbers of the core. They come from the generator of the current thread, which a test can seed.
 
-use std::ops::RangeInclusive;
-
 /// Returns a number from 0 up to, but not including, 1.
 pub(crate) fn fraction() -> f64 {
     fastrand::f64()
-}
-
-pub(crate) fn within(range: RangeInclusive<i64>) -> i64 {
-    fastrand::i64(range)
 }
 
 pub(crate) fn shuffle<T>(items: &mut [T]) {
