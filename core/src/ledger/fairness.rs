@@ -97,7 +97,7 @@ impl Ask {
     }
 }
 
-/// What a client does before its next write, in this order.
+/// The steps of a client before its next write, in this order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Yield {
     /// The time for which it sleeps.

@@ -113,7 +113,7 @@ pub(crate) struct Waiter {
     sender: oneshot::Sender<Notice>,
 }
 
-/// What a successor learns from the attempt before it.
+/// A message to a successor from the attempt before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Notice {
     /// The lock is its own.

@@ -20,7 +20,7 @@ pub(super) struct Gap {
     others: Vec<Box<str>>,
 }
 
-/// What is known about the contenders in a gap.
+/// The known state of the contenders in a gap.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum GapStatus<'a> {
     Empty,
