@@ -1,6 +1,6 @@
 //! A rate limiter: a number of permits in any period of a given length, for all clients together.
 //!
-//! 1. The node records, for the permits reserved last, until when each may be used, in the leader's time (`shared/reservations/`). It
+//! 1. The node records, for the permits reserved last, until when each may be used, in the leader's time (`shared/reservations.rs`). It
 //!    records as many as may be used in one window, and drops those that are a window old.
 //! 2. A client reserves permits for itself in one conditional write of the node (`ledger/`). Each may be used from the first
 //!    moment on at which no window gets too many (`shared/window.rs` proves it), until a fiftieth of the window after that. This
