@@ -1,6 +1,5 @@
 //! Small tools that know nothing of ZooKeeper.
 
-pub(crate) mod join;
 pub(crate) mod random;
 pub(crate) mod time;
 pub(crate) mod uuids;
