@@ -11,7 +11,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
-use support::{TIMEOUT, all_at_once};
+use support::{IDLING_SESSION, TIMEOUT, all_at_once};
 use zkcoord::{Client, StripedCounter};
 use zkcoord_testkit::{Observer, ZooKeeper, eventually};
 
@@ -22,9 +22,6 @@ const PATHS_VARIABLE: &str = "ZKCOORD_TEST_PATHS";
 /// The number of paths that are used at the same time. A permit is lost if the machine takes longer for all of them than an eighth of
 /// the window.
 const PARALLEL: usize = 100;
-
-/// The shortest session that the server grants. Ledgers are idle after four of these.
-const SESSION: Duration = Duration::from_millis(500);
 
 /// The length of the limiters' and the counters' windows.
 const WINDOW: Duration = Duration::from_secs(2);
@@ -67,7 +64,7 @@ fn idle_paths_leave_neither_nodes_nor_memory() {
     let zookeeper = ZooKeeper::builder().start().unwrap();
     let observer = Observer::connect(&zookeeper.hosts()).unwrap();
     let children = |path: &str| observer.children(path).unwrap().unwrap_or_default().len();
-    let client = Client::builder(zookeeper.hosts()).session_timeout(SESSION).connect().wait().unwrap();
+    let client = Client::builder(zookeeper.hosts()).session_timeout(IDLING_SESSION).connect().wait().unwrap();
     // The first ones also make what all others share.
     use_once(&client, 0..1);
     assert!(

@@ -1,14 +1,11 @@
 //! Counters at nodes that were created as the parents of others. Such a node is a container: the server deletes it some time after its
 //! last child is gone, whatever it holds.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use crate::support::TIMEOUT;
+use crate::support::{IDLING_SESSION, TIMEOUT};
 use zkcoord::Client;
 use zkcoord_testkit::{Observer, ZooKeeper, eventually};
-
-/// The shortest session that the server grants. Counters are idle after four of these.
-const SHORTEST_SESSION: Duration = Duration::from_millis(500);
 
 fn server_that_checks_containers_often() -> (ZooKeeper, Observer) {
     let builder = ZooKeeper::builder().java_option("-Dznode.container.checkIntervalMs=50");
@@ -18,7 +15,7 @@ fn server_that_checks_containers_often() -> (ZooKeeper, Observer) {
 }
 
 fn connect(zookeeper: &ZooKeeper) -> Client {
-    Client::builder(zookeeper.hosts()).session_timeout(SHORTEST_SESSION).connect().wait().unwrap()
+    Client::builder(zookeeper.hosts()).session_timeout(IDLING_SESSION).connect().wait().unwrap()
 }
 
 #[test]
@@ -59,21 +56,25 @@ fn an_idle_window_that_was_a_parent_is_deleted() {
 #[test]
 fn a_window_that_was_deleted_and_used_again_is_kept() {
     let (zookeeper, observer) = server_that_checks_containers_often();
-    let (client, other) = (connect(&zookeeper), connect(&zookeeper));
-    let window = Duration::from_secs(8);
+    let (client, other) = (connect(&zookeeper), Client::connect(zookeeper.hosts()).wait().unwrap());
+    let start = Instant::now();
+    let window = Duration::from_secs(16);
     let version = || observer.exists("/hits").unwrap().map(|stat| stat.version);
-    client.window_counter("/hits", window, 8).add(1).timeout(TIMEOUT).wait().unwrap();
+    client.window_counter("/hits", window, 16).add(1).timeout(TIMEOUT).wait().unwrap();
     let before = version();
     // The client gives up its record when it is idle.
     assert!(eventually(TIMEOUT, || observer
         .children("/hits")
         .unwrap()
         .is_some_and(|names| names.is_empty())));
-    std::thread::sleep(Duration::from_secs(2));
-    observer.delete("/hits").unwrap();
-    other.window_counter("/hits", window, 8).add(1).timeout(TIMEOUT).wait().unwrap();
+    let sleep_until = |time: Duration| std::thread::sleep(time.saturating_sub(start.elapsed()));
+    sleep_until(window * 3 / 4);
+    // On a slow machine the client has deleted it already.
+    drop(observer.delete("/hits"));
+    other.window_counter("/hits", window, 16).add(1).timeout(TIMEOUT).wait().unwrap();
     other.close().timeout(TIMEOUT).wait().unwrap();
     assert_eq!(version(), before);
-    std::thread::sleep(Duration::from_secs(6));
-    assert_eq!(version(), before, "the events of the last 8 s count");
+    // By then the first event has expired, and the client has looked for expired nodes.
+    sleep_until(window + 3 * IDLING_SESSION);
+    assert_eq!(version(), before, "the events of the last 16 s count");
 }

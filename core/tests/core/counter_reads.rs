@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, all_at_once, started, while_paused};
+use crate::support::{Sandbox, TIMEOUT};
 use zkcoord::ErrorCode;
 use zkcoord_testkit::{Frame, Op};
 
@@ -28,12 +28,21 @@ fn the_reads_of_one_moment_share_a_fence_and_later_reads_do_not() {
     let client = sandbox.client_through(&proxy);
     let counters: Vec<_> = (0..50).map(|number| client.counter(format!("/c{number}"))).collect();
     let asked = |op| proxy.frames().iter().filter(|frame| frame.is_request(op)).count();
-    let reads = while_paused(&client, || {
-        proxy.clear_frames();
-        started(counters.iter().map(zkcoord::Counter::get))
-    });
-    assert_eq!(all_at_once(reads), [0; 50]);
-    assert_eq!(asked(Op::GetData), 50);
+    proxy.clear_frames();
+    proxy.hold_replies(true);
+    let mut reads: Vec<_> = counters.iter().map(zkcoord::Counter::get).collect();
+    // It needs no fence, and begins last. So when it is sent, all others have asked for theirs.
+    reads.push(client.counter("/last").get_stale());
+    for read in &mut reads {
+        assert!(read.wait_for(Duration::ZERO).is_none());
+    }
+    let is_last = |frame: &Frame| frame.path == Some(sandbox.path("/last"));
+    assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(is_last)));
+    proxy.hold_replies(false);
+    for read in &mut reads {
+        assert_eq!(read.wait_for(TIMEOUT).unwrap().unwrap(), 0);
+    }
+    assert_eq!(asked(Op::GetData), 51);
     assert!((1..=5).contains(&asked(Op::Delete)), "{} fences for 50 reads", asked(Op::Delete));
     // A read does not share a fence that was sent before it began.
     proxy.clear_frames();

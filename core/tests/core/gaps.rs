@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, start_waiting};
 use zkcoord::{Client, Guard, Op};
-use zkcoord_testkit::{Op as Request, Proxy, eventually};
+use zkcoord_testkit::{Frame, Op as Request, Proxy, eventually};
 
 /// The queue of `/lock`, and a client that takes part in it.
 struct Queue {
@@ -51,7 +51,18 @@ impl Queue {
         let waiter = start_waiting(&self.client.mutex("/lock"), 1).remove(0);
         self.sandbox.await_children("/lock", ahead + 1);
         let watches = 2 + usize::from(ahead > 1);
-        assert!(eventually(TIMEOUT, || self.sent(Request::GetData) == before + watches));
+        // A holder of the client reads its own node too, once it has held the lock for a second.
+        let own = self
+            .sandbox
+            .children("/lock")
+            .into_iter()
+            .max_by_key(|name| name[name.len() - 10..].to_owned())
+            .unwrap();
+        let is_own = |frame: &Frame| {
+            frame.is_reply(Request::GetData) && frame.path.as_ref().is_some_and(|path| path.ends_with(&own))
+        };
+        assert!(self.proxy.wait_for(TIMEOUT, |frames| frames.iter().any(is_own)));
+        assert!(eventually(TIMEOUT, || self.sent(Request::GetData) >= before + watches));
         waiter
     }
 

@@ -26,12 +26,12 @@ fn mutexes(client: &Client, paths: impl Iterator<Item = String>) -> Acquires {
 
 /// Starts the acquires, and holds back all answers until each has requested what it needs first. So the requests do not depend on
 /// how fast the machine runs the tasks.
-fn start_together(client: &Client, proxy: &Proxy, mut ops: Acquires) -> Acquires {
-    proxy.clear_frames();
-    proxy.hold_replies(true);
-    for op in &mut ops {
-        assert!(op.wait_for(Duration::ZERO).is_none());
-    }
+fn start_together(client: &Client, proxy: &Proxy, ops: Acquires) -> Acquires {
+    let ops = while_paused(client, || {
+        proxy.clear_frames();
+        proxy.hold_replies(true);
+        started(ops)
+    });
     // Tasks first run in the order in which they started, and this one's request waits for no other.
     let mut last = client.counter("/last").get();
     assert!(last.wait_for(Duration::ZERO).is_none());
@@ -61,7 +61,7 @@ fn prepare(sandbox: &Sandbox) {
 fn requests(proxy: &Proxy) -> usize {
     let frames = proxy.frames();
     let counts = |op| frames.iter().filter(|frame| frame.is_request(op)).count();
-    counts(Op::Any) - counts(Op::Ping)
+    counts(Op::Any) - counts(Op::Ping) - counts(Op::Heartbeat)
 }
 
 fn by_code(proxy: &Proxy) -> BTreeMap<i32, usize> {
@@ -187,15 +187,15 @@ fn fresh_names_cost_a_few_requests_more_than_old_ones() {
         costs.push(requests(&proxy));
         eprintln!("{FRESH} acquires: {} requests: {:?}", requests(&proxy), by_code(&proxy));
         let tokens: BTreeSet<_> = guards
-            .into_iter()
+            .iter()
             .map(|guard| {
-                let guard = guard.unwrap();
+                let guard = guard.as_ref().unwrap();
                 let stat = sandbox.observer.exists(&sandbox.path(guard.node())).unwrap().unwrap();
                 assert_eq!(guard.token(), stat.czxid as u64);
-                guard.release().wait().unwrap();
                 guard.token()
             })
             .collect();
+        all_at_once(guards.iter().flatten().map(Guard::release).collect());
         assert!(tokens.len() <= costs[0], "{} tokens", tokens.len());
     }
     assert!(costs[0] <= costs[1] + 30, "{costs:?}");

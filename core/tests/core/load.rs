@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::support::{OUTLASTING_SESSION, SHORT_SESSION, Sandbox, in_own_process, size};
 use zkcoord::{Client, Depth, ErrorCode, Guard, ObjectKind};
-use zkcoord_testkit::{Observer, ZooKeeper, eventually};
+use zkcoord_testkit::{Observer, ZooKeeper, eventually, shared};
 
 const LONG: Duration = Duration::from_secs(120);
 
@@ -145,7 +145,7 @@ fn a_directory_with_too_many_children_ends_as_an_error_and_not_as_a_loop() {
 fn a_request_that_is_too_large_is_refused_and_the_connection_stays() {
     const LOCKS: usize = 300;
     let sandbox = Sandbox::new();
-    let client = sandbox.client();
+    let client = sandbox.client_with(&shared().hosts(), LONG);
     sandbox.observer.create(&sandbox.path("/data"), b"old").unwrap();
     let paths: Vec<_> = (0..LOCKS).map(|number| format!("/{number:03}{}", "x".repeat(3_900))).collect();
     let guard = client.multi_mutex(&paths).acquire().timeout(LONG).wait().unwrap();

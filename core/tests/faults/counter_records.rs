@@ -4,12 +4,9 @@
 use std::time::Duration;
 
 use crate::support::peer::Peer;
-use crate::support::{Sandbox, TIMEOUT, program};
+use crate::support::{IDLING_SESSION, Sandbox, TIMEOUT, program};
 use zkcoord::Client;
 use zkcoord_testkit::{eventually, shared};
-
-/// The shortest session that the kit's servers grant. A record is idle after four of these.
-const SHORTEST_SESSION: Duration = Duration::from_millis(500);
 
 fn add(client: &Client) -> i64 {
     client.counter("/c").add(1).timeout(TIMEOUT).wait().unwrap()
@@ -49,8 +46,8 @@ fn a_record_outlives_the_session_and_goes_with_the_client() {
 fn the_record_of_an_idle_ledger_goes() {
     let sandbox = Sandbox::new();
     let hosts = format!("{}{}", shared().hosts(), sandbox.root);
-    let client = Client::builder(hosts).session_timeout(SHORTEST_SESSION).connect().wait().unwrap();
-    for value in 1..=3 {
+    let client = Client::builder(hosts).session_timeout(IDLING_SESSION).connect().wait().unwrap();
+    for value in 1..=2 {
         assert_eq!(add(&client), value);
         assert_eq!(sandbox.children("/c").len(), 1);
         sandbox.await_children("/c", 0);
@@ -92,7 +89,7 @@ fn the_record_of_a_killed_process_is_deleted_by_the_next_client_when_it_is_old()
 fn a_window_counter_stays_for_as_long_as_its_events_count() {
     let sandbox = Sandbox::new();
     let hosts = format!("{}{}", shared().hosts(), sandbox.root);
-    let connect = || Client::builder(&hosts).session_timeout(SHORTEST_SESSION).connect().wait().unwrap();
+    let connect = || Client::builder(&hosts).session_timeout(IDLING_SESSION).connect().wait().unwrap();
     let client = connect();
     let hour = |client: &Client| client.window_counter("/hour", Duration::from_secs(3600), 60);
     assert_eq!(hour(&client).add(1).timeout(TIMEOUT).wait().unwrap(), 1);

@@ -151,7 +151,7 @@ impl Ensemble {
                 }
             }
         });
-        std::thread::sleep(2 * self.tick);
+        std::thread::sleep(self.tick);
         let cut = self.cut();
         let next =
             waiting.wait_for(TIMEOUT + session_timeout).expect("the session of the holder ends").unwrap();
@@ -196,7 +196,7 @@ fn pause(_client: &Client) {
 
 #[test]
 fn a_holder_at_a_follower_without_a_leader_learns_of_its_loss_in_time() {
-    let tick = Duration::from_secs(1);
+    let tick = Duration::from_secs(2);
     let ensemble = Ensemble::start(tick);
     for request in [read, write, pause] {
         let margin = ensemble.lose_lock(2 * tick, request);
@@ -204,7 +204,7 @@ fn a_holder_at_a_follower_without_a_leader_learns_of_its_loss_in_time() {
     }
 }
 
-/// The same with the ticks of a default configuration, which leave the callback enough time too.
+/// The same more often, and the callback must come in time too.
 #[test]
 #[ignore = "long"]
 fn a_holder_that_reads_all_the_time_learns_of_its_loss_in_time() {

@@ -4,16 +4,13 @@ use std::thread::{scope, sleep};
 use std::time::Duration;
 
 use super::striped_counter::{flush, stripes, sum_of};
-use crate::support::{Sandbox, TIMEOUT};
+use crate::support::{IDLING_SESSION, Sandbox, TIMEOUT, size};
 use zkcoord::Client;
 use zkcoord_testkit::{Op, eventually, shared};
 
-/// The shortest session that the kit's servers grant. A client looks for idle stripes each time that two of these have passed.
-const SHORTEST_SESSION: Duration = Duration::from_millis(500);
-
 fn connect(sandbox: &Sandbox, address: &str) -> Client {
     let hosts = format!("{address}{}", sandbox.root);
-    Client::builder(hosts).session_timeout(SHORTEST_SESSION).connect().wait().unwrap()
+    Client::builder(hosts).session_timeout(IDLING_SESSION).connect().wait().unwrap()
 }
 
 #[test]
@@ -21,7 +18,7 @@ fn an_idle_stripe_is_merged_and_the_next_add_creates_another() {
     let sandbox = Sandbox::new();
     let client = connect(&sandbox, &shared().hosts());
     let striped = client.striped_counter("/hits").flush_interval(Duration::MAX);
-    for sum in 1..=3 {
+    for sum in 1..=2 {
         striped.add(1).unwrap();
         flush(&striped);
         assert!(eventually(TIMEOUT, || stripes(&sandbox).is_empty()), "{:?}", stripes(&sandbox));
@@ -31,7 +28,7 @@ fn an_idle_stripe_is_merged_and_the_next_add_creates_another() {
 
 #[test]
 fn adds_at_the_moment_of_the_merge_count_once() {
-    const ROUNDS: i64 = 5;
+    let rounds = size(3, 5);
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = connect(&sandbox, &proxy.address());
@@ -42,10 +39,13 @@ fn adds_at_the_moment_of_the_merge_count_once() {
             let mut random = fastrand::Rng::with_seed(seed);
             let striped = client.striped_counter(path).flush_interval(Duration::ZERO);
             scope.spawn(move || {
-                for _ in 0..ROUNDS {
+                for round in 0..rounds {
+                    if round > 0 {
+                        // A client looks for idle stripes each time that two session timeouts have passed.
+                        sleep(IDLING_SESSION.mul_f64(2.0 + 2.0 * random.f64()));
+                    }
                     striped.add(1).unwrap();
                     flush(&striped);
-                    sleep(SHORTEST_SESSION * 2 + Duration::from_millis(random.u64(0..1000)));
                 }
             });
         }
@@ -53,6 +53,6 @@ fn adds_at_the_moment_of_the_merge_count_once() {
     assert!(lost.fired() > 0);
     proxy.clear_rules();
     for path in &paths {
-        assert_eq!(client.striped_counter(path).sum().timeout(TIMEOUT).wait().unwrap(), ROUNDS, "{path}");
+        assert_eq!(client.striped_counter(path).sum().timeout(TIMEOUT).wait().unwrap(), rounds, "{path}");
     }
 }

@@ -35,6 +35,9 @@ pub(crate) const SHORT_SESSION: Duration = Duration::from_secs(4);
 /// The session timeout of tests in which a session outlasts its lease. It does so by 3 s.
 pub(crate) const OUTLASTING_SESSION: Duration = Duration::from_secs(8);
 
+/// The session timeout of tests that wait until a path is idle, which takes four of them.
+pub(crate) const IDLING_SESSION: Duration = Duration::from_secs(2);
+
 /// A timeout that is meant to pass, but only after the call has sent its requests and read the answers that it gets.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(2);
 
