@@ -16,19 +16,19 @@ from zkcoord.cli import main
 # The options for tests that wait for the end of a lease. A stall of less than 1.75 s does not end the command.
 SHORT_SESSION = ["--session-timeout", "8", "--grace", "1.5"]
 
-# A command for ``zkcoord lock`` that prints the signals that it receives, and continues.
+# A command for ``zkcoord lock`` that prints the signals that it receives, and continues. With handlers and pause(), it
+# would miss a signal that arrives just before the pause begins, or begins again after a stop.
 SIGNAL_PRINTER = [
     sys.executable,
     "-S",
     "-c",
     """
 import os, signal
-def print_line(text): os.write(1, f"{text}\\n".encode())  # print() must not be interrupted by itself
-def print_name(number, frame): print_line(signal.Signals(number).name)
-for name in ("INT", "TERM", "HUP", "USR1", "USR2", "ALRM", "QUIT", "WINCH"):
-    signal.signal(getattr(signal, "SIG" + name), print_name)
+def print_line(text): os.write(1, f"{text}\\n".encode())
+numbers = [signal.Signals["SIG" + name] for name in ("INT", "TERM", "HUP", "USR1", "USR2", "ALRM", "QUIT", "WINCH")]
+signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
 print_line(os.getpid())
-while True: signal.pause()
+while True: print_line(signal.Signals(signal.sigwait(numbers)).name)
 """,
 ]
 
