@@ -29,13 +29,17 @@
 //! - `locks/`: the locks, their queue, the guards, and the owners
 //! - `ledger/`: one node that many clients change, exactly once each
 //! - `context.rs`: what a client and everything made from it share
-//! - `session/`: sessions over the crate `zookeeper-client`; nothing else names that crate
+//! - `session/`: sessions over the crate `zookeeper-client`, which only `session/wire/` names
 //! - `op/`: [`Op`] and its deadline
 //! - `runtime/`: the private tokio runtime, callbacks, and the log
 //! - `stats/`, `path.rs`, `format.rs`, `error.rs`, `util/`: the foundations
 
 #![forbid(unsafe_code)]
 #![warn(clippy::print_stdout)]
+#![cfg_attr(
+    not(test),
+    warn(clippy::disallowed_methods, clippy::disallowed_types, clippy::iter_over_hash_type)
+)]
 
 mod client;
 mod context;
@@ -50,9 +54,11 @@ mod objects;
 mod once;
 mod op;
 mod path;
+#[allow(clippy::disallowed_methods, reason = "the one place for threads and tasks")]
 mod runtime;
 mod session;
 mod stats;
+#[allow(clippy::disallowed_methods, reason = "the one place for clocks, random numbers and uuids")]
 mod util;
 
 pub use client::{Access, Client, ClientBuilder, WeakClient, close_all, close_at_exit, shutdown};
