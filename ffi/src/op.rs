@@ -135,7 +135,7 @@ where
         }
         let completion = Completion { user_data, open_latch: OpenOnDrop(completed) };
         op.on_done_unless(&canceller, move |outcome| {
-            completion.run(move |user_data| call_done(done, outcome, user_data))
+            completion.run(move |user_data| call_done(done, outcome, user_data));
         });
         Ok(())
     })
