@@ -55,9 +55,20 @@ impl ZnodePath {
     }
 }
 
+/// Returns what precedes the last slash of a path, and what follows it.
+pub(crate) fn split(path: &str) -> (&str, &str) {
+    // `str::rsplit_once` takes several times as long, and a lock cycle splits a path nine times.
+    memchr::memrchr(b'/', path.as_bytes()).map_or(("", path), |slash| (&path[..slash], &path[slash + 1..]))
+}
+
+/// Returns a path without its last component.
+pub(crate) fn directory_of(path: &str) -> &str {
+    split(path).0
+}
+
 /// Returns the last component of a path.
 pub(crate) fn name_of(path: &str) -> &str {
-    path.rsplit('/').next().unwrap_or(path)
+    split(path).1
 }
 
 fn problem(path: &str) -> Option<String> {

@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 use super::connection::Connection;
 use super::write::{FollowUp, Group, Member, chain_to, groups};
+use crate::path::directory_of;
 use crate::session::link::parents::make_chroot;
 use crate::session::protocol::limits::MAX_BYTES;
 use crate::session::protocol::{Fault, Refusal};
@@ -48,7 +49,7 @@ pub(super) async fn without_container(
     index: usize,
     refusal: &Refusal,
 ) -> FollowUp {
-    let parent = group.containers[index].rsplit_once('/').map_or("", |(parent, _)| parent);
+    let parent = directory_of(&group.containers[index]);
     let parent_unknown = match refusal {
         Refusal::NodeExists => group.members,
         Refusal::NoNode => {

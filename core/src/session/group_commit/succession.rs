@@ -5,6 +5,7 @@
 //! transaction instead of two. The same is done if the lock will soon return to another thread of the client.
 
 use super::connection::Connection;
+use crate::path::directory_of;
 use crate::session::protocol::{MultiFault, Write, Written};
 
 impl Connection {
@@ -45,8 +46,4 @@ impl Connection {
     pub(crate) fn note_free(&self, node: &str) {
         self.group_commit.flush_deferred(directory_of(node));
     }
-}
-
-fn directory_of(node: &str) -> &str {
-    node.rsplit_once('/').map_or("", |(directory, _)| directory)
 }

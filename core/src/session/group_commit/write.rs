@@ -14,6 +14,7 @@ use super::Reply;
 use super::connection::Connection;
 use super::missing_directories::without_container;
 use super::pending_create::Progress;
+use crate::path::directory_of;
 use crate::session::protocol::limits::{MAX_BYTES, MAX_MEMBERS};
 use crate::session::protocol::{Created, Fault, NodeMode, Refusal, Write, Written};
 use crate::util::uuids;
@@ -290,7 +291,7 @@ impl Member {
     /// Returns the directory of the node that it creates. `None` if it deletes a node.
     pub(super) fn directory(&self) -> Option<&str> {
         match self {
-            Member::Create { prefix, .. } => prefix.rsplit_once('/').map(|(directory, _)| directory),
+            Member::Create { prefix, .. } => Some(directory_of(prefix)),
             Member::Delete { .. } => None,
         }
     }

@@ -23,7 +23,7 @@ use std::hash::{BuildHasher, RandomState};
 use parking_lot::Mutex;
 
 use super::Link;
-use crate::path::ZnodePath;
+use crate::path::{ZnodePath, split};
 use crate::session::config::ClientOptions;
 use crate::session::protocol::{Fault, MultiFault, NodeMode, Refusal, Write, Written};
 
@@ -260,11 +260,6 @@ impl Nodes {
 fn smaller_capacity(len: usize, capacity: usize) -> Option<usize> {
     let wanted = len.max(MIN_CAPACITY);
     (capacity > 8 * wanted).then_some(wanted)
-}
-
-/// Returns the directory and the name of a node.
-fn split(path: &str) -> (&str, &str) {
-    path.rsplit_once('/').unwrap_or(("", path))
 }
 
 fn deletes(writes: &[Write<'_>], node: &str) -> bool {
