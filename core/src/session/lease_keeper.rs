@@ -11,7 +11,6 @@
 //! A node that a waiting call holds on its way, such as the gate of a semaphore, is [provisional](LeaseKeeper::set_provisional). No
 //! work depends on it, so it outlasts the lease: the call keeps its place as long as the session lives.
 
-use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -22,6 +21,7 @@ use tokio::sync::Notify;
 
 use super::{Connection, Fault, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent, hexadecimal};
 use crate::runtime::{Runtime, restarted, spawn};
+use crate::util::hash::FastMap;
 use crate::util::time::BootInstant;
 
 /// The data that another client writes into a lock's node to ask for the lock. The first is written by Curator's `Revoker`,
@@ -82,8 +82,8 @@ pub(crate) struct LeaseKeeper {
 /// The held nodes, by their [`key`].
 #[derive(Debug, Default)]
 struct Tenants {
-    leased: HashMap<usize, Numbered>,
-    provisional: HashMap<usize, Numbered>,
+    leased: FastMap<usize, Numbered>,
+    provisional: FastMap<usize, Numbered>,
     last_number: u64,
 }
 

@@ -1,6 +1,7 @@
 //! A map of values that are shared under a key for as long as they are in use.
 
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::fmt;
 use std::hash::Hash;
 use std::sync::{Arc, Weak};
@@ -28,14 +29,17 @@ impl<K: Eq + Hash, V> WeakMap<K, V> {
     /// Returns the value in use under `key`, and makes it first if necessary.
     pub(crate) fn get(&self, key: K, make: impl FnOnce(&K) -> V) -> Arc<V> {
         let mut entries = self.0.lock();
-        if let Some(value) = entries.values.get(&key).and_then(Weak::upgrade) {
-            return value;
-        }
         if entries.values.len() >= entries.prune_at {
             entries.prune();
         }
-        let value = Arc::new(make(&key));
-        entries.values.insert(key, Arc::downgrade(&value));
+        let entry = entries.values.entry(key);
+        if let Entry::Occupied(known) = &entry
+            && let Some(value) = known.get().upgrade()
+        {
+            return value;
+        }
+        let value = Arc::new(make(entry.key()));
+        entry.insert_entry(Arc::downgrade(&value));
         value
     }
 }

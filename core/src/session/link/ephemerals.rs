@@ -17,15 +17,13 @@
 //! Nodes are known by their paths, so what is learnt twice counts once. The name of every ephemeral node has a uuid. So an expected
 //! node, whose number is not known yet, is known by its path without that number.
 
-use std::collections::{HashMap, HashSet};
-use std::hash::{BuildHasher, RandomState};
-
 use parking_lot::Mutex;
 
 use super::Link;
 use crate::path::{ZnodePath, split};
 use crate::session::config::ClientOptions;
 use crate::session::protocol::{Fault, MultiFault, NodeMode, Refusal, Write, Written};
+use crate::util::hash::{FastMap, FastSet, hash_of};
 
 /// The bytes of the length that precedes each path in the transaction.
 const LENGTH: usize = 4;
@@ -45,7 +43,6 @@ pub(crate) struct Ephemerals {
     max_bytes: usize,
     /// The bytes that the transaction has for each node beside its path: the length, and the chroot.
     overhead: usize,
-    hasher: RandomState,
     nodes: Mutex<Nodes>,
 }
 
@@ -53,9 +50,9 @@ pub(crate) struct Ephemerals {
 struct Nodes {
     /// Of both kinds.
     bytes: usize,
-    existing: HashSet<Key>,
+    existing: FastSet<Key>,
     /// By their paths without the number. The permits of a semaphore that are created together share an entry.
-    expected: HashMap<Key, Expected>,
+    expected: FastMap<Key, Expected>,
 }
 
 #[derive(Debug)]
@@ -97,7 +94,6 @@ impl Ephemerals {
         Ephemerals {
             max_bytes: options.max_ephemeral_bytes,
             overhead: LENGTH + chroot,
-            hasher: RandomState::new(),
             nodes: Mutex::default(),
         }
     }
@@ -171,7 +167,7 @@ impl Ephemerals {
     /// Notes that the creates of `marker` in `directory` have made the nodes with these names, and no others (step 3).
     pub(crate) fn note_found(&self, directory: &ZnodePath, marker: &str, names: &[String]) {
         let mut nodes = self.nodes.lock();
-        nodes.settle(self.key_without_number(directory.as_str(), marker));
+        nodes.settle(key_without_number(directory.as_str(), marker));
         names.iter().for_each(|name| self.add(&mut nodes, &directory.child(name)));
     }
 
@@ -188,8 +184,8 @@ impl Ephemerals {
 
     fn add(&self, nodes: &mut Nodes, path: &str) {
         let (directory, name) = split(path);
-        nodes.settle(self.key_without_number(directory, name));
-        if nodes.existing.insert(self.hasher.hash_one(path)) {
+        nodes.settle(key_without_number(directory, name));
+        if nodes.existing.insert(hash_of(path)) {
             nodes.bytes += self.bytes_of(path);
         }
     }
@@ -197,9 +193,9 @@ impl Ephemerals {
     fn remove(&self, nodes: &mut Nodes, path: &str) {
         if !nodes.expected.is_empty() {
             let (directory, name) = split(path);
-            nodes.settle(self.key_without_number(directory, name));
+            nodes.settle(key_without_number(directory, name));
         }
-        if nodes.existing.remove(&self.hasher.hash_one(path)) {
+        if nodes.existing.remove(&hash_of(path)) {
             nodes.bytes -= self.bytes_of(path);
             if let Some(capacity) = smaller_capacity(nodes.existing.len(), nodes.existing.capacity()) {
                 nodes.existing.shrink_to(capacity);
@@ -210,13 +206,14 @@ impl Ephemerals {
     fn need(&self, directory: &str, name: &str, mode: NodeMode) -> Need {
         let number = if mode.is_sequential() { SEQUENCE } else { 0 };
         let bytes = self.bytes_of(directory) + "/".len() + name.len() + number;
-        Need { key: self.key_without_number(directory, name), bytes }
+        Need { key: key_without_number(directory, name), bytes }
     }
+}
 
-    fn key_without_number(&self, directory: &str, name: &str) -> Key {
-        // A number that has overflowed is negative.
-        self.hasher.hash_one((directory, name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-')))
-    }
+fn key_without_number(directory: &str, name: &str) -> Key {
+    // A number that has overflowed is negative.
+    let number = name.bytes().rev().take_while(|byte| byte.is_ascii_digit() || *byte == b'-').count();
+    hash_of((directory, &name[..name.len() - number]))
 }
 
 impl Nodes {
