@@ -217,7 +217,7 @@ impl Session {
             let Ok(link) = self.settled_link().await else { return Err(Fault::Gone) };
             let shared = self.listings.get((directory.clone(), link.number()), |_| SharedListing::default());
             let list = || async {
-                match link.children_grouped(directory.as_str().to_owned()).await {
+                match link.children_grouped(directory).await {
                     Err(Fault::Unknown) => Err(Fault::Unknown),
                     listed => Ok(listed),
                 }
@@ -297,7 +297,7 @@ impl Session {
     pub(crate) async fn find(&self, directory: &ZnodePath, marker: &str) -> Result<Vec<String>, Fault> {
         loop {
             let Ok(link) = self.fenced_link().await else { return Err(Fault::Gone) };
-            let found: Vec<String> = match link.children_grouped(directory.as_str().to_owned()).await {
+            let found: Vec<String> = match link.children_grouped(directory).await {
                 Ok(names) => names.iter().filter(|name| name.starts_with(marker)).cloned().collect(),
                 Err(Fault::Refused(Refusal::NoNode)) => Vec::new(),
                 Err(Fault::Unknown) => {

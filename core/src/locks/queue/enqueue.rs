@@ -90,7 +90,7 @@ impl LockAttempt {
             let create = link.create_grouped(self.directory.child(&marker), identity.clone(), grouping);
             let state = NodeState::Pending { marker: marker.clone(), create: Box::new(create) };
             let node = self.own_node.insert(OwnNode { session: session.clone(), state, position: None });
-            let listing = lists.then(|| link.children_grouped(self.directory.as_str().to_owned()));
+            let listing = lists.then(|| link.children_grouped(&self.directory));
             let (created, names) = join(node.answer(), OptionFuture::from(listing)).await;
             let created = match created {
                 Ok(created) => created,

@@ -231,7 +231,7 @@ impl LockAttempt {
     async fn list(&self, session: &Arc<Session>) -> Result<Names, Interruption> {
         loop {
             let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
-            match link.children_grouped(self.directory.as_str().to_owned()).await {
+            match link.children_grouped(&self.directory).await {
                 Ok(names) => return Ok(names),
                 Err(Fault::Unknown) => session.wait_reconnect(&link).await,
                 Err(fault) => return Err(self.interruption(fault)),

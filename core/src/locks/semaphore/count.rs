@@ -94,7 +94,7 @@ pub(super) fn bytes(total: usize) -> [u8; 4] {
 
 /// Lists the children of a directory, in one request for all callers of this moment. A missing directory has none.
 pub(super) async fn children(link: &Arc<Connection>, directory: &ZnodePath) -> Result<Names, Fault> {
-    match link.children_grouped(directory.as_str().to_owned()).await {
+    match link.children_grouped(directory).await {
         Err(Fault::Refused(Refusal::NoNode)) => Ok(Names::default()),
         names => names,
     }

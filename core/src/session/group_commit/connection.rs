@@ -9,6 +9,7 @@ use super::pending_create::{PendingCreate, Progress};
 use super::tokens::Tokens;
 use super::write::{Grouping, Member};
 use super::{GroupCommit, sender};
+use crate::path::ZnodePath;
 use crate::session::link::Link;
 use crate::session::protocol::{Fault, Names};
 use crate::util::time::Instant;
@@ -65,7 +66,7 @@ impl Connection {
 
     /// Lists the children of a node, after the writes that were requested before, in one request with the listings of
     /// other tasks.
-    pub(crate) async fn children_grouped(&self, path: String) -> Result<Names, Fault> {
-        self.group_commit.children(path).await.unwrap_or_else(|_| Err(self.unsent_fault()))
+    pub(crate) async fn children_grouped(&self, path: &ZnodePath) -> Result<Names, Fault> {
+        self.group_commit.children(path.clone()).await.unwrap_or_else(|_| Err(self.unsent_fault()))
     }
 }

@@ -43,6 +43,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use super::protocol::{Fault, Names};
+use crate::path::ZnodePath;
 use crate::util::time::Instant;
 use write::Member;
 
@@ -58,6 +59,9 @@ const MAX_DEFERRAL: Duration = Duration::from_millis(6);
 const MAX_ROOM: usize = 128;
 
 type Reply<T> = oneshot::Sender<Result<T, Fault>>;
+
+/// A directory, and a caller who waits for its names.
+type PendingListing = (ZnodePath, Reply<Names>);
 
 /// The requests that wait to go out over one link.
 #[derive(Debug, Default)]
@@ -75,7 +79,7 @@ struct Waiting {
     deferred: Vec<(Instant, Member)>,
     /// Set while the sender waits for the end of a deferral. Later ones end later, so it need not be woken for them.
     has_timer: bool,
-    listings: Vec<(String, Reply<Names>)>,
+    listings: Vec<PendingListing>,
     /// Set when the link has ended and nothing is sent any more.
     closed: bool,
 }
@@ -126,7 +130,7 @@ impl GroupCommit {
         }
     }
 
-    fn children(&self, path: String) -> oneshot::Receiver<Result<Names, Fault>> {
+    fn children(&self, path: ZnodePath) -> oneshot::Receiver<Result<Names, Fault>> {
         let (reply, answer) = oneshot::channel();
         self.add(|waiting| waiting.listings.push((path, reply)));
         answer

@@ -1,6 +1,6 @@
 //! The task that sends the requests of the [group commit](super), whose steps the comments refer to.
 
-use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::collections::{HashSet, VecDeque};
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,12 +11,12 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
-use super::Reply;
+use super::PendingListing;
 use super::connection::Connection;
 use super::missing_directories::find_missing;
 use super::write::{FollowUp, Group, Member, groups, write};
+use crate::session::protocol::Listing;
 use crate::session::protocol::limits::MAX_MEMBERS;
-use crate::session::protocol::{Listing, Names};
 use crate::util::time::Instant;
 
 /// The number of members under way above which new requests wait for answers.
@@ -125,9 +125,9 @@ struct Sender<'a> {
     containers: HashSet<String>,
     /// The creates whose directories may be missing.
     parent_unknown: Vec<Member>,
-    /// The writes that go out next, and the listings that go out behind them.
+    /// The writes that go out next, and the listings that go out behind them, sorted by their directories.
     writes: VecDeque<Group>,
-    listings: Vec<(String, Vec<Reply<Names>>)>,
+    listings: Vec<PendingListing>,
 }
 
 impl<'a> Sender<'a> {
@@ -165,7 +165,8 @@ impl<'a> Sender<'a> {
                 self.writes.push_back(alone);
             }
         }
-        self.listings = listings_by_path(waiting.listings);
+        self.listings = waiting.listings;
+        self.listings.sort_by(|(one, _), (other, _)| one.cmp(other));
     }
 
     /// Sends the combined requests, or as many as may be under way. The listings go behind the last write.
@@ -180,9 +181,11 @@ impl<'a> Sender<'a> {
         }
         let mut listings = std::mem::take(&mut self.listings);
         while !listings.is_empty() {
-            let rest = listings.split_off(listings.len().min(MAX_MEMBERS));
+            let members = || by_directory(&listings).take(MAX_MEMBERS);
+            let (members, callers) = (members().count(), members().map(<[_]>::len).sum());
+            let rest = listings.split_off(callers);
             let group = std::mem::replace(&mut listings, rest);
-            self.send(group.len(), Vec::new(), list(self.connection.clone(), group)).await;
+            self.send(members, Vec::new(), list(self.connection.clone(), group)).await;
         }
     }
 
@@ -226,27 +229,25 @@ impl<'a> Sender<'a> {
     }
 }
 
-/// Brings together the listings of the same directory.
-fn listings_by_path(listings: Vec<(String, Reply<Names>)>) -> Vec<(String, Vec<Reply<Names>>)> {
-    let mut grouped: BTreeMap<String, Vec<Reply<Names>>> = BTreeMap::new();
-    for (path, reply) in listings {
-        grouped.entry(path).or_default().push(reply);
-    }
-    grouped.into_iter().collect()
+/// Returns the listings of each directory.
+fn by_directory(sorted: &[PendingListing]) -> impl Iterator<Item = &[PendingListing]> {
+    sorted.chunk_by(|(one, _), (other, _)| one == other)
 }
 
 /// Sends one group of listings.
-async fn list(connection: Arc<Connection>, mut listings: Vec<(String, Vec<Reply<Names>>)>) -> FollowUp {
-    listings.retain(|(_, replies)| replies.iter().any(|reply| !reply.is_closed()));
-    let paths: Vec<_> = listings.iter().map(|(path, _)| path.as_str()).collect();
+async fn list(connection: Arc<Connection>, mut listings: Vec<PendingListing>) -> FollowUp {
+    listings.retain(|(_, reply)| !reply.is_closed());
+    let (paths, callers): (Vec<_>, Vec<_>) =
+        by_directory(&listings).map(|same| (same[0].0.as_str(), same.len())).unzip();
     let outcomes = match paths.as_slice() {
         [] => return FollowUp::default(),
         [path] => vec![connection.children(path).await],
         paths => connection.children_of_all(paths).await,
     };
-    for ((_, replies), outcome) in listings.into_iter().zip(outcomes) {
+    let mut listings = listings.into_iter();
+    for (outcome, callers) in outcomes.into_iter().zip(callers) {
         let outcome = outcome.map(|names| Arc::new(Listing::new(names)));
-        for reply in replies {
+        for (_, reply) in listings.by_ref().take(callers) {
             drop(reply.send(outcome.clone()));
         }
     }
