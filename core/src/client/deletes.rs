@@ -26,10 +26,10 @@ fn the_second_of_two_deletes_waits_until_the_node_is_gone() {
     // The server refuses the transaction of both. Then each is sent by itself, and the request of the first is lost.
     let rule = proxy.swallow_request(Request::Delete, 1);
     let deleted = Op::new(context.runtime(), move |_| async move {
-        let mut first = Box::pin(session.delete("/node"));
+        let mut first = Box::pin(session.delete("/node".into()));
         assert!(poll!(first.as_mut()).is_pending());
         drop(first);
-        Ok(session.delete("/node").await)
+        Ok(session.delete("/node".into()).await)
     });
     deleted.wait().unwrap().unwrap();
     assert_eq!(rule.fired(), 1);

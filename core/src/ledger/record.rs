@@ -197,7 +197,7 @@ impl Records {
     /// Deletes records, and forgets those that are gone or cannot be deleted.
     async fn delete(&self, link: &Connection, paths: &[Arc<str>]) {
         for paths in paths.chunks(MAX_DELETES) {
-            let outcomes = join_all(paths.iter().map(|path| link.delete_grouped(path.to_string()))).await;
+            let outcomes = join_all(paths.iter().map(|path| link.delete_grouped(path.clone()))).await;
             let mut tracked = self.tracked.lock();
             for (path, outcome) in paths.iter().zip(outcomes) {
                 if !matches!(outcome, Err(Fault::Unknown | Fault::Gone)) {

@@ -107,7 +107,7 @@ enum Next {
 #[derive(Debug)]
 pub(crate) struct Waiter {
     position: Weak<OwnPosition>,
-    pub(crate) node: Arc<Created>,
+    pub(crate) node: Created,
     /// The work for which it wants the lock, if the holder can do that.
     pub(crate) work: Option<DelegatedWork>,
     sender: oneshot::Sender<Notice>,
@@ -164,7 +164,7 @@ impl OwnPositions {
     /// Step 1. Registers `node`, which has this number. Returns a receiver too if the node is a successor.
     pub(crate) fn register(
         self: &Arc<OwnPositions>,
-        node: &Arc<Created>,
+        node: &Created,
         number: i32,
         work: Option<DelegatedWork>,
     ) -> (Arc<OwnPosition>, Option<GrantReceiver>) {
@@ -191,7 +191,7 @@ impl OwnPosition {
     fn set_next(
         self: &Arc<OwnPosition>,
         position: &Arc<OwnPosition>,
-        node: &Arc<Created>,
+        node: &Created,
         work: Option<DelegatedWork>,
     ) -> Option<GrantReceiver> {
         let mut next = self.next.lock();

@@ -279,7 +279,7 @@ impl Once {
                     let session = context.session(deadline.retry()).await?;
                     let record = path.child(RecordNode::NAME);
                     session
-                        .delete(&record)
+                        .delete(record.as_str().into())
                         .await
                         .map_err(|fault| fault.into_error(&format!("deleting {record}")))
                 };

@@ -96,7 +96,7 @@ impl Session {
                 let Ok((names, _shared)) = session.list_shared(&directory).await else { return };
                 for name in session.late_creates.among(&directory, &names) {
                     tracing::warn!(name, "a server created a node late; deleting it");
-                    let _logged = session.delete(&directory.child(&name)).await;
+                    let _logged = session.delete(directory.child(&name).into()).await;
                 }
             });
         }

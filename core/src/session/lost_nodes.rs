@@ -55,10 +55,10 @@ pub(crate) struct LostNodes(Mutex<Vec<Arc<dyn Tenant>>>);
 
 impl LostNodes {
     /// Returns those in this directory whose handlers have returned.
-    fn deletable_in(&self, directory: &ZnodePath) -> Vec<String> {
+    fn deletable_in(&self, directory: &ZnodePath) -> Vec<Arc<str>> {
         let lost = self.0.lock();
-        let nodes = lost.iter().filter(|lost| lost.loss_handlers().are_done()).map(|lost| &**lost.node());
-        nodes.filter(|node| directory.child(name_of(node)) == *node).map(str::to_owned).collect()
+        let nodes = lost.iter().filter(|lost| lost.loss_handlers().are_done()).map(|lost| lost.node());
+        nodes.filter(|node| directory.child(name_of(node)) == ***node).cloned().collect()
     }
 }
 
@@ -82,7 +82,7 @@ impl Session {
         runtime.spawn(async move {
             let (session, node) = (lost.session(), &**lost.node());
             let _in_time = tokio::time::timeout(session.timeout() * 3 / 8, lost.loss_handlers().done()).await;
-            if let Err(fault) = session.delete(node).await {
+            if let Err(fault) = session.delete(lost.node().clone()).await {
                 tracing::warn!(node, ?fault, "could not delete the node of a lost lock");
             }
             session.lost_nodes.0.lock().retain(|other| !Arc::ptr_eq(other, &lost));

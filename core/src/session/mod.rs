@@ -271,17 +271,17 @@ impl Session {
     }
 
     /// Deletes a node. Tries again after lost connections until the node is known to be gone.
-    pub(crate) async fn delete(&self, path: &str) -> Result<(), Fault> {
+    pub(crate) async fn delete(&self, path: Arc<str>) -> Result<(), Fault> {
         loop {
             let Ok(link) = self.link().await else {
                 return Ok(());
             };
-            match link.delete_grouped(path.to_owned()).await {
+            match link.delete_grouped(path.clone()).await {
                 Ok(()) | Err(Fault::Gone | Fault::Refused(Refusal::NoNode)) => return Ok(()),
                 Err(Fault::Unknown) => self.wait_reconnect(&link).await,
                 Err(refused) => {
                     tracing::warn!(
-                        path,
+                        path = &*path,
                         ?refused,
                         "the server refuses to delete a node of this client, for which others may wait until the session ends; \
                          the ACL of a lock's directory must allow both CREATE and DELETE"
@@ -320,7 +320,7 @@ impl Session {
         match self.find(directory, marker).await {
             Ok(names) => {
                 for name in names {
-                    self.delete(&directory.child(&name)).await?;
+                    self.delete(directory.child(&name).into()).await?;
                 }
                 Ok(())
             }

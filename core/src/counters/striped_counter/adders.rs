@@ -110,7 +110,7 @@ async fn tidy(shared: Arc<Mutex<AddersByPath>>, context: Weak<Context>, period: 
 /// Deletes persistent nodes, over as many connections and sessions as that takes.
 async fn delete(supervisor: &Supervisor, paths: &[String]) {
     while let Ok(session) = supervisor.session().await {
-        join_all(paths.iter().map(|path| session.delete(path))).await;
+        join_all(paths.iter().map(|path| session.delete(path.as_str().into()))).await;
         // A session that has ended may have left some of them.
         if !session.is_gone() {
             return;

@@ -175,7 +175,7 @@ fn delete_in_background(context: &Context, session: &Arc<Session>, tombstone: To
 }
 
 async fn delete(session: &Session, tombstone: Tombstone) {
-    if let Err(fault) = session.delete(&tombstone.path).await {
+    if let Err(fault) = session.delete(tombstone.path.as_str().into()).await {
         tracing::warn!(node = tombstone.path, ?fault, "could not delete the tombstone of a key");
     }
 }

@@ -59,10 +59,10 @@ pub(crate) struct HeldNode {
 
 impl HeldNode {
     /// Registers a node with its session's lease keeper. Returns the first hold on it.
-    pub(crate) fn begin(session: &Arc<Session>, node: &str, token: u64) -> Arc<Hold> {
+    pub(crate) fn begin(session: &Arc<Session>, node: Arc<str>, token: u64) -> Arc<Hold> {
         let held_node = Arc::new(HeldNode {
             session: session.clone(),
-            node: node.into(),
+            node,
             token,
             since: Instant::now(),
             state: Mutex::new(HoldState::Held),
@@ -111,7 +111,7 @@ impl HeldNode {
             None => false,
         };
         if !is_deleted {
-            let deleted = self.session.delete(&self.node).await;
+            let deleted = self.session.delete(self.node.clone()).await;
             deleted.map_err(|fault| fault.into_error(&format!("deleting {}", self.node)))?;
         }
         Ok(())

@@ -17,10 +17,7 @@ use crate::session::{Created, Fault, Grouping, Link, Refusal, Session};
 
 impl LockAttempt {
     /// Creates the attempt's node. Returns it, and the state in which the attempt goes on.
-    pub(super) async fn enqueue(
-        &mut self,
-        session: &Arc<Session>,
-    ) -> Result<(Arc<Created>, State), Interruption> {
+    pub(super) async fn enqueue(&mut self, session: &Arc<Session>) -> Result<(Created, State), Interruption> {
         let positions = self.own_positions(session);
         let lists = !positions.as_ref().is_some_and(|positions| positions.any_waits());
         // The gate of a semaphore serves more callers at once if they arrive early.
@@ -51,7 +48,7 @@ impl LockAttempt {
     }
 
     /// Registers the position of the attempt's node. Returns a receiver if the node before it is this client's too.
-    fn register(&mut self, positions: &Arc<OwnPositions>, own: &Arc<Created>) -> Option<GrantReceiver> {
+    fn register(&mut self, positions: &Arc<OwnPositions>, own: &Created) -> Option<GrantReceiver> {
         let sequence = ContenderName::parse(name_of(&own.path))?.sequence;
         // Others may have the same number.
         if is_used_up(sequence) {
@@ -76,7 +73,7 @@ impl LockAttempt {
         session: &Arc<Session>,
         lists: bool,
         grouping: Grouping,
-    ) -> Result<(Arc<Created>, Option<View>), Interruption> {
+    ) -> Result<(Created, Option<View>), Interruption> {
         let identity = self.context.options().identity.clone();
         loop {
             // A new one each time: a create that was given up may still come (`late_creates.rs`).
@@ -88,7 +85,7 @@ impl LockAttempt {
             drop(session.delete_lost_in(&link, &self.directory));
             let _room = link.claim(&self.directory, &marker).map_err(|refusal| self.refused(refusal))?;
             let create = link.create_grouped(self.directory.child(&marker), identity.clone(), grouping);
-            let state = NodeState::Pending { marker: marker.clone(), create: Box::new(create) };
+            let state = NodeState::Pending { marker, create };
             let node = self.own_node.insert(OwnNode { session: session.clone(), state, position: None });
             let listing = lists.then(|| link.children_grouped(&self.directory));
             let (created, names) = join(node.answer(), OptionFuture::from(listing)).await;
@@ -101,15 +98,12 @@ impl LockAttempt {
                 }
                 Err(Fault::Gone) => return Err(Interruption::Requeue),
                 Err(Fault::Unknown) if self.retry.is_never() => return Err(Interruption::Requeue),
-                Err(Fault::Unknown) if node.is_absent() => {
-                    session.wait_reconnect(&link).await;
-                    continue;
-                }
                 Err(Fault::Unknown) => {
                     session.wait_reconnect(&link).await;
+                    // Without a marker, the create was never sent.
+                    let Some(marker) = node.unconfirmed_marker() else { continue };
                     match Box::pin(self.recover(session, &marker)).await? {
                         Some(created) => {
-                            let created = Arc::new(created);
                             if let Some(node) = &mut self.own_node {
                                 node.state = NodeState::Created(created.clone());
                             }
@@ -180,7 +174,7 @@ impl LockAttempt {
             let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
             match link.get(&path).await {
                 Ok(entry) => {
-                    return Ok(Some(Created { path, czxid: entry.czxid }));
+                    return Ok(Some(Created { path: path.into(), czxid: entry.czxid }));
                 }
                 Err(Fault::Refused(Refusal::NoNode)) => return Ok(None),
                 Err(Fault::Unknown) => session.wait_reconnect(&link).await,

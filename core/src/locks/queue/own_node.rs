@@ -18,27 +18,28 @@ pub(super) enum NodeState {
     /// The create waits to be sent, or for its answer. The marker is the part of the node's name that is unique to the attempt.
     Pending {
         marker: String,
-        create: Box<PendingCreate>,
+        create: PendingCreate,
     },
     /// The reply to the create was lost.
     Unconfirmed {
         marker: String,
     },
-    Created(Arc<Created>),
+    Created(Created),
     /// The node was not created and never will be.
     Absent,
 }
 
 impl OwnNode {
-    /// Returns whether the node was not created and never will be.
-    pub(super) fn is_absent(&self) -> bool {
-        matches!(self.state, NodeState::Absent)
+    /// Returns the marker if the reply to the create was lost.
+    pub(super) fn unconfirmed_marker(&self) -> Option<String> {
+        let NodeState::Unconfirmed { marker } = &self.state else { return None };
+        Some(marker.clone())
     }
 
     /// Waits for the answer to a create that is pending. The wait can be dropped.
-    pub(super) async fn answer(&mut self) -> Result<Arc<Created>, Fault> {
+    pub(super) async fn answer(&mut self) -> Result<Created, Fault> {
         let NodeState::Pending { create, .. } = &mut self.state else { return Err(Fault::Unknown) };
-        let outcome = create.answer().await.map(Arc::new);
+        let outcome = create.answer().await;
         self.settle(match &outcome {
             Ok(created) => Ok(Some(created.clone())),
             Err(Fault::Refused(_)) => Ok(None),
@@ -50,7 +51,7 @@ impl OwnNode {
     /// Deletes the node, if it exists, and returns when it is gone. The wait can be dropped and started again.
     pub(super) async fn delete(&mut self, directory: &ZnodePath) {
         if let NodeState::Pending { create, .. } = &mut self.state {
-            let outcome = create.give_up().await.map(|created| created.map(Arc::new));
+            let outcome = create.give_up().await;
             self.settle(outcome);
         }
         let outcome = match &self.state {
@@ -59,7 +60,7 @@ impl OwnNode {
                 if let Some(link) = self.session.linked_now() {
                     link.note_free(&node.path);
                 }
-                self.session.delete(&node.path).await
+                self.session.delete(node.path.clone()).await
             }
             NodeState::Pending { marker, .. } | NodeState::Unconfirmed { marker } => {
                 self.session.delete_marked(directory, marker).await
@@ -72,7 +73,7 @@ impl OwnNode {
     }
 
     /// Stores the outcome of the pending create: the node, `None` if it was not created, or a fault if that is not known.
-    fn settle(&mut self, outcome: Result<Option<Arc<Created>>, Fault>) {
+    fn settle(&mut self, outcome: Result<Option<Created>, Fault>) {
         let NodeState::Pending { marker, create } = &mut self.state else { return };
         self.state = match outcome {
             Ok(Some(created)) => NodeState::Created(created),

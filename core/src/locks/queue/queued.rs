@@ -19,7 +19,7 @@ use crate::session::{Created, Fault, Link, Refusal, Session, SharedListing, Tena
 pub(super) struct Queued<'a> {
     pub(super) attempt: &'a mut LockAttempt,
     pub(super) session: &'a Arc<Session>,
-    pub(super) own: Arc<Created>,
+    pub(super) own: Created,
     pub(super) watches: Watches,
 }
 
@@ -126,7 +126,7 @@ impl Queued<'_> {
         // From here on the guard is responsible for the node.
         let position = attempt.own_node.take().and_then(|node| node.position);
         attempt.blocker.clear();
-        let hold = HeldNode::begin(session, &own.path, own.czxid as u64);
+        let hold = HeldNode::begin(session, own.path, own.czxid as u64);
         if let Some(position) = position {
             hold.held_node().set_position(position);
         }

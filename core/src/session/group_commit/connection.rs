@@ -53,12 +53,12 @@ impl Connection {
     }
 
     /// Deletes a node, in one request with the writes of other tasks at this moment.
-    pub(crate) async fn delete_grouped(&self, path: String) -> Result<(), Fault> {
+    pub(crate) async fn delete_grouped(&self, path: Arc<str>) -> Result<(), Fault> {
         self.queue_delete(path).await.unwrap_or_else(|_| Err(self.unsent_fault()))
     }
 
     /// Does the same as [`delete_grouped`](Connection::delete_grouped), also if nobody waits for the response.
-    pub(crate) fn queue_delete(&self, path: String) -> oneshot::Receiver<Result<(), Fault>> {
+    pub(crate) fn queue_delete(&self, path: Arc<str>) -> oneshot::Receiver<Result<(), Fault>> {
         let (reply, answer) = oneshot::channel();
         self.group_commit.write(Member::Delete { path, reply });
         answer

@@ -47,7 +47,7 @@ pub(super) enum Member {
         reply: Reply<Created>,
     },
     Delete {
-        path: String,
+        path: Arc<str>,
         reply: Reply<()>,
     },
 }
@@ -297,7 +297,7 @@ impl Member {
     }
 
     fn deletes(&self, node: &str) -> bool {
-        matches!(self, Member::Delete { path, .. } if path == node)
+        matches!(self, Member::Delete { path, .. } if **path == *node)
     }
 
     pub(super) fn write(&self) -> Write<'_> {
@@ -360,7 +360,8 @@ impl Member {
     pub(super) fn answer(self, connection: &Connection, written: Written, witnessed: Option<i64>) {
         match (self, written) {
             (Member::Create { reply, .. }, Written::Created { path, czxid }) => {
-                let created = connection.tokens.of(czxid, witnessed).map(|czxid| Created { path, czxid });
+                let created =
+                    connection.tokens.of(czxid, witnessed).map(|czxid| Created { path: path.into(), czxid });
                 drop(reply.send(created.ok_or(Fault::Unknown)));
             }
             (Member::Delete { reply, .. }, _) => drop(reply.send(Ok(()))),

@@ -1,5 +1,7 @@
 //! The contents of requests and answers, in the terms of this crate.
 
+use std::sync::Arc;
+
 use super::fault::Fault;
 
 /// The kinds of nodes that recipes create.
@@ -26,7 +28,7 @@ impl NodeMode {
 #[derive(Clone, Debug)]
 pub(crate) struct Created {
     /// The full path, with the sequence number if there is one.
-    pub(crate) path: String,
+    pub(crate) path: Arc<str>,
     /// The number of the transaction that created the node.
     pub(crate) czxid: i64,
 }

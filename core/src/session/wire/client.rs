@@ -80,7 +80,7 @@ impl Client {
     pub(crate) async fn create(&self, path: &str, data: &[u8], mode: NodeMode) -> Result<Created, Error> {
         let (stat, sequence) = self.zk.create(path, data, &self.create_options(mode)).await?;
         let number = if mode.is_sequential() { sequence.to_string() } else { String::new() };
-        Ok(Created { path: [path, &number].concat(), czxid: stat.czxid })
+        Ok(Created { path: [path, &number].concat().into(), czxid: stat.czxid })
     }
 
     /// Creates an empty node with an open ACL, which every server accepts. Unlike the others, this request is sent at the call, also if

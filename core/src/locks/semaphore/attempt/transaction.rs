@@ -73,7 +73,7 @@ impl Transaction {
         let mut nodes = nodes.into_iter();
         let mut guard = |wanted: usize, token: u64| {
             let holds = nodes.by_ref().take(wanted);
-            let holds = holds.map(|node| HeldNode::begin(self.gate.session(), &node, token));
+            let holds = holds.map(|node| HeldNode::begin(self.gate.session(), node.into(), token));
             Guard::of_holds(context.clone(), holds.collect())
         };
         let own = guard(self.wanted, self.gate.token());
