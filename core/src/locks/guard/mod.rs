@@ -18,6 +18,7 @@ use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{Loss, Session, Tenant};
 use crate::stats::Meters;
+use crate::util::few::Few;
 
 pub use loss_handler::LossHandler;
 pub(crate) use release::delete;
@@ -55,16 +56,16 @@ pub struct Guard {
 struct GuardState {
     context: Arc<Context>,
     /// One for each node: a guard of several locks, or of several permits, has several.
-    holds: Vec<Arc<Hold>>,
+    holds: Few<Arc<Hold>>,
 }
 
 impl Guard {
     pub(crate) fn new(context: Arc<Context>, hold: Arc<Hold>) -> Guard {
-        Guard::of_holds(context, vec![hold])
+        Guard::of_holds(context, [hold].into())
     }
 
     /// Returns the guard of several nodes.
-    pub(crate) fn of_holds(context: Arc<Context>, holds: Vec<Arc<Hold>>) -> Guard {
+    pub(crate) fn of_holds(context: Arc<Context>, holds: Few<Arc<Hold>>) -> Guard {
         Guard::of(GuardState { context, holds })
     }
 

@@ -14,6 +14,7 @@ use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Answer, Op, answered};
 use crate::runtime::ProcessBound;
 use crate::session::Tenant;
+use crate::util::few::Few;
 
 impl Guard {
     /// Releases the lock and waits until the server has confirmed it. May be called again. Returns at once while another guard
@@ -80,7 +81,7 @@ fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
 }
 
 /// Deletes the nodes of locks in a task of its own, whether or not anybody waits for the answer. Returns `None` if there are none.
-pub(crate) fn delete(context: &Context, held_nodes: Vec<Arc<HeldNode>>) -> Option<Answer<()>> {
+pub(crate) fn delete(context: &Context, held_nodes: Few<Arc<HeldNode>>) -> Option<Answer<()>> {
     if held_nodes.is_empty() {
         return None;
     }

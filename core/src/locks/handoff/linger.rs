@@ -103,7 +103,7 @@ impl LocalQueue {
             && held_node.close()
             && let Some(context) = client.upgrade()
         {
-            let _background = guard::delete(&context, vec![held_node.clone()]);
+            let _background = guard::delete(&context, [held_node.clone()].into());
         }
     }
 

@@ -205,7 +205,7 @@ impl LocalQueue {
     fn grant_or_release(self: &Arc<LocalQueue>, context: &Arc<Context>, held_node: &Arc<HeldNode>) -> bool {
         let granted = self.grant(context, held_node);
         if !granted && held_node.close() {
-            let _background = guard::delete(context, vec![held_node.clone()]);
+            let _background = guard::delete(context, [held_node.clone()].into());
         }
         granted
     }

@@ -22,6 +22,7 @@ use tokio::sync::Notify;
 use crate::error::Result;
 use crate::locks::succession::OwnPosition;
 use crate::session::{Loss, LossHandlers, Session, Tenant};
+use crate::util::few::Few;
 use crate::util::time::Instant;
 
 use hold::Hold;
@@ -44,7 +45,7 @@ pub(crate) struct HeldNode {
     /// Wakes those that wait for the end of the hold.
     ended: Notify,
     /// Each is removed when it ends.
-    holds: Mutex<Vec<Weak<Hold>>>,
+    holds: Mutex<Few<Weak<Hold>>>,
     watched: AtomicBool,
     has_listener: AtomicBool,
     revoke_requested: AtomicBool,
@@ -117,7 +118,7 @@ impl HeldNode {
         Ok(())
     }
 
-    fn add_hold(self: &Arc<HeldNode>, holds: &mut Vec<Weak<Hold>>) -> Arc<Hold> {
+    fn add_hold(self: &Arc<HeldNode>, holds: &mut Few<Weak<Hold>>) -> Arc<Hold> {
         let hold = Arc::new(Hold::new(self.clone()));
         holds.push(Arc::downgrade(&hold));
         hold
