@@ -43,10 +43,6 @@ impl Progress {
     pub(super) fn abandon(&self) -> bool {
         self.0.swap(ABANDONED, Ordering::AcqRel) == IN_FLIGHT
     }
-
-    fn advance(&self, from: u8, to: u8) -> bool {
-        self.0.compare_exchange(from, to, Ordering::AcqRel, Ordering::Acquire).is_ok()
-    }
 }
 
 /// A change that one caller waits for.
@@ -54,23 +50,30 @@ impl Progress {
 pub(super) struct Request<M: Model> {
     change: M::Change,
     reply: M::Reply,
-    progress: Arc<Progress>,
+    /// `None` without a deadline: then nothing withdraws the request, and nobody asks whether it is in flight.
+    progress: Option<Arc<Progress>>,
 }
 
 impl<M: Model> Request<M> {
-    pub(super) fn new(change: M::Change, reply: M::Reply) -> (Request<M>, Arc<Progress>) {
-        let progress = Arc::new(Progress::default());
-        (Request { change, reply, progress: progress.clone() }, progress)
+    pub(super) fn new(change: M::Change, reply: M::Reply, progress: Option<Arc<Progress>>) -> Request<M> {
+        Request { change, reply, progress }
+    }
+
+    fn advance(&self, from: u8, to: u8) -> bool {
+        let exchange = |Progress(state): &Progress| {
+            state.compare_exchange(from, to, Ordering::AcqRel, Ordering::Acquire)
+        };
+        self.progress.as_deref().is_none_or(|progress| exchange(progress).is_ok())
     }
 
     /// Marks the request as about to be written. Returns `false` if its caller no longer waits: it must not be written then.
     fn mark_in_flight(&self) -> bool {
-        !self.reply.is_abandoned() && self.progress.advance(QUEUED, IN_FLIGHT)
+        !self.reply.is_abandoned() && self.advance(QUEUED, IN_FLIGHT)
     }
 
     /// Marks the request as certainly not written. Returns `false` if its caller has stopped waiting meanwhile.
     fn requeue(&self) -> bool {
-        self.progress.advance(IN_FLIGHT, QUEUED)
+        self.advance(IN_FLIGHT, QUEUED)
     }
 }
 
@@ -168,7 +171,7 @@ pub(super) mod tests {
     fn batch(changes: &[u64]) -> (Batch<Sum>, Vec<oneshot::Receiver<Result<u64>>>) {
         let with_callers = changes.iter().map(|change| {
             let (sender, receiver) = oneshot::channel();
-            (Request::new(*change, sender).0, receiver)
+            (Request::new(*change, sender, Some(Arc::default())), receiver)
         });
         let (requests, receivers) = with_callers.unzip();
         (Batch::new(requests), receivers)
@@ -196,7 +199,7 @@ pub(super) mod tests {
         callers.remove(0);
         batch.mark_in_flight();
         assert_eq!(batch.plan(&Sum, 0, Moment::UNKNOWN), Some(10));
-        assert!(batch.requests[0].progress.abandon(), "it was in flight");
+        assert!(batch.requests[0].progress.as_ref().unwrap().abandon(), "it was in flight");
         batch.requeue();
         assert_eq!(batch.len(), 0);
     }

@@ -208,7 +208,6 @@ impl<M: Model> Ledger<M> {
     ) -> Result<Answer<T>> {
         context.runtime().process().check()?;
         let (sender, answer) = oneshot::channel();
-        let (request, progress) = Request::new(change, reply(sender));
         let deadline = match deadline {
             // One attempt: it needs a connection now, and takes at most as long as the session can last without an answer.
             Deadline::Once => {
@@ -217,10 +216,13 @@ impl<M: Model> Ledger<M> {
             }
             at => at,
         };
+        let progress = (deadline != Deadline::Never).then(Arc::default);
+        let request = Request::new(change, reply(sender), progress.clone());
         let memory = self.pending.lock().push(request, Instant::now);
         if let Some(memory) = memory {
             context.spawn(self.clone().write_all(context.clone(), memory));
         }
+        let Some(progress) = progress else { return Ok(answer) };
         let ledger = self.clone();
         // At the deadline a request that is not in flight is withdrawn.
         Ok(deadline.race(context.runtime(), answer, move || ledger.timed_out(progress.abandon())))

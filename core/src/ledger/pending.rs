@@ -121,7 +121,7 @@ mod tests {
 
     /// Queues so many requests. Returns whether one of them needs a new writer.
     fn push(pending: &mut Pending<Sum>, count: u64, now: Instant) -> bool {
-        let push = |change| pending.push(Request::new(change, oneshot::channel().0).0, || now).is_some();
+        let push = |change| pending.push(Request::new(change, oneshot::channel().0, None), || now).is_some();
         (0..count).map(push).filter(|needs| *needs).count() > 0
     }
 
