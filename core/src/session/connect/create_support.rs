@@ -87,6 +87,13 @@ impl CreateSupport {
         };
         if !is_plain {
             self.set(closed + 1);
+        } else if options.tls.is_none() && !wire::HAS_OUR_SOCKETS {
+            return ConnectFault::Unsupported(format!(
+                "{} close the connection at operations like create2, as ClickHouse Keeper does; \
+                 use ZooKeeper 3.5 or later, or {}",
+                options.hosts,
+                wire::ADD_THE_PATCH
+            ));
         } else if options.tls.is_none() {
             tracing::warn!(
                 "the servers have no containers: missing parents are created as persistent nodes, which stay"

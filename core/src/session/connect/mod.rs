@@ -3,12 +3,14 @@
 //! 1. The names of all servers are resolved. Every address is a candidate (`candidates.rs`).
 //! 2. The candidates are tried one after the other, in random order. Each gets a share of the time for its connection and
 //!    its handshake, so that silent ones do not keep the client away from those that answer.
-//! 3. The first connections find out which operations the servers have (`create_support.rs`).
-//! 4. For a new session, the chroot is created if it is missing (`link/parents.rs`).
+//! 3. Without our transport, a server that resumes a session has to catch up first (`barrier.rs`).
+//! 4. The first connections find out which operations the servers have (`create_support.rs`).
+//! 5. For a new session, the chroot is created if it is missing (`link/parents.rs`).
 //!
 //! The supervisor pauses between attempts (`backoff.rs`), and asks why the first ones fail (`diagnosis.rs`).
 
 mod backoff;
+mod barrier;
 mod candidates;
 mod create_support;
 mod diagnosis;
@@ -27,6 +29,7 @@ use super::link::{Ephemerals, Lease, Link, ServerFacts};
 use super::protocol::Fault;
 use super::wire::{self, ErrorKind, Settings, TlsOptions};
 use crate::util::time::BootInstant;
+use barrier::Barrier;
 use create_support::{CreateSupport, too_old};
 
 pub(super) use backoff::Backoff;
@@ -49,7 +52,7 @@ pub(super) enum ConnectFault {
     Expired,
     /// The servers refused the authentication, or the creation of the chroot. The text says which, and what to do.
     NotAuthorized(String),
-    /// A server lacks operations without which nothing works. The text says which server, and what to do.
+    /// A server, or the transport, lacks something without which nothing works. The text says what, and what to do.
     Unsupported(String),
 }
 
@@ -57,13 +60,19 @@ pub(super) enum ConnectFault {
 #[derive(Debug)]
 pub(super) struct Connector {
     pub(super) options: ClientOptions,
+    barrier: Barrier,
     creates: CreateSupport,
     facts: ServerFacts,
 }
 
 impl Connector {
     pub(super) fn new(options: ClientOptions) -> Connector {
-        Connector { options, creates: CreateSupport::default(), facts: ServerFacts::default() }
+        Connector {
+            options,
+            barrier: Barrier::default(),
+            creates: CreateSupport::default(),
+            facts: ServerFacts::default(),
+        }
     }
 
     /// Connects to any of the servers, for a new session or to continue the session of `resumed`. Each candidate gets the
@@ -74,6 +83,7 @@ impl Connector {
         failures: u32,
     ) -> Result<Arc<Link>, ConnectFault> {
         let options = &self.options;
+        wire::check_transport(options.tls.is_some()).map_err(ConnectFault::Unsupported)?;
         let tls = OptionFuture::from(options.tls.as_ref().map(|credentials| credentials.options())).await;
         let tls = tls.transpose().map_err(|error| ConnectFault::Unreachable(error.to_string()))?;
         let candidates = candidates::resolve(&options.hosts, failures).await;
@@ -115,6 +125,8 @@ impl Connector {
         let connected = timeout(share, wire::connect(server, &settings)).await.map_err(silent)?;
         let (mut client, task) = connected.map_err(|error| connect_fault(error, options))?;
         check_granted(server, client.session_timeout())?;
+        let passed = timeout(settings.longest_silence, self.barrier.pass(&client, resumed.is_some())).await;
+        passed.map_err(silent)?.map_err(|error| connect_fault(error, options))?;
         // Half of the time, because zookeeper-client takes a connection for lost after all of it.
         if let Err(error) = self.creates.ask(&client, settings.longest_silence / 2).await {
             // Otherwise it would connect again by itself, and then end the session.

@@ -15,9 +15,11 @@ mod convert;
 mod error;
 mod spawner;
 mod tls;
+mod transport;
 
 pub(super) use client::{Client, SessionKey};
 pub(super) use connect::{Settings, connect};
 pub(super) use error::{Error, ErrorKind};
 pub(super) use tls::TlsOptions;
 pub(super) use tokio::net::{TcpStream as Socket, lookup_host as resolve};
+pub(super) use transport::{ADD_THE_PATCH, HAS_OUR_SOCKETS, check_transport};

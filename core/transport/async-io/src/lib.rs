@@ -21,6 +21,9 @@ pub struct Timer {
 }
 
 impl Timer {
+    /// Tells the core that this crate stands in for the original (`core/src/session/wire/transport.rs`).
+    pub const IS_ZKCOORD: bool = true;
+
     /// Creates a timer that never fires.
     pub fn never() -> Timer {
         Timer { sleep: None, period: None }

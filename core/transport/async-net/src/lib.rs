@@ -51,6 +51,9 @@ pub struct TcpStream {
 }
 
 impl TcpStream {
+    /// Tells the core that this crate stands in for the original (`core/src/session/wire/transport.rs`).
+    pub const IS_ZKCOORD: bool = true;
+
     /// Connects to one of `addresses`. If the first does not accept the connection soon, the others are tried beside it, each
     /// a little later than the one before. Each call begins with another address.
     pub async fn connect<A: ToSocketAddrs>(addresses: A) -> Result<TcpStream> {

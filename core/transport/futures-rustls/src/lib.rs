@@ -36,6 +36,9 @@ impl From<Arc<ClientConfig>> for TlsConnector {
 }
 
 impl TlsConnector {
+    /// Tells the core that this crate stands in for the original (`core/src/session/wire/transport.rs`).
+    pub const IS_ZKCOORD: bool = true;
+
     /// Encrypts `io`. Returns when the handshake is complete and the certificate of the server, which must be for `name`, is
     /// verified.
     pub async fn connect<IO>(&self, name: ServerName<'static>, io: IO) -> Result<client::TlsStream<IO>>

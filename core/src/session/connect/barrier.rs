@@ -1,0 +1,58 @@
+//! Keeps the commit of an earlier connection's write from answering a request of a new connection.
+//!
+//! zookeeper-client numbers the requests of each connection from 1. A server matches a commit with a waiting write by the session and
+//! this number alone (`CommitProcessor`). So at a server that lags, an applied write could count as refused, and a refused one as
+//! applied. Our transport gives each connection other numbers (`transport/async-net/src/numbers.rs`). Without it:
+//!
+//! 1. Every connection begins with [`RESERVED`] reads, in one burst. So no other request ever has one of their numbers.
+//! 2. A connection that resumes a session sends a fence in place of one of them, each time in place of the next. No other write has
+//!    that number, so only its own commit answers it. A `sync` would not do: a follower matches it like a write.
+//! 3. The link is made after that answer. By then its server has applied all that the leader had accepted before the handshake.
+//! 4. From the handshake on, the leader refuses what other servers still forward for the session (`SessionMovedException`). If such a
+//!    refusal answers a new request, the outcome of that request counts as unknown.
+//!
+//! Step 4 has one exception. A server that was paused can take the session back, by a handshake that the client has given up, and forward
+//! an old write (`late_creates.rs`). If a write with the same number waits at that moment, it gets the old one's answer, and is itself
+//! refused. Only other numbers prevent that.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use futures_util::future::join_all;
+
+use crate::session::protocol::limits::FENCE_PATH;
+use crate::session::wire::{self, Client, ErrorKind};
+
+/// The number of request numbers that are kept for fences. A server would have to lag behind so many connections to confuse two of them.
+const RESERVED: usize = 32;
+
+/// The barrier that the connections of one client pass before they become links.
+#[derive(Debug, Default)]
+pub(super) struct Barrier {
+    fences: AtomicUsize,
+}
+
+impl Barrier {
+    /// Makes the first requests of a connection, and waits for their answers.
+    ///
+    /// # Errors
+    /// If the fence was not committed.
+    pub(super) async fn pass(&self, client: &Client, resumes: bool) -> Result<(), wire::Error> {
+        if wire::HAS_OUR_SOCKETS {
+            return Ok(());
+        }
+        let fence = resumes.then(|| self.fences.fetch_add(1, Ordering::Relaxed) % RESERVED);
+        let requests = (0..RESERVED).map(|number| request(client, fence == Some(number)));
+        join_all(requests).await.into_iter().collect()
+    }
+}
+
+async fn request(client: &Client, is_fence: bool) -> Result<(), wire::Error> {
+    if !is_fence {
+        let _only_for_its_number = client.exists(FENCE_PATH).await;
+        return Ok(());
+    }
+    match client.delete(FENCE_PATH).await {
+        Err(error) if error.kind() == ErrorKind::NoNode => Ok(()),
+        outcome => outcome,
+    }
+}

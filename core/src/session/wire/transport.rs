@@ -1,0 +1,50 @@
+//! Tells whether zookeeper-client does its I/O through our transport (`core/transport/`) or through the crates that it replaces. The
+//! program chooses, by a patch in its Cargo.toml, and may have replaced only some of them.
+
+use std::sync::atomic::{AtomicU32, Ordering};
+
+/// The advice of an error about a feature that needs our transport.
+pub(crate) const ADD_THE_PATCH: &str = "add the [patch.crates-io] of zkcoord's README to your Cargo.toml";
+
+/// True if the sockets are ours, which give the requests of each connection other numbers, and can make the creates of a multi plain.
+pub(crate) const HAS_OUR_SOCKETS: bool = async_net::TcpStream::IS_ZKCOORD;
+
+const HAS_OUR_TIMERS: bool = async_io::Timer::IS_ZKCOORD;
+
+#[cfg(feature = "tls")]
+const HAS_OUR_TLS: bool = futures_rustls::TlsConnector::IS_ZKCOORD;
+#[cfg(not(feature = "tls"))]
+const HAS_OUR_TLS: bool = false;
+
+/// The types of our transport have an inherent constant of this name, which takes precedence.
+#[allow(dead_code, reason = "unused if all three crates are ours")]
+trait Original {
+    const IS_ZKCOORD: bool = false;
+}
+
+impl<T> Original for T {}
+
+/// Checks that the transport can make a connection in this process. The error says why not, and what to do.
+pub(crate) fn check_transport(uses_tls: bool) -> Result<(), String> {
+    // The original takes a flush that yields during the handshake for done.
+    if uses_tls && HAS_OUR_SOCKETS && !HAS_OUR_TLS {
+        return Err("TLS cannot connect if async-net is patched and futures-rustls is not; \
+                    add futures-rustls to the [patch.crates-io] of your Cargo.toml, as zkcoord's README shows"
+            .into());
+    }
+    if !(HAS_OUR_SOCKETS && HAS_OUR_TIMERS) && !is_first_process() {
+        return Err(format!(
+            "a child of fork() cannot connect after its parent did, because the thread of async-io exists only in the \
+             parent; connect only after fork(), or {ADD_THE_PATCH}"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns whether this is the process that asked first, and not a child of its fork(). It takes no lock, which a child could inherit.
+fn is_first_process() -> bool {
+    static FIRST: AtomicU32 = AtomicU32::new(0);
+    let current = std::process::id();
+    let first = FIRST.compare_exchange(0, current, Ordering::Relaxed, Ordering::Relaxed);
+    first.err().is_none_or(|first| first == current)
+}
