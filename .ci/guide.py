@@ -212,7 +212,7 @@ class Reader:
         """Runs a command or builds a project, and runs the first program of the page with the result."""
         program = self.write_program("docs/rust.md" if block.page == RUST else block.page)
         if block.language == "toml":
-            (self.project / "Cargo.toml").write_text(CARGO + block.code)
+            (self.project / "Cargo.toml").write_text(CARGO + block.code.replace("/path/to/", f"{self.home}/"))
             return self.runs("cargo run")
         if block.language == "cmake":
             (self.project / "CMakeLists.txt").write_text(CMAKE.format(program) + block.code)
