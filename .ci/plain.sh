@@ -27,6 +27,7 @@ readme_block() {
 # project LOCK_FILE MANIFEST_END: builds the sample of the README in a project of its own. With the versions of the lock file, most
 # dependencies are compiled already.
 project() {
+    rm -f "$target/debug/plain-sample"
     mkdir -p "$work/project/src"
     cp "$1" "$work/project/Cargo.lock"
     readme_block 'use std::time::Duration;' >"$work/project/src/main.rs"
