@@ -1,9 +1,9 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust c libzkcoord python wheel node releases contention
+suites := house rust rustdoc c libzkcoord python wheel node releases contention
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test lint format docs guide $(suites) lib install uninstall bench bench-quick matrix clean
+.PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall bench bench-quick bench-counts matrix clean
 
 ##@ Start here
 help:         ## List the targets
@@ -12,11 +12,13 @@ setup:        ## Install what building and testing need, as far as it is missing
 	@.ci/setup.sh
 demo: setup   ## Start a real ZooKeeper, and let four languages contend for one lock
 	@.ci/demo.sh
-test: setup   ## Run all suites; the last line is "N passed, M failed"
+test: setup   ## Test every behaviour once, in all languages; the last line is "N passed, M failed"
 	@.ci/test.sh
+test-full: setup ## The same, with long runs, valgrind, the optimized packages, other servers and the guide
+	@.ci/test.sh full
 
 ##@ Source
-lint: setup   ## Check format, lints and types in all languages, and the English
+lint: setup   ## Check format, lints and types in all languages
 	@.ci/lint.sh
 format: setup ## Format the sources in all languages
 	@.ci/lint.sh --fix
@@ -24,13 +26,14 @@ format: setup ## Format the sources in all languages
 docs: setup   ## Build the site with search and all API references into .build/site/book
 	@.ci/docs.sh
 
-guide: setup  ## Type the commands of README and docs as a reader would, and run all their code (half an hour)
-	@python3 .ci/guide.py
+guide: setup  ## Type the commands of README and docs as a reader would, and run all their code
+	@.ci/guide.sh
 
 ##@ One suite
-house:        ## Check the house rules: English, links, names in documents, shell scripts
+house:        ## Check the house rules: English, links, names in documents, parity of the languages
 rust:         ## Test the core, the C ABI and the test kit, and run their examples
-c:            ## Test the C and C++ headers: plain, with sanitizers, and under valgrind
+rustdoc:      ## Build the reference of the crate, and test its examples
+c:            ## Test the C and C++ headers, with sanitizers
 libzkcoord:   ## Test the C library as it is installed, and compare its ABI
 python:       ## Test the Python package
 wheel:        ## Build, install and use the Python packages
@@ -52,6 +55,8 @@ bench: setup  ## Measure all that docs/performance.md shows, and draw its charts
 	@.ci/bench.sh publish $(PARTS)
 bench-quick: setup ## Measure speed beside Curator, kazoo and the limit (BENCH="lock add-16" for some of it)
 	@.ci/bench.sh $(BENCH)
+bench-counts: setup ## Count the instructions and allocations of each operation
+	@.ci/bench.sh counts
 matrix: setup ## Test against ZooKeeper 3.5, 3.6, 3.8 and 3.9 (VERSIONS="3.5.9 3.9.4" for some of it)
 	@.ci/matrix.sh $(VERSIONS)
 clean:        ## Remove everything that was built

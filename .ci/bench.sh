@@ -29,8 +29,7 @@ goals) export BENCH_ROUNDS=${BENCH_ROUNDS:-19} ;;
 esac
 # Release builds of the packages too. They remain, and differ only in speed.
 if [[ $# = 0 || " $*" =~ " "(overhead|languages|others) ]]; then
-    PYTHON_BUILD=--release .ci/python.sh build
-    NODE_BUILD=--release .ci/node.sh build
+    .ci/build.sh --release
     # The C library as it is installed.
     make install PREFIX="$PWD/$out/c" 2>"$out/c.log" || { cat "$out/c.log" >&2 && exit 1; }
     gcc -std=c11 -O2 -pthread -I"$out/c/include" benches/peers/zkcoord_peer.c -o "$BENCH_C" -L"$out/c/lib" -lzkcoord \

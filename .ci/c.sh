@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Builds libzkcoord, and compiles and runs the programs of tests/c with it against a real server.
+# Compiles and runs the programs of tests/c with the debug build of libzkcoord, against a real server.
 #
-#     .ci/c.sh            checks the headers; runs all programs as they are, with the sanitizers, and with valgrind if installed
-#     .ci/c.sh NAME...    compiles and runs only these programs, one way each: as they are, and threads with ThreadSanitizer
+#     .ci/c.sh            checks the headers, and runs all programs with the sanitizers; in the full tier also plain, and under valgrind
+#     .ci/c.sh NAME...    runs only these programs
 #     .ci/c.sh --list     prints the names of the programs
+#     .ci/c.sh --compile  only compiles them, which needs no library
 #
-# threads is compiled only with ThreadSanitizer, and covers with it the calls of the other programs. The last line is
+# threads is compiled with ThreadSanitizer, and covers with it the calls of the other programs. The last line is
 # `c: N passed, M failed`.
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
@@ -13,12 +14,7 @@ libraries=$target/debug
 programs=$target/c
 
 c=("${c11[@]}" -D_GNU_SOURCE)
-sanitizers=("-fsanitize=address,undefined" -fno-sanitize-recover=all)
-thread_sanitizer=(-fsanitize=thread)
-c_tests=(arguments async async_calls callbacks callers client counter counters dlopen events exit fork fork_async guard header_example
-    hostile inspect locks miss_guard mutex nulls nulls_async owners rate_limiter singletons tls)
-cpp_tests=(wrapper wrapper_async wrapper_counters wrapper_exit wrapper_limits wrapper_tls)
-all_tests=("${c_tests[@]}" "${cpp_tests[@]}" threads)
+mapfile -t all_tests < <(grep -lE '^int main' tests/c/*.{c,cpp} | sed -E 's#.*/(.*)\..*#\1#')
 
 # is_in WORD LIST...
 is_in() {
@@ -38,63 +34,72 @@ check_names() {
     done
 }
 
-build() {
-    build_programs
-    mkdir -p "$programs/include"
-    link_soname "$libraries"
-    header_example >"$programs/include/header_example.inc"
-}
-
 # The text of the first example in zkcoord.h.
 header_example() {
     sed -n '/@code/,/@endcode/{/@endcode/q;/@code/!p}' include/zkcoord.h | sed 's/^ \* \{0,1\}//'
 }
 
-# compile PROGRAM COMPILER... SOURCE... With --as-needed, because dlopen must not be linked with the library.
+is_cpp() { [ -e "tests/c/$1.cpp" ]; }
+
+# programs_of NAME...: prints the programs that are made of these files, as NAME.FLAVOUR.
+programs_of() {
+    local name
+    for name in "$@"; do
+        if [ "$name" = threads ]; then
+            echo threads.tsan
+        else
+            echo "$name.asan"
+            ! is_full || echo "$name.plain"
+        fi
+    done
+}
+
+# compiler PROGRAM ARGUMENT...: calls the compiler for the language and the flavour of the program.
+compiler() {
+    local command=("${c[@]}")
+    ! is_cpp "${1%.*}" || command=("${cpp20[@]}")
+    case $1 in
+    *.asan) command+=("-fsanitize=address,undefined" -fno-sanitize-recover=all) ;;
+    *.tsan) command+=(-fsanitize=thread) ;;
+    *) ! is_cpp "${1%.*}" || command=("${cpp17[@]}") ;;
+    esac
+    "${command[@]}" -pthread -g1 "${warnings[@]}" -Iinclude -I"$programs/include" "${@:2}"
+}
+
+is_current() { [ -e "$1" ] && [ -z "$(find include tests/c .ci/c.sh -newer "$1" -print -quit)" ]; }
+
+# compile PROGRAM: compiles its file, unless nothing has changed since the last time.
 compile() {
-    local program=$1
-    shift
-    "$@" -g "${warnings[@]}" -Iinclude -I"$programs/include" -o "$programs/$program" \
-        -L"$libraries" -Wl,-rpath,"$libraries" -Wl,--as-needed -lzkcoord -pthread
+    local object=$programs/$1.o source=("tests/c/${1%.*}.c")
+    ! is_cpp "${1%.*}" || source=(-include "$programs/${1#*.}.hpp" "tests/c/${1%.*}.cpp")
+    is_current "$object" || compiler "$1" -c "${source[@]}" -o "$object"
 }
 
-# compile_other FLAVOUR COMPILER...: the second file of each program in C++
-compile_other() { "${@:2}" -g "${warnings[@]}" -Iinclude -c tests/c/wrapper_other.cpp -o "$programs/wrapper_other$1.o"; }
-compile_other_plain() { compile_other "" "${cpp17[@]}"; }
-compile_other_sanitized() { compile_other .asan "${cpp20[@]}" "${sanitizers[@]}"; }
-
-compile_plain() {
-    if is_in "$1" "${cpp_tests[@]}"; then
-        compile "$1" "${cpp17[@]}" "tests/c/$1.cpp" "$programs/wrapper_other.o"
-    else
-        compile "$1" "${c[@]}" "tests/c/$1.c"
-    fi
-}
-
-compile_sanitized() {
-    if is_in "$1" "${cpp_tests[@]}"; then
-        compile "$1.asan" "${cpp20[@]}" "${sanitizers[@]}" "tests/c/$1.cpp" "$programs/wrapper_other.asan.o"
-    else
-        compile "$1.asan" "${c[@]}" "${sanitizers[@]}" "tests/c/$1.c"
-    fi
-}
-
-compile_threads() { compile threads.tsan "${c[@]}" "${thread_sanitizer[@]}" tests/c/threads.c; }
-
-compile_both() {
-    compile_plain "$1"
-    compile_sanitized "$1"
+# precompile PROGRAM: compiles the headers of all programs in C++ that have its flavour.
+precompile() {
+    local header=$programs/${1#*.}.hpp
+    cp tests/c/precompiled.hpp "$header"
+    is_current "$header.gch" || compiler "$1" "$header" -o "$header.gch"
 }
 
 compile_all() {
-    compile_threads
-    compile_other_plain
-    compile_other_sanitized
-    side_by_side compile_both "${c_tests[@]}" "${cpp_tests[@]}"
-    [ "$failed" = 0 ] || exit 1
-    # Without the sanitizers' symbols the programs would run unchecked.
-    nm "$programs/mutex.asan" | grep __asan_init >/dev/null
-    nm "$programs/threads.tsan" | grep __tsan_init >/dev/null
+    local others=()
+    mkdir -p "$programs/include"
+    header_example >"$programs/include/header_example.inc"
+    # The second file of each program in C++, which all have such a name.
+    [[ " $*" != *\ wrapper* ]] || mapfile -t others < <(programs_of wrapper_other)
+    side_by_side precompile "${others[@]}"
+    side_by_side compile "$@" "${others[@]}"
+    [ "$failed" = 0 ]
+}
+
+# link PROGRAM: with --as-needed, because dlopen must not be linked with the library.
+link() {
+    local objects=("$programs/$1.o")
+    ! is_cpp "${1%.*}" || objects+=("$programs/wrapper_other.${1#*.}.o")
+    compiler "$1" "${objects[@]}" -o "$programs/$1" -L"$libraries" -Wl,-rpath,"$libraries" -Wl,--as-needed -lzkcoord
+    # Without the sanitizer's symbols the program would run unchecked.
+    [[ $1 = *.plain ]] || nm "$programs/$1" | grep "__${1#*.}_init" >/dev/null
 }
 
 # stands_alone HEADER COMPILER...
@@ -129,7 +134,7 @@ all_functions_are_called() {
 # run_test PROGRAM [COMMAND...]: runs it, under the command if there is one, and adds the results of its last line, `N passed,
 # M failed`. A program without that line, as after a crash, has failed.
 run_test() {
-    local name="$1${2:+ under $2}" program=$programs/$1 output status=0 line
+    local name="$1${2:+ under $2}" program=$programs/$1 output status=0 line started=$SECONDS
     shift
     output=$("$@" "$program") || status=$?
     line=$(tail -n 1 <<<"$output")
@@ -140,9 +145,13 @@ run_test() {
         count "$name: exit code $status" false
     fi
     echo "c: $name: $line" >&2
+    note_times <<<"$((SECONDS - started)) $name"
 }
 
-run_threads() { TSAN_OPTIONS=suppressions=tests/c/tsan.supp run_test threads.tsan; }
+link_and_run() {
+    link "$1"
+    run_test "$1"
+}
 
 run_with_valgrind() {
     local leaks
@@ -151,65 +160,44 @@ run_with_valgrind() {
     fork* | wrapper) leaks=no ;;
     *) leaks=full ;;
     esac
-    ZKCOORD_FEWER=1 run_test "$1" valgrind --quiet --error-exitcode=99 --leak-check=$leaks --show-leak-kinds=definite \
+    # The long forms would take hours.
+    ZKCOORD_FULL='' run_test "$1.plain" valgrind --quiet --error-exitcode=99 --leak-check=$leaks --show-leak-kinds=definite \
         --errors-for-leak-kinds=definite --suppressions=tests/c/valgrind.supp
 }
 
-run_plain() { run_test "$1"; }
-
-run_sanitized() {
-    # All attacks would take minutes more.
-    if [ "$1" = hostile ]; then ZKCOORD_FEWER=1 run_test hostile.asan; else run_test "$1.asan"; fi
+# Not hostile, whose calls have deadlines that valgrind is too slow for, and of the programs in C++ only the first.
+run_all_with_valgrind() {
+    local names
+    mapfile -t names < <(printf '%s\n' "${all_tests[@]}" | grep -vxE 'hostile|threads|wrapper_.*')
+    side_by_side run_with_valgrind "${names[@]}"
 }
 
-run_all() {
-    local name checked=()
-    side_by_side run_plain "${c_tests[@]}" "${cpp_tests[@]}"
-    side_by_side run_sanitized "${c_tests[@]}" "${cpp_tests[@]}"
-    run_threads
-    if command -v valgrind >/dev/null; then
-        # The calls of hostile have deadlines that valgrind is too slow for.
-        for name in "${c_tests[@]}" wrapper; do [ "$name" = hostile ] || checked+=("$name"); done
-        side_by_side run_with_valgrind "${checked[@]}"
-    fi
-}
-
-# with_server ARGUMENT...: calls this script again with a server for it. TLS takes time to set up, and few programs need it.
-with_server() {
-    local tls=()
-    if [[ $# = 0 || " $* " = *tls\ * ]]; then tls=(--tls); fi
-    exec "$libraries/zkcoord-testkit" run "${tls[@]}" -- bash .ci/c.sh --with-server "$@"
-}
-
+mode=
 case ${1:-} in
---list)
-    printf '%s\n' "${all_tests[@]}"
-    ;;
---with-server)
-    shift
-    export ZKCOORD_TESTKIT=$libraries/zkcoord-testkit
-    export ZKCOORD_OBSERVER="python3 tests/c/observer.py"
-    export LD_LIBRARY_PATH=$libraries # for dlopen: with a sanitizer it is the sanitizer that loads, and it ignores our rpath
-    if [ $# = 0 ]; then
-        check_headers
-        count "every function is called" all_functions_are_called
-        run_all
-    else
-        for name in "$@"; do
-            if [ "$name" = threads ]; then run_threads; else run_test "$name"; fi
-        done
-    fi
-    finish c
-    ;;
-*)
-    check_names "$@"
-    build
-    if [ $# = 0 ]; then compile_all; fi
-    # All programs in C++ have such a name.
-    if [[ " $*" = *\ wrapper* ]]; then compile_other_plain; fi
-    for name in "$@"; do
-        if [ "$name" = threads ]; then compile_threads; else compile_plain "$name"; fi
-    done
-    with_server "$@"
-    ;;
+--list) exec printf '%s\n' "${all_tests[@]}" ;;
+--compile | --with-server) mode=$1 && shift ;;
 esac
+check_names "$@"
+mapfile -t chosen < <(programs_of "${@:-${all_tests[@]}}")
+
+if [ "$mode" != --with-server ]; then
+    compile_all "${chosen[@]}"
+    [ "$mode" != --compile ] || exit 0
+    build
+    # The script calls itself within the test kit, which provides a server. TLS takes time to set up, and few programs need it.
+    tls=()
+    [[ ${chosen[*]} != *tls.* ]] || tls=(--tls)
+    exec "$kit" run "${tls[@]}" -- bash .ci/c.sh --with-server "$@"
+fi
+
+export ZKCOORD_TESTKIT=$kit
+export ZKCOORD_OBSERVER="python3 tests/c/observer.py"
+export TSAN_OPTIONS=suppressions=tests/c/tsan.supp
+export LD_LIBRARY_PATH=$libraries # for dlopen: with a sanitizer it is the sanitizer that loads, and it ignores our rpath
+side_by_side link_and_run "${chosen[@]}"
+if [ $# = 0 ]; then
+    check_headers
+    count "every function is called" all_functions_are_called
+    ! is_full || run_all_with_valgrind
+fi
+finish c

@@ -15,12 +15,26 @@ c11=(gcc -std=c11)
 cpp17=(g++ -std=c++17)
 cpp20=(g++ -std=c++20)
 
+logs=$PWD/.build/logs
+mkdir -p "$logs"
+kit=$target/debug/zkcoord-testkit
+# Cargo's messages about the debug build, which name its files.
+artifacts=$target/debug/artifacts.json
+# The pinned tools, and the Python that has the package.
+PATH=$PWD/.build/venv/bin:$PATH
+
 passed=0
 failed=0
 
+# Succeeds in the full tier, which adds the long forms of tests and the optimized packages.
+is_full() { [ -n "${ZKCOORD_FULL:-}" ]; }
+
+# Reads lines "SECONDS TEST", and keeps them for the list of the slowest tests.
+note_times() { cat >>"${ZKCOORD_TIMES:-/dev/null}"; }
+
 # count DESCRIPTION COMMAND...: counts one check, which fails if the command does.
 count() {
-    local description=$1
+    local description=$1 started=$SECONDS
     shift
     if "$@"; then
         passed=$((passed + 1))
@@ -28,6 +42,7 @@ count() {
         failed=$((failed + 1))
         echo "FAILED: $description" >&2
     fi
+    note_times <<<"$((SECONDS - started)) $description"
 }
 
 # check COMMAND...: prints a command and counts it as one check, without a description of its own.
@@ -42,36 +57,64 @@ add() {
     failed=$((failed + $2))
 }
 
-# side_by_side FUNCTION NAME...: calls the function for two names at a time, and adds up their results. A call that breaks off counts
-# as a failure.
-side_by_side() {
-    local name results passed_there failed_there
-    results=$(mktemp -d)
-    for name in "${@:2}"; do
-        while [ "$(jobs -pr | wc -l)" -ge 2 ]; do wait -n || true; done
+# at_a_time N FUNCTION NAME...: calls the function for N names at a time, and adds up their results. A call that breaks off counts as
+# a failure.
+at_a_time() {
+    local name number=0 counts passed_there failed_there
+    counts=$(mktemp -d)
+    for name in "${@:3}"; do
+        while [ "$(jobs -pr | wc -l)" -ge "$1" ]; do wait -n || true; done
+        number=$((number + 1))
         (
             passed=0 failed=0
-            "$1" "$name"
-            echo "$passed $failed" >"$results/$(basename "$name")"
+            "$2" "$name"
+            echo "$passed $failed" >"$counts/$number"
         ) &
     done
     wait
-    for name in "${@:2}"; do
-        read -r passed_there failed_there <"$results/$(basename "$name")" || passed_there=0 failed_there=1
+    for (( ; number > 0; number--)); do
+        read -r passed_there failed_there <"$counts/$number" || passed_there=0 failed_there=1
         add "$passed_there" "$failed_there"
     done
-    rm -r "$results"
+    rm -r "$counts"
 }
 
-# finish SUITE: prints the line that .ci/test.sh adds up, and fails if a check did.
+# side_by_side FUNCTION NAME...
+side_by_side() { at_a_time 2 "$@"; }
+
+# finish SUITE: prints the line that .ci/test.sh adds up, and fails if a check did or if none ran.
 finish() {
+    [ $((passed + failed)) -gt 0 ] || count "$1 ran a test" false
     echo "$1: $passed passed, $failed failed"
     [ "$failed" = 0 ]
 }
 
-# Builds libzkcoord, the test kit and the Rust programs of the tests. Always all of them: for another selection cargo would compile the
-# core again, with other features of its dependencies.
-build_programs() { cargo build --quiet --package zkcoord-ffi --package zkcoord-testkit --package zkcoord-demo; }
+# workspace COMMAND ARGUMENT...: runs cargo for all packages. For another selection it would compile the core again, with other features
+# of its dependencies. The module for Python has the stable ABI, so it needs no interpreter.
+workspace() { PYO3_BUILD_EXTENSION_MODULE=1 PYO3_NO_PYTHON=1 cargo "$1" --workspace "${@:2}"; }
+
+# build [--tests]: makes the debug build, unless .ci/test.sh has made it for all suites.
+build() { [ -n "${ZKCOORD_BUILT:-}" ] || .ci/build.sh "$@"; }
+
+# run_example FILE: runs a program of examples/ against the server of ZKCOORD_HOSTS.
+run_example() {
+    case $1 in
+    *.py) timeout 60 python "$1" ;;
+    *.mjs) timeout 60 node "$1" ;;
+    *) timeout 60 "$1" ;;
+    esac
+}
+
+# run_examples FILE...: counts a check for each example. They share one server.
+run_examples() {
+    local server hosts file input
+    # The server ends when its input is closed.
+    coproc server { "$kit" run -- sh -c 'echo "$ZKCOORD_HOSTS" && cat >/dev/null'; }
+    read -r hosts <&"${server[0]}"
+    for file in "$@"; do ZKCOORD_HOSTS=$hosts check run_example "$file"; done
+    input=${server[1]}
+    exec {input}>&-
+}
 
 # link_soname FOLDER: adds the name by which programs load libzkcoord.so, as in an installation.
 link_soname() { ln -sfn libzkcoord.so "$1/libzkcoord.so.0"; }

@@ -2,14 +2,11 @@
 # Programs contend for one lock and are killed in turn, and elect leaders while their server stops. See tests/contention/README.md.
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-build_programs
-link_soname "$target/debug"
+build
 for program in contender candidate; do
     "${c11[@]}" "${warnings[@]}" -Iinclude "tests/contention/$program.c" -o "$target/debug/$program-c" \
         -pthread -L"$target/debug" -lzkcoord -Wl,-rpath,"$target/debug"
 done
-.ci/python.sh build
-.ci/node.sh build
 
 export CONTENDER_C=$target/debug/contender-c CONTENDER_PYTHON=$PWD/.build/venv/bin/python
 export CANDIDATE_C=$target/debug/candidate-c CANDIDATE_RUST=$target/debug/candidate-rust

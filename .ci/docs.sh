@@ -67,7 +67,7 @@ build_rust() {
 
 # The annotations of private attributes, which pdoc does not show, have types that exist only for type checkers.
 build_python() {
-    .ci/python.sh build
+    build
     quietly .build/venv/bin/python -W "ignore:Error parsing type annotation" -m pdoc --docformat google --no-show-source \
         --output-directory "$book/api/python" zkcoord zkcoord.aio zkcoord.testing
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests libzkcoord as C and C++ teams get it: installs it into a temporary folder, checks the library and its ABI, links it in
 # every way that the docs name, runs the examples against a real server, moves the installation, and removes it. Also compiles
-# the code that the docs show.
+# the code that the docs show. The gate installs the debug build; the full tier builds the library as users do, with and without TLS.
 #
 #     .ci/libzkcoord.sh         does all of that
 #     .ci/libzkcoord.sh docs    only compiles the code of the docs
@@ -21,6 +21,10 @@ declare -A last_line=(
     [rate_limit]='^another one (too|later)$'
     [absent_keys]='^user-2 is nobody$'
 )
+
+# Optimizing takes the compiler three times as long, and makes it warn of more.
+build_type=None standards=(17)
+! is_full || build_type=Release standards=(17 20)
 
 no() { ! "$@"; }
 quietly() { "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2 && return 1; }; }
@@ -74,10 +78,10 @@ with_pkg_config() {
     "${c[@]}" $(config --cflags) "examples/$2.c" -o "$root.$1" $(config --libs "${@:3}")
 }
 
-# with_cmake [TARGET...]: builds the targets, by default all, of tests/c/install
+# with_cmake TARGET...: builds these targets of tests/c/install
 with_cmake() {
-    quietly cmake -S tests/c/install -B "$root.build" -DCMAKE_PREFIX_PATH="$root" -DCMAKE_BUILD_TYPE=Release &&
-        quietly cmake --build "$root.build" --parallel 2 ${1:+--target "$@"}
+    quietly cmake -S tests/c/install -B "$root.build" -DCMAKE_PREFIX_PATH="$root" -DCMAKE_BUILD_TYPE="$build_type" &&
+        quietly cmake --build "$root.build" --parallel 2 --target "$@"
 }
 
 # is_suitable ARGUMENT...: succeeds if find_package accepts the installed version with these arguments
@@ -107,14 +111,15 @@ check_pkg_config() {
 
 check_cmake() {
     local example standard
-    count "find_package" with_cmake
     for example in "${examples[@]}"; do
-        for standard in 17 20; do
+        for standard in "${standards[@]}"; do
+            count "$example in C++$standard, find_package" with_cmake "$example-cpp$standard"
             count "$example needs the shared library" needs_library "$root.build/$example-cpp$standard"
             count "$example in C++$standard runs" runs "$example" "$root.build/$example-cpp$standard"
         done
     done
     for example in lock-c-static lock-cpp-static; do
+        count "$example, find_package" with_cmake "$example"
         count "$example does not need the shared library" no needs_library "$root.build/$example"
         count "$example runs" runs lock "$root.build/$example"
     done
@@ -128,13 +133,16 @@ check_block() {
     *) if grep -qE 'jthread|stop_token' "$1"; then compiler=("${cpp20[@]}"); fi ;;
     esac
     count "$(basename "$1")" "${compiler[@]}" "${warnings[@]}" -Wno-unused-variable -Wno-unused-but-set-variable \
-        -Itests/c/docs -I"$root/include" -fsyntax-only "$1"
+        -I"$work/docs" -Itests/c/docs -I"$root/include" -fsyntax-only "$1"
 }
 
 check_docs() {
     mkdir -p "$work/docs"
     python3 tests/c/docs/extract.py "$work/docs" README.md docs/*.md
+    # Reading the headers would take most of the time of each block.
+    "${cpp17[@]}" "${warnings[@]}" -I"$root/include" tests/c/docs/context.hpp -o "$work/docs/context.hpp.gch"
     side_by_side check_block "$work"/docs/*.c "$work"/docs/*.cpp
+    rm "$work/docs/context.hpp.gch"
 }
 
 check_versions() {
@@ -161,7 +169,7 @@ check_exit() {
     # shellcheck disable=SC2046 # flags are words
     "${c[@]}" -D_GNU_SOURCE $(config --cflags) tests/c/exit.c -o "$work/exit" $(config --libs --static)
     count "the exit test does not need the shared library" no needs_library "$work/exit"
-    line=$(ZKCOORD_EXITS=1 timeout 120 "$work/exit" | tail -n 1)
+    line=$(ZKCOORD_FULL='' timeout 120 "$work/exit" | tail -n 1)
     count "no lock outlives a program that is linked statically" [ "$line" = "1 passed, 0 failed" ]
 }
 
@@ -224,15 +232,17 @@ elif [ "${1:-}" = --with-server ]; then
     check_exit
     check_move
     check_package
-    check_without_tls
+    ! is_full || check_without_tls
     finish libzkcoord
 else
-    cargo build --quiet -p zkcoord-testkit
+    build
     rm -rf "$work"
     mkdir -p "$work"
-    # At the same time, because the linker uses one processor for most of each build.
-    make install TLS=no PREFIX="$plain" CARGO_TARGET_DIR="$target/without-tls" >"$work/plain.log" 2>&1 &
+    if is_full; then
+        quietly make install TLS=no PREFIX="$plain" CARGO_TARGET_DIR="$target/without-tls"
+    else
+        export BUILT=$target/debug
+    fi
     quietly make install PREFIX="$prefix"
-    wait $! || { cat "$work/plain.log" >&2 && exit 1; }
-    exec "$target/debug/zkcoord-testkit" run -- bash .ci/libzkcoord.sh --with-server
+    exec "$kit" run -- bash .ci/libzkcoord.sh --with-server
 fi

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # Checks the format of all sources and runs the linters, or formats the sources.
 #
-#     .ci/lint.sh [LANGUAGE]...            checks and changes nothing; the last line names the languages that failed
+#     .ci/lint.sh [LANGUAGE]...            checks and changes nothing; the last line is `lint: N passed, M failed`
 #     .ci/lint.sh --fix [LANGUAGE]...      formats
 #
-# LANGUAGE is rust, python, node, c (which is C and C++), shell or english; the default is all of them.
-set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+# LANGUAGE is rust, python, node, c (which is C and C++) or shell; the default is all of them.
+# Linters cover all code. Type checkers cover the packages, the examples and the tests of types.
+source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-PATH=$PWD/.build/venv/bin:$PATH
 settings=bindings-python/pyproject.toml
+export PYRIGHT_PYTHON_IGNORE_WARNINGS=1
 
 # files PATHSPEC...: prints the files of the work tree that match and that git does not ignore, one per line.
 files() {
@@ -28,15 +28,16 @@ shell_files() { files '*.sh' .ci/run; }
 
 check_rust() {
     cargo fmt --all --check &&
-        cargo clippy --workspace --all-targets --quiet -- -D warnings
+        workspace clippy --lib --bins --examples --tests --quiet -- -D warnings
 }
 fix_rust() { cargo fmt --all; }
 
 check_python() {
-    local mypy=(mypy --strict --config-file "$settings")
     python_files | xargs ruff check --quiet --config $settings &&
         python_files | xargs ruff format --quiet --check --config $settings &&
-        "${mypy[@]}" bindings-python/python/{zkcoord,pytest_zkcoord} bindings-python/tests examples/*.py
+        mypy --config-file $settings bindings-python/{python,tests/typing} examples/*.py &&
+        pyright bindings-python/python/zkcoord bindings-python/tests/typing &&
+        PYTHONPATH=bindings-python/python pyright --verifytypes zkcoord --ignoreexternal
 }
 # Sorts imports, too.
 fix_python() {
@@ -57,28 +58,19 @@ check_shell() {
 }
 fix_shell() { shell_files | xargs shfmt --write; }
 
-check_english() { .ci/language.sh; }
-fix_english() { :; }
-
 action=check
 if [ "${1:-}" = --fix ]; then
     action=fix
     shift
 fi
-[ $# -gt 0 ] || set -- rust python node c shell english
+[ $# -gt 0 ] || set -- rust python node c shell
 
-failed=()
 for language in "$@"; do
-    started=$SECONDS
     declare -F "${action}_$language" >/dev/null || {
-        echo "lint: there is no language \"$language\": use rust, python, node, c, shell or english" >&2
+        echo "lint: there is no language \"$language\": use rust, python, node, c or shell" >&2
         exit 2
     }
-    echo "--- $action $language"
-    "${action}_$language" || failed+=("$language")
-    echo "    $((SECONDS - started)) s"
+    check "${action}_$language"
 done
-if [ ${#failed[@]} -gt 0 ]; then
-    echo "lint: failed: ${failed[*]}. 'make format' corrects formatting; the messages above say what else is wrong" >&2
-    exit 1
-fi
+[ "$failed" = 0 ] || echo "lint: 'make format' corrects formatting; the messages above say what else is wrong" >&2
+finish lint

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the main suites against several versions of ZooKeeper, and prints a table of features and versions. The locks and
-# counters beside other libraries run with Curator 5.9. `make test` does not run this.
+# counters beside other libraries run with Curator 5.9. `make test-full` runs this.
 #
 #     .ci/matrix.sh [VERSION]...    3.5.9 3.6.3 3.8 3.9.4 keeper, or some of them
 #     .ci/matrix.sh --table         the table of the last run of each version
@@ -13,7 +13,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 source .ci/jars.sh
 
 debian=/usr/share/java
-logs=$PWD/.build/logs/matrix
+logs+=/matrix
 versions=("$@")
 [ $# -gt 0 ] && [ "$1" != --table ] || versions=(3.5.9 3.6.3 3.8 3.9.4 keeper)
 
@@ -111,10 +111,7 @@ run_operations() {
 }
 
 # program SUITE: prints the absolute path of the test program.
-program() {
-    realpath "$(awk -v suite="tests/$1/main.rs" \
-        '$1 == "Executable" && $2 == suite { gsub(/[()]/, "", $3); print $3 }' "$logs/programs")"
-}
+program() { sed -nE 's#.*"executable":"([^"]*/deps/'"$1"'-[0-9a-f]+)".*#\1#p' "$artifacts"; }
 
 run_python() {
     local version=$1 log=$logs/$1-python.log file skip=()
@@ -188,15 +185,7 @@ if [ "${1:-}" = --table ]; then
 fi
 for file in "${results[@]}"; do : >"$file"; done
 for version in "${versions[@]}" 3.9.4; do fetch_jars "$version"; done
-cargo build --quiet --package zkcoord-testkit
-cargo build --quiet --package zkcoord --examples
-arguments=()
-for suite in "${suites[@]}"; do arguments+=(--test "$suite"); done
-cargo test --package zkcoord "${arguments[@]}" --no-run 2>"$logs/programs" || {
-    cat "$logs/programs"
-    exit 1
-}
-[ "${MATRIX_PYTHON:-yes}" = no ] || .ci/python.sh build
+build --tests
 
 for version in "${versions[@]}"; do
     use "$version"

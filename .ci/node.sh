@@ -1,78 +1,29 @@
 #!/usr/bin/env bash
-# The Node package: builds it, checks its style and types, runs its tests and its examples, packs it and tries the tarball.
+# Runs the tests and the examples in Node against real servers, packs the package, and tries the tarball.
 #
-#     .ci/node.sh                       all of that; the last line says how many passed
-#     .ci/node.sh build                 only what `node examples/lock.mjs` needs
-#     .ci/node.sh test mutex            builds, and runs only bindings-node/test/mutex.test.ts
+#     .ci/node.sh                       all of that, with the debug build
+#     .ci/node.sh pack                  only packs it as for npm, optimized, and tries that with several releases of Node
+#     .ci/node.sh test mutex            only bindings-node/test/mutex.test.ts
 #     .ci/node.sh test mutex timeout    of that file only the tests whose names match the pattern
-set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 package=bindings-node
 node_versions=$PWD/.build/node-versions
-# For cargo-zigbuild, which links the packed addon.
-PATH=$PWD/.build/venv/bin:$PATH
-export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-target}
-# Absolute, because cargo is called in more than one directory.
-[[ $CARGO_TARGET_DIR = /* ]] || CARGO_TARGET_DIR=$PWD/$CARGO_TARGET_DIR
+report=$logs/node-tests.xml
 
 say() { echo "node: $*" >&2; }
 # Runs a tool of the package, in the package.
 tool() { (cd $package && "node_modules/.bin/$1" "${@:2}"); }
 
-# Installs the tools, again when the lock file or Node has changed.
-install() {
-    local stamp=$package/node_modules/.stamp wanted
-    wanted=$(node --version && cat $package/package-lock.json)
-    [ "$(cat $stamp 2>/dev/null)" != "$wanted" ] || return 0
-    say "installing the tools of $package/package-lock.json"
-    (cd $package && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error) >&2
-    echo "$wanted" >$stamp
-}
-
-build() {
-    node $package/build.mjs ${NODE_BUILD:-}
-    rm -rf $package/dist
-    tool tsc
-    # Makes `import 'zkcoord'` work in examples/ and tests/.
-    mkdir -p node_modules
-    ln -sfn ../$package node_modules/zkcoord
-}
-
-build_tests() {
-    cargo build --quiet -p zkcoord-testkit
-    rm -rf $package/dist-test
-    tool tsc --project test
-}
-
-# Runs all tests and counts them. A cancelled test counts as failed.
-tests() {
-    local log=dist-test/log.txt
-    (
-        cd $package
-        node --test --test-concurrency=2 --test-reporter=spec --test-reporter-destination=stderr \
-            --test-reporter=tap --test-reporter-destination=$log dist-test/*.test.js || true
-    )
-    figure() { sed -n "s/^# $1 //p" $package/$log | tail -n 1; }
-    passed=$(figure pass)
-    [ "${passed:-0}" -gt 0 ] || { say "no test has passed" && return 1; }
-    failed=$(($(figure fail) + $(figure cancelled)))
-}
-
-# Runs the tests of one file, or those of them whose names match a pattern.
-one_test() {
-    local name=$1 log=dist-test/log.txt status=0
-    build_tests
-    cd $package
-    node --test --test-reporter=spec --test-reporter-destination=stdout \
-        --test-reporter=tap --test-reporter-destination=$log \
-        ${2:+--test-name-pattern="$2"} "dist-test/$name.test.js" || status=$?
-    # Node succeeds if the pattern matches no test.
-    grep -qE '^# (pass|fail) [1-9]' $log || {
-        say "no test in $name matches '${2:-}'"
-        status=1
-    }
-    exit $status
+# run_tests NODE_ARGUMENT...: the files share one server.
+run_tests() {
+    local status=0
+    rm -f "$report"
+    (cd $package && "$kit" run -- node --test --test-concurrency=3 --test-reporter=spec --test-reporter-destination=stdout \
+        --test-reporter=junit --test-reporter-destination="$report" "$@") || status=$?
+    read -r ok bad < <(python3 .ci/junit.py "$report")
+    add "$ok" "$bad"
+    [ "$status" = 0 ] || [ "$bad" != 0 ] || count "node --test: exit code $status" false
 }
 
 # Fails before anything is built if there is no such test.
@@ -82,18 +33,6 @@ check_test_name() {
         exit 2
     }
 }
-
-# Runs a check that counts as one test.
-check() {
-    if "$@"; then
-        passed=$((passed + 1))
-    else
-        say "failed: $*"
-        failed=$((failed + 1))
-    fi
-}
-
-lint() { (cd $package && npm run --silent lint) >&2; }
 
 # Installs the releases of Node with which the packed package is tried, again when their lock file has changed.
 install_node_versions() {
@@ -113,14 +52,11 @@ needs_old_glibc() {
     [ "$(printf '%s\n' "$newest" GLIBC_2.17 | sort -V | tail -n 1)" = GLIBC_2.17 ]
 }
 
-# Packs the package as for npm, and tries it in an empty project outside of the repository, with each release of Node.
-pack() {
-    local folder tarball project program node
-    install_node_versions
-    folder=$(mktemp -d)
-    project=$folder/project
-    (cd $package && npm pack --silent --pack-destination "$folder") >&2
-    tarball=$(echo "$folder"/zkcoord-*.tgz)
+# try_package NPM_PACK_ARGUMENT...: packs the package, and tries it in an empty project outside of the repository.
+try_package() {
+    local tarball project=$scratch/project program node nodes=(node)
+    (cd $package && npm pack --silent --pack-destination "$scratch" "$@") >&2
+    tarball=$(echo "$scratch"/zkcoord-*.tgz)
     say "$(basename "$tarball"): $(du -h "$tarball" | cut -f1)"
     check tool publint run "$tarball" --strict
     # A required ES module is not a mistake: the supported versions of Node allow it.
@@ -129,38 +65,34 @@ pack() {
     cp $package/test/package/*js "$project"
     echo '{ "private": true }' >"$project/package.json"
     (cd "$project" && npm install --offline --no-audit --no-fund --loglevel=error "$tarball") >&2
-    check needs_old_glibc "$project"/node_modules/zkcoord/*.node
-    for node in node "$node_versions"/node_modules/*/bin/node; do
+    if [ $# = 0 ]; then
+        check needs_old_glibc "$project"/node_modules/zkcoord/*.node
+        install_node_versions
         # Other platforms than Linux on x64 have only their own Node.
-        command -v "$node" >/dev/null || continue
-        for program in import.mjs require.cjs; do
-            check timeout 60 "$CARGO_TARGET_DIR/debug/zkcoord-testkit" run -- "$node" "$project/$program"
-        done
-    done
-    rm -rf "$folder"
-}
-
-examples() {
-    local example
-    for example in lock counter rate_limit absent_keys; do
-        check timeout 60 "$CARGO_TARGET_DIR/debug/zkcoord-testkit" run -- node examples/$example.mjs
+        mapfile -t -O 1 nodes < <(compgen -G "$node_versions/node_modules/*/bin/node")
+    fi
+    for node in "${nodes[@]}"; do
+        for program in import.mjs require.cjs; do check timeout 60 "$kit" run -- "$node" "$project/$program"; done
     done
 }
 
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
 [ "${1:-}" != test ] || check_test_name "${2:-}"
-install
 build
 case ${1:-} in
-build) exit 0 ;;
-test) one_test "${@:2}" ;;
+pack) try_package ;;
+*)
+    rm -rf $package/dist-test
+    tool tsc --project test
+    ;;&
+test) run_tests ${3:+--test-name-pattern="$3"} "dist-test/$2.test.js" ;;
+'')
+    run_tests "$PWD/$package"/dist-test/*.test.js
+    check npm --prefix $package run --silent test:types
+    check python3 .ci/guide.py --tested js
+    run_examples examples/*.mjs
+    try_package --ignore-scripts
+    ;;
 esac
-build_tests
-passed=0 failed=0
-tests
-check lint
-check python3 .ci/parity.py --check
-check python3 .ci/guide.py --tested js
-examples
-pack
-echo "node: $passed passed, $failed failed"
-[ "$failed" -eq 0 ]
+finish node

@@ -1,85 +1,54 @@
 #!/usr/bin/env bash
-# The Python suite: the native module, format, lints, types, the tests, and the examples against a real server.
+# Runs the tests and the examples in Python against real servers.
 #
-#     .ci/python.sh                              runs all of that; the last line counts what passed
-#     .ci/python.sh build                        builds only the native module, for programs that import zkcoord
-#     .ci/python.sh test [PYTEST_ARGUMENT]...    builds, and runs only pytest, in bindings-python: test tests/test_mutex.py
-set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+#     .ci/python.sh                              all of that, but for the tests that are marked as timed
+#     .ci/python.sh timed                        only those, which need a quiet machine
+#     .ci/python.sh test [PYTEST_ARGUMENT]...    only pytest, in bindings-python: test tests/test_mutex.py
+source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-[ -e .build/venv/stamp ] || .ci/setup.sh
-source .build/venv/bin/activate
-target=${CARGO_TARGET_DIR:-target}
 package=bindings-python
-settings=$package/pyproject.toml
-examples=(examples/{lock,lock_asyncio,counter,rate_limit,absent_keys,article_lock,article_counter}.py)
-# All Python code of the repository, including that of other suites.
-sources=("$package" "${examples[@]}" tests benches)
-report=.build/logs/python-tests.xml
+report=$logs/python-tests.xml
+
+# run_tests PYTEST_ARGUMENT...
+run_tests() {
+    local status=0
+    rm -f "$report"
+    (cd $package && pytest --quiet --junit-xml "$report" "$@") || status=$?
+    read -r ok bad < <(python3 .ci/junit.py "$report")
+    add "$ok" "$bad"
+    [ "$status" = 0 ] || [ "$bad" != 0 ] || count "pytest: exit code $status" false
+}
+
+# Checks that the source distribution has every crate that it needs. The suite wheel builds it.
+sources_are_whole() {
+    local folder status=0
+    folder=$(mktemp -d)
+    maturin sdist --manifest-path $package/Cargo.toml --out "$folder" && tar -xzf "$folder"/*.tar.gz -C "$folder" &&
+        cargo tree --quiet --manifest-path "$folder"/zkcoord-*/$package/Cargo.toml --invert async-net | grep -F "$folder" || status=$?
+    rm -rf "$folder"
+    return $status
+}
+
+build
+if [ "${1:-}" = timed ]; then
+    run_tests -m timed
+    finish python
+    exit
+fi
+
 # The blocks of the documents that the tests ran, for .ci/guide.py.
-export ZKCOORD_RAN=$PWD/.build/logs/documents.txt
-passed=0 failed=0
-
-# Runs a check, which counts as one test.
-check() {
-    echo "--- $*"
-    if "$@"; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
-}
-
-# Prints how many tests pytest ran and how many of them failed.
-count_tests() {
-    python - "$report" <<'END'
-import sys
-from xml.etree import ElementTree
-
-suite = ElementTree.parse(sys.argv[1]).find("testsuite")
-tests, skipped, failures, errors = (int(suite.get(name)) for name in ("tests", "skipped", "failures", "errors"))
-print(tests - skipped, failures + errors)
-END
-}
-
-mkdir -p .build/logs
+export ZKCOORD_RAN=$logs/documents.txt
 rm -f "$ZKCOORD_RAN"
-maturin develop ${PYTHON_BUILD:-} --manifest-path $package/Cargo.toml >.build/logs/maturin.log 2>&1 || {
-    cat .build/logs/maturin.log
-    exit 1
-}
-[ "${1:-}" != build ] || exit 0
-cargo build --quiet --package zkcoord-testkit
 if [ "${1:-}" = test ]; then
     shift
-    # The test kit is looked for there.
-    CARGO_TARGET_DIR=$(realpath "$target")
-    export CARGO_TARGET_DIR
     cd $package
     exec pytest "${@#"$package"/}"
 fi
 
-check ruff check --config $settings "${sources[@]}"
-check ruff format --check --config $settings "${sources[@]}"
-check mypy --strict --config-file $settings $package/python/{zkcoord,pytest_zkcoord} $package/tests "${examples[@]}"
-check python -m mypy.stubtest zkcoord._zkcoord
-# Finds the interpreter in the environment that is active.
-export PYRIGHT_PYTHON_IGNORE_WARNINGS=1
-check pyright $package/python/zkcoord $package/tests/typing
-check pyright --verifytypes zkcoord --ignoreexternal
-
-echo "--- pytest"
-rm -f "$report"
-# Each of the two processes has a server of its own.
-pytest --quiet --numprocesses 2 --dist loadfile --config-file $settings --rootdir $package --junit-xml "$report" $package/tests || true
-ran=0 bad=0
-if [ -e "$report" ]; then read -r ran bad < <(count_tests); fi
-if [ "$ran" = 0 ]; then
-    echo "pytest ran no test"
-    ran=1 bad=1
-fi
-passed=$((passed + ran - bad)) failed=$((failed + bad))
+# Each process has a server of its own.
+run_tests --numprocesses 3 --dist loadfile -m 'not timed'
 check python3 .ci/guide.py --tested python
-
-for example in "${examples[@]}"; do
-    check "$target/debug/zkcoord-testkit" run -- python "$example"
-done
-
-echo "python: $passed passed, $failed failed"
-[ "$failed" = 0 ]
+check python -m mypy.stubtest zkcoord._zkcoord
+check sources_are_whole
+run_examples examples/*.py
+finish python

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Checks that programs of every release (tests/releases/releases.txt) keep working with this build. tests/releases/README.md describes
-# the checks.
+# the checks. The tests of a release in Rust, C and C++ are compiled only in the full tier.
 #
 #     .ci/releases.sh [PART]...     PART is rust, c, python, node or formats; the default is all of them
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-PATH=$PWD/.build/venv/bin:$PWD/bindings-node/node_modules/.bin:$PATH
+PATH=$PWD/bindings-node/node_modules/.bin:$PATH
 libraries=$target/debug
 headers=.build/releases/include
 link=(-L"$libraries" "-Wl,-rpath,$libraries" -lzkcoord)
@@ -23,13 +23,10 @@ keeps_members() { count "$release: the members in $1" python3 .ci/released_membe
 
 # Rust -----------------------------------------------------------------------------------------------------------------
 
-# Builds the core as the suite rust does, and notes the options with which rustc finds it and its dependencies. Cargo would compile
-# all of them again for the workspace of a release.
-build_rust() {
-    local messages
-    messages=$(cargo build --quiet --workspace --exclude zkcoord-python --exclude zkcoord-node --example lock \
-        --message-format json-render-diagnostics)
-    mapfile -t crates < <(sed -nE 's#.*"([^"]*/lib(\w+)-[0-9a-f]+\.rlib)".*#--extern=\2=\1#p' <<<"$messages" | sort -u -t = -k 2,2)
+# Notes the options with which rustc finds the core and its dependencies in the debug build. Cargo would compile all of them again
+# for the workspace of a release.
+prepare_rust() {
+    mapfile -t crates < <(sed -nE 's#.*"([^"]*/lib(\w+)-[0-9a-f]+)\.rmeta".*#--extern=\2=\1.rlib#p' "$artifacts" | sort -u -t = -k 2,2)
 }
 
 # rust_compiles FILE OPTION...
@@ -56,6 +53,7 @@ check_rust() {
     core=$(printf '%s\n' "${crates[@]}" | sed -n 's/^--extern=zkcoord=//p')
     count "$release: ffi compiles" rust_compiles "$sources/ffi/src/lib.rs" --extern zkcoord_core="$core" \
         --crate-type lib --emit metadata -o "$sources/libffi.rmeta"
+    is_full || return 0
     # The tests need the kit of their own release.
     rust_compiles "$sources/tests/kit/src/lib.rs" --crate-type lib --crate-name zkcoord_testkit --emit metadata -o "$sources/libkit.rmeta"
     crates=("${crates[@]/#--extern=zkcoord_testkit=*/--extern=zkcoord_testkit=$sources/libkit.rmeta}")
@@ -65,8 +63,7 @@ check_rust() {
 # C and C++ ------------------------------------------------------------------------------------------------------------
 
 # Precompiles a copy of zkcoord.hpp, which would otherwise take most of the time of each program.
-build_c() {
-    link_soname "$libraries"
+prepare_c() {
     mkdir -p $headers
     cp -r include/. $headers
     "${cpp20[@]}" $headers/zkcoord.hpp
@@ -95,13 +92,11 @@ check_c() {
     keeps_members cpp
     # It includes a file that the suite c generates.
     rm "$sources/tests/c/header_example.c"
-    side_by_side c_test "$sources"/tests/c/*.{c,cpp}
+    ! is_full || side_by_side c_test "$sources"/tests/c/*.{c,cpp}
     side_by_side c_example "$sources"/examples/*.{c,cpp}
 }
 
 # Python ---------------------------------------------------------------------------------------------------------------
-
-build_python() { .ci/python.sh build; }
 
 python_example() { count "$1" runs python "$1"; }
 
@@ -111,8 +106,6 @@ check_python() {
 }
 
 # Node -----------------------------------------------------------------------------------------------------------------
-
-build_node() { .ci/node.sh build; }
 
 node_example() { count "$1" runs node "$1"; }
 
@@ -150,28 +143,27 @@ check_node() {
 
 # Stored formats -------------------------------------------------------------------------------------------------------
 
-build_formats() {
-    link_soname "$libraries"
+prepare_formats() {
     "${cpp17[@]}" -Iinclude tests/releases/store.cpp -o "$libraries/store" "${link[@]}"
 }
 
 # Only the last release counts: core/tests/core/stored.rs opens the nodes of all.
 check_formats() {
     [ "$release" = "${releases[-1]}" ] || return 0
-    count "formats change with their versions only" "$libraries/zkcoord-testkit" run -- \
+    count "formats change with their versions only" "$kit" run -- \
         python tests/releases/stored.py "$libraries/store" "tests/releases/stored/$release.txt"
 }
 
 # The script calls itself within the test kit, which provides a server.
 if [ "${1:-}" != --with-server ]; then
     [ $# -gt 0 ] || set -- rust c python node formats
-    build_programs
-    exec "$libraries/zkcoord-testkit" run -- bash .ci/releases.sh --with-server "$@"
+    build
+    exec "$kit" run -- bash .ci/releases.sh --with-server "$@"
 fi
 
 shopt -s nullglob
 for part in "${@:2}"; do
-    "build_$part"
+    ! declare -F "prepare_$part" >/dev/null || "prepare_$part"
     for release in "${releases[@]}"; do
         echo "--- $part of $release"
         sources=$(unpack "$release")

@@ -1,59 +1,41 @@
 #!/usr/bin/env bash
-# Runs the Rust suite: format, lints, documentation, the tests of core, ffi, test kit and transport, and the examples.
-set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+# Runs the tests in Rust, of core, ffi, test kit and transport, and the examples. The full tier adds the ignored tests.
+#
+#     .ci/rust.sh          all of that, but for the tests whose names begin with timed_
+#     .ci/rust.sh timed    only those, which need a quiet machine
+source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-target=${CARGO_TARGET_DIR:-target}
-log=.build/logs/rust-tests.log
-mkdir -p .build/logs
-passed=0 failed=0
-
-# Runs a check that counts as one test.
-check() {
-    echo "--- $*"
-    if "$@"; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
-}
-
-# Adds up the numbers before a word ("passed", "failed") in the result lines of the test programs.
-sum() {
-    awk -v word="$1" '
-        /^test result: / { for (i = 2; i <= NF; i++) if ($i ~ "^" word) n += $(i - 1) }
-        END { print n + 0 }' "$log"
-}
-
-# Prints the test programs in tests/ that ran no test.
-idle_programs() {
-    awk '
-        /^ +Running / { program = $2 }
-        /^test result: / { if (program ~ /^tests\// && $4 + $6 == 0) print program; program = "" }' "$log"
-}
-
-check cargo fmt --all --check
-check cargo clippy --workspace --all-targets --quiet -- -D warnings
-check env RUSTDOCFLAGS=-Dwarnings cargo doc --package zkcoord --no-deps --quiet
-
-echo "--- cargo test"
-cargo_failed=0
 # Most tests wait for most of their time.
-RUST_TEST_THREADS=4 cargo test --workspace --exclude zkcoord-python --exclude zkcoord-node --no-fail-fast 2>&1 | tee "$log" || cargo_failed=1
-tests_passed=$(sum passed) tests_failed=$(sum failed)
-passed=$((passed + tests_passed)) failed=$((failed + tests_failed))
-# A test program that does not build, or that aborts, has no result line. It still makes cargo fail.
-if [ "$cargo_failed" = 1 ] && [ "$tests_failed" = 0 ]; then failed=$((failed + 1)); fi
-if [ $((tests_passed + tests_failed)) = 0 ]; then
-    echo "cargo test ran no test"
-    failed=$((failed + 1))
+options=(--test-threads 6 --skip timed_)
+[ "${1:-}" != timed ] || options=(--test-threads 2 timed_)
+! is_full || options+=(--include-ignored)
+
+# Prints "FOLDER PROGRAM" for each test program of the build. That of the faults runs longest, and comes first.
+test_programs() {
+    sed -nE 's#.*"manifest_path":"([^"]*)/Cargo.toml".*"test":true\},"features".*"executable":"([^"]*)".*#\1\t\2#p' "$artifacts" |
+        awk '{ print !/deps\/faults-/, $0 }' | sort | cut -d ' ' -f 2-
+}
+
+# Runs a test program as cargo would, which would hold the lock on the build while it runs.
+run_program() {
+    local folder=${1%$'\t'*} program=${1#*$'\t'} name log status=0 result='^test result: .* ([0-9]+) passed; ([0-9]+) failed'
+    name=$(basename "${program%-*}") log=$(mktemp)
+    # The times of tests are an unstable option of the harness.
+    (cd "$folder" && RUSTC_BOOTSTRAP=1 "$program" -Zunstable-options --report-time "${options[@]}") >"$log" 2>&1 || status=$?
+    printf -- '--- %s\n%s\n' "$name" "$(<"$log")"
+    sed -nE "s/^test (\S+) .*<([0-9.]+)s>$/\2 $name \1/p" "$log" | note_times
+    if [[ $(grep '^test result: ' "$log" | tail -n 1) =~ $result ]]; then add "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"; fi
+    # A program that aborts has no result.
+    [ "$status" = 0 ] || [ "$failed" != 0 ] || count "$name: exit code $status" false
+    rm "$log"
+}
+
+build --tests
+mapfile -t programs < <(test_programs)
+if [ "${1:-}" = timed ]; then
+    at_a_time 1 run_program "${programs[@]}"
+else
+    side_by_side run_program "${programs[@]}"
+    run_examples "$target"/debug/examples/{lock,counter,rate_limit,absent_keys}
 fi
-for program in $(idle_programs); do
-    echo "$program ran no test"
-    failed=$((failed + 1))
-done
-
-check python3 .ci/guide.py --tested rust
-
-for example in lock counter rate_limit absent_keys; do
-    check "$target/debug/zkcoord-testkit" run -- cargo run --quiet --package zkcoord --example "$example"
-done
-
-echo "rust: $passed passed, $failed failed"
-[ "$failed" = 0 ]
+finish rust

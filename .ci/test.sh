@@ -1,59 +1,103 @@
 #!/usr/bin/env bash
-# Runs every suite, and prints one line over all of them at the end: "N passed, M failed". A suite ends with a line
-# "<name>: N passed, M failed"; a suite without that line, or one that ran no test, counts as a failure.
-set -uo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
+# Runs the suites of a tier, and prints one line over all of them at the end: "N passed, M failed".
+#
+#     .ci/test.sh         the gate: every behaviour once, from one debug build
+#     .ci/test.sh full    also long and random runs, valgrind, the optimized packages, other servers, the guide and the site
+#
+# 1. Build. The C programs are compiled beside it.
+# 2. Run the suites that mostly wait side by side. Those that mostly compute run beside them, at a low priority.
+# 3. Run the timed tests alone.
+# 4. In the full tier, run what needs builds or servers of its own.
+#
+# Each suite writes to .build/logs, and ends with a line "<name>: N passed, M failed". One without that line has failed.
+[ "${1:-}" != full ] || export ZKCOORD_FULL=1
+source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-suites=(house rust c libzkcoord python wheel node releases contention demo)
-logs=.build/logs
-mkdir -p $logs
-passed=0 failed=0 summary=() broken=()
-# Ends a suite that hangs, so that the others still run. Not at a terminal, where Ctrl+C would no longer reach the suite.
+# A suite is a script of this folder with its arguments. The longest come first.
+waiting=(rust python c node contention demo)
+computing=(lint releases libzkcoord rustdoc house)
+timed=("rust timed" "python timed")
+
+results=$logs/results
 limit=()
 if [ -n "${CI:-}" ]; then
-    limit=(timeout --kill-after=10s 30m)
+    # Ends a suite that hangs. Not at a terminal, where Ctrl+C would no longer reach the suite.
+    limit=(timeout --kill-after=10s 20m)
+    ! is_full || limit[2]=90m
     # Nothing is compiled a second time there.
     export CARGO_INCREMENTAL=0
 fi
 
+# run_suite "SCRIPT ARGUMENT...": runs it, and prints its results and adds them to the summary.
+run_suite() {
+    local name=${1// /-} words started=$SECONDS status=0 result='^[a-z]+: ([0-9]+) passed, ([0-9]+) failed'
+    read -ra words <<<"$1"
+    ZKCOORD_TIMES=$results/$name.times "${limit[@]}" .ci/"${words[0]}".sh "${words[@]:1}" \
+        </dev/null >"$logs/$name.log" 2>&1 || status=$?
+    if [[ $(grep -E "$result" "$logs/$name.log" | tail -n 1) =~ $result ]]; then add "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"; fi
+    [ "$status" = 0 ] || [ "$failed" != 0 ] || add 0 1
+    [ "$failed" = 0 ] || echo "$logs/$name.log" >>"$results/broken"
+    printf '%-13s %5d passed, %d failed, %4d s\n' "$1" "$passed" "$failed" $((SECONDS - started)) | tee -a "$results/summary"
+}
+
+# pools SUITE... -- SUITE...: runs the first suites four at a time, and beside them the others two at a time at a low priority.
+pools() {
+    local first=()
+    while [ "$1" != -- ]; do first+=("$1") && shift; done
+    (renice -n 19 -p $BASHPID >/dev/null && side_by_side run_suite "${@:2}") &
+    (at_a_time 4 run_suite "${first[@]}")
+    wait
+}
+
+# Prints the lines of the failures, which are hard to find in logs of this length.
+report_failures() {
+    local log
+    while read -r log; do
+        echo "==> what failed in ${log#"$PWD"/}"
+        grep -E -C 4 '^test .* FAILED|panicked at|^error|^E  |^FAILED|^not ok|✖|: exit code|, [1-9][0-9]* failed' "$log" | head -n 150 || true
+        tail -n 10 "$log"
+    done <"$results/broken"
+}
+
+report_slowest() {
+    echo "==> the slowest tests, in seconds"
+    awk '{ suite = FILENAME; gsub(/.*\/|\.times$/, "", suite); $1 = sprintf("%6.1f %s:", $1, suite); print }' "$results"/*.times |
+        sort -rn | sed -n 1,20p | cut -c 1-150
+}
+
+rm -rf "$results"
+mkdir -p "$results"
 # Two suites compare this build with the releases, which they take from the history.
 [ "$(git rev-parse --is-shallow-repository)" != true ] || git fetch --quiet --unshallow --tags
 
-# In a process group of its own, so that its compilers end with this script.
-set -m
-"${limit[@]}" .ci/build-ahead.sh </dev/null >$logs/build-ahead.log 2>&1 &
-builder=$!
-set +m
-trap '[ -z "$builder" ] || kill -- "-$builder" 2>/dev/null' EXIT
+echo "==> building"
+# The suite c reports what does not compile.
+nice -n 19 .ci/c.sh --compile >/dev/null 2>&1 &
+if ! .ci/build.sh --tests >"$logs/build.log" 2>&1; then
+    cat "$logs/build.log"
+    echo "0 passed, 1 failed"
+    exit 1
+fi
+wait
+export ZKCOORD_BUILT=yes
+printf '%-37s %4d s\n' build $SECONDS | tee "$results/summary"
 
-for suite in "${suites[@]}"; do
-    echo "==> $suite"
-    started=$SECONDS
-    if [ "$suite" = libzkcoord ]; then
-        echo "--- waiting for the optimized builds, see $logs/build-ahead.log"
-        # After a failure the suites build for themselves, and report it.
-        if wait "$builder"; then export WHEEL_IS_BUILT=yes; fi
-        builder=
-    fi
-    "${limit[@]}" .ci/"$suite".sh 2>&1 | tee "$logs/$suite.log"
-    status=${PIPESTATUS[0]}
-    line=$(grep -E "^$suite: [0-9]+ passed, [0-9]+ failed$" "$logs/$suite.log" | tail -n 1)
-    read -r ok bad < <(sed -E 's/^[^:]*: ([0-9]+) passed, ([0-9]+) failed$/\1 \2/' <<<"${line:-x: 0 passed, 0 failed}")
-    # A suite that broke off or ran no test has failed, even if none of its tests did.
-    if [ "$bad" = 0 ] && { [ "$status" != 0 ] || [ "$ok" = 0 ]; }; then bad=1; fi
-    passed=$((passed + ok)) failed=$((failed + bad))
-    [ "$bad" = 0 ] || broken+=("$logs/$suite.log")
-    summary+=("$(printf '%-10s %4d passed, %d failed, %d s' "$suite" "$ok" "$bad" $((SECONDS - started)))")
-done
-
-# The lines of the failures again, which are hard to find in logs of this length.
-if [ ${#broken[@]} -gt 0 ]; then
-    echo
-    echo "==> what failed"
-    grep -hE -C 4 '^test .* FAILED$|panicked at|^unformatted:|^FAILED|^not ok|✖|: exit code|, [1-9][0-9]* failed' "${broken[@]}" | head -n 200
+echo "==> testing; the logs are in .build/logs"
+pools "${waiting[@]}" -- "${computing[@]}"
+at_a_time 1 run_suite "${timed[@]}"
+if is_full; then
+    # The matrix runs the short forms, and has all the processors that it wants.
+    ZKCOORD_FULL='' pools matrix -- wheel docs
+    # Both replace the packages of Python and Node, which the other suites use.
+    at_a_time 1 run_suite "node pack" guide
 fi
 
 echo
-printf '%s\n' "${summary[@]}"
+[ ! -e "$results/broken" ] || report_failures
+report_slowest
+echo "==> the suites, in $SECONDS s"
+cat "$results/summary"
+read -r passed failed < <(sed -nE 's/.* ([0-9]+) passed, ([0-9]+) failed.*/\1 \2/p' "$results/summary" |
+    awk '{ passed += $1; failed += $2 } END { print passed + 0, failed + 0 }')
 echo "$passed passed, $failed failed"
 [ "$failed" = 0 ]

@@ -4,18 +4,22 @@ on:
   push:
     branches: [main]
   pull_request:
+  # These two run the full tier.
+  schedule:
+    - cron: "23 2 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
   run:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 180
     container:
       # Debian 12 with Rust and Python 3.11. `.ci/setup.sh`, which `.ci/run` calls, installs a JDK and ZooKeeper.
       image: rust:1.95-bookworm
@@ -32,4 +36,10 @@ jobs:
       - run: rustup component add clippy rustfmt
       # The files belong to another user than that of the container.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: .ci/run
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: |
+          make test-full
+          cargo install --locked cargo-deny
+          cargo deny check

@@ -9,7 +9,8 @@
 # If root has no cargo, use `make lib && sudo make install`.
 #
 # Settings: PREFIX (/usr/local), LIBDIR (PREFIX/lib), DESTDIR (for packagers: the folder that replaces the root),
-# TLS (yes; no builds without it), STRIP (strip). Requires only Linux, cargo and a C compiler with its binutils.
+# TLS (yes; no builds without it), STRIP (strip), BUILT (a folder with both libraries, which are then installed without a build).
+# Requires only Linux, cargo and a C compiler with its binutils.
 set -euo pipefail
 
 absolute() { realpath --canonicalize-missing --no-symlinks -- "$1"; }
@@ -27,7 +28,7 @@ destdir=${DESTDIR:+$(absolute "$DESTDIR")}
 
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 target=${CARGO_TARGET_DIR:-target}
-built=$target/${CARGO_BUILD_TARGET:+$CARGO_BUILD_TARGET/}library
+built=${BUILT:-$target/${CARGO_BUILD_TARGET:+$CARGO_BUILD_TARGET/}library}
 version=$(sed -n 's/^#define ZKCOORD_VERSION "\(.*\)"$/\1/p' include/zkcoord.h)
 soname=$(sed -n 's/.*-soname,\(libzkcoord\.so\.[0-9]*\).*/\1/p' ffi/build.rs)
 shared=libzkcoord.so.$version
@@ -36,38 +37,26 @@ say() { echo "libzkcoord: $*" >&2; }
 fail() { say "$@" && exit 1; }
 have() { command -v "$1" >/dev/null 2>&1; }
 
-# knows OPTION: succeeds if rustc builds a library for this machine with the code generation option.
-knows() {
-    [ -z "${CARGO_BUILD_TARGET:-}" ] &&
-        rustc --crate-type cdylib -C "$1" -o "$target/option-test.so" - </dev/null 2>/dev/null
+# Reads what rustc prints, and keeps the native libraries that a program needs beside the static library. Drops those that the
+# compiler adds itself, and replaces by others in a program without shared libraries.
+note_native_libraries() {
+    sed -n 's/^note: native-static-libs: //p' | tr ' ' '\n' | grep -vxE -e '-lgcc_s|-lc' | xargs >"$built/native-libraries"
 }
 
 build() {
-    local log=$target/library.log features=() options=() option
+    local log=$target/library.log features=()
     case ${TLS:-yes} in
     yes) ;;
     no) features=(--no-default-features) ;;
     *) fail "TLS=$TLS: must be yes or no" ;;
     esac
     mkdir -p "$target"
-    # With frame pointers, the tables for unwinding are a fifth smaller, and the code is hardly larger. The hashes of miss guards need
-    # no unrolled loops.
-    export RUSTFLAGS="${RUSTFLAGS:-} -C force-frame-pointers=yes --cfg sha2_backend_soft=\"compact\""
-    # The messages of panics name source files. The library needs no paths of this machine, and is smaller without them.
+    # The messages of panics name source files, and need no paths of this machine.
     local sources=${CARGO_HOME:-~/.cargo}/registry/src/
-    if [[ $sources != *[[:space:]]* ]]; then RUSTFLAGS+=" --remap-path-prefix=$sources="; fi
-    # The linker keeps one copy of functions with the same code, if it can, as that of Rust 1.90 and newer does on x86-64. LLVM keeps
-    # one copy of code that occurs in many functions, if that saves more than its entry in the tables for unwinding takes.
-    for option in link-arg=-Wl,--icf=all \
-        "llvm-args=--enable-machine-outliner=always --outliner-benefit-threshold=32"; do
-        if knows "$option"; then options+=(-C "$option"); fi
-    done
+    if [[ $sources != *[[:space:]]* ]]; then export RUSTFLAGS="${RUSTFLAGS:-} --remap-path-prefix=$sources="; fi
     # Cargo prints the native libraries even if there is nothing to build.
-    cargo rustc --profile library --package zkcoord-ffi --lib "${features[@]}" -- \
-        "${options[@]}" --print native-static-libs 2>&1 | tee "$log" >&2
-    # Drop those that the compiler adds itself, and replaces by others in a program without shared libraries.
-    sed -n 's/^note: native-static-libs: //p' "$log" | tr ' ' '\n' | grep -vxE -e '-lgcc_s|-lc' | xargs \
-        >"$built/native-libraries"
+    cargo rustc --profile library --package zkcoord-ffi --lib "${features[@]}" -- --print native-static-libs 2>&1 | tee "$log" >&2
+    note_native_libraries <"$log"
 }
 
 # Replaces every @name@ in a template by the variable of that name: render TEMPLATE FILE
@@ -142,7 +131,11 @@ build)
     build
     ;;
 install)
-    if have cargo; then
+    if [ -n "${BUILT:-}" ]; then
+        # The crates need no other libraries than an empty one does.
+        rustc --crate-type staticlib --print native-static-libs -o "$built/empty.a" - </dev/null 2>&1 | note_native_libraries
+        rm "$built/empty.a"
+    elif have cargo; then
         build
     elif [ -e "$built/native-libraries" ]; then
         say "cargo not found for this user; installing the library that 'make lib' built"

@@ -10,7 +10,7 @@ release=$1
 checkout=${2:-$(unpack "$release")}
 libraries=$checkout/target/debug
 
-build_programs
+build
 (cd "$checkout" && CARGO_TARGET_DIR=target cargo build --quiet --package zkcoord-ffi --package zkcoord-testkit --package zkcoord-demo)
 link_soname "$libraries"
 "${cpp17[@]}" -I"$checkout/include" tests/releases/store.cpp -o "$libraries/store" -L"$libraries" -Wl,-rpath,"$libraries" -lzkcoord
