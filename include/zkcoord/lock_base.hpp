@@ -69,7 +69,8 @@ private:
  * Prevents a livelock of std::lock() and std::scoped_lock, one object for each thread. Those wait for one lock and try the
  * others; if one is refused, they release all and wait for that one. Because locks are granted in order of arrival, two
  * threads that want the same locks in opposite order could swap them like this forever. Therefore a thread that was refused
- * a lock while it held another one sleeps for a short random time before it waits for the refused one.
+ * a lock while it held another one sleeps for a random time before it waits for the refused one. The limit of that time
+ * doubles with each refusal in a row, because it must grow beyond the time of a few round trips.
  */
 class LockBackoff {
 public:
@@ -87,12 +88,18 @@ public:
 
     /** Sleeps if `lock` is the one that was refused last. */
     void before_waiting_for(const void *lock) {
-        if (std::exchange(refused_, nullptr) != lock) return;
-        std::uniform_int_distribution<int> up_to_20_ms(0, 20'000);
-        std::this_thread::sleep_for(std::chrono::microseconds(up_to_20_ms(random_)));
+        if (std::exchange(refused_, nullptr) != lock) {
+            limit_us_ = first_limit_us;
+            return;
+        }
+        std::this_thread::sleep_for(std::chrono::microseconds(std::uniform_int_distribution(0, limit_us_)(random_)));
+        if (limit_us_ < 1'000'000) limit_us_ *= 2;
     }
 
 private:
+    static constexpr int first_limit_us = 20'000;
+
+    int limit_us_ = first_limit_us;
     int held_ = 0;
     const void *refused_ = nullptr;
     std::minstd_rand random_{std::random_device{}()};
