@@ -153,8 +153,8 @@ export function connectOptions(given: ConnectOptions | undefined) {
 
 function allCredentials(auth: NonNullable<ConnectOptions['auth']>) {
   const isList = Array.isArray(auth) && auth.every((one) => Array.isArray(one))
-  const all = isList ? auth : [auth]
-  return all.map((one) => credentials(one as Credentials))
+  const all: readonly unknown[] = isList ? auth : [auth]
+  return Array.from(all, (one) => credentials(one as Credentials))
 }
 
 function credentials(auth: Credentials) {

@@ -57,7 +57,15 @@ test('invalid options of connect are refused', async () => {
   for (const identity of [5, 'a\0b', '\udfff', '__REVOKE__', 'unlock', 'x'.repeat(2000)]) {
     await assert.rejects(connect(hosts, { identity: any(identity) }), isInvalid('identity'))
   }
-  for (const auth of ['digest', ['digest'], ['digest', 5], [5, 'user:password'], ['', 'user:password'], null]) {
+  for (const auth of [
+    'digest',
+    ['digest'],
+    ['digest', 5],
+    [5, 'user:password'],
+    ['', 'user:password'],
+    Array(1),
+    null,
+  ]) {
     await assert.rejects(connect(hosts, { auth: any(auth) }), isInvalid('auth'))
   }
   for (const acl of ['none', 'OPEN', 5, null, 'creator', 'read']) {
