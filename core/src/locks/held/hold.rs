@@ -201,8 +201,9 @@ impl Hold {
         true
     }
 
-    /// Dispatches the callbacks of a loss.
+    /// Logs a loss, and dispatches its callbacks.
     pub(crate) fn notify_lost(&self, loss: Loss) {
+        self.held_node.log_loss(loss);
         let callbacks = std::mem::take(&mut *self.callbacks.lock());
         drop(callbacks.on_revoke);
         callbacks.on_lost.into_iter().for_each(|callback| dispatch_at_once(move || callback(loss)));

@@ -48,6 +48,7 @@ pub(crate) struct HeldNode {
     holds: Mutex<Few<Weak<Hold>>>,
     watched: AtomicBool,
     has_listener: AtomicBool,
+    is_loss_logged: AtomicBool,
     revoke_requested: AtomicBool,
     loss_handlers: LossHandlers,
     /// The other nodes of the same guard, if it has several: the loss of one is the loss of all.
@@ -71,6 +72,7 @@ impl HeldNode {
             holds: Mutex::default(),
             watched: AtomicBool::new(false),
             has_listener: AtomicBool::new(false),
+            is_loss_logged: AtomicBool::new(false),
             revoke_requested: AtomicBool::new(false),
             loss_handlers: LossHandlers::default(),
             companions: OnceLock::new(),
@@ -234,10 +236,13 @@ impl HeldNode {
             self.session.ephemerals().note_gone(&self.node);
         }
         self.position.get().inspect(|position| position.lose());
-        let holds = self.holds();
-        holds.iter().for_each(|hold| hold.notify_lost(loss));
-        // Nobody holds a lock that only stays with its client (`handoff/linger.rs`).
-        if !holds.is_empty() {
+        self.holds().iter().for_each(|hold| hold.notify_lost(loss));
+    }
+
+    /// Logs the loss, once. Each hold calls this, also one that is released before the report reaches it. A lock that only stays with
+    /// its client (`handoff/linger.rs`) has no hold, and its loss is no news.
+    fn log_loss(&self, loss: Loss) {
+        if !self.is_loss_logged.swap(true, Ordering::AcqRel) {
             tracing::warn!(node = &*self.node, %loss, "lock lost");
         }
     }

@@ -76,7 +76,7 @@ pub(crate) struct LockAttempt {
     blocker: Arc<Blocker>,
 }
 
-/// Claimed whenever others turn out to be ahead, with the number of those that wait too. If it fails, so does the attempt.
+/// Called whenever others turn out to be ahead, with the number of those that wait too. If it fails, so does the attempt.
 type OnBehind = Box<dyn Fn(usize) -> Result<()> + Send + Sync>;
 
 /// The reason for leaving one session's queue without the lock.
