@@ -21,12 +21,11 @@ import time
 import tomllib
 import venv
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
-from links import README, ROOT, lines, targets
+from documents import INDEX, README, ROOT, lines, read
 
-INDEX = "docs/README.md"
 # How to install the crate. The README leads there.
 RUST = "core/README.md"
 # A row of the README's table of installations, with a command.
@@ -51,7 +50,7 @@ class Block:
 
 def pages() -> list[str]:
     """Returns the README, the pages of ``docs/`` in the order of their index, and how to install the crate."""
-    linked = [target.partition("#")[0] for _, line, _ in lines(ROOT / INDEX) for target in targets(line)]
+    linked = [link.text.partition("#")[0] for link in read(INDEX).links]
     names = [file.name for file in sorted((ROOT / "docs").glob("*.md"))]
     in_order = [f"docs/{name}" for name in linked + names if name in names]
     return list(dict.fromkeys([README, INDEX, *in_order, RUST]))
@@ -59,20 +58,16 @@ def pages() -> list[str]:
 
 def blocks(page: str) -> list[Block]:
     """Returns the blocks of a page. The language of an indented block is empty."""
-    found: list[Block] = []
-    above = ""
-    for number, line, language in lines(ROOT / page):
-        goes_on = bool(found) and found[-1].line + found[-1].code.count("\n") == number
-        if language is None and line.startswith("    ") and (goes_on or not above):
-            language = ""
-        if page == README and (install := INSTALL.match(line)):
-            language, line = "sh", install[1]
-        if language is not None and goes_on and language != "sh":
-            found[-1] = replace(found[-1], code=f"{found[-1].code}{line}\n")
-        elif language is not None:
-            found.append(Block(page, number, language, f"{line}\n"))
-        above = line
-    return found
+    found = []
+    for block in read(page).blocks:
+        if block.language == "sh":
+            found += [Block(page, number, "sh", f"{command}\n") for number, command, _ in lines(block)]
+        else:
+            found.append(Block(page, block.line, block.language or "", block.text))
+    if page == README:
+        rows = enumerate(map(INSTALL.match, (ROOT / page).read_text().splitlines()), 1)
+        found += [Block(page, number, "sh", f"{install[1]}\n") for number, install in rows if install]
+    return sorted(found, key=lambda block: block.line)
 
 
 def split(every: list[Block]) -> tuple[list[Block], list[str], list[str]]:

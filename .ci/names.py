@@ -13,7 +13,7 @@ import sys
 from collections.abc import Iterator
 
 import surfaces
-from links import CODE, ROOT, lines, tracked
+from documents import ROOT, read, tracked
 
 # The languages of code blocks, and the functions of surfaces.py that read their members.
 LANGUAGES = {
@@ -82,29 +82,26 @@ def main() -> int:
     }
     count = 0
 
-    def unknown(line: str, block: str | None) -> Iterator[str]:
+    def unknown(code: str, language: str | None) -> Iterator[str]:
         nonlocal count
-        for code in [line] if block else CODE.findall(line):
-            names = [first or second for first, second in PREFIXED.findall(code)]
-            if not block and (found := CODE_OR_CALL.fullmatch(code)):
-                names.append(found[1] or found[2])
-            yield from (name for name in dict.fromkeys(names) if name not in words)
-            uses = [
-                (name, use.removesuffix("_async")) for name, use in MEMBER.findall(code) if name in OBJECTS
-            ]
-            count += len(names) + len(uses)
-            for name, member in uses:
-                languages = [block] if block else LANGUAGES
-                if member not in foreign | more and all(member not in known[one][name] for one in languages):
-                    yield f"{name}.{member}"
+        names = [first or second for first, second in PREFIXED.findall(code)]
+        if not language and (found := CODE_OR_CALL.fullmatch(code)):
+            names.append(found[1] or found[2])
+        yield from (name for name in dict.fromkeys(names) if name not in words)
+        uses = [(name, use.removesuffix("_async")) for name, use in MEMBER.findall(code) if name in OBJECTS]
+        count += len(names) + len(uses)
+        for name, member in uses:
+            languages = [language] if language else LANGUAGES
+            if member not in foreign | more and all(member not in known[one][name] for one in languages):
+                yield f"{name}.{member}"
 
     findings = [
         f"{document}:{number}: the code has no {name}"
         for document in files
         if document.endswith(".md") and document not in ABOUT_OTHERS
-        for number, line, block in lines(ROOT / document)
-        if block is None or block in LANGUAGES
-        for name in unknown(line, block)
+        for number, code, language in read(document).inline_code + read(document).block_lines
+        if language is None or language in LANGUAGES
+        for name in unknown(code, language)
     ]
     print(f"names: {count} checked, {len(findings)} unknown")
     print(*findings, sep="\n", end="\n" if findings else "")

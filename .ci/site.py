@@ -15,9 +15,8 @@ from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from links import LINK, README, ROOT, TRANSLATION, lines, targets
+from documents import INDEX, README, ROOT, TRANSLATION, read
 
-INDEX = "docs/README.md"
 API = "api/index.md"
 API_PAGE = """# API references
 
@@ -31,6 +30,8 @@ API_PAGE = """# API references
 # The languages of code blocks, by the ends of file names.
 LANGUAGES = {".h": "c", ".hpp": "cpp", ".mjs": "js", ".py": "python", ".rs": "rust", ".sh": "sh"}
 IMAGES = (".svg", ".png")
+# `[text](target)`, and a definition `[name]: target`. The parser does not say where in a line a link stands.
+LINK = re.compile(r"\]\(([^)\s]+)\)|^\[[\w-]+\]: (\S+)")
 
 
 def page_of(path: str) -> str:
@@ -66,10 +67,10 @@ def text_of(path: str) -> str:
         page = os.path.relpath(page_of(leads_to), os.path.dirname(path))
         return link[0].replace(target, target.replace(urlsplit(target).path, page))
 
-    outside = {number for number, _, block in lines(file) if block is None}
+    in_blocks = {piece.line for piece in read(path).block_lines}
     text = file.read_text().splitlines()
     return "".join(
-        (LINK.sub(lead_to_page, line) if number in outside else line) + "\n"
+        (line if number in in_blocks else LINK.sub(lead_to_page, line)) + "\n"
         for number, line in enumerate(text, 1)
     )
 
@@ -81,10 +82,7 @@ def reachable() -> list[str]:
         if (ROOT / path).is_dir():
             linked = [f"{path}/{one.name}" for one in sorted((ROOT / path).iterdir()) if one.is_file()]
         elif path.endswith(".md"):
-            inside = (
-                target for _, line, block in lines(ROOT / path) if block is None for target in targets(line)
-            )
-            linked = [leads_to for target in inside if (leads_to := resolve(path, target))]
+            linked = [leads_to for link in read(path).links if (leads_to := resolve(path, link.text))]
         else:
             continue
         found += [one for one in dict.fromkeys(linked) if one not in found]
@@ -93,9 +91,7 @@ def reachable() -> list[str]:
 
 def title(path: str) -> str:
     """Returns the heading of a document, or the path of another file."""
-    if path.endswith(".md"):
-        return next(line for line in (ROOT / path).read_text().splitlines() if line.startswith("# "))[2:]
-    return path
+    return read(path).headings[0].text if path.endswith(".md") else path
 
 
 def is_source(path: str) -> bool:
@@ -107,15 +103,13 @@ def chapters(pages: list[str]) -> dict[str, list[str]]:
     """Returns the pages of each part of the site, in the order of the index. The last part has the others."""
     parts: dict[str, list[str]] = {}
     left = [path for path in pages if path not in (README, TRANSLATION, INDEX) and not path.endswith(IMAGES)]
-    part = ""
-    for _, line, block in lines(ROOT / INDEX):
-        if block is None and line.startswith("## "):
-            part = line[3:]
-        for target in targets(line) if part and block is None else ():
-            path = resolve(INDEX, target)
-            if path in left and path.endswith(".md"):
-                parts.setdefault(part, []).append(path)
-                left.remove(path)
+    index = read(INDEX)
+    for number, target, _ in index.links:
+        above = [heading.text for heading in index.headings[1:] if heading.line <= number]
+        path = resolve(INDEX, target)
+        if above and path in left and path.endswith(".md"):
+            parts.setdefault(above[-1], []).append(path)
+            left.remove(path)
     # Folders last, then the sources, which the summary puts below them.
     documents = [path for path in left if not is_source(path)]
     sources = sorted(filter(is_source, left), key=lambda path: ((ROOT / path).is_file(), path))
