@@ -1,9 +1,9 @@
 """Runs every command and code block of README.md and docs/, in the order of their index, as a reader would.
 
-    python3 .ci/guide.py              runs them, and ends with `guide: N passed, M failed, S seconds`
-    python3 .ci/guide.py PAGE...      runs those of some pages, such as README.md docs/c.md
-    python3 .ci/guide.py --check      runs nothing: checks that somebody runs the language of each block
-    python3 .ci/guide.py --tested js  runs nothing: checks that the tests which ran last had all blocks of a language
+    .ci/guide.sh              runs them, and ends with `guide: N passed, M failed, S seconds`
+    .ci/guide.sh PAGE...      runs those of some pages, such as README.md docs/c.md
+    .ci/guide.sh --check      runs nothing: checks that somebody runs the language of each block
+    .ci/guide.sh --tested js  runs nothing: checks that the tests which ran last had all blocks of a language
 
 The tests run programs and snippets. This script starts those tests, and looks for each block in the code that they
 ran. It types the commands itself, as a reader with an empty home folder and an empty project. .ci/guide.toml names what

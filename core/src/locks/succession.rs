@@ -118,7 +118,7 @@ pub(crate) struct Waiter {
 pub(crate) enum Notice {
     /// The lock is its own.
     Granted,
-    /// The holder has done its work, and deleted its node.
+    /// The holder has done the successor's work, and deleted the successor's node.
     Completed,
     /// It must list the queue.
     Unclear,

@@ -110,7 +110,7 @@ enum State {
     BehindOther(Box<Ahead>, Option<Arc<SharedListing>>),
     /// No contender is ahead, and the lease is valid.
     Granted,
-    /// The attempt ends without the lock: it tries only once, or the holder has done its work.
+    /// The attempt ends without the lock: it tries only once, or the holder has done the work that it delegated.
     Ended,
 }
 

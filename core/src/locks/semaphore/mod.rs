@@ -1,5 +1,5 @@
 //! The public semaphore: a number of permits, shared by all clients, acquired one or several at a time. The steps are in
-//! `attempt.rs`.
+//! `attempt/`.
 
 mod attempt;
 mod behind;

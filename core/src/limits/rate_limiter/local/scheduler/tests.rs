@@ -263,10 +263,11 @@ fn a_client_with_many_callers_reserves_a_quarter_of_a_window_at_a_time() {
     assert_eq!(answers.iter_mut().filter_map(granted).count(), 8);
     let mut rounds = 0;
     while !simulation.scheduler.waiters.is_empty() {
-        // These callers count as a loop, for which an eighth of a window may be reserved in advance besides.
-        let for_waiters = 2.min(simulation.scheduler.waiters.len() as u64);
+        let waiters = simulation.scheduler.waiters.len() as u64;
+        // These callers count as a loop, for which a permit is reserved in advance once the last of them are served.
+        let expected = if waiters > 2 { 2..=2 } else { waiters..=waiters + 1 };
         let held = simulation.scheduler.permit_cache.permits();
-        assert!((for_waiters..=2 + 1).contains(&held), "round {rounds}: {held}");
+        assert!(expected.contains(&held), "round {rounds}: {held}");
         let wake = simulation.run().wake_after.unwrap();
         simulation.now += micros(wake);
         simulation.run();
