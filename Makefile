@@ -1,6 +1,6 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c libzkcoord python wheel node releases contention
+suites := house rust rustdoc c libzkcoord python wheel node releases plain contention
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall bench bench-quick bench-counts matrix clean
@@ -39,6 +39,7 @@ python:       ## Test the Python package
 wheel:        ## Build, install and use the Python packages
 node:         ## Test the Node package
 releases:     ## Check that programs of earlier releases still compile and run, and that formats keep their versions
+plain:        ## Test the crate as a plain dependency, without the patch and beside smol
 contention:   ## Let programs of four languages contend, be killed and elect leaders
 $(suites): setup
 	@.ci/$@.sh

@@ -27,7 +27,7 @@ passed=0
 failed=0
 
 # Succeeds in the full tier, which adds the long forms of tests and the optimized packages.
-is_full() { [ -n "${ZKCOORD_FULL:-}" ]; }
+is_full() { [ "${ZKCOORD_FULL:-}" = 1 ]; }
 
 # Reads lines "SECONDS TEST", and keeps them for the list of the slowest tests.
 note_times() { cat >>"${ZKCOORD_TIMES:-/dev/null}"; }

@@ -36,7 +36,7 @@ project() {
     cargo build --quiet --manifest-path "$work/project/Cargo.toml"
 }
 
-sample_runs() { "$target/debug/zkcoord-testkit" run -- timeout 60 "$target/debug/plain-sample" | grep 'fencing token'; }
+sample_runs() { "$kit" run -- timeout 60 "$target/debug/plain-sample" | grep 'fencing token'; }
 
 # It is refused before any connection is made.
 tls_is_refused() {
@@ -53,12 +53,12 @@ program=$(cargo test --locked --manifest-path $manifest --no-run --message-forma
     sed -nE 's/.*"executable":"([^"]*)".*/\1/p')
 run_tests --skip faults::
 
-if [ -n "${ZKCOORD_FULL:-}" ]; then
+if is_full; then
     run_tests --ignored --skip faults::
     for _ in 1 2 3; do run_tests faults:: --skip timed_; done
     check cargo clippy --locked --manifest-path $manifest --all-targets --quiet -- -D warnings
 
-    [ -x "$target/debug/zkcoord-testkit" ] || cargo build --quiet --package zkcoord-testkit
+    build
     patch=$(readme_block '[patch.crates-io]')
     count "a project with smol builds" project tests/plain/Cargo.lock 'smol = "2"'
     check sample_runs

@@ -13,8 +13,8 @@
 [ "${1:-}" != full ] || export ZKCOORD_FULL=1
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-# A suite is a script of this folder with its arguments. The longest come first.
-waiting=(rust python c node contention demo)
+# A suite is a script of this folder with its arguments. The longest come first, and plain, which needs cargo before lint takes it.
+waiting=(plain rust python c node contention demo)
 computing=(lint releases libzkcoord rustdoc house)
 timed=("rust timed" "python timed")
 
@@ -40,12 +40,12 @@ run_suite() {
     printf '%-13s %5d passed, %d failed, %4d s\n' "$1" "$passed" "$failed" $((SECONDS - started)) | tee -a "$results/summary"
 }
 
-# pools SUITE... -- SUITE...: runs the first suites four at a time, and beside them the others two at a time at a low priority.
+# pools SUITE... -- SUITE...: runs the first suites five at a time, and beside them the others two at a time at a low priority.
 pools() {
     local first=()
     while [ "$1" != -- ]; do first+=("$1") && shift; done
     (renice -n 19 -p $BASHPID >/dev/null && side_by_side run_suite "${@:2}") &
-    (at_a_time 4 run_suite "${first[@]}")
+    (at_a_time 5 run_suite "${first[@]}")
     wait
 }
 
