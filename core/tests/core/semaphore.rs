@@ -71,7 +71,7 @@ fn cancelled_acquires_leave_nothing() {
     drop(waiting);
     sandbox.await_children("/sem/locks", 0);
     assert!(guard.is_held());
-    for round in 0..60 {
+    for round in (0..60).step_by(size(3, 1)) {
         let mut op = sandbox.client().semaphore("/dropped", 2).acquire(2);
         let _outcome = op.wait_for(Duration::from_micros(round * 60));
     }

@@ -60,7 +60,7 @@ fn misses_before_a_hold_still_count_after_it() {
 fn a_present_key_is_never_answered_absent_once_it_was_loaded() {
     let sandbox = Sandbox::new();
     let hold = Duration::from_millis(300);
-    let clients: Vec<_> = (0..20).map(|_| sandbox.client()).collect();
+    let clients: Vec<_> = (0..size(6, 20)).map(|_| sandbox.client()).collect();
     let (exists, loaded) = (AtomicBool::new(false), AtomicBool::new(false));
     let misses = AtomicUsize::new(0);
     thread::scope(|scope| {
@@ -79,7 +79,7 @@ fn a_present_key_is_never_answered_absent_once_it_was_loaded() {
                 }
             });
         }
-        assert!(eventually(TIMEOUT, || misses.load(Ordering::SeqCst) > 100));
+        assert!(eventually(TIMEOUT, || misses.load(Ordering::SeqCst) > size(30, 100)));
         exists.store(true, Ordering::SeqCst);
         let appeared = Instant::now();
         // From here on the record alone decides.

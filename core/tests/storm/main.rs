@@ -1,4 +1,4 @@
-//! A storm: a thousand tasks use all kinds of locks, counters and limits with random deadlines, give up at random moments, and
+//! A storm: hundreds of tasks use all kinds of locks, counters and limits with random deadlines, give up at random moments, and
 //! meanwhile connections are cut, sessions ended and servers killed. When it is over, nothing may be left: no node, no watch, no
 //! memory. This is a program of its own, so that nothing else allocates, and nothing else sets watches on its servers.
 //!
@@ -26,7 +26,6 @@ use tier::{seed, setting, size};
 #[global_allocator]
 static MEMORY: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
-const TASKS: u64 = 1000;
 const CLIENTS: usize = 4;
 const SESSION: Duration = Duration::from_secs(4);
 
@@ -77,10 +76,11 @@ fn nothing_is_left_after_a_storm() {
 fn rage(servers: &Servers, clients: &[Client], crew: &Arc<Crew>, time: Duration, seed: u64) {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     crew.start();
-    let tasks: Vec<_> = (0..TASKS)
+    let count = size(300, 1000);
+    let tasks: Vec<_> = (0..count)
         .map(|number| {
             let client = clients[number as usize % clients.len()].clone();
-            runtime.spawn(crew.clone().work(client, number, fastrand::Rng::with_seed(seed * TASKS + number)))
+            runtime.spawn(crew.clone().work(client, number, fastrand::Rng::with_seed(seed * count + number)))
         })
         .collect();
     servers.torment(clients, crew, time, &mut fastrand::Rng::with_seed(seed));

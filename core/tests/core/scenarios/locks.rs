@@ -153,7 +153,7 @@ fn the_server_deletes_the_directories_of_each_kind_of_lock() {
         let chroot = format!("/{number}");
         observer.create_all(&chroot).unwrap();
         let client = connect(&zookeeper, &chroot);
-        for _ in 0..10 {
+        for _ in 0..size(3, 10) {
             acquire(&client).timeout(TIMEOUT).wait().unwrap().release().wait().unwrap();
         }
         let left = || observer.children(&chroot).unwrap().unwrap_or_default();
