@@ -63,6 +63,9 @@ impl Queue {
         };
         assert!(self.proxy.wait_for(TIMEOUT, |frames| frames.iter().any(is_own)));
         assert!(eventually(TIMEOUT, || self.sent(Request::GetData) >= before + watches));
+        let own_ahead =
+            self.sandbox.children("/lock").iter().filter(|name| name.starts_with("_c_")).count() - 1;
+        assert!(self.sent(Request::GetData) <= before + watches + own_ahead);
         waiter
     }
 

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::support::{DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, all_at_once, is_waiting};
+use crate::support::{DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, all_at_once, is_waiting, size};
 use zkcoord::{Client, ErrorCode};
 use zkcoord_testkit::{Direction, Frame, Op, eventually, shared};
 

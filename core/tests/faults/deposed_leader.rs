@@ -8,7 +8,7 @@ use zkcoord::{Client, Lookup, MissGuard, Op, State, Versioned, WindowCounter};
 use zkcoord_testkit::{Frame, Observer, Op as Request, Proxy, ZooKeeper, eventually};
 
 /// A session timeout longer than every fault here.
-const LONG_SESSION: Duration = Duration::from_secs(30);
+const LONG_SESSION: Duration = Duration::from_secs(60);
 
 /// Long enough for a leader that woke up to answer a few requests before it notices that it was replaced.
 const TICK: Duration = Duration::from_millis(500);

@@ -108,7 +108,7 @@ impl Ensemble {
 
     fn connect(&self, node: usize, session_timeout: Duration) -> Client {
         let builder = Client::builder(self.zookeeper.host(node)).session_timeout(session_timeout);
-        let client = builder.connect().wait().unwrap();
+        let client = builder.connect_timeout(TIMEOUT).connect().wait().unwrap();
         assert_eq!(client.session_timeout().unwrap(), session_timeout);
         client
     }
@@ -159,12 +159,13 @@ impl Ensemble {
         let still_held = guard.is_held();
         is_over.store(true, Ordering::SeqCst);
         self.heal();
-        let reported = *reported.lock().unwrap();
+        assert!(eventually(TIMEOUT, || reported.lock().unwrap().is_some()), "the loss is not reported");
+        let reported = reported.lock().unwrap().unwrap();
         assert!(!still_held, "held by two, {:?} after the cut", acquired - cut);
         requests.join().unwrap();
         next.release().timeout(TIMEOUT).wait().unwrap();
         drop(guard);
-        acquired.checked_duration_since(reported?)
+        acquired.checked_duration_since(reported)
     }
 }
 

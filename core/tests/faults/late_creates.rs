@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::{TIMEOUT, granted, is_waiting, size};
+use crate::support::{TIMEOUT, granted, is_waiting, size, started};
 use zkcoord::Client;
 use zkcoord_testkit::{Frame, Observer, Op, Proxy, ZooKeeper, eventually};
 
@@ -84,9 +84,8 @@ fn a_late_create_is_found_although_the_client_keeps_its_connection() {
     zookeeper.pause(*paused).unwrap();
     near.clear_frames();
     let path = |number| format!("/lock/{number}");
-    let mut acquiring: Vec<_> =
-        clients.iter().enumerate().map(|(number, client)| client.mutex(path(number)).acquire()).collect();
-    assert!(acquiring.iter_mut().all(is_waiting));
+    let mut acquiring =
+        started(clients.iter().enumerate().map(|(number, client)| client.mutex(path(number)).acquire()));
     assert!(near.wait_for(TIMEOUT, has(CLIENTS, Op::Create)));
     near.cut();
     assert!(near.wait_for(TIMEOUT, has(CLIENTS, Op::Connect)));

@@ -1,7 +1,7 @@
 //! Locks under real faults: lost replies, lost connections, stopped servers, ended sessions.
 
 use std::sync::mpsc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::support::{DEADLINE, SESSION, SHORT_SESSION, Sandbox, TIMEOUT, granted, settle, start_waiting};
 use zkcoord::{Client, ErrorCode, Loss, State};
@@ -285,12 +285,14 @@ fn zero_timeouts_return_at_once_while_no_server_answers() {
     assert_eq!(guard.lost().timeout(Duration::ZERO).wait().unwrap_err().code(), ErrorCode::Timeout);
     assert_eq!(guard.loss().unwrap(), None);
     proxy.stall(true);
+    let start = Instant::now();
 
     assert_eq!(guard.release().timeout(Duration::ZERO).wait().unwrap_err().code(), ErrorCode::Timeout);
     assert!(client.mutex("/other").acquire().timeout(Duration::ZERO).wait().is_err());
     assert!(client.counter("/c").get().timeout(Duration::ZERO).wait().is_err());
     assert!(client.counter("/c").add(1).timeout(Duration::ZERO).wait().is_err());
 
+    assert!(start.elapsed() < 2 * SHORT_SESSION, "{:?}", start.elapsed());
     proxy.stall(false);
     sandbox.await_children("/lock", 0);
     sandbox.await_children("/other", 0);

@@ -148,7 +148,7 @@ fn random_loss_costs_no_answer_and_no_extra_load() {
     const HOLD: Duration = Duration::from_millis(300);
     let sandbox = Sandbox::new();
     let proxies: Vec<_> = (0..4).map(|_| sandbox.proxy()).collect();
-    let clients: Vec<_> = proxies.iter().map(|proxy| sandbox.short_client_through(proxy)).collect();
+    let clients: Vec<_> = proxies.iter().map(|proxy| sandbox.client_through(proxy)).collect();
     let rules: Vec<_> = (1..)
         .zip(&proxies)
         .flat_map(|(seed, proxy)| {

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use crate::support::{OUTLASTING_SESSION, ROOM, Sandbox, TIMEOUT};
-use zkcoord::{Client, Error, ErrorCode, Guard, Once, Scheme};
+use crate::support::{ROOM, SESSION, Sandbox, TIMEOUT, start_waiting};
+use zkcoord::{AcquireOptions, Client, Error, ErrorCode, Guard, Once, Scheme};
 use zkcoord_testkit::{Op, eventually};
 
 type Try = fn(&Client) -> zkcoord::Result<Option<Guard>>;
@@ -87,7 +87,7 @@ fn timed_a_try_waits_a_quarter_of_a_second_for_its_delete() {
     lose_deletes(&TRIES[..1], Duration::from_millis(600));
 }
 
-/// That holds if the server answers the delete within a quarter of a second.
+/// The server has a quarter of a second to answer the delete.
 #[test]
 fn timed_a_call_that_gives_up_has_deleted_its_nodes_when_it_returns() {
     const BRIEF: Duration = Duration::from_millis(100);
@@ -119,6 +119,10 @@ fn timed_a_call_that_gives_up_has_deleted_its_nodes_when_it_returns() {
             "{name}"
         );
     }
+    let _waiter = start_waiting(&client.mutex("/lock"), 1);
+    sandbox.await_children("/lock", 2);
+    client.mutex("/lock").acquire().options(AcquireOptions::new().max_waiters(0)).wait().unwrap_err();
+    assert_eq!(sandbox.children("/lock").len(), 2, "refused because of max_waiters");
 }
 
 #[test]
@@ -150,7 +154,7 @@ fn a_try_waits_for_an_answer_no_longer_than_its_timeout() {
     let sandbox = Sandbox::new();
     let held = hold_all(&sandbox);
     let proxy = sandbox.proxy();
-    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let client = sandbox.client_through(&proxy);
     let limiter = client.rate_limiter("/limit", 5, Duration::from_secs(1));
     proxy.stall(true);
     let limit = Duration::from_millis(300);
@@ -178,7 +182,7 @@ fn a_try_waits_for_an_answer_no_longer_than_its_timeout() {
         let error = try_once(&client).unwrap_err();
         let took = start.elapsed();
         assert!(matches!(error.code(), ErrorCode::Timeout | ErrorCode::ConnectionLost), "{error}");
-        assert!(took < OUTLASTING_SESSION / 4 + ROOM, "{took:?}");
+        assert!(took < SESSION / 4 + ROOM, "{took:?}");
     }
     proxy.stall(false);
     await_clean(&sandbox);

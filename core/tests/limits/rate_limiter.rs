@@ -348,5 +348,6 @@ fn the_limit_holds_while_leaders_are_killed() {
     });
     eprintln!("50 per second, leaders killed: {} permits", permits(&grants));
     assert_limit(&grants, 50, SECOND);
+    assert!(permits(&grants) > 0);
     clients.iter().for_each(|client| make(client).acquire(1).timeout(TIMEOUT).wait().unwrap());
 }

@@ -207,7 +207,9 @@ fn a_rolling_change_under_load_blocks_nobody_and_keeps_to_the_larger_limit() {
             assert!(is_served, "process {number} is blocked");
             // Permits that were reserved under the old limit are gone after a period.
             during.extend(acquire_until(&limiter, now() + 1_000_000));
-            (during, acquire_until(&limiter, now() + 2_000_000))
+            let mut settled = acquire_until(&limiter, now() + 2_000_000);
+            assert!(record(&mut settled, 1, || limiter.acquire(1).timeout(TIMEOUT).wait().is_ok()));
+            (during, settled)
         };
         let (during, settled): (Vec<_>, Vec<_>) = thread::scope(|scope| {
             let threads: Vec<_> = (0..PROCESSES).map(|number| scope.spawn(move || run(number))).collect();

@@ -24,8 +24,8 @@ fn timed_far_clients_get_their_share_of_the_permits() {
     }
 }
 
-/// Lets each client acquire permits in a loop. Asserts that the limit holds, and that a far client gets half of a near one's
-/// permits on average.
+/// Lets each client acquire permits in a loop. Asserts that the limit holds, that three fifths of the permits are used, and that
+/// a far client gets half of a near one's on average.
 fn compete(near: usize, far: usize, round_trip: Duration, seconds: u64) {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
@@ -53,6 +53,7 @@ fn compete(near: usize, far: usize, round_trip: Duration, seconds: u64) {
     assert_limit(&grants.concat(), PERMITS, Duration::from_secs(1));
     // A caller runs soon after its grant on a quiet machine, so the limit also holds for the ends of the calls within half a window.
     assert!(max_ended_within(&grants.concat(), 500_000) <= PERMITS);
+    assert!((by_near + by_far) * 5 >= all * 3, "{shares:?}");
     assert!(by_far * near as u64 * 2 >= by_near * far as u64, "{shares:?}");
 }
 

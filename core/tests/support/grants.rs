@@ -49,7 +49,8 @@ pub(crate) fn max_ended_within(grants: &[Grant], length: i64) -> u64 {
 /// Asserts that no window has more than `max` permits, as far as the callers can know.
 ///
 /// A caller does not know at which time during its call a permit was granted. So there may also not be more permits in all than fit
-/// into the whole time.
+/// into the whole time. In the long form of a test, no more than `max` calls may end within half a window either. That can only be
+/// wrong if a thread did not run for half a window.
 pub(crate) fn assert_limit(grants: &[Grant], max: u64, per: Duration) {
     let per = per.as_micros() as i64;
     let certain = max_within(grants, per);
@@ -58,4 +59,9 @@ pub(crate) fn assert_limit(grants: &[Grant], max: u64, per: Duration) {
     let end = grants.iter().map(|grant| grant.after).max().unwrap_or(0);
     let (all, fit) = (permits(grants), max * ((end - begin) / per + 1) as u64);
     assert!(all <= fit, "{all} permits in {} us, not {fit}", end - begin);
+    if super::size(false, true) {
+        let half = (per / 2).min(per - SECOND / 4);
+        let ended = max_ended_within(grants, half);
+        assert!(ended <= max, "{ended} permits within {half} us, not {max}");
+    }
 }

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use crate::support::{SESSION, Sandbox, TIMEOUT, granted, is_waiting};
+use crate::support::{SESSION, Sandbox, TIMEOUT, granted, is_waiting, size};
 use zkcoord::{Client, ErrorCode, Guard, Loss, Op, Scheme, State};
 use zkcoord_testkit::{Observer, ZooKeeper, eventually, shared};
 
