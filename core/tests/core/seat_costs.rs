@@ -4,7 +4,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::seats::queue;
-use crate::support::{Sandbox, TIMEOUT, granted};
+use crate::support::{Sandbox, TIMEOUT, granted, while_paused};
 use zkcoord::{AcquireOptions, Guard, Mutex, Op};
 use zkcoord_testkit::{self as kit};
 
@@ -92,12 +92,18 @@ fn timed_options_that_do_not_ask_for_the_position_cost_no_requests() {
     let (mutex, semaphore) = (client.mutex("/lock"), client.semaphore("/permits", 4));
     let locks: [&dyn Fn() -> Op<Guard>; 2] = [&|| mutex.acquire(), &|| semaphore.acquire(1)];
     for (acquire, limit) in locks.into_iter().zip([3, 4]) {
+        // The directories exist then.
+        acquire().wait().unwrap().release().wait().unwrap();
         for options in [AcquireOptions::new(), AcquireOptions::new().max_hold(TIMEOUT)] {
-            proxy.clear_frames();
             let (sender, served) = mpsc::channel();
-            for sender in vec![sender; CALLS] {
-                acquire().options(options.clone()).on_done(move |guard| drop(sender.send(guard.map(drop))));
-            }
+            while_paused(&client, || {
+                proxy.clear_frames();
+                for sender in vec![sender; CALLS] {
+                    acquire()
+                        .options(options.clone())
+                        .on_done(move |guard| drop(sender.send(guard.map(drop))));
+                }
+            });
             (0..CALLS).for_each(|_| served.recv_timeout(TIMEOUT).unwrap().unwrap());
             let requests = proxy.frames().iter().filter(|frame| frame.is_request(kit::Op::Any)).count();
             assert!(requests < limit * CALLS, "{options:?}: {requests}");

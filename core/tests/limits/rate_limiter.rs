@@ -148,6 +148,9 @@ fn timed_the_first_permits_of_a_distant_client_are_not_lost() {
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
     proxy.delay(Duration::from_millis(25));
+    // A server that has just been started answers its first requests of each kind late.
+    assert!(take(&sandbox.client().rate_limiter("/warm", 100, SECOND), 1));
+    assert!(take(&client.rate_limiter("/other", 100, SECOND), 1));
     assert!(take(&client.rate_limiter("/limit", 100, SECOND).burst(10), 1));
     assert_eq!(sandbox.observer.exists(&sandbox.path("/limit")).unwrap().unwrap().version, 0, "one write");
 }
