@@ -5,7 +5,8 @@
 #     .ci/test.sh full    also long and random runs, valgrind, the optimized packages, other servers, the guide and the site
 #
 # 1. Build. The C programs are compiled beside it.
-# 2. Run the suites that mostly wait side by side. Those that mostly compute run beside them, at a low priority.
+# 2. Run the suites with servers side by side, since they wait for much of their time. The others have no time limits, and run at a low
+#    priority in the gaps.
 # 3. Run the timed tests alone.
 # 4. In the full tier, run what needs builds or servers of its own.
 #
@@ -14,8 +15,8 @@
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 # A suite is a script of this folder with its arguments. The longest come first, and plain, which needs cargo before lint takes it.
-waiting=(plain rust python c node contention demo)
-computing=(lint releases libzkcoord rustdoc house)
+with_servers=(plain rust python c node libzkcoord releases contention demo)
+without_servers=(lint rustdoc house)
 timed=("rust timed" "python timed")
 
 results=$logs/results
@@ -40,12 +41,12 @@ run_suite() {
     printf '%-13s %5d passed, %d failed, %4d s\n' "$1" "$passed" "$failed" $((SECONDS - started)) | tee -a "$results/summary"
 }
 
-# pools SUITE... -- SUITE...: runs the first suites five at a time, and beside them the others two at a time at a low priority.
+# pools SUITE... -- SUITE...: runs the first suites four at a time, and beside them the others two at a time at a low priority.
 pools() {
     local first=()
     while [ "$1" != -- ]; do first+=("$1") && shift; done
     (renice -n 19 -p $BASHPID >/dev/null && side_by_side run_suite "${@:2}") &
-    (at_a_time 5 run_suite "${first[@]}")
+    (at_a_time 4 run_suite "${first[@]}")
     wait
 }
 
@@ -83,11 +84,11 @@ export ZKCOORD_BUILT=yes
 printf '%-37s %4d s\n' build $SECONDS | tee "$results/summary"
 
 echo "==> testing; the logs are in .build/logs"
-pools "${waiting[@]}" -- "${computing[@]}"
+pools "${with_servers[@]}" -- "${without_servers[@]}"
 at_a_time 1 run_suite "${timed[@]}"
 if is_full; then
-    # The matrix runs the short forms, and has all the processors that it wants.
-    ZKCOORD_FULL='' pools matrix -- wheel docs
+    # The matrix runs the short forms.
+    ZKCOORD_FULL='' pools matrix wheel -- docs
     # Both replace the packages of Python and Node, which the other suites use.
     at_a_time 1 run_suite "node pack" guide
 fi
