@@ -161,8 +161,9 @@ def code_of(suite: Suite) -> str:
 
 
 def is_in(code: str, block: Block) -> bool:
-    """Returns whether code contains the block, perhaps with the address of another server."""
-    return re.search(re.escape(block.code).replace("localhost:2181", ".*"), code) is not None
+    """Returns whether code contains the block, perhaps with another server or a longer timeout."""
+    pattern = re.escape(block.code).replace("localhost:2181", ".*").replace(re.escape("timeout: 500"), ".*")
+    return re.search(pattern, code) is not None
 
 
 # Commands -------------------------------------------------------------------------------------------------------------

@@ -30,7 +30,8 @@ scenario('the job that runs on one host', async ({ hosts, client }) => {
 const limited = { express: find(page, 'express'), fastify: find(blocks('frameworks'), 'rateLimiter') }
 for (const [framework, code] of Object.entries(limited)) {
   scenario(`the HTTP server with a rate limit, in ${framework}`, async ({ hosts }) => {
-    const file = write(`${framework}.mjs`, code)
+    // The deadline is not the subject, and a request that misses it would pass uncounted.
+    const file = write(`${framework}.mjs`, code.replace('timeout: 500', 'timeout: 30_000'))
     const servers = [run(file, hosts), run(file, hosts)]
     await eventually(() => servers.every(({ output }) => output().includes('port ')), 'both servers listen')
     const statuses: number[] = []

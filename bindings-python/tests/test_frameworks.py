@@ -46,7 +46,8 @@ def load(
             "send_reminders": lambda fence: written.append(fence),
             "charge": lambda order, fence: {"order": order, "fenced": fence > 0},
         }
-        exec(recipe("python", mark), names)
+        # The deadline of a check is not the subject, and a request that misses it would pass uncounted.
+        exec(recipe("python", mark).replace("check(timeout=0.5)", "check(timeout=30)"), names)
         return names
 
     return load
