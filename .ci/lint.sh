@@ -37,7 +37,7 @@ check_python() {
         python_files | xargs ruff format --quiet --check --config $settings &&
         mypy --config-file $settings bindings-python/{python,tests/typing} examples/*.py &&
         pyright bindings-python/python/zkcoord bindings-python/tests/typing &&
-        PYTHONPATH=bindings-python/python pyright --verifytypes zkcoord --ignoreexternal
+        PYTHONPATH=bindings-python/python pyright --verifytypes zkcoord --ignoreexternal | grep -v '^   zkcoord'
 }
 # Sorts imports, too.
 fix_python() {

@@ -32,7 +32,8 @@ pub(crate) fn check_transport(uses_tls: bool) -> Result<(), String> {
                     add futures-rustls to the [patch.crates-io] of your Cargo.toml, as zkcoord's README shows"
             .into());
     }
-    if !(HAS_OUR_SOCKETS && HAS_OUR_TIMERS) && !is_first_process() {
+    let needs_their_thread = !(HAS_OUR_SOCKETS && HAS_OUR_TIMERS);
+    if needs_their_thread && !is_first_process() {
         return Err(format!(
             "a child of fork() cannot connect after its parent did, because the thread of async-io exists only in the \
              parent; connect only after fork(), or {ADD_THE_PATCH}"
