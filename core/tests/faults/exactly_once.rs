@@ -78,6 +78,10 @@ fn make_faults(
             ALL_KINDS => 3,
             _ => random.usize(..20).min(18) % 19,
         };
+        if matches!(kind, 2 | 3) {
+            // While the last victim is still joining, the loss of another server leaves no quorum.
+            zookeeper.wait_ready(LONG).unwrap();
+        }
         match kind {
             2 => {
                 let leader = zookeeper.leader().unwrap();

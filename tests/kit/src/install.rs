@@ -38,7 +38,7 @@ const TLS_CLASS_PATH: [&str; 8] = [
 const PACKAGE: &str = "org.apache.zookeeper";
 
 /// Options for a quick start. The servers run for seconds, so peak speed does not matter.
-pub(crate) const FAST_START: [&str; 10] = [
+pub(crate) const FAST_START: [&str; 11] = [
     "-XX:TieredStopAtLevel=1",
     "-XX:+UseSerialGC",
     "-XX:-UsePerfData",
@@ -49,6 +49,8 @@ pub(crate) const FAST_START: [&str; 10] = [
     "-Xmx512m",
     // A killed server keeps what it has written, because the machine stays up.
     "-Dzookeeper.forceSync=no",
+    // A server that misses a round of an election would wait twice as long each time, up to a minute, before it votes again.
+    "-Dzookeeper.fastleader.maxNotificationInterval=1000",
     "-Dzookeeper.jmx.log4j.disable=true",
     "-Dorg.slf4j.simpleLogger.showDateTime=true",
 ];
