@@ -18,7 +18,7 @@ fn the_second_of_two_deletes_waits_until_the_node_is_gone() {
     let proxy = Proxy::start(&shared().host(0)).unwrap();
     let root = format!("/deletes-{}", std::process::id());
     let hosts = format!("{}{root}", proxy.address());
-    let client = Client::builder(hosts).session_timeout(Duration::from_secs(2)).connect().wait().unwrap();
+    let client = Client::builder(hosts).session_timeout(Duration::from_secs(20)).connect().wait().unwrap();
     let observer = Observer::connect(&shared().hosts()).unwrap();
     let context = client.context.get().unwrap().clone();
     let session = context.supervisor().session_now().unwrap();

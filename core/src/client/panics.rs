@@ -23,9 +23,9 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Held by each test, because a panic of all tasks would disturb the others.
 pub(super) static ALONE: Mutex<()> = Mutex::new(());
 
-fn client(name: &str) -> Client {
+fn client(name: &str, session_timeout: Duration) -> Client {
     let hosts = format!("{}/{name}-{}", shared().hosts(), std::process::id());
-    Client::builder(hosts).session_timeout(Duration::from_secs(2)).connect().wait().unwrap()
+    Client::builder(hosts).session_timeout(session_timeout).connect().wait().unwrap()
 }
 
 fn context(client: &Client) -> Arc<Context> {
@@ -35,7 +35,7 @@ fn context(client: &Client) -> Arc<Context> {
 #[test]
 fn a_link_whose_task_panics_is_replaced_and_keeps_its_locks() {
     let _alone = ALONE.lock();
-    let client = client("link");
+    let client = client("link", TIMEOUT);
     let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     let session = context(&client).supervisor().session_now().unwrap();
     let link = session.linked_now().unwrap();
@@ -52,7 +52,8 @@ fn a_link_whose_task_panics_is_replaced_and_keeps_its_locks() {
 #[test]
 fn a_client_whose_inner_tasks_all_panic_reports_its_losses_and_works_again() {
     let _alone = ALONE.lock();
-    let client = client("all");
+    // Its second acquire may wait until the first session has expired.
+    let client = client("all", TIMEOUT / 4);
     let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     let striped = client.striped_counter("/striped");
     striped.add(5).unwrap();
@@ -100,7 +101,7 @@ impl Model for Fragile {
 #[test]
 fn changes_behind_a_writer_that_panics_fail_and_the_next_one_is_written() {
     let _alone = ALONE.lock();
-    let client = client("ledger");
+    let client = client("ledger", TIMEOUT);
     let context = context(&client);
     let path = ZnodePath::parse("path", "/sum").unwrap();
     let ledger = context.shared::<Ledgers<Fragile>>().ledger(&path, &Fragile);

@@ -18,6 +18,11 @@ fn path(number: usize) -> String {
     format!("/locks/{number}")
 }
 
+/// A client that keeps its connection while the answers are held back, however long the machine takes to start the tasks.
+fn patient_client(sandbox: &Sandbox, proxy: &Proxy) -> Client {
+    sandbox.client_with(&proxy.address(), 2 * TIMEOUT)
+}
+
 type Acquires = Vec<zkcoord::Op<Guard>>;
 
 fn mutexes(client: &Client, paths: impl Iterator<Item = String>) -> Acquires {
@@ -95,7 +100,7 @@ fn a_thousand_locks_cost_few_requests() {
     let sandbox = Sandbox::new();
     prepare(&sandbox);
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = patient_client(&sandbox, &proxy);
     let outcomes = outcomes(start_together(&client, &proxy, mutexes(&client, (0..LOCKS).map(path))));
     let cost = requests(&proxy);
     eprintln!("{LOCKS} acquires, 5 directories missing and 5 forbidden: {cost} requests");
@@ -114,7 +119,7 @@ fn a_hundred_readers_cost_few_requests() {
     let sandbox = Sandbox::new();
     sandbox.observer.create(&sandbox.path("/shared"), b"").unwrap();
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = patient_client(&sandbox, &proxy);
     let readers = (0..100).map(|_| client.rw_lock("/shared").read().acquire()).collect();
     let guards = outcomes(start_together(&client, &proxy, readers));
     let cost = requests(&proxy);
@@ -128,7 +133,7 @@ fn readers_that_share_requests_do_not_overtake_a_writer() {
     let sandbox = Sandbox::new();
     sandbox.observer.create(&sandbox.path("/shared"), b"").unwrap();
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = patient_client(&sandbox, &proxy);
     let lock = client.rw_lock("/shared");
     let contenders = (0..101).map(|number| if number == 50 { lock.write() } else { lock.read() }.acquire());
     let _waiting = start_together(&client, &proxy, contenders.collect());
@@ -143,7 +148,7 @@ fn a_lost_reply_to_a_multi_leaves_no_orphan() {
     let sandbox = Sandbox::new();
     prepare(&sandbox);
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = patient_client(&sandbox, &proxy);
     let rules = [proxy.swallow_reply(Op::Multi, 1), proxy.swallow_reply(Op::Multi, 7)];
     let outcomes = outcomes(while_paused(&client, || started(mutexes(&client, (0..LOCKS).map(path)))));
     assert!(rules.iter().all(|rule| rule.fired() == 1));
@@ -180,7 +185,7 @@ fn fresh_path(number: usize) -> String {
 fn fresh_names_cost_a_few_requests_more_than_old_ones() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = patient_client(&sandbox, &proxy);
     let mut costs = Vec::new();
     for _ in 0..2 {
         let guards = outcomes(start_together(&client, &proxy, mutexes(&client, (0..FRESH).map(fresh_path))));
@@ -208,7 +213,7 @@ fn fresh_names_cost_a_few_requests_more_than_old_ones() {
 fn fresh_names_do_not_hold_up_other_locks() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
+    let client = patient_client(&sandbox, &proxy);
     client.mutex("/other").acquire().wait().unwrap().release().wait().unwrap();
     proxy.delay(Duration::from_millis(5));
     let fresh = start_together(&client, &proxy, mutexes(&client, (0..FRESH).map(fresh_path)));
@@ -331,7 +336,7 @@ fn fresh_names_in_figures() {
     for (delay, count) in [0, 5, 20].into_iter().flat_map(|delay| [100, 1000].map(|count| (delay, count))) {
         let sandbox = Sandbox::new();
         let proxy = sandbox.proxy();
-        let client = sandbox.client_through(&proxy);
+        let client = patient_client(&sandbox, &proxy);
         // The first multi-read of a connection goes out alone.
         pass_through((0..100).map(|_| client.mutex("/other").acquire())).iter().for_each(drop);
         proxy.delay(Duration::from_millis(delay));

@@ -148,6 +148,11 @@ fn a_request_that_is_too_large_is_refused_and_the_connection_stays() {
     let client = sandbox.client_with(&shared().hosts(), LONG);
     sandbox.observer.create(&sandbox.path("/data"), b"old").unwrap();
     let paths: Vec<_> = (0..LOCKS).map(|number| format!("/{number:03}{}", "x".repeat(3_900))).collect();
+    // The locks are acquired one after the other, and a missing directory would cost each two more round trips.
+    paths.chunks(100).for_each(|paths| {
+        let directories: Vec<_> = paths.iter().map(|path| sandbox.path(path)).collect();
+        sandbox.observer.create_many(&directories, b"").unwrap();
+    });
     let guard = client.multi_mutex(&paths).acquire().timeout(LONG).wait().unwrap();
     let states = Arc::new(AtomicUsize::new(0));
     let counted = states.clone();

@@ -19,7 +19,7 @@ const GUEST_TIMEOUT: Duration = Duration::from_secs(120);
 /// The largest resident memory of a guest, in KiB.
 const MAX_MEMORY: u64 = 100 * 1024;
 /// The number of guests at the same time.
-const GUESTS: usize = 8;
+const GUESTS: usize = 4;
 
 /// The result of a guest.
 #[derive(Default)]

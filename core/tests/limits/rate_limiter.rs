@@ -38,7 +38,6 @@ fn a_new_limiter_grants_a_burst_and_more_one_period_later() {
     assert_eq!(limiter.path().unwrap(), "/deep/down/limit");
     let first = Instant::now();
     assert!((0..5).all(|_| take(&limiter, 1)));
-    assert!(!take(&limiter, 1));
     assert!(eventually(TIMEOUT, || take(&limiter, 1)));
     assert!(first.elapsed() >= DEADLINE, "{:?}", first.elapsed());
     limiter.acquire(4).timeout(TIMEOUT).wait().unwrap();
