@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures_util::future::join_all;
 
+use crate::session::protocol::Fault;
 use crate::session::protocol::limits::FENCE_PATH;
 use crate::session::wire::{self, Client, ErrorKind};
 
@@ -35,7 +36,7 @@ impl Barrier {
     /// Makes the first requests of a connection, and waits for their answers.
     ///
     /// # Errors
-    /// If the fence was not committed.
+    /// If the fence was not committed, or the connection was lost.
     pub(super) async fn pass(&self, client: &Client, resumes: bool) -> Result<(), wire::Error> {
         if wire::HAS_OUR_SOCKETS {
             return Ok(());
@@ -47,12 +48,15 @@ impl Barrier {
 }
 
 async fn request(client: &Client, is_fence: bool) -> Result<(), wire::Error> {
-    if !is_fence {
-        let _only_for_its_number = client.exists(FENCE_PATH).await;
-        return Ok(());
+    if is_fence {
+        return match client.delete(FENCE_PATH).await {
+            Err(error) if error.kind() == ErrorKind::NoNode => Ok(()),
+            outcome => outcome,
+        };
     }
-    match client.delete(FENCE_PATH).await {
-        Err(error) if error.kind() == ErrorKind::NoNode => Ok(()),
-        outcome => outcome,
+    // Any answer will do. Without one the connection is lost, and a link that is made of it would not learn that.
+    match client.exists(FENCE_PATH).await {
+        Err(error) if !matches!(Fault::from(error.clone()), Fault::Refused(_)) => Err(error),
+        _ => Ok(()),
     }
 }

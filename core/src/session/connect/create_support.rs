@@ -10,6 +10,7 @@
 //! 3. If the connection ends instead, the command `srvr` may tell what the servers are. Otherwise the next connection asks
 //!    again. After [`MAX_CLOSED`] connections that ended in this way, one after the other, the servers are taken for some that
 //!    do not have these operations. Should a bad network have caused this, no harm is done: every server has the plain ones.
+//!    Without our transport the client cannot use those, and its connect fails with `UNSUPPORTED`.
 //!
 //! With plain creates, missing parents are persistent nodes, and the transport makes the creates of a multi plain, which
 //! zookeeper-client cannot (`transport/async-net/src/requests.rs`). The answer to a plain create has no `czxid`, so that
