@@ -111,7 +111,7 @@ stands_alone() {
 
 check_headers() {
     count "zkcoord.h in C11" stands_alone include/zkcoord.h "${c11[@]}" -x c
-    count "zkcoord.h in C23" stands_alone include/zkcoord.h gcc -std=c2x -x c
+    count "zkcoord.h in C23" stands_alone include/zkcoord.h nice gcc -std=c2x -x c
     count "zkcoord.h in C++17" stands_alone include/zkcoord.h "${cpp17[@]}" -x c++
     local header
     for header in include/*.hpp include/zkcoord/*.hpp; do

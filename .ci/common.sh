@@ -11,9 +11,10 @@ target=$(cd "$target" && pwd)
 export CARGO_TARGET_DIR=$target
 
 warnings=(-Wall -Wextra -Wconversion -Wpedantic -Werror)
-c11=(gcc -std=c11)
-cpp17=(g++ -std=c++17)
-cpp20=(g++ -std=c++20)
+# Compilers give way to the tests beside them.
+c11=(nice gcc -std=c11)
+cpp17=(nice g++ -std=c++17)
+cpp20=(nice g++ -std=c++20)
 
 logs=$PWD/.build/logs
 mkdir -p "$logs"

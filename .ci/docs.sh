@@ -53,15 +53,15 @@ quietly() {
 
 build_pages() {
     rm -rf "$book"
-    python3 .ci/site.py make "$site/src"
+    python3 .ci/site.py make "$site/src" || return
     cp .ci/book.toml .ci/site.css "$site/"
-    quietly "$tools/mdbook/bin/mdbook" build "$site"
+    quietly "$tools/mdbook/bin/mdbook" build "$site" || return
     # To the library itself, so that no search comes first.
     cat .ci/search.js >>"$(echo "$book"/elasticlunr-*.js)"
 }
 
 build_rust() {
-    RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --package zkcoord --no-deps
+    RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --package zkcoord --no-deps || return
     cp -r "$target/doc" "$book/api/rust"
 }
 

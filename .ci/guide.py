@@ -13,7 +13,6 @@ is not run.
 import functools
 import os
 import re
-import signal
 import subprocess
 import sys
 import tempfile
@@ -236,9 +235,9 @@ class Reader:
         return run(command, folder or self.project, self.environment)
 
     def leaves(self) -> None:
-        """Ends the server as Ctrl-C does."""
+        """Ends the server. Not by SIGINT, which a run in the background ignores."""
         if self.server:
-            self.server.send_signal(signal.SIGINT)
+            self.server.terminate()
             self.server.wait()
 
 

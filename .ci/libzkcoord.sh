@@ -81,7 +81,7 @@ with_pkg_config() {
 # with_cmake TARGET...: builds these targets of tests/c/install
 with_cmake() {
     quietly cmake -S tests/c/install -B "$root.build" -DCMAKE_PREFIX_PATH="$root" -DCMAKE_BUILD_TYPE="$build_type" &&
-        quietly cmake --build "$root.build" --parallel 2 --target "$@"
+        quietly nice cmake --build "$root.build" --parallel 2 --target "$@"
 }
 
 # is_suitable ARGUMENT...: succeeds if find_package accepts the installed version with these arguments

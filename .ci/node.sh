@@ -19,7 +19,7 @@ tool() { (cd $package && "node_modules/.bin/$1" "${@:2}"); }
 run_tests() {
     local status=0
     rm -f "$report"
-    (cd $package && "$kit" run -- node --test --test-concurrency=3 --test-reporter=spec --test-reporter-destination=stdout \
+    (cd $package && "$kit" run -- node --test --test-concurrency=2 --test-reporter=spec --test-reporter-destination=stdout \
         --test-reporter=junit --test-reporter-destination="$report" "$@") || status=$?
     read -r ok bad < <(python3 .ci/junit.py "$report")
     add "$ok" "$bad"

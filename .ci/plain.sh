@@ -3,6 +3,9 @@
 #
 # The full tier adds the long tests of exactly-once, projects outside the checkout that follow core/README.md, and the packages for
 # crates.io. The projects depend on the last commit, not on the files of the checkout.
+#
+#     .ci/plain.sh          runs the tests
+#     .ci/plain.sh build    only builds them, and checks their format
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 manifest=tests/plain/Cargo.toml
@@ -31,7 +34,7 @@ project() {
     mkdir -p "$work/project/src"
     cp "$1" "$work/project/Cargo.lock"
     readme_block 'use std::time::Duration;' >"$work/project/src/main.rs"
-    printf '%s\n' '[package]' 'name = "plain-sample"' 'edition = "2024"' '[profile.dev]' 'debug = "line-tables-only"' \
+    printf '%s\n' '[package]' 'name = "plain-sample"' 'edition = "2024"' '[profile.dev]' 'debug = false' \
         "$(readme_block '[dependencies]')" "$2" >"$work/project/Cargo.toml"
     cargo build --quiet --manifest-path "$work/project/Cargo.toml"
 }
@@ -49,8 +52,12 @@ has_whole_patch() {
 }
 
 check cargo fmt --manifest-path $manifest --check
-program=$(cargo test --locked --manifest-path $manifest --no-run --message-format json-render-diagnostics |
+program=$(nice cargo test --locked --manifest-path $manifest --no-run --message-format json-render-diagnostics |
     sed -nE 's/.*"executable":"([^"]*)".*/\1/p')
+if [ "${1:-}" = build ]; then
+    finish plain
+    exit
+fi
 run_tests --skip faults::
 
 if is_full; then

@@ -46,7 +46,7 @@ if [ "${1:-}" = test ]; then
 fi
 
 # Each process has a server of its own.
-run_tests --numprocesses 3 --dist loadfile -m 'not timed'
+run_tests --numprocesses 2 --dist loadfile -m 'not timed'
 check python3 .ci/guide.py --tested python
 check python -m mypy.stubtest zkcoord._zkcoord
 check sources_are_whole

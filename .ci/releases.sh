@@ -32,7 +32,7 @@ prepare_rust() {
 # rust_compiles FILE OPTION...
 rust_compiles() {
     CARGO=cargo CARGO_MANIFEST_DIR=$sources/core CARGO_PKG_VERSION=0.0.0 CARGO_TARGET_TMPDIR=$sources \
-        rustc --edition 2024 --cap-lints allow --cfg 'feature="tls"' -L "$libraries/deps" "${crates[@]}" "$@"
+        nice rustc --edition 2024 --cap-lints allow --cfg 'feature="tls"' -L "$libraries/deps" "${crates[@]}" "$@"
 }
 
 rust_test() { count "$1 compiles" rust_compiles "$1" --test --emit metadata -o "$1.rmeta"; }

@@ -6,7 +6,7 @@
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 # Most tests wait for most of their time.
-options=(--test-threads 6 --skip timed_)
+options=(--test-threads 4 --skip timed_)
 [ "${1:-}" != timed ] || options=(--test-threads 2 timed_)
 ! is_full || options+=(--include-ignored)
 

@@ -14,9 +14,9 @@
 [ "${1:-}" != full ] || export ZKCOORD_FULL=1
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-# A suite is a script of this folder with its arguments. The longest come first, and plain, which needs cargo before lint takes it.
-with_servers=(plain rust python c node libzkcoord releases contention demo)
-without_servers=(lint rustdoc house)
+# A suite is a script of this folder with its arguments. The longest come first.
+with_servers=(rust python c node libzkcoord releases plain contention demo)
+without_servers=("plain build" lint rustdoc house)
 timed=("rust timed" "python timed")
 
 results=$logs/results
@@ -36,17 +36,21 @@ run_suite() {
     ZKCOORD_TIMES=$results/$name.times "${limit[@]}" .ci/"${words[0]}".sh "${words[@]:1}" \
         </dev/null >"$logs/$name.log" 2>&1 || status=$?
     if [[ $(grep -E "$result" "$logs/$name.log" | tail -n 1) =~ $result ]]; then add "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"; fi
-    [ "$status" = 0 ] || [ "$failed" != 0 ] || add 0 1
+    [ "$failed" != 0 ] || { [ "$status" = 0 ] && [ "$passed" != 0 ]; } || add 0 1
     [ "$failed" = 0 ] || echo "$logs/$name.log" >>"$results/broken"
     printf '%-13s %5d passed, %d failed, %4d s\n' "$1" "$passed" "$failed" $((SECONDS - started)) | tee -a "$results/summary"
 }
 
-# pools SUITE... -- SUITE...: runs the first suites four at a time, and beside them the others two at a time at a low priority.
+# pools SUITE... -- SUITE...: runs the first suites three at a time, and beside them the others two at a time at a low priority. More
+# would end no sooner, because the processors are busy, and would delay every message of a test.
 pools() {
     local first=()
     while [ "$1" != -- ]; do first+=("$1") && shift; done
-    (renice -n 19 -p $BASHPID >/dev/null && side_by_side run_suite "${@:2}") &
-    (at_a_time 4 run_suite "${first[@]}")
+    (
+        renice -n 10 -p $BASHPID >/dev/null || true
+        side_by_side run_suite "${@:2}"
+    ) &
+    (at_a_time 3 run_suite "${first[@]}")
     wait
 }
 
@@ -86,7 +90,9 @@ printf '%-37s %4d s\n' build $SECONDS | tee "$results/summary"
 echo "==> testing; the logs are in .build/logs"
 pools "${with_servers[@]}" -- "${without_servers[@]}"
 at_a_time 1 run_suite "${timed[@]}"
+suites=$((${#with_servers[@]} + ${#without_servers[@]} + ${#timed[@]}))
 if is_full; then
+    suites=$((suites + 5))
     # The matrix runs the short forms.
     ZKCOORD_FULL='' pools matrix wheel -- docs
     # Both replace the packages of Python and Node, which the other suites use.
@@ -100,5 +106,6 @@ echo "==> the suites, in $SECONDS s"
 cat "$results/summary"
 read -r passed failed < <(sed -nE 's/.* ([0-9]+) passed, ([0-9]+) failed.*/\1 \2/p' "$results/summary" |
     awk '{ passed += $1; failed += $2 } END { print passed + 0, failed + 0 }')
+count "every suite has reported" [ "$(grep -c ' passed, ' "$results/summary")" = $suites ]
 echo "$passed passed, $failed failed"
 [ "$failed" = 0 ]
