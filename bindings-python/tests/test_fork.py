@@ -175,3 +175,38 @@ def test_a_child_can_connect_its_own_client(sandbox: Sandbox, client: Client) ->
         in_child(work)
         guard.check()
     assert client.counter("/n").get() == 2
+
+
+def test_threads_of_a_child_can_wait_although_threads_of_the_parent_waited(sandbox: Sandbox) -> None:
+    # The child's threads get the memory of the parent's, which a table of waiting threads must not refer to.
+    program = sandbox.run_python("""
+        import warnings
+        warnings.simplefilter("ignore", DeprecationWarning)  # of a fork() with threads
+
+        def start(client, path, rounds):
+            def work():
+                for _ in range(rounds):
+                    client.mutex(path).acquire().release()
+            threads = [threading.Thread(target=work) for _ in range(16)]
+            for thread in threads:
+                thread.start()
+            return threads
+
+        client = zkcoord.connect(hosts)
+        with client.mutex("/parent").acquire():
+            waiting = start(client, "/parent", 1)
+            while len(client.mutex("/parent").inspect()) < 17:
+                time.sleep(0.01)
+            for child in range(3):
+                if os.fork() == 0:
+                    signal.alarm(60)
+                    own = zkcoord.connect(hosts)
+                    for thread in start(own, f"/child-{child}", 3):
+                        thread.join()
+                    os._exit(0)
+                print(os.waitstatus_to_exitcode(os.wait()[1]))
+        for thread in waiting:
+            thread.join()
+        client.close()
+    """)
+    assert program.communicate(timeout=3 * TIMEOUT) == ("0\n" * 3, "")

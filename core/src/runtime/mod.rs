@@ -15,6 +15,7 @@ mod computation;
 mod guarded;
 mod lending;
 pub mod log;
+mod monitor;
 mod owned_task;
 mod park;
 mod process;

@@ -6,23 +6,22 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
-use parking_lot::{Condvar, Mutex};
 use tokio::task::unconstrained;
 
+use super::monitor::Monitor;
 use crate::util::time::Instant;
 
 /// A thread that waits. `std::thread::park` would panic in the destructors of static objects: they run when the main thread has
 /// lost its `std::thread::current`.
 #[derive(Default)]
 struct Parked {
-    woken: Mutex<bool>,
-    changed: Condvar,
+    woken: Monitor<bool>,
 }
 
 impl Wake for Parked {
     fn wake(self: Arc<Self>) {
         *self.woken.lock() = true;
-        self.changed.notify_one();
+        self.woken.notify_one();
     }
 }
 
@@ -44,17 +43,9 @@ pub(super) fn park_until(until: Option<Instant>, poll: PollFn<'_>) -> bool {
         if polling.as_mut().poll(&mut cx).is_ready() {
             return true;
         }
-        let mut woken = own.woken.lock();
-        while !*woken {
-            match until {
-                None => own.changed.wait(&mut woken),
-                Some(until) => {
-                    if own.changed.wait_until(&mut woken, until.into_std()).timed_out() && !*woken {
-                        return false;
-                    }
-                }
-            }
+        let mut woken = own.woken.wait_while(own.woken.lock(), until, |woken| !*woken);
+        if !std::mem::take(&mut *woken) {
+            return false;
         }
-        *woken = false;
     }
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt};
-use parking_lot::{Condvar, Mutex};
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 
+use super::monitor::Monitor;
 use super::{ProcessBound, Runtime, callback};
 use crate::error::{Error, ErrorCode, Result};
 use crate::util::time::Instant;
@@ -34,8 +34,7 @@ pub struct Subscription {
 /// The calls of one subscription. They are under way when the task that asks for them can no longer be aborted.
 #[derive(Debug, Default)]
 struct Calls {
-    state: Mutex<CallState>,
-    returned: Condvar,
+    state: Monitor<CallState>,
 }
 
 #[derive(Debug, Default)]
@@ -63,7 +62,7 @@ struct Running<'a>(&'a Calls);
 impl Drop for Running<'_> {
     fn drop(&mut self) {
         self.0.state.lock().is_running = false;
-        self.0.returned.notify_all();
+        self.0.state.notify_all();
     }
 }
 
@@ -124,24 +123,15 @@ impl Subscription {
     /// ```
     pub fn wait(&self, timeout: Duration) -> Result<()> {
         self.end()?;
-        let mut state = self.calls.state.lock();
+        let state = self.calls.state.lock();
         // All callbacks of subscriptions share one thread, so the call in progress is the one that has led here.
         if state.is_running && callback::is_current_thread() {
             let message = "a callback cannot wait for its own return; its subscription has ended";
             return Err(Error::new(ErrorCode::WouldDeadlock, message));
         }
         let until = Instant::now().checked_add(timeout);
-        while state.is_running {
-            let timed_out = match until {
-                Some(until) => self.calls.returned.wait_until(&mut state, until.into_std()).timed_out(),
-                None => {
-                    self.calls.returned.wait(&mut state);
-                    false
-                }
-            };
-            if timed_out && state.is_running {
-                return Err(Error::new(ErrorCode::Timeout, "a callback is still running"));
-            }
+        if self.calls.state.wait_while(state, until, |state| state.is_running).is_running {
+            return Err(Error::new(ErrorCode::Timeout, "a callback is still running"));
         }
         Ok(())
     }

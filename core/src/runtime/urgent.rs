@@ -9,10 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use parking_lot::{Condvar, Mutex};
 
 use super::Process;
 use super::callback::{Callback, call, dispatch, forbid_waiting};
+use super::monitor::Monitor;
+use crate::util::time::Instant;
 
 const MAX_THREADS: usize = 32;
 
@@ -21,8 +22,7 @@ const IDLE_LIMIT: Duration = Duration::from_secs(5);
 
 struct Pool {
     process: Process,
-    state: Mutex<State>,
-    added: Condvar,
+    state: Monitor<State>,
 }
 
 #[derive(Default)]
@@ -45,7 +45,7 @@ fn run_on(pool: &Arc<Pool>, callback: Callback) {
     let mut state = pool.state.lock();
     state.waiting.push_back(callback);
     if state.idle >= state.waiting.len() || state.threads >= MAX_THREADS {
-        pool.added.notify_one();
+        pool.state.notify_one();
         return;
     }
     state.threads += 1;
@@ -73,9 +73,10 @@ fn work(pool: &Pool) {
             continue;
         }
         state.idle += 1;
-        let timed_out = pool.added.wait_for(&mut state, IDLE_LIMIT).timed_out();
+        state =
+            pool.state.wait_while(state, Some(Instant::now() + IDLE_LIMIT), |state| state.waiting.is_empty());
         state.idle -= 1;
-        if timed_out && state.waiting.is_empty() {
+        if state.waiting.is_empty() {
             state.threads -= 1;
             return;
         }
@@ -88,7 +89,7 @@ fn pool() -> Arc<Pool> {
     if let Some(pool) = current.as_ref().filter(|pool| pool.process.is_current()) {
         return pool.clone();
     }
-    let made = Arc::new(Pool { process: Process::current(), state: Mutex::default(), added: Condvar::new() });
+    let made = Arc::new(Pool { process: Process::current(), state: Monitor::default() });
     let before = POOL.compare_and_swap(&current, Some(made.clone()));
     match before.as_ref().filter(|winner| winner.process.is_current()) {
         Some(winner) => winner.clone(),
@@ -102,7 +103,6 @@ fn pool() -> Arc<Pool> {
 
 #[cfg(test)]
 mod tests {
-    use crate::util::time::Instant;
     use std::sync::mpsc::channel;
 
     use super::*;
