@@ -52,7 +52,7 @@ has_whole_patch() {
 }
 
 check cargo fmt --manifest-path $manifest --check
-program=$(nice cargo test --locked --manifest-path $manifest --no-run --message-format json-render-diagnostics |
+program=$(cargo test --locked --manifest-path $manifest --no-run --message-format json-render-diagnostics |
     sed -nE 's/.*"executable":"([^"]*)".*/\1/p')
 if [ "${1:-}" = build ]; then
     finish plain

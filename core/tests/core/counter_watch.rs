@@ -120,6 +120,8 @@ fn waiting_costs_one_read_per_event() {
     for _ in 0..10 {
         assert!(watch.next().wait_for(SLICE).is_none());
     }
+    // This call queues behind the dropped ones, so they have ended. One that met the event while it ends would begin a read.
+    assert_eq!(watch.next().timeout(Duration::ZERO).wait().unwrap_err().code(), ErrorCode::Timeout);
     sandbox.observer.set(&sandbox.path("/c"), &2i64.to_be_bytes()).unwrap();
     assert_eq!(next(&watch).unwrap(), 2);
     let frames = proxy.frames();
