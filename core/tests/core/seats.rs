@@ -16,12 +16,11 @@ pub(crate) fn queue(sandbox: &Sandbox, client: &Client, count: usize) -> (Guard,
     let waiters = (0..count).flat_map(|number| {
         let waiter = start_waiting(&mutex, 1);
         sandbox.await_children("/lock", number + 2);
+        // The server shows the node before the client knows of it.
+        settle(client);
         waiter
     });
-    let waiters = waiters.collect();
-    // Each has taken its seat then.
-    settle(client);
-    (holder, waiters)
+    (holder, waiters.collect())
 }
 
 /// Checks that `guard` holds the lock, and that nothing else is in the queue.
