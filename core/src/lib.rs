@@ -22,8 +22,8 @@
 //!
 //! - `client/`: [`Client`], how it connects, and what the servers permit
 //! - `objects/`: [`ObjectInfo`], what is stored below a path
-//! - `once/`: [`Once`], one run per period or key
 //! - `election/`: [`Election`], one leader
+//! - `once/`: [`Once`], one run per period or key
 //! - `limits/`: [`RateLimiter`], [`MissGuard`]
 //! - `counters/`: [`Counter`], [`StripedCounter`], [`WindowCounter`]
 //! - `locks/`: the locks, their queue, the guards, and the owners

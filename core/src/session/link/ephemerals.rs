@@ -5,7 +5,7 @@
 //! its log, if it is longer than `jute.maxbuffer` plus `zookeeper.jute.maxbuffer.extrasize`, which are 1,048,575 bytes each by
 //! default (`BinaryInputArchive.checkLength`, ZOOKEEPER-4306). Such a server does not start again.
 //!
-//! All writes of a session pass through here (`link_requests.rs`), so no recipe can forget to count:
+//! All writes of a session pass through here (`requests.rs`), so no recipe can forget to count:
 //!
 //! 1. Before a create is sent, its node is *expected*, and counts from then on. If there is no room, the request is not sent. A
 //!    lock [claims](Link::claim) the room even earlier, so that no directory is created for a node that has none.
