@@ -63,8 +63,11 @@ fn prepare(sandbox: &Sandbox) {
     owner.close().wait().unwrap();
 }
 
+/// Counts the requests, but not the read with which a guard begins to watch its node when it has been held for a second.
 fn requests(proxy: &Proxy) -> usize {
-    let frames = proxy.frames();
+    let mut frames = proxy.frames();
+    let watches_begin = frames.first().map_or(Duration::ZERO, |first| first.at + Duration::from_secs(1));
+    frames.retain(|frame| !frame.is_request(Op::GetData) || frame.at < watches_begin);
     let counts = |op| frames.iter().filter(|frame| frame.is_request(op)).count();
     counts(Op::Any) - counts(Op::Ping) - counts(Op::Heartbeat)
 }
