@@ -5,8 +5,8 @@
 #     .ci/test.sh full    also long and random runs, valgrind, the optimized packages, other servers, the guide and the site
 #
 # 1. Build. The C programs are compiled beside it.
-# 2. Run the suites with servers side by side, since they wait for much of their time. The others have no time limits, and run at a low
-#    priority in the gaps.
+# 2. Run the suites with servers side by side, since they wait for much of their time: first those in Rust, which have most bounds on
+#    time, beside two that mostly compile; then those in the other languages. The suites without servers run at a low priority in the gaps.
 # 3. Run the timed tests alone.
 # 4. In the full tier, run what needs builds or servers of its own.
 #
@@ -15,7 +15,8 @@
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 # A suite is a script of this folder with its arguments. The longest come first.
-with_servers=(rust python c node libzkcoord releases plain contention demo)
+first=(rust libzkcoord releases)
+second=(python c node plain contention demo)
 without_servers=("plain build" lint rustdoc house)
 timed=("rust timed" "python timed")
 
@@ -41,17 +42,10 @@ run_suite() {
     printf '%-13s %5d passed, %d failed, %4d s\n' "$1" "$passed" "$failed" $((SECONDS - started)) | tee -a "$results/summary"
 }
 
-# pools SUITE... -- SUITE...: runs the first suites three at a time, and beside them the others two at a time at a low priority. More
-# would end no sooner, because the processors are busy, and would delay every message of a test.
-pools() {
-    local first=()
-    while [ "$1" != -- ]; do first+=("$1") && shift; done
-    (
-        renice -n 10 -p $BASHPID >/dev/null || true
-        side_by_side run_suite "${@:2}"
-    ) &
-    (at_a_time 3 run_suite "${first[@]}")
-    wait
+# in_the_gaps SUITE...: runs them two at a time, and lowers the priority of its shell for that.
+in_the_gaps() {
+    renice -n 10 -p $BASHPID >/dev/null || true
+    side_by_side run_suite "$@"
 }
 
 # Prints the lines of the failures, which are hard to find in logs of this length.
@@ -88,13 +82,21 @@ export ZKCOORD_BUILT=yes
 printf '%-37s %4d s\n' build $SECONDS | tee "$results/summary"
 
 echo "==> testing; the logs are in .build/logs"
-pools "${with_servers[@]}" -- "${without_servers[@]}"
+in_the_gaps "${without_servers[@]}" &
+# More at once would end no sooner, because the processors are busy, and would delay every message of a test.
+(
+    at_a_time 2 run_suite "${first[@]}"
+    at_a_time 3 run_suite "${second[@]}"
+)
+wait
 at_a_time 1 run_suite "${timed[@]}"
-suites=$((${#with_servers[@]} + ${#without_servers[@]} + ${#timed[@]}))
+suites=$((${#first[@]} + ${#second[@]} + ${#without_servers[@]} + ${#timed[@]}))
 if is_full; then
     suites=$((suites + 5))
+    in_the_gaps wheel docs &
     # The matrix runs the short forms.
-    ZKCOORD_FULL='' pools matrix wheel -- docs
+    (ZKCOORD_FULL='' side_by_side run_suite matrix)
+    wait
     # Both replace the packages of Python and Node, which the other suites use.
     at_a_time 1 run_suite "node pack" guide
 fi
