@@ -35,7 +35,7 @@ fn a_counter_that_was_a_parent_keeps_its_value() {
         eventually(TIMEOUT, || observer.exists("/other").unwrap().is_none()),
         "the containers were checked"
     );
-    let hits = connect(&zookeeper).counter("/hits");
+    let hits = Client::connect(zookeeper.hosts()).wait().unwrap().counter("/hits");
     assert_eq!(hits.get().timeout(TIMEOUT).wait().unwrap(), 5);
     hits.delete().timeout(TIMEOUT).wait().unwrap();
     assert!(observer.exists("/hits").unwrap().is_none());

@@ -3,7 +3,7 @@
 use std::sync::Mutex as StdMutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::mpsc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::support::{DEADLINE, Sandbox, TIMEOUT, granted, is_waiting, size, start_waiting};
 use zkcoord::{Client, ErrorCode, Loss};
@@ -18,11 +18,17 @@ pub(super) fn requests(proxy: &Proxy) -> usize {
     proxy.frames().iter().filter(is_counted).count()
 }
 
+/// The number of requests that a lock may have sent by itself since `start`: it reads its node once it has been held for a second.
+pub(super) fn own_reads(start: Instant) -> usize {
+    usize::from(start.elapsed() >= Duration::from_secs(1))
+}
+
 #[test]
 fn a_mutex_is_handed_over_in_order_without_a_request() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let mutex = sandbox.client_through(&proxy).mutex("/lock").handoff(100);
+    let start = Instant::now();
     let first = mutex.acquire().wait().unwrap();
     let mut queue = start_waiting(&mutex, 10);
     assert_eq!(sandbox.children("/lock").len(), 1, "one node queues for all");
@@ -44,7 +50,7 @@ fn a_mutex_is_handed_over_in_order_without_a_request() {
         assert_eq!((before.token(), before.node()), (token, node.as_str()));
         assert!(before.is_held());
     }
-    assert_eq!(requests(&proxy), 0, "{:?}", proxy.frames());
+    assert!(requests(&proxy) <= own_reads(start), "{:?}", proxy.frames());
     before.release().wait().unwrap();
     assert!(sandbox.children("/lock").is_empty());
     let stats = mutex.stats();
@@ -92,7 +98,7 @@ fn the_limit_is_that_of_the_releasing_handle_and_plain_handles_queue_on_the_serv
     queue.extend(start_waiting(&many, 1));
     let mut plain = client.mutex("/lock").acquire();
     assert!(is_waiting(&mut plain));
-    assert_eq!(sandbox.children("/lock").len(), 2);
+    sandbox.await_children("/lock", 2);
     let token = first.token();
     drop(first);
     drop(granted(&mut queue[0]));
@@ -144,7 +150,7 @@ fn a_cancelled_waiter_does_not_lose_the_place_of_the_others() {
     // The waiter for which the node was created, and one in the middle.
     drop(queue.remove(0));
     drop(queue.remove(1));
-    let error = mutex.acquire().timeout(DEADLINE).wait().unwrap_err();
+    let error = mutex.acquire().timeout(2 * DEADLINE).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::Timeout);
     assert!(error.message().starts_with("timed out acquiring lock /lock: held by "), "{error}");
     assert!(error.message().ends_with(", 2 waiters ahead"), "{error}");

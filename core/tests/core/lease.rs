@@ -115,7 +115,7 @@ fn a_lease_that_is_not_renewed_ends_and_the_lock_is_lost() {
 fn a_lease_is_renewed_when_servers_answer_again() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let client = sandbox.client_through(&proxy);
     let guard = client.mutex("/lock").acquire().wait().unwrap();
     let some = client.session_timeout().unwrap() * 3 / 8;
     proxy.stall(true);

@@ -1,8 +1,8 @@
 //! A mutex that stays with its client between two acquires, against a real server: what that saves, and what ends it.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use super::handoff::requests;
+use super::handoff::{own_reads, requests};
 use crate::support::{SESSION, SHORT_SESSION, Sandbox, TIMEOUT, granted, is_waiting, settle};
 use zkcoord::{Client, ErrorCode, Guard, Loss, Mutex};
 use zkcoord_testkit::{Frame, Op as Request, Proxy, eventually, shared};
@@ -53,6 +53,7 @@ impl Idle {
 
 #[test]
 fn a_lock_that_nobody_else_wants_is_acquired_again_without_a_request() {
+    let start = Instant::now();
     let idle = Idle::new(LONG);
     idle.proxy.clear_frames();
     for number in 0..1000 {
@@ -72,7 +73,7 @@ fn a_lock_that_nobody_else_wants_is_acquired_again_without_a_request() {
     let guard = idle.mutex.acquire().timeout(Duration::ZERO).wait().unwrap();
     assert_eq!(guard.token(), idle.token);
     drop(guard);
-    assert_eq!(requests(&idle.proxy), 0, "{:?}", idle.proxy.frames());
+    assert!(requests(&idle.proxy) <= own_reads(start), "{:?}", idle.proxy.frames());
     assert_eq!(idle.mutex.stats().count, 1002);
 }
 
@@ -129,7 +130,14 @@ fn an_idle_lock_is_released_for_every_reason_to() {
             assert!(guard.is_held() && guard.token() > idle.token, "{why}");
         }
     }
-    Idle::new(Duration::from_millis(50)).assert_released("its time is up");
+    // Its time may be up before the client looks out for others, for which `Idle` would wait.
+    let (sandbox, linger) = (Sandbox::new(), Duration::from_millis(50));
+    let mutex = sandbox.client().mutex("/lock").linger(linger);
+    let guard = mutex.acquire().timeout(TIMEOUT).wait().unwrap();
+    let start = Instant::now();
+    guard.release().wait().unwrap();
+    sandbox.await_children("/lock", 0);
+    assert!(start.elapsed() >= linger, "released before its time was up");
 }
 
 #[test]

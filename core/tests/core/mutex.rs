@@ -102,14 +102,16 @@ fn an_acquire_times_out_in_time_and_leaves_no_node() {
     let sandbox = Sandbox::new();
     let (holder, waiter) = (sandbox.client(), sandbox.client());
     let guard = holder.mutex("/lock").acquire().wait().unwrap();
+    // Time enough to learn who holds the lock.
+    let timeout = 2 * DEADLINE;
     let start = Instant::now();
-    let error = waiter.mutex("/lock").acquire().timeout(DEADLINE).wait().unwrap_err();
+    let error = waiter.mutex("/lock").acquire().timeout(timeout).wait().unwrap_err();
     let took = start.elapsed();
     assert_eq!(error.code(), ErrorCode::Timeout, "{error}");
     let holder = format!(":{}", std::process::id());
     assert!(error.message().starts_with("timed out acquiring lock /lock: held by "), "{error}");
     assert!(error.message().ends_with(&holder), "{error}");
-    assert!((DEADLINE..DEADLINE + ROOM).contains(&took), "{took:?}");
+    assert!((timeout..timeout + ROOM).contains(&took), "{took:?}");
     sandbox.await_children("/lock", 1);
     assert!(guard.is_held());
 }

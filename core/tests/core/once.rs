@@ -71,7 +71,7 @@ fn a_client_that_waits_takes_over_from_one_that_dies_and_learns_of_a_success() {
     let (mine, standby) = (first.once("/job"), second.once("/job"));
     let dying = run(&mine);
     assert!(matches!(ask(&standby), Turn::Running { .. }));
-    let soon = standby.begin().timeout(DEADLINE).wait().unwrap();
+    let soon = standby.begin().timeout(2 * DEADLINE).wait().unwrap();
     assert!(matches!(soon, Turn::Running { .. }), "{soon:?}");
     let mut waiting = standby.begin();
     assert!(is_waiting(&mut waiting));

@@ -66,7 +66,7 @@ fn other_owners_wait() {
     let guard = waiting.wait_for(TIMEOUT).unwrap().unwrap();
     assert!(lock.try_acquire().wait().unwrap().is_none());
     assert_eq!(of_seven.acquire().wait().unwrap().token(), guard.token());
-    assert_eq!(sandbox.children("/lock").len(), 1);
+    sandbox.await_children("/lock", 1);
 }
 
 #[test]

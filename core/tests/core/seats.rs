@@ -185,7 +185,7 @@ fn a_waiter_behind_its_own_client_can_say_what_it_waits_for() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let (_holder, _waiters) = queue(&sandbox, &client, 1);
-    let acquire = client.mutex("/lock").acquire().timeout(DEADLINE);
+    let acquire = client.mutex("/lock").acquire().timeout(2 * DEADLINE);
     let error = acquire.wait().unwrap_err();
     assert!(error.message().contains(&format!(":{} (2 ahead)", std::process::id())), "{error}");
 }

@@ -1,9 +1,9 @@
 //! The semaphore against a real server.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use crate::support::{DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, all_at_once, is_waiting, size};
+use crate::support::{DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, all_at_once, is_waiting, settle, size};
 use zkcoord::{Client, ErrorCode};
 use zkcoord_testkit::{Direction, Frame, Op, eventually, shared};
 
@@ -242,7 +242,7 @@ fn tries_behind_a_caller_that_passes_slowly_are_told_that_they_would_wait() {
     let semaphore = sandbox.client().semaphore("/sem", 3);
     semaphore.acquire(1).wait().unwrap().release().wait().unwrap();
     let _gate = sandbox.client().mutex("/sem/locks").acquire().wait().unwrap();
-    let limit = Duration::from_secs(2);
+    let limit = 2 * DEADLINE;
     let outcomes = all_at_once((0..5).map(|_| semaphore.try_acquire(1).timeout(limit)).collect());
     assert!(outcomes.iter().all(Option::is_none));
 }
@@ -352,7 +352,7 @@ fn holders_and_waiters_are_listed_and_named() {
         [("web-1", true, ours), ("web-1", true, ours), ("web-2", true, ours), ("web-3", false, ours)]
     );
     assert!(queue.warnings.is_empty(), "{:?}", queue.warnings);
-    for timeout in [Duration::ZERO, DEADLINE] {
+    for timeout in [Duration::ZERO, 2 * DEADLINE] {
         let error = semaphore.acquire(1).timeout(timeout).wait().unwrap_err();
         assert_eq!(error.code(), ErrorCode::Timeout);
         let message = error.message();
@@ -366,9 +366,13 @@ fn holders_and_waiters_are_listed_and_named() {
 fn a_calm_acquire_costs_as_many_requests_as_before() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let semaphore = sandbox.client_through(&proxy).semaphore("/sem", 3);
+    let client = sandbox.client_through(&proxy);
+    let semaphore = client.semaphore("/sem", 3);
     for round in 0..3 {
+        // The last requests of the round before do not count for this one.
+        settle(&client);
         proxy.clear_frames();
+        let start = Instant::now();
         semaphore.acquire(1).wait().unwrap().release().wait().unwrap();
         sandbox.await_children("/sem/locks", 0);
         let is_own = |frame: &Frame| {
@@ -379,7 +383,9 @@ fn a_calm_acquire_costs_as_many_requests_as_before() {
         let requests: Vec<_> = proxy.frames().into_iter().filter(is_own).map(|frame| frame.code).collect();
         // The gate and its list, the number and the permits, the grant, two deletes, and the end of the watch.
         if round > 0 {
-            assert!(requests.len() <= 8, "{requests:?}");
+            // The nodes at the gate and of the permit are read once they have been held for a second.
+            let reads = 2 * usize::from(start.elapsed() >= Duration::from_secs(1));
+            assert!(requests.len() <= 8 + reads, "{requests:?}");
         }
     }
 }

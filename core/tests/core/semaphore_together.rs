@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, is_waiting};
+use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, is_waiting, settle};
 use zkcoord::{Client, Guard, Op as Pending};
 use zkcoord_testkit::{Direction, Op, eventually};
 
@@ -39,11 +39,14 @@ fn permits_for_several_callers_are_granted_once_and_in_order() {
     let (client, other) = (sandbox.client_through(&proxy), sandbox.client());
     for lost in ["nothing", "reply", "request", "caller"] {
         let all = other.semaphore("/sem", 4).acquire(4).timeout(TIMEOUT).wait().unwrap();
+        // The holder leaves the gate in the background.
+        sandbox.await_children("/sem/locks", 0);
         let mut waiting = Vec::new();
         for (number, wanted) in [1, 1, 2, 1].into_iter().enumerate() {
             let mut acquiring = client.semaphore("/sem", 4).acquire(wanted).timeout(TIMEOUT);
             assert!(acquiring.wait_for(Duration::from_millis(1)).is_none());
             sandbox.await_children("/sem/locks", number + 1);
+            settle(&client);
             waiting.push(acquiring);
         }
         // By then the first caller has counted the permits, and the others watch their nodes.
@@ -79,10 +82,13 @@ fn permits_for_several_callers_are_granted_once_and_in_order() {
 /// Returns two callers of one client at the gate, who want one and two of three permits, and the guard of all three.
 fn two_callers(sandbox: &Sandbox, client: &Client) -> (Guard, [Pending<Guard>; 2]) {
     let all = sandbox.client().semaphore("/sem", 3).acquire(3).wait().unwrap();
+    // The holder leaves the gate in the background.
+    sandbox.await_children("/sem/locks", 0);
     let mut callers = [1, 2].map(|wanted| client.semaphore("/sem", 3).acquire(wanted).timeout(TIMEOUT));
     for (number, caller) in callers.iter_mut().enumerate() {
         assert!(is_waiting(caller));
         sandbox.await_children("/sem/locks", number + 1);
+        settle(client);
     }
     // The second one watches its node by then.
     std::thread::sleep(Duration::from_millis(400));

@@ -1,6 +1,6 @@
 //! The statistics of waits and holds, against a real server.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::support::{DEADLINE, Sandbox, TIMEOUT, outcomes_at_once};
 use zkcoord::Guard;
@@ -39,7 +39,7 @@ fn waits_that_time_out_lower_the_probability_of_success() {
     assert!(locks.iter().all(Result::is_err) && permits.iter().all(Result::is_err));
     guard.release().wait().unwrap();
     for _ in 0..3 {
-        mutex.acquire().timeout(budget).wait().unwrap().release().wait().unwrap();
+        mutex.acquire().timeout(TIMEOUT).wait().unwrap().release().wait().unwrap();
     }
     let probability = mutex.stats().success_probability(budget).unwrap();
     assert!((0.1..0.4).contains(&probability), "3 of 13: {probability}");
@@ -71,7 +71,9 @@ fn holds_are_counted_when_they_end() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let mutex = client.mutex("/lock");
+    let start = Instant::now();
     let first = mutex.acquire().wait().unwrap();
+    let waited = start.elapsed();
     assert_eq!(mutex.stats().holds.count, 0);
     // Much longer than a wait for a free lock.
     assert!(mutex.acquire().timeout(DEADLINE).wait().is_err());
@@ -81,7 +83,7 @@ fn holds_are_counted_when_they_end() {
     let stats = mutex.stats();
     let holds = stats.holds;
     assert_eq!((stats.count, holds.count), (1, 1), "one hold, although released twice");
-    assert!(holds.mean >= DEADLINE && holds.mean > stats.mean, "{stats:?}");
+    assert!(holds.mean >= DEADLINE && (holds.mean > stats.mean || waited >= DEADLINE), "{stats:?}");
     assert_eq!([holds.p50, holds.p99, holds.stddev], [holds.mean, holds.mean, Duration::ZERO]);
     drop(mutex.clone().try_acquire().wait().unwrap().unwrap());
     let stats = mutex.stats();

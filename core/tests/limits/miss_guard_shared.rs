@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::misses::{KEY, contenders, misses, turn};
-use crate::support::{DEADLINE, SHORT_SESSION, Sandbox, TIMEOUT, is_waiting};
+use crate::support::{DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, is_waiting, settle};
 use zkcoord::{ErrorCode, LoadTurn, Lookup, MissGuard, OnUnreachable, Op, SharedLookup, State};
 use zkcoord_testkit::eventually;
 
@@ -59,6 +59,7 @@ fn a_shared_value_answers_only_those_that_waited_for_it() {
     let mut elsewhere = begin(&other.miss_guard("/misses"));
     assert!(is_waiting(&mut waiting) && is_waiting(&mut plain) && is_waiting(&mut elsewhere));
     assert!(eventually(TIMEOUT, || contenders(&sandbox) == 2), "the other client has queued");
+    settle(&client);
     first.share(Arc::new(7_u32));
     assert_eq!(loaded(&mut waiting), 7, "before the verdict");
     first.report(true).wait().unwrap();
@@ -108,11 +109,21 @@ fn without_sharing_each_caller_loads_and_a_failed_load_is_not_shared() {
 #[test]
 fn a_load_that_takes_too_long_lets_others_go_on_and_does_not_count() {
     let sandbox = Sandbox::new();
-    let guard = |client: &zkcoord::Client| client.miss_guard("/misses").threshold(5).load_timeout(DEADLINE);
+    let guard = |client: &zkcoord::Client| client.miss_guard("/misses").threshold(5);
     let (client, other) = (sandbox.client(), sandbox.client());
-    let slow = turn(&guard(&client), KEY);
+    let slow = turn(&guard(&client).load_timeout(DEADLINE), KEY);
     let (mut here, mut there) = (begin(&guard(&client)), begin(&guard(&other)));
-    assert!(here.wait_for(Duration::ZERO).is_none() && there.wait_for(Duration::ZERO).is_none());
+    assert!(there.wait_for(Duration::ZERO).is_none());
+    // The other client is ahead of the second lookup of this one, even if the slow turn has ended already.
+    let key = format!("/misses/{}", sandbox.children("/misses")[0]);
+    let is_of_other = |name: &String| {
+        let stat = sandbox.observer.exists(&sandbox.path(&format!("{key}/{name}"))).unwrap();
+        name.contains("-lock-")
+            && stat.is_some_and(|stat| stat.ephemeral_owner == other.session_id().unwrap())
+    };
+    assert!(eventually(TIMEOUT, || sandbox.children(&key).iter().any(is_of_other)));
+    assert!(is_waiting(&mut here));
+    settle(&client);
     granted(&mut there).missed().wait().unwrap();
     assert!(matches!(here.wait_for(TIMEOUT).unwrap().unwrap(), SharedLookup::Absent), "by that miss");
     assert!(!slow.is_held());
@@ -126,7 +137,7 @@ fn a_load_that_takes_too_long_lets_others_go_on_and_does_not_count() {
 fn without_servers_a_guard_does_what_was_chosen() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = sandbox.short_client_through(&proxy);
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
     let guard = |choice| client.miss_guard("/misses").on_unreachable(choice);
     proxy.refuse(true);
     proxy.cut();
@@ -142,7 +153,7 @@ fn without_servers_a_guard_does_what_was_chosen() {
         assert!(!first.is_held(), "others may load the key");
         let mut waiting = begin(&patient);
         // Longer than it takes the servers for unreachable.
-        assert!(waiting.wait_for(SHORT_SESSION / 2).is_none());
+        assert!(waiting.wait_for(OUTLASTING_SESSION / 2).is_none());
         if is_found {
             first.share(Arc::new(7_u32));
             assert_eq!(loaded(&mut waiting), 7);
@@ -161,7 +172,7 @@ fn without_servers_a_guard_does_what_was_chosen() {
 fn a_miss_from_an_outage_answers_no_lookup_that_begins_after_it() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
-    let client = sandbox.short_client_through(&proxy);
+    let client = sandbox.client_through(&proxy);
     let guard = client.miss_guard("/misses").on_unreachable(OnUnreachable::Allow);
     proxy.refuse(true);
     assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));

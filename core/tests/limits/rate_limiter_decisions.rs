@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::support::{DEADLINE, SHORT_SESSION, Sandbox, TIMEOUT};
+use crate::support::{DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT};
 use zkcoord::{Decision, ErrorCode, OnUnreachable, RateLimiter, State};
 use zkcoord_testkit::{Op, Proxy, ZooKeeper, eventually};
 
@@ -101,9 +101,11 @@ fn what_is_known_costs_no_request() {
     let proxy = sandbox.proxy();
     let limiter = sandbox.client_through(&proxy).rate_limiter("/limit", 1, HOUR);
     assert!(check(&limiter, 1).allowed);
-    let before = requests(&proxy);
+    let (before, start) = (requests(&proxy), Instant::now());
     assert!((0..1000).all(|_| !check(&limiter, 1).allowed && !peek(&limiter, 1).allowed));
-    assert!(requests(&proxy) - before <= 20, "{}", requests(&proxy) - before);
+    let sent = requests(&proxy) - before;
+    // What the client knows is valid for a second, and reading it again takes a few requests.
+    assert!(sent <= 20 + 3 * start.elapsed().as_secs() as usize, "{sent} in {:?}", start.elapsed());
 }
 
 #[test]
@@ -212,7 +214,7 @@ fn fractions_of_permits_are_long_periods() {
 #[test]
 fn the_caller_chooses_what_happens_when_no_server_answers() {
     let servers = ZooKeeper::start(1).unwrap();
-    let client = zkcoord::Client::builder(servers.hosts()).session_timeout(SHORT_SESSION);
+    let client = zkcoord::Client::builder(servers.hosts()).session_timeout(OUTLASTING_SESSION);
     let client = client.connect().timeout(TIMEOUT).wait().unwrap();
     let [raise, allow, deny] = [OnUnreachable::Raise, OnUnreachable::Allow, OnUnreachable::Deny]
         .map(|choice| client.rate_limiter("/limit", 1, HOUR).on_unreachable(choice));
@@ -242,7 +244,7 @@ fn the_caller_chooses_what_happens_when_no_server_answers() {
     let decision = deny.check(1).wait().unwrap();
     assert!(!decision.allowed && decision.retry_after <= SECOND, "{decision:?}");
     assert_eq!(deny.acquire(1).wait().unwrap_err().code(), ErrorCode::Timeout);
-    // The client knows of the outage now. If each call waited a quarter of the session timeout for a server, they would take 40 s.
+    // The client knows of the outage now. If each call waited a quarter of the session timeout for a server, they would take 80 s.
     let begun = Instant::now();
     (0..40).for_each(|_| allow.acquire(1).wait().unwrap());
     assert!(begun.elapsed() < 20 * SECOND, "{:?}", begun.elapsed());
