@@ -126,7 +126,7 @@ fn a_refusal_costs_no_request() {
     let granted = (0..1000).filter(|_| take(&limiter, 1)).count();
     assert_eq!(granted, 0);
     let sent = requests(&proxy) - before;
-    // What the client knows is valid for a second, and reading it again takes a few requests.
+    // The client's knowledge of the node is valid for a second, and reading it again takes a few requests.
     assert!(sent <= 10 + 3 * start.elapsed().as_secs() as usize, "{sent} in {:?}", start.elapsed());
 }
 

@@ -104,7 +104,7 @@ fn what_is_known_costs_no_request() {
     let (before, start) = (requests(&proxy), Instant::now());
     assert!((0..1000).all(|_| !check(&limiter, 1).allowed && !peek(&limiter, 1).allowed));
     let sent = requests(&proxy) - before;
-    // What the client knows is valid for a second, and reading it again takes a few requests.
+    // The client's knowledge of the node is valid for a second, and reading it again takes a few requests.
     assert!(sent <= 20 + 3 * start.elapsed().as_secs() as usize, "{sent} in {:?}", start.elapsed());
 }
 
