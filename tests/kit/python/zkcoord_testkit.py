@@ -104,10 +104,13 @@ class Kit(_Closing):
         properties: dict[str, str] | None = None,
         java_options: list[str] | None = None,
         tls: bool = False,
+        partitionable: bool = False,
     ) -> ZooKeeper:
         """Starts real servers and returns when they are ready. With ``tls`` they also have a port for TLS."""
         options = {"properties": properties or {}, "java_options": java_options or [], "tls": tls}
-        started = self.call("zookeeper.start", nodes=nodes, tick_ms=tick_ms, **options)
+        started = self.call(
+            "zookeeper.start", nodes=nodes, tick_ms=tick_ms, partitionable=partitionable, **options
+        )
         return ZooKeeper(self, started["zookeeper"], started["hosts"], started["tls"])
 
     def proxy(self, upstream: str) -> Proxy:
@@ -176,6 +179,14 @@ class ZooKeeper(_Closing):
     def resume(self, node: int) -> None:
         """Resumes a paused node (SIGCONT)."""
         self._call("resume", node=node)
+
+    def partition(self, node: int, how: str) -> None:
+        """Cuts a node of partitionable servers off from the others, in one of the ways that README.md lists."""
+        self._call("partition", node=node, how=how)
+
+    def heal(self) -> None:
+        """Ends all partitions; see also :meth:`wait_ready`."""
+        self._call("heal")
 
     def leader(self) -> int:
         """Returns the leader. Waits for an election that is under way."""

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use zkcoord_testkit::{
-    Builder, Direction, Error, Frame, HostileServer, Observer, Op, Proxy, Rule, Stat, ZooKeeper,
+    Builder, Direction, Error, Frame, HostileServer, Observer, Op, Partition, Proxy, Rule, Stat, ZooKeeper,
 };
 
 use crate::call::{Answer, Call, hex};
@@ -122,6 +122,9 @@ impl Kit {
         if call.get("tls").is_some() && call.flag("tls")? {
             builder = builder.tls();
         }
+        if call.get("partitionable").is_some() && call.flag("partitionable")? {
+            builder = builder.partitionable();
+        }
         let zookeeper = builder.start().map_err(message)?;
         let (hosts, tls) = (zookeeper.hosts(), tls(&zookeeper));
         Ok(json!({"hosts": hosts, "tls": tls, "zookeeper": self.zookeepers.add('z', zookeeper)}))
@@ -138,6 +141,11 @@ impl Kit {
             "start_node" => done(zookeeper.start_node(call.count("node")?)),
             "pause" => done(zookeeper.pause(call.count("node")?)),
             "resume" => done(zookeeper.resume(call.count("node")?)),
+            "partition" => done(zookeeper.partition(&[call.count("node")?], partition(call.text("how")?)?)),
+            "heal" => {
+                zookeeper.heal();
+                Ok(Value::Null)
+            }
             "leader" => zookeeper.leader().map(|node| json!(node)).map_err(message),
             "mode" => Ok(json!(zookeeper.mode(call.count("node")?))),
             "pid" => Ok(json!(zookeeper.pid(call.count("node")?))),
@@ -252,6 +260,16 @@ fn tls(zookeeper: &ZooKeeper) -> Value {
             "stranger_key": certificates.stranger_key(),
         })
     })
+}
+
+fn partition(name: &str) -> Result<Partition, String> {
+    match name {
+        "silent" => Ok(Partition::Silent),
+        "reset_at_learner" => Ok(Partition::ResetAtLearner),
+        "reset_at_leader" => Ok(Partition::ResetAtLeader),
+        "reset_at_both" => Ok(Partition::ResetAtBoth),
+        _ => Err(format!("unknown kind of partition {name:?}")),
+    }
 }
 
 /// Carries out a proxy's call that has no result.
