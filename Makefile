@@ -3,7 +3,7 @@
 suites := house rust rustdoc c libzkcoord python wheel node releases plain contention
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall bench bench-quick bench-counts matrix clean
+.PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall bench bench-quick bench-counts matrix faults clean
 
 ##@ Start here
 help:         ## List the targets
@@ -60,6 +60,8 @@ bench-counts: setup ## Count the instructions and allocations of each operation
 	@.ci/bench.sh counts
 matrix: setup ## Test against ZooKeeper 3.5, 3.6, 3.8 and 3.9 (VERSIONS="3.5.9 3.9.4" for some of it)
 	@.ci/matrix.sh $(VERSIONS)
+faults: setup ## Kill, pause and partition real servers under zkcoord, kazoo and Curator, and check the histories (MINUTES=30 SEED=)
+	@.ci/campaign.sh --minutes $(or $(MINUTES),30) $(if $(SEED),--seed $(SEED))
 clean:        ## Remove everything that was built
 	cargo clean
 	rm -rf .build dist
