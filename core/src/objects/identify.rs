@@ -108,7 +108,7 @@ fn job(node: &Node, run: &Record) -> ObjectInfo {
     };
     ObjectInfo {
         holder: is_running.then(|| run.by.clone()),
-        since: Some(time(run.began)),
+        since: time(run.began),
         waiters: contenders.saturating_sub(is_running.into()),
         ..object_of(node, ObjectKind::Once, detail)
     }
@@ -166,17 +166,37 @@ fn lock(node: &Node, queue: &Summary) -> Option<ObjectInfo> {
 fn held_by(first: Option<&Node>, object: ObjectInfo) -> ObjectInfo {
     let Some(Node { data: Data::Identity(identity), created, .. }) = first else { return object };
     let holder = Some(identity.as_deref().unwrap_or_default().to_owned());
-    ObjectInfo { holder, since: Some(time(*created)), ..object }
+    ObjectInfo { holder, since: time(*created), ..object }
 }
 
 fn length(queue: &Summary) -> usize {
     queue.holders + queue.waiters
 }
 
-fn time(millis: i64) -> SystemTime {
-    SystemTime::UNIX_EPOCH + Duration::from_millis(millis.max(0) as u64)
+/// Returns the time of so many milliseconds since 1970, unless one of the languages has no such date. C++ has none after 2262.
+fn time(millis: i64) -> Option<SystemTime> {
+    let millis = u64::try_from(millis).ok().filter(|_| millis < i64::MAX / 1_000_000)?;
+    Some(SystemTime::UNIX_EPOCH + Duration::from_millis(millis))
 }
 
 fn children(count: usize, one: &str, many: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { many })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::objects::tree::assemble;
+
+    /// A search through all siblings for each node would take hours.
+    #[test]
+    fn a_hundred_thousand_siblings_are_listed() {
+        let node = |path| (0, Node::new(path, Data::Number(1), 0, &[]));
+        let users = (0..100_000).map(|number| format!("/users/{number}"));
+        let paths = ["/users".to_owned()].into_iter().chain(users).chain([format!("/users/7{GATE}")]);
+        let found = list(assemble(paths.map(node).collect()), Depth::Children);
+        assert_eq!(found.len(), 100_001);
+        let semaphores = found.iter().filter(|object| object.kind == ObjectKind::Semaphore);
+        assert_eq!(semaphores.map(|object| &object.path).collect::<Vec<_>>(), ["/users/7"]);
+    }
 }

@@ -40,7 +40,7 @@ pub(super) struct Node {
     pub(super) has_tombstone: bool,
     /// The number of all its children.
     pub(super) count: usize,
-    /// The children that were read.
+    /// The children that were read, sorted by name.
     pub(super) children: Vec<Node>,
 }
 
@@ -89,10 +89,11 @@ impl Node {
 
     /// Returns a child that was read.
     pub(super) fn child(&self, name: &str) -> Option<&Node> {
-        self.children.iter().find(|child| child.name() == name)
+        let index = self.children.binary_search_by(|child| child.name().cmp(name)).ok()?;
+        self.children.get(index)
     }
 
-    fn new(path: String, data: Data, created: i64, names: &[String]) -> Node {
+    pub(super) fn new(path: String, data: Data, created: i64, names: &[String]) -> Node {
         let count = |has: fn(&str) -> bool| names.iter().filter(|name| has(name)).count();
         let stripes = count(is_stripe);
         let is_striped = stripes > 0 || names.iter().any(|name| name == STRIPED);
@@ -151,12 +152,19 @@ pub(super) async fn read(link: &Link, root: &str, depth: Depth, group: usize) ->
         })
         .await;
     }
-    while nodes.len() > 1
-        && let Some((parent, node)) = nodes.pop()
-    {
-        nodes[parent].1.children.push(node);
+    Ok(compute(move || assemble(nodes)).await)
+}
+
+/// Returns the first node, with the others below it. Each comes with the index of its parent, which precedes it.
+pub(super) fn assemble(mut nodes: Vec<(usize, Node)>) -> Option<Node> {
+    loop {
+        let (parent, mut node) = nodes.pop()?;
+        node.children.sort_unstable_by(|a, b| a.path.cmp(&b.path));
+        match nodes.get_mut(parent) {
+            Some((_, parent)) => parent.children.push(node),
+            None => return Some(node),
+        }
     }
-    Ok(nodes.pop().map(|(_, root)| root))
 }
 
 /// A node that was read, with the index of its parent and the names of its children.
@@ -190,7 +198,7 @@ async fn read_group(link: &Link, paths: &[(usize, String)], group: usize) -> Res
         let (mut data, created) = match entry {
             Ok(entry) => (Data::read(&entry), entry.ctime),
             Err(Fault::Refused(Refusal::NoNode)) => continue,
-            Err(Fault::Refused(Refusal::NotAuthorized)) => (Data::Unreadable, 0),
+            Err(Fault::Refused(_)) => (Data::Unreadable, 0),
             Err(fault) => return Err(fault),
         };
         let names = match names {
@@ -198,7 +206,7 @@ async fn read_group(link: &Link, paths: &[(usize, String)], group: usize) -> Res
                 data = Data::Unreadable;
                 Vec::new()
             }
-            Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Vec::new(),
+            Err(Fault::Refused(_)) => Vec::new(),
             names => names?,
         };
         nodes.push((*parent, Node::new(path.clone(), data, created, &names), names));

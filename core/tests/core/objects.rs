@@ -135,3 +135,26 @@ fn a_mutex_of_the_first_release_is_listed_even_if_its_name_has_the_mark_of_a_loa
     let all = sandbox.client().inspect_all("/", Depth::All).wait().unwrap();
     assert_eq!(all.iter().map(shown).collect::<Vec<_>>(), [("mutex", "/report", None, 0, "")]);
 }
+
+#[test]
+fn a_node_with_any_bytes_does_not_end_the_listing() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    assert!(client.rate_limiter("/limit", 5, Duration::from_secs(60)).try_acquire(1).wait().unwrap());
+    let limit =
+        String::from_utf8(sandbox.observer.data(&sandbox.path("/limit")).unwrap().unwrap().0).unwrap();
+    let mut contents = vec![vec![0xff; 1_000_000], [&b"zkw\x01"[..], &[0xff; 30]].concat()];
+    for number in limit.split(|c: char| !c.is_ascii_digit()).filter(|number| !number.is_empty()) {
+        let extremes = ["0".to_owned(), i64::MAX.to_string(), u64::MAX.to_string()];
+        contents.extend(extremes.map(|extreme| limit.replace(number, &extreme).into_bytes()));
+    }
+    for (number, data) in contents.iter().enumerate() {
+        sandbox.observer.create(&sandbox.path(&format!("/odd-{number}")), data).unwrap();
+    }
+    sandbox.observer.create_all(&sandbox.path("/job")).unwrap();
+    let record = format!("once 1 done {} 0 0 web-1", i64::MAX);
+    sandbox.observer.create(&sandbox.path("/job/record"), record.as_bytes()).unwrap();
+    let all = client.inspect_all("/", Depth::All).timeout(TIMEOUT).wait().unwrap();
+    assert_eq!((all[0].path.as_str(), all[0].since), ("/job", None), "Python has no such date");
+    assert_eq!(shown(&all[1]), ("rate_limiter", "/limit", None, 0, "5 per 60s"));
+}
