@@ -1,5 +1,5 @@
-//! The memory of a thousand waiters or held locks of one process. This is a program of its own, so that nothing else allocates, and so
-//! that no other test sets watches on its server.
+//! The memory of a thousand waiters, held locks or keys of one process. This is a program of its own, so that nothing else allocates,
+//! and so that no other test sets watches on its server.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot set up has failed")]
 
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 use support::{Sandbox, TIMEOUT, all_at_once};
-use zkcoord::{Guard, Result};
+use zkcoord::{Client, Guard, Lookup, Result};
 use zkcoord_testkit::{eventually, shared};
 
 const WAITERS: usize = 1000;
@@ -112,4 +112,37 @@ fn a_held_lock_takes_little_memory() {
     assert!(heap < MAX_PER_LOCK, "{heap} bytes each");
     drop(guards);
     client.close().wait().unwrap();
+}
+
+#[test]
+fn a_flood_of_new_keys_fills_neither_the_server_nor_the_client() {
+    const AT_ONCE: usize = 200;
+    // The records of 100 keys, two batches of idle keys, and some whose locks were released late.
+    const MAX_NODES: usize = 450;
+    let _alone = ALONE.lock();
+    let sandbox = Sandbox::new();
+    let builder = Client::builder(shared().hosts() + &sandbox.root).session_timeout(support::SESSION);
+    let client = builder.max_ephemeral_bytes(50_000).connect().wait().unwrap();
+    let guard = client.miss_guard("/misses").threshold(1).hold(Duration::from_secs(600));
+    let flood = |rounds: std::ops::Range<usize>| {
+        for round in rounds {
+            let lookups = (0..AT_ONCE).map(|number| guard.begin(format!("{round}-{number}"))).collect();
+            let verdict = |lookup| match (lookup, round % 3) {
+                (Lookup::Load(turn), 0) => Some(turn.found()),
+                (Lookup::Load(turn), 1) => Some(turn.missed()),
+                // The load has failed.
+                _ => None,
+            };
+            all_at_once(all_at_once(lookups).into_iter().filter_map(verdict).collect());
+        }
+        let nodes = || sandbox.children("/misses").len();
+        assert!(eventually(TIMEOUT, || nodes() < MAX_NODES), "{} nodes", nodes());
+    };
+    flood(0..3);
+    let region = Region::new(MEMORY);
+    flood(3..9);
+    let heap = || kept(&region) / (6 * AT_ONCE) as isize;
+    assert!(eventually(TIMEOUT, || heap() < 75), "{} bytes for each key", heap());
+    let is_absent = |number| support::misses::is_absent(&guard, format!("7-{number}"));
+    assert!((0..AT_ONCE).rev().any(is_absent), "the last misses count");
 }

@@ -9,14 +9,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch};
 
+use super::idle_keys::IdleKeys;
 use super::key::{LastRead, NodeVersion};
 use crate::error::{Error, ErrorCode, Result};
+use crate::path::ZnodePath;
 use crate::util::time::Instant;
 
 /// The keys that tasks of one client look up now, by their nodes.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct LocalLookups {
-    keys: Mutex<HashMap<String, LocalKey>>,
+    keys: Mutex<HashMap<ZnodePath, LocalKey>>,
+    idle_keys: Arc<IdleKeys>,
 }
 
 #[derive(Debug)]
@@ -83,16 +86,21 @@ pub(super) enum LocalAnswer {
 }
 
 impl LocalLookups {
+    pub(super) fn new(idle_keys: Arc<IdleKeys>) -> LocalLookups {
+        LocalLookups { keys: Mutex::default(), idle_keys }
+    }
+
     /// Adds a task that looks up the key of this node, as a part of the loads with these numbers. The last is its own.
     ///
     /// # Errors
     /// `WOULD_DEADLOCK` if one of them is loading the key.
-    pub(super) fn register(self: &Arc<Self>, node: &str, within: &[u64]) -> Result<LocalLookup> {
+    pub(super) fn register(self: &Arc<Self>, node: &ZnodePath, within: &[u64]) -> Result<LocalLookup> {
         let mut keys = self.keys.lock();
         let make = || LocalKey { lookups: 0, lock: Arc::default(), answers: Arc::default() };
-        let key = keys.entry(node.to_owned()).or_insert_with(make);
+        let key = keys.entry(node.clone()).or_insert_with(make);
         let loading = key.answers.loading.load(Ordering::Relaxed);
         if loading != 0 && within.contains(&loading) {
+            let node = node.as_str();
             let message =
                 format!("{node}: the caller is loading this key already, and would wait for itself");
             return Err(Error::new(ErrorCode::WouldDeadlock, message));
@@ -100,7 +108,7 @@ impl LocalLookups {
         key.lookups += 1;
         let (lock, answers) = (key.lock.clone(), key.answers.clone());
         let load = within.last().copied().unwrap_or(0);
-        Ok(LocalLookup { lookups: self.clone(), node: node.to_owned(), load, lock, answers })
+        Ok(LocalLookup { lookups: self.clone(), node: node.clone(), load, lock, answers })
     }
 }
 
@@ -108,7 +116,7 @@ impl LocalLookups {
 #[derive(Debug)]
 pub(super) struct LocalLookup {
     lookups: Arc<LocalLookups>,
-    node: String,
+    node: ZnodePath,
     /// The number of the load that it is for; 0 if it is unknown.
     load: u64,
     lock: Arc<AsyncMutex<()>>,
@@ -166,6 +174,7 @@ impl Drop for LocalLookup {
             key.lookups -= 1;
             if key.lookups == 0 {
                 keys.remove(&self.node);
+                self.lookups.idle_keys.note(self.node.clone());
             }
         }
     }

@@ -28,13 +28,15 @@
 //! | `offline.rs` | lookups while no server can be reached |
 //! | `turn.rs` | the caller's turn to load, and its end if the load takes too long |
 //! | `held_turn.rs` | steps 5 and 6 |
-//! | `tombstones.rs` | children that keep the server from deleting a record too early |
+//! | `tombstones.rs` | children that keep a record from being deleted too early |
+//! | `idle_keys.rs` | deletes the nodes of keys that are not needed any more |
 //!
 //! Keys that exist are not remembered: otherwise several processes could load a key at the same time after it was deleted. But a
 //! value that a load has found answers the tasks of this process that wait in step 2, unless the key was forgotten since the load
 //! began, which they know from step 1.
 
 mod held_turn;
+mod idle_keys;
 mod key;
 mod local_lookups;
 mod nested;
@@ -56,6 +58,7 @@ use crate::locks::owner::unique_owner;
 use crate::op::Op;
 use crate::path::ZnodePath;
 
+use idle_keys::IdleKeys;
 use key::Key;
 pub(crate) use key::is_key;
 use local_lookups::LocalLookups;
@@ -67,7 +70,7 @@ use tombstones::Tombstones;
 pub use turn::LoadTurn;
 
 /// The state that all miss guards of a client share.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct MissGuardState {
     local_lookups: Arc<LocalLookups>,
     tombstones: Arc<Tombstones>,
@@ -76,8 +79,13 @@ pub(crate) struct MissGuardState {
 }
 
 impl PerClient for MissGuardState {
-    fn for_client(_: &Context) -> MissGuardState {
-        MissGuardState::default()
+    fn for_client(context: &Context) -> MissGuardState {
+        let idle_keys = Arc::new(IdleKeys::new(context));
+        MissGuardState {
+            local_lookups: Arc::new(LocalLookups::new(idle_keys.clone())),
+            tombstones: Arc::new(Tombstones::new(idle_keys)),
+            time_request: tokio::sync::Mutex::default(),
+        }
     }
 }
 
@@ -101,10 +109,10 @@ impl PerClient for MissGuardState {
 /// not sent to other processes: their callers load the key themselves, one after another. So each lookup of a key that exists costs
 /// a lock. Keep found values in a cache.
 ///
-/// The record of a key lives as long as the client that recorded its latest miss, and no longer than it is needed. The server
-/// deletes the nodes of idle keys. When that client closes, or loses its session, its keys may be forgotten early, which costs
-/// up to `threshold` more loads. A client keeps the records of about two thousand keys (256 KiB of paths): those that it missed
-/// last.
+/// The record of a key lives as long as the client that recorded its latest miss, and no longer than it is needed. When that client
+/// closes, or loses its session, its keys may be forgotten early, which costs up to `threshold` more loads. A client keeps the
+/// records of about two thousand keys (256 KiB of paths): those that it missed last. It deletes the nodes of other keys as fast as it
+/// creates them.
 ///
 /// All clients of a path should give the same threshold, window and hold: those of the client that records a miss apply to it.
 ///

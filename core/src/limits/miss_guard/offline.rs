@@ -60,7 +60,7 @@ async fn begin_alone(
     let version = Some(NodeVersion::UNREACHABLE);
     let since = LastRead { requested_at: started, version, record: Record::default() };
     let lookups = &key.context.shared::<MissGuardState>().local_lookups;
-    let local = lookups.register(key.path(), &options.within)?;
+    let local = lookups.register(&key.node, &options.within)?;
     // Without time left, the caller loads at once.
     let answer = match deadline.is_once() {
         true => local.try_lock().map(LocalAnswer::Lock),

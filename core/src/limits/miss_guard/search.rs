@@ -76,7 +76,7 @@ impl Search {
             return Ok(SharedLookup::Absent);
         }
         let lookups = &self.key.context.shared::<MissGuardState>().local_lookups;
-        let local = lookups.register(self.key.path(), &self.options.within)?;
+        let local = lookups.register(&self.key.node, &self.options.within)?;
         self.wait_reason = Some("another task of this client is looking it up");
         let local_lock = match self.retry.is_never() {
             true => local.try_lock().ok_or_else(|| self.timed_out())?,

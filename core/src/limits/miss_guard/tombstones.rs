@@ -1,6 +1,6 @@
-//! Tombstones: children that keep the server from deleting a record while it matters.
+//! Tombstones: children that keep a record from being deleted while it matters.
 //!
-//! The server deletes a container some time after its last child was deleted. So a client that records a miss creates an
+//! A key's node is deleted some time after its last child was (`idle_keys.rs`). So a client that records a miss creates an
 //! ephemeral child next to it, the key's tombstone. No lock's queue takes its name for that of a contender.
 //!
 //! 1. There is one tombstone per key and client. A later miss of the same key only extends its life.
@@ -10,13 +10,14 @@
 //!    (`session/link/ephemerals.rs`). The tombstone that expires first is deleted early.
 //! 4. When the session ends, the server deletes its tombstones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 
+use super::idle_keys::IdleKeys;
 use crate::context::Context;
 use crate::path::ZnodePath;
 use crate::runtime::{Task, restarted};
@@ -35,16 +36,19 @@ pub(crate) const PREFIX: &str = "_keep-";
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The tombstones of one client.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Tombstones {
     list: Mutex<List>,
+    idle_keys: Arc<IdleKeys>,
 }
 
 #[derive(Debug, Default)]
 struct List {
     session: i64,
-    /// By the node of their key. Ordered, so that they are deleted in the same order in each run.
-    tombstones: BTreeMap<String, Tombstone>,
+    /// By the node of their key.
+    tombstones: BTreeMap<ZnodePath, Tombstone>,
+    /// The nodes of their keys, in the order in which they expire.
+    expiries: BTreeSet<(Instant, ZnodePath)>,
     bytes: usize,
     has_sweeper: bool,
 }
@@ -52,6 +56,7 @@ struct List {
 /// An ephemeral child of a key's node.
 #[derive(Clone, Debug)]
 pub(super) struct Tombstone {
+    key: ZnodePath,
     path: String,
     /// The number of bytes that it adds to the log of the session's end.
     bytes: usize,
@@ -72,6 +77,10 @@ impl Tombstone {
 }
 
 impl Tombstones {
+    pub(super) fn new(idle_keys: Arc<IdleKeys>) -> Tombstones {
+        Tombstones { list: Mutex::default(), idle_keys }
+    }
+
     /// Returns the tombstone of the key at `node`, which then does not expire before `expires`.
     pub(super) fn tombstone(
         self: &Arc<Self>,
@@ -84,21 +93,21 @@ impl Tombstones {
         if list.session != session.id() {
             *list = List { session: session.id(), ..List::default() };
         }
-        if let Some(tombstone) = list.tombstones.get_mut(node.as_str()) {
-            tombstone.expires = tombstone.expires.max(expires);
-            return tombstone.clone();
+        if let Some(tombstone) = list.remove(node) {
+            let tombstone = Tombstone { expires: tombstone.expires.max(expires), ..tombstone };
+            list.insert(tombstone.clone());
+            return tombstone;
         }
         let path = node.child(&format!("{PREFIX}{}", uuids::random().simple()));
         let bytes = session.ephemerals().bytes_of(&path);
-        let tombstone = Tombstone { path, bytes, expires, exists: false };
+        let tombstone = Tombstone { key: node.clone(), path, bytes, expires, exists: false };
         let max_bytes = MAX_BYTES.min(context.options().max_ephemeral_bytes / 4);
         while list.bytes + tombstone.bytes > max_bytes
             && let Some(evicted) = list.evict()
         {
-            delete_in_background(context, session, evicted);
+            self.delete_in_background(context, session, evicted);
         }
-        list.bytes += tombstone.bytes;
-        list.tombstones.insert(node.as_str().to_owned(), tombstone.clone());
+        list.insert(tombstone.clone());
         if !list.has_sweeper {
             list.has_sweeper = true;
             let (swept, session) = (self.clone(), session.clone());
@@ -111,16 +120,16 @@ impl Tombstones {
     /// Notes whether this tombstone exists, if that is known. To be called when no request under way may create it any more. One
     /// that was taken out of the list meanwhile may have been created after its deletion, and is deleted again.
     pub(super) fn confirm(
-        &self,
+        self: &Arc<Self>,
         context: &Context,
         session: &Arc<Session>,
         node: &ZnodePath,
         tombstone: Tombstone,
         exists: Option<bool>,
     ) {
-        match self.list.lock().tombstones.get_mut(node.as_str()) {
+        match self.list.lock().tombstones.get_mut(node) {
             Some(listed) if listed.path == tombstone.path => listed.exists = exists.unwrap_or(listed.exists),
-            _ => delete_in_background(context, session, tombstone),
+            _ => self.delete_in_background(context, session, tombstone),
         }
     }
 
@@ -142,40 +151,53 @@ impl Tombstones {
                 }
                 list.take_expired(Instant::now())
             };
-            join_all(expired.into_iter().map(|tombstone| delete(&session, tombstone))).await;
+            join_all(expired.into_iter().map(|tombstone| self.delete(&session, tombstone))).await;
+        }
+    }
+
+    fn delete_in_background(
+        self: &Arc<Self>,
+        context: &Context,
+        session: &Arc<Session>,
+        tombstone: Tombstone,
+    ) {
+        let (tombstones, session) = (self.clone(), session.clone());
+        context.spawn(async move { tombstones.delete(&session, tombstone).await });
+    }
+
+    async fn delete(&self, session: &Session, tombstone: Tombstone) {
+        match session.delete(tombstone.path.as_str().into()).await {
+            Ok(()) => self.idle_keys.note(tombstone.key),
+            Err(fault) => {
+                tracing::warn!(node = tombstone.path, ?fault, "could not delete the tombstone of a key");
+            }
         }
     }
 }
 
 impl List {
-    /// Takes out the tombstone that expires first.
-    fn evict(&mut self) -> Option<Tombstone> {
-        let (node, _) = self.tombstones.iter().min_by_key(|(_, tombstone)| tombstone.expires)?;
-        let node = node.clone();
-        let tombstone = self.tombstones.remove(&node)?;
+    fn insert(&mut self, tombstone: Tombstone) {
+        self.bytes += tombstone.bytes;
+        self.expiries.insert((tombstone.expires, tombstone.key.clone()));
+        self.tombstones.insert(tombstone.key.clone(), tombstone);
+    }
+
+    fn remove(&mut self, key: &ZnodePath) -> Option<Tombstone> {
+        let tombstone = self.tombstones.remove(key)?;
+        self.expiries.remove(&(tombstone.expires, key.clone()));
         self.bytes -= tombstone.bytes;
         Some(tombstone)
     }
 
+    /// Takes out the tombstone that expires first.
+    fn evict(&mut self) -> Option<Tombstone> {
+        let (_, key) = self.expiries.first()?.clone();
+        self.remove(&key)
+    }
+
     /// Takes out the expired tombstones.
     fn take_expired(&mut self, now: Instant) -> Vec<Tombstone> {
-        let mut expired = Vec::new();
-        self.tombstones.retain(|_, tombstone| {
-            expired.extend((tombstone.expires <= now).then(|| tombstone.clone()));
-            tombstone.expires > now
-        });
-        self.bytes -= expired.iter().map(|tombstone| tombstone.bytes).sum::<usize>();
-        expired
-    }
-}
-
-fn delete_in_background(context: &Context, session: &Arc<Session>, tombstone: Tombstone) {
-    let session = session.clone();
-    context.spawn(async move { delete(&session, tombstone).await });
-}
-
-async fn delete(session: &Session, tombstone: Tombstone) {
-    if let Err(fault) = session.delete(tombstone.path.as_str().into()).await {
-        tracing::warn!(node = tombstone.path, ?fault, "could not delete the tombstone of a key");
+        let count = self.expiries.iter().take_while(|(expires, _)| *expires <= now).count();
+        (0..count).filter_map(|_| self.evict()).collect()
     }
 }

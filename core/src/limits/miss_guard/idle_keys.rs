@@ -1,0 +1,71 @@
+//! Deletes the nodes of keys that this client has used, once they have no children.
+//!
+//! The servers delete such containers too, but only 10,000 a minute by default (`znode.container.maxPerMinute`). Lookups of ever new
+//! keys create them faster. So each client deletes as many as it uses:
+//!
+//! 1. A key is noted when its last lookup in this client ends, and when its tombstone is deleted.
+//! 2. When [`BATCH`] keys are noted, their children are listed, and the keys without any are deleted. A server refuses that if a child
+//!    was created meanwhile. So nothing is deleted that the servers could not delete at the same moment.
+//! 3. A key that has children is noted again by the client whose child goes last.
+//! 4. The rest is left to the servers: fewer keys than a batch, and those that were under way when the connection was lost.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+
+use crate::context::Context;
+use crate::path::ZnodePath;
+use crate::runtime::Runtime;
+use crate::session::Supervisor;
+
+/// The number of keys that are deleted together. A client that uses fewer again and again never deletes one.
+const BATCH: usize = 128;
+
+/// The pause before step 2. The last lookups release their locks in the background.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// The keys that one client has used lately. It does not keep the client open.
+pub(super) struct IdleKeys {
+    runtime: Runtime,
+    supervisor: Arc<Supervisor>,
+    nodes: Mutex<BTreeSet<ZnodePath>>,
+}
+
+impl IdleKeys {
+    pub(super) fn new(context: &Context) -> IdleKeys {
+        let (runtime, supervisor) = (context.runtime().clone(), context.supervisor().clone());
+        IdleKeys { runtime, supervisor, nodes: Mutex::default() }
+    }
+
+    /// Does step 1.
+    pub(super) fn note(&self, node: ZnodePath) {
+        let mut nodes = self.nodes.lock();
+        nodes.insert(node);
+        if nodes.len() >= BATCH {
+            let _detached = self.runtime.spawn(delete(self.supervisor.clone(), std::mem::take(&mut nodes)));
+        }
+    }
+}
+
+impl fmt::Debug for IdleKeys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("IdleKeys").field("nodes", &self.nodes).finish_non_exhaustive()
+    }
+}
+
+/// Does step 2.
+async fn delete(supervisor: Arc<Supervisor>, nodes: BTreeSet<ZnodePath>) {
+    tokio::time::sleep(PAUSE).await;
+    let Some(link) = supervisor.session_now().and_then(|session| session.linked_now()) else { return };
+    // The listing comes first, because each refused delete would cost the other writes of its request a round trip.
+    let deletes = nodes.iter().map(async |node| {
+        if link.children_grouped(node).await.is_ok_and(|names| names.is_empty()) {
+            let _left_to_the_servers = link.delete_grouped(node.as_str().into()).await;
+        }
+    });
+    join_all(deletes).await;
+}
