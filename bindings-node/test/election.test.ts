@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { setTimeout } from 'node:timers/promises'
 
 import { asOwner, type Guard, WouldDeadlockError } from 'zkcoord'
 
@@ -48,6 +49,22 @@ scenario('a leader that is lost is elected again, until it resigns', async ({ cl
   assert(election.resign() && !election.resign())
   assert.equal(await led, null)
   assert.match(String(terms[2]!.signal.reason), /resigned/)
+})
+
+scenario('after resign the next function begins when the last one has ended', async ({ client, children }) => {
+  const [first, second] = [(await client()).election('/leader'), (await client()).election('/leader')]
+  const events: string[] = []
+  const leading = first.run(async (guard) => {
+    await aborted(guard.signal)
+    await setTimeout(500)
+    events.push('ended')
+  })
+  await eventually(() => first.isLeader, 'there is a leader')
+  const following = second.run(() => events.push('began'))
+  await eventually(async () => (await children('/leader')).length === 2, 'a candidate waits')
+  first.resign()
+  await Promise.all([leading, following])
+  assert.deepEqual(events, ['ended', 'began'])
 })
 
 scenario('a leader that is a known owner does not wait for itself', async ({ client }) => {

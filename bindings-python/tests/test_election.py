@@ -98,6 +98,26 @@ def test_resign_ends_a_leader_and_a_candidate(sandbox: Sandbox, client: Client) 
     assert second.run(lambda guard: "leads after all") == "leads after all"
 
 
+def test_after_a_resignation_the_next_function_begins_when_the_last_one_has_returned(
+    sandbox: Sandbox, client: Client
+) -> None:
+    first, began = client.election("/leader"), threading.Event()
+    overlapped: list[bool] = []
+
+    def lead(guard: zkcoord.Guard) -> None:
+        guard.lost.wait(TIMEOUT)
+        overlapped.append(began.wait(0.5))
+
+    leading = Background(lambda: first.run(lead))
+    assert eventually(lambda: first.is_leader)
+    following = Background(lambda: sandbox.client().election("/leader").run(lambda guard: began.set()))
+    sandbox.await_children("/leader", 2)
+    first.resign()
+    leading.finish()
+    following.finish()
+    assert (overlapped, began.is_set()) == ([False], True)
+
+
 def test_a_candidate_that_has_resigned_does_not_lead(sandbox: Sandbox, client: Client) -> None:
     election = sandbox.client().election("/leader")
     for _ in range(5):

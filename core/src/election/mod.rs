@@ -3,7 +3,8 @@
 //! 1. Candidates queue for a mutex at the election's path. The holder leads.
 //! 2. The leader is the first contender in the queue. To follow it, list the queue and watch the leader's node, or the directory if
 //!    there is no candidate (`watch.rs`).
-//! 3. A leader that resigns loses its lock, as at the end of its lease: the loss is reported, then the node is deleted.
+//! 3. A leader that resigns loses its lock, as at the end of its lease. The loss is reported at once. The node is deleted when the
+//!    guard is released, because the leader may work until then, or when a handler of the loss would have had to return.
 
 mod watch;
 
@@ -13,7 +14,8 @@ use parking_lot::Mutex as Lock;
 
 use crate::context::SharedContext;
 use crate::error::Result;
-use crate::locks::held::{HeldNode, HoldState};
+use crate::locks::held::HoldState;
+use crate::locks::held::hold::Hold;
 use crate::locks::queue::inspect::Contender;
 use crate::locks::queue::only_holder;
 use crate::locks::{Guard, Mutex, Scheme};
@@ -48,8 +50,8 @@ pub struct Election {
     context: SharedContext,
     path: Result<ZnodePath>,
     mutex: Mutex,
-    /// The node by which this handle or a clone leads, or led last.
-    led_by: Arc<ProcessBound<Lock<Weak<HeldNode>>>>,
+    /// The hold by which this handle or a clone leads, or led last.
+    led_by: Arc<ProcessBound<Lock<Weak<Hold>>>>,
 }
 
 impl Election {
@@ -129,7 +131,7 @@ impl Election {
             Ok(Op::with_options(self.context.get()?.runtime(), |deadline, options| async move {
                 let guard = mutex.acquire().given(options).until(deadline).await?;
                 if let Some(hold) = guard.holds().first() {
-                    *led_by.get()?.lock() = Arc::downgrade(hold.held_node());
+                    *led_by.get()?.lock() = Arc::downgrade(hold);
                 }
                 Ok(guard)
             }))
@@ -146,12 +148,13 @@ impl Election {
     /// # }
     /// ```
     pub fn is_leader(&self) -> bool {
-        self.leading().is_some_and(|held_node| held_node.is_certain())
+        self.leading().is_some_and(|hold| hold.held_node().is_certain())
     }
 
-    /// Stops leading. The guard is lost with [`Loss::Resigned`], which is reported as every loss, and soon after the next candidate
-    /// leads. Returns whether this client led by this handle or a clone of it, also if its lease has just ended and no loss was
-    /// reported yet.
+    /// Stops leading. The guard is lost with [`Loss::Resigned`], which is reported as every loss. The next candidate leads when the
+    /// guard has been released or dropped, and after 3/8 of the session timeout at the latest.
+    ///
+    /// Returns whether this client led by this handle or a clone of it, also if its lease has just ended and no loss was reported yet.
     ///
     /// # Examples
     /// ```no_run
@@ -160,13 +163,14 @@ impl Election {
     /// let guard = election.campaign().await?;
     /// assert!(election.resign());
     /// assert!(!guard.is_held());
+    /// drop(guard);
     /// # Ok(()) }
     /// ```
     pub fn resign(&self) -> bool {
         // Not only if it certainly leads: if the lease has just ended, an answer that is under way may renew it.
-        self.leading().filter(|held_node| held_node.is_current()).is_some_and(|held_node| {
-            held_node.give_up(Loss::Resigned);
-            held_node.state() == HoldState::Lost(Loss::Resigned)
+        self.leading().filter(|hold| hold.held_node().is_current()).is_some_and(|hold| {
+            hold.give_up_at_end(Loss::Resigned);
+            hold.state() == HoldState::Lost(Loss::Resigned)
         })
     }
 
@@ -232,7 +236,7 @@ impl Election {
         Subscription::new(self.context.get()?.runtime(), self.watch().into_leaders(), callback)
     }
 
-    fn leading(&self) -> Option<Arc<HeldNode>> {
+    fn leading(&self) -> Option<Arc<Hold>> {
         self.led_by.get().ok()?.lock().upgrade()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, granted, is_waiting};
+use crate::support::{SHORT_SESSION, Sandbox, TIMEOUT, granted, is_waiting};
 use zkcoord::{ErrorCode, Loss};
 use zkcoord_testkit::{Frame, Op as Request};
 
@@ -21,12 +21,26 @@ fn candidates_lead_one_after_the_other_and_everybody_knows_who() {
     assert!(first.resign() && !first.resign() && !second.resign());
     assert!(!first.is_leader() && !guard.is_held());
     assert_eq!(guard.loss().unwrap(), Some(Loss::Resigned));
+    // The former leader may still be at work.
+    assert!(waiting.wait_for(Duration::from_millis(500)).is_none());
+    guard.release().wait().unwrap();
     let next = granted(&mut waiting);
     assert!(second.is_leader() && next.token() > guard.token());
     sandbox.await_children("/leader", 1);
     next.release().wait().unwrap();
     assert!(!second.is_leader());
     assert_eq!(sandbox.children("/leader").len(), 0);
+}
+
+#[test]
+fn a_leader_that_has_resigned_and_keeps_its_guard_does_not_hold_up_the_next_one_for_ever() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client_with(&zkcoord_testkit::shared().hosts(), SHORT_SESSION);
+    let first = client.election("/leader");
+    let guard = first.campaign().timeout(TIMEOUT).wait().unwrap();
+    first.resign();
+    let next = sandbox.client().election("/leader").campaign().timeout(TIMEOUT).wait().unwrap();
+    assert!(next.token() > guard.token());
 }
 
 #[test]

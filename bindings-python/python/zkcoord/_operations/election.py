@@ -34,7 +34,8 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
     def resign(self) -> bool:
         """Ends every :meth:`run` of this object. Makes no request, and may be called by any thread.
 
-        If one of them leads, its guard is lost at once, and soon after the next candidate leads.
+        If one of them leads, its guard is lost at once, and the next candidate leads when its function has
+        returned, after 3/8 of the session timeout at the latest.
 
         Returns:
             ``True`` if this object led.

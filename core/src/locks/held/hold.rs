@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -51,6 +52,8 @@ pub(crate) struct Hold {
     limit: Mutex<Option<AbortHandle>>,
     /// The next holder within the process, if there may be one.
     successor: OnceLock<(Arc<dyn Successor>, HandoffOptions)>,
+    /// `true` while the hold counts as a handler of its node's loss.
+    handles_loss: AtomicBool,
 }
 
 #[derive(Default)]
@@ -73,6 +76,7 @@ impl Hold {
             owner: OnceLock::new(),
             limit: Mutex::default(),
             successor: OnceLock::new(),
+            handles_loss: AtomicBool::new(false),
         }
     }
 
@@ -103,6 +107,17 @@ impl Hold {
             }
         });
         self.replace_limit(task.map(|task| task.abort_handle()));
+    }
+
+    /// Gives the node up. Like a handler of the loss, the hold keeps the node from being deleted until it ends.
+    pub(crate) fn give_up_at_end(&self, loss: Loss) {
+        let callbacks = self.callbacks.lock();
+        if !self.has_ended() && self.held_node.is_current() {
+            if !self.handles_loss.swap(true, Ordering::AcqRel) {
+                self.held_node.loss_handlers().add();
+            }
+            self.held_node.give_up_under(callbacks, loss);
+        }
     }
 
     fn replace_limit(&self, limit: Option<AbortHandle>) {
@@ -196,6 +211,9 @@ impl Hold {
         // A loss that has happened already is still reported.
         if let HoldState::Lost(loss) = state {
             self.notify_lost(loss);
+        }
+        if self.handles_loss.swap(false, Ordering::AcqRel) {
+            self.held_node.loss_handlers().remove();
         }
         self.held_node.leave(self);
         true
