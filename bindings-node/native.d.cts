@@ -213,6 +213,8 @@ export declare class Mutex {
 export declare class Once {
   /** Core's `Once::begin`. */
   begin(timeout?: number | undefined | null): Pending<OnceRun | OtherRun>
+  /** Core's `Once::status`. */
+  status(timeout?: number | undefined | null): Pending<JobStatus>
   /** Core's `Once::forget`. */
   forget(timeout?: number | undefined | null): Pending<void>
 }
@@ -489,6 +491,24 @@ export interface HoldStats {
   p99: number
 }
 
+/** Core's `JobStatus`, in milliseconds. Times count from 1970. */
+export interface JobStatus {
+  /** Core's `JobStatus::last_success`. */
+  lastSuccess?: number
+  /** Core's `JobStatus::last_failure`. */
+  lastFailure?: number
+  /** Core's `JobStatus::duration`. */
+  duration?: number
+  /** Core's `JobStatus::by`. */
+  by?: string
+  /** Core's `JobStatus::running`. */
+  running: boolean
+  /** Core's `JobStatus::next_due`. */
+  nextDue?: number
+  /** Core's `JobStatus::overdue`. */
+  overdue: boolean
+}
+
 /** Options of `Client.missGuard`. Times are in milliseconds. */
 export interface MissGuardOptions {
   /** Core's `MissGuard::threshold`. */
@@ -541,6 +561,10 @@ export interface ObjectInfo {
 export interface OnceOptions {
   /** Core's `Once::every`, in milliseconds. */
   every?: number
+  /** Core's `Once::schedule`. */
+  schedule?: string
+  /** Core's `Once::tz`. */
+  tz?: string
   /** Core's `Once::key`. */
   key?: string
   /** Chooses between the values of core's `Counted`. */

@@ -2025,8 +2025,9 @@ ZKCOORD_API void zkcoord_semaphore_free(zkcoord_semaphore *semaphore);
 /* Options for jobs that run once ----------------------------------------------------------------------------------- */
 
 /**
- * Options for zkcoord_once_new_with_options(): the job runs once in each period, or once for each key, and without
- * either once and never again. Must not be set by two threads at the same time, nor while they are in use.
+ * Options for zkcoord_once_new_with_options(): the job runs once in each period, for each time of a schedule, or for each
+ * key, and without any of them once and never again. Must not be set by two threads at the same time, nor while they are
+ * in use.
  */
 typedef struct zkcoord_once_options zkcoord_once_options;
 
@@ -2051,11 +2052,31 @@ zkcoord_status zkcoord_once_options_set_every(zkcoord_once_options *options,
                                               zkcoord_error **err);
 
 /**
+ * Sets the schedule, a cron expression like "0 2 1 * *". The job is due if it has never run, or if one of these times
+ * has come since the last run began. Nothing starts it by itself: call zkcoord_once_begin() at these times, or more often.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `schedule` is NULL or not UTF-8. zkcoord_once_new_with_options() checks
+ * the rest.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_once_options_set_schedule(zkcoord_once_options *options,
+                                                 const char *schedule,
+                                                 zkcoord_error **err);
+
+/**
+ * Sets the time zone of the schedule, by its IANA name, like "Europe/Berlin". Default "UTC".
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `tz` is NULL or not UTF-8. zkcoord_once_new_with_options() checks the
+ * rest.
+ */
+ZKCOORD_API zkcoord_status zkcoord_once_options_set_tz(zkcoord_once_options *options, const char *tz, zkcoord_error **err);
+
+/**
  * Sets the key, such as the date or the name of a release. Jobs with different keys are independent. Each key leaves
- * one small node, until zkcoord_once_forget().
+ * a few small nodes, until zkcoord_once_forget().
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `key` is NULL or not UTF-8. zkcoord_once_new_with_options() refuses
- * an empty key, one with a "/", and a key together with a period.
+ * an empty key, and a key together with a period or a schedule.
  */
 ZKCOORD_API zkcoord_status zkcoord_once_options_set_key(zkcoord_once_options *options, const char *key, zkcoord_error **err);
 
@@ -2121,9 +2142,9 @@ ZKCOORD_API int64_t zkcoord_turn_since(const zkcoord_turn *turn);
  * lock, also if the report fails. Blocks until the server has confirmed it.
  *
  * Fails with ZKCOORD_STATUS_LOCK_LOST if the lock was lost before: another client may run the job again. Fails with
- * ZKCOORD_STATUS_INDETERMINATE if `timeout_ms` expires first; the report continues in the background. Fails with
- * ZKCOORD_STATUS_INVALID_ARGUMENT if it is not the caller's turn, and if the success was reported before.
- * ZKCOORD_STATUS_WOULD_DEADLOCK leaves the turn unchanged.
+ * ZKCOORD_STATUS_INDETERMINATE if `timeout_ms` expires first, or if it is negative the session timeout; the report
+ * continues in the background. Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if it is not the caller's turn, and if the
+ * success was reported before. ZKCOORD_STATUS_WOULD_DEADLOCK leaves the turn unchanged.
  */
 ZKCOORD_API
 ZKCOORD_MUST_USE
@@ -2148,11 +2169,69 @@ zkcoord_status zkcoord_turn_succeed_async(const zkcoord_turn *turn,
  */
 ZKCOORD_API void zkcoord_turn_free(zkcoord_turn *turn);
 
+/* The past and the next run of a job ------------------------------------------------------------------------------- */
+
+/**
+ * The answer of zkcoord_once_status(). It does not change. Its times are milliseconds since 1970 by the clock of the
+ * ensemble's leader, and 0 if there is none. For NULL the functions below return the value for "none", or false.
+ */
+typedef struct zkcoord_job_status zkcoord_job_status;
+
+/**
+ * Called when zkcoord_once_status_async() has completed. The callee owns `job_status`, which is NULL after a failure.
+ */
+typedef void (*zkcoord_job_status_fn)(zkcoord_status status,
+                                      zkcoord_job_status *job_status,
+                                      const zkcoord_error *error,
+                                      void *user_data);
+
+/**
+ * Returns the time at which the last successful run ended.
+ */
+ZKCOORD_API int64_t zkcoord_job_status_last_success(const zkcoord_job_status *job_status);
+
+/**
+ * Returns the time at which the last failed run began. A run has failed too if its process died.
+ */
+ZKCOORD_API int64_t zkcoord_job_status_last_failure(const zkcoord_job_status *job_status);
+
+/**
+ * Returns the duration of the last successful run in milliseconds; -1 if there is none.
+ */
+ZKCOORD_API int64_t zkcoord_job_status_duration_ms(const zkcoord_job_status *job_status);
+
+/**
+ * Returns the identity of the client that runs the job, or began the last run; NULL if there is none. Valid until the
+ * status is freed.
+ */
+ZKCOORD_API const char *zkcoord_job_status_by(const zkcoord_job_status *job_status);
+
+/**
+ * Returns whether a client runs the job.
+ */
+ZKCOORD_API bool zkcoord_job_status_running(const zkcoord_job_status *job_status);
+
+/**
+ * Returns the time of the next run that is to begin, which may have passed. There is none without a period or a schedule.
+ */
+ZKCOORD_API int64_t zkcoord_job_status_next_due(const zkcoord_job_status *job_status);
+
+/**
+ * Returns whether the job has never run, a failed run waits to be repeated, or the time of the next run has passed by more
+ * than five minutes or a quarter of the time between two runs, whichever is less.
+ */
+ZKCOORD_API bool zkcoord_job_status_overdue(const zkcoord_job_status *job_status);
+
+/**
+ * Takes ownership of the status and frees it. NULL is allowed.
+ */
+ZKCOORD_API void zkcoord_job_status_free(zkcoord_job_status *job_status);
+
 /* A job that runs once per period or per key ----------------------------------------------------------------------- */
 
 /**
- * A job that runs at most once per period, or per key, over all clients. A mutex alone does not remember: the second of
- * two hosts that start a job a second apart would run it again.
+ * A job that runs at most once per period, per time of a schedule, or per key, over all clients. A mutex alone does not
+ * remember: the second of two hosts that start a job a second apart would run it again.
  *
  * @code
  * zkcoord_turn *turn = NULL;
@@ -2182,7 +2261,8 @@ zkcoord_status zkcoord_once_new(const zkcoord_client *client,
  * Creates a job as zkcoord_once_new() does, with options, such as the period; it borrows them for the call. NULL means
  * the defaults.
  *
- * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT also if the period or the key is invalid, or both are set.
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT also if an option is invalid, or more than one of period, schedule and key
+ * is set.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_once_new_with_options(const zkcoord_client *client,
@@ -2193,14 +2273,15 @@ zkcoord_status zkcoord_once_new_with_options(const zkcoord_client *client,
 
 /**
  * Asks for the turn to run the job, and returns the answer as a new turn; free it with zkcoord_turn_free(). Blocks for
- * the server's answers, about four round trips.
+ * the server's answers: one round trip if the job is done, and about five otherwise.
  *
  * While another client runs the job, this waits for the outcome until `timeout_ms` expires, and takes over if that client
  * fails or dies. With 0 it does not wait.
  *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the servers do not answer in time, with ZKCOORD_STATUS_BAD_DATA if the job's
  * record was written by another program, and with ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the
- * server refuses.
+ * server refuses. If runs count from their start, it fails with ZKCOORD_STATUS_INDETERMINATE if the start may have been
+ * recorded.
  */
 ZKCOORD_API
 ZKCOORD_MUST_USE
@@ -2223,10 +2304,38 @@ zkcoord_status zkcoord_once_begin_async(const zkcoord_once *once,
                                         zkcoord_error **err);
 
 /**
- * Forgets the last run, so that the job is due at once. A run that is under way is not affected, and will count. Blocks
+ * Reads the past and the next run of the job, and returns them as a new status; free it with zkcoord_job_status_free().
+ * Without a period or a schedule in the options, that of the last run counts. Blocks for the server's answers.
+ *
+ * Fails with ZKCOORD_STATUS_BAD_DATA if the job's record was written by another program, and with
+ * ZKCOORD_STATUS_NOT_AUTHORIZED if the client may not read it, or may write at no node at or above it: only a write tells
+ * the leader's time.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_once_status(const zkcoord_once *once,
+                                   int64_t timeout_ms,
+                                   zkcoord_job_status **out,
+                                   zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_once_status().
+ * `done` receives the new status.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_once_status_async(const zkcoord_once *once,
+                                         int64_t timeout_ms,
+                                         zkcoord_job_status_fn done,
+                                         void *user_data,
+                                         zkcoord_destroy_fn destroy,
+                                         zkcoord_op **op,
+                                         zkcoord_error **err);
+
+/**
+ * Forgets all runs, so that the job is due at once. A run that is under way is not affected, and will count. Blocks
  * until the server has answered.
  *
- * Fails with ZKCOORD_STATUS_NOT_AUTHORIZED if the server refuses.
+ * Fails with ZKCOORD_STATUS_NOT_AUTHORIZED if the server refuses, and with ZKCOORD_STATUS_INDETERMINATE if `timeout_ms`
+ * expires after the request was sent.
  */
 ZKCOORD_API zkcoord_status zkcoord_once_forget(const zkcoord_once *once, int64_t timeout_ms, zkcoord_error **err);
 
@@ -2319,8 +2428,9 @@ zkcoord_status zkcoord_election_campaign_async(const zkcoord_election *election,
 ZKCOORD_API bool zkcoord_election_is_leader(const zkcoord_election *election);
 
 /**
- * Stops leading: the guard is lost, which is reported as every loss, and soon after the next candidate leads. Returns
- * whether this client led by a campaign with this object; false for NULL and in a child of fork(). Does not block.
+ * Stops leading: the guard is lost, which is reported as every loss, and the next candidate leads when the guard has been
+ * released or freed, after 3/8 of the session timeout at the latest. Returns whether this client led by a campaign with
+ * this object; false for NULL and in a child of fork(). Does not block.
  */
 ZKCOORD_API bool zkcoord_election_resign(const zkcoord_election *election);
 

@@ -222,10 +222,10 @@ export class Client {
   }
 
   /**
-   * Makes a job that runs at most once per period or per key, over all clients. Sends no request.
+   * Makes a job that runs at most once per period, per time of a schedule, or per key, over all clients. Sends no request.
    *
    * @param path - the node below which the job's state is kept, an absolute path below the client's chroot
-   * @param options - `every` in milliseconds, or `key`; `on`: the moment from which a run counts
+   * @param options - `every` in milliseconds, `schedule` with `tz`, or `key`; `on`: the moment from which a run counts
    * @throws {@link InvalidArgumentError} if the path or an option is invalid
    *
    * @example
@@ -234,9 +234,17 @@ export class Client {
    * ```
    */
   once(path: string, options?: OnceOptions): Once {
-    const { every, key, on = 'success' } = check.options(options, ['every', 'key', 'on'])
+    const {
+      every,
+      schedule,
+      tz,
+      key,
+      on = 'success',
+    } = check.options(options, ['every', 'schedule', 'tz', 'key', 'on'])
     const checked = {
       ...(every !== undefined && { every: check.duration('every', every, 'more than 0') }),
+      ...(schedule !== undefined && { schedule: check.text('schedule', schedule) }),
+      ...(tz !== undefined && { tz: check.text('tz', tz) }),
       ...(key !== undefined && { key: check.text('key', key) }),
       countsFromStart: check.word('on', on, ['success', 'start']) === 'start',
     }

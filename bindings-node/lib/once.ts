@@ -11,7 +11,7 @@ import { runHolding } from './run.js'
 import { bindToThread } from './thread.js'
 import { bindMethods } from './unbound.js'
 
-/** Options of {@link Client.once}. Without `every` and `key` the job runs once and never again. */
+/** Options of {@link Client.once}. Give one of `every`, `schedule` and `key`; without any, the job runs once and never again. */
 export interface OnceOptions {
   /**
    * Runs the job once in each period of so many milliseconds, from one to a century. The first run sets the job's
@@ -19,7 +19,14 @@ export interface OnceOptions {
    * early or late neither repeat a run nor leave one out, and a late run does not cost the next one.
    */
   every?: number | undefined
-  /** Runs the job once for each key, such as a date or the name of a release. Must not contain `/`. Not together with `every`. */
+  /**
+   * Runs the job once for each time of a cron expression, like `'0 2 1 * *'`. It is due if it has never run, or if one of these
+   * times has come since the last run began. Nothing starts it by itself: ask at these times, or more often.
+   */
+  schedule?: string | undefined
+  /** The IANA name of the schedule's time zone, like `'Europe/Berlin'`. Default `'UTC'`. */
+  tz?: string | undefined
+  /** Runs the job once for each key, such as a date or the name of a release. */
   key?: string | undefined
   /**
    * The moment from which a run counts. `'success'`, the default: if it fails, or its process dies, the next client that asks runs
@@ -28,8 +35,29 @@ export interface OnceOptions {
   on?: 'success' | 'start' | undefined
 }
 
+/** The past and the next run of a job. Returned by {@link Once.status}. Times are by the servers' clock. */
+export interface JobStatus {
+  /** The time at which the last successful run ended. */
+  readonly lastSuccess: Date | null
+  /** The time at which the last failed run began. A run has failed too if its process died. */
+  readonly lastFailure: Date | null
+  /** The milliseconds that the last successful run took. */
+  readonly duration: number | null
+  /** The identity of the client that runs the job, or began the last run. */
+  readonly by: string | null
+  /** `true` if a client runs the job. */
+  readonly running: boolean
+  /** The time of the next run that is to begin, which may have passed. `null` without a period or a schedule. */
+  readonly nextDue: Date | null
+  /**
+   * `true` if the job has never run, if a failed run waits to be repeated, or if `nextDue` has passed by more than five minutes or a
+   * quarter of the time between two runs, whichever is less.
+   */
+  readonly overdue: boolean
+}
+
 /**
- * A job that runs at most once per period or per key, over all clients. Made by {@link Client.once}.
+ * A job that runs at most once per period, per time of a schedule, or per key, over all clients. Made by {@link Client.once}.
  *
  * Times are those of the ensemble's leader; the clocks of the hosts do not matter.
  */
@@ -51,7 +79,7 @@ export class Once {
    *   fails; default 0. `signal`, which ends this wait
    * @returns the result of `fn`, or `null` if it was not called
    * @throws the exception of `fn`; {@link LockLostError} if the lock was lost while `fn` ran, so that another client may run the job
-   *   again; otherwise the errors of {@link Once.begin}
+   *   again; {@link IndeterminateError} if no server confirms the success within the session timeout; otherwise the errors of {@link Once.begin}
    *
    * @example
    * ```ts
@@ -76,7 +104,8 @@ export class Once {
    * @param options - `timeout` in milliseconds: the time to wait for the outcome while another client runs the job; default 0. `signal`
    * @returns the turn, which has a `guard` if this client is to run the job, and otherwise tells `why` not
    * @throws {@link AcquireTimeoutError} if the servers do not answer in time; {@link ConnectionLostError} with a timeout of 0 and
-   *   no connection; {@link BadDataError} if another program wrote the record; {@link NotAuthorizedError},
+   *   no connection; with `on: 'start'` {@link IndeterminateError} if the start may have been recorded;
+   *   {@link BadDataError} if another program wrote the record; {@link NotAuthorizedError},
    *   {@link QuotaExceededError}, {@link ClosedError}, {@link InvalidArgumentError}; the signal's reason
    *
    * @example
@@ -94,11 +123,39 @@ export class Once {
   }
 
   /**
-   * Forgets the last run, so that the job is due at once. A run that is under way is not affected, and will count.
+   * Returns the past and the next run. Without `every` and `schedule`, that of the last run counts.
    *
    * @param options - `timeout` in milliseconds, and `signal`
-   * @throws {@link AcquireTimeoutError}, {@link NotAuthorizedError}, {@link ClosedError}, {@link InvalidArgumentError}; the
+   * @throws {@link NotAuthorizedError} if the client may not read the job, or may write at no node at or above it: only a write tells
+   *   the servers' time. {@link AcquireTimeoutError}, {@link BadDataError}, {@link ClosedError}, {@link InvalidArgumentError}; the
    *   signal's reason
+   *
+   * @example
+   * ```ts
+   * const { overdue, lastSuccess } = await client.once('/jobs/report').status()
+   * if (overdue) console.log(`the last report was written at ${lastSuccess}`)
+   * ```
+   */
+  async status(options?: CallOptions): Promise<JobStatus> {
+    const status = await call(callOptions(options), (timeout) => this.#native.status(timeout))
+    const date = (time: number | undefined) => (time === undefined ? null : new Date(time))
+    return {
+      lastSuccess: date(status.lastSuccess),
+      lastFailure: date(status.lastFailure),
+      duration: status.duration ?? null,
+      by: status.by ?? null,
+      running: status.running,
+      nextDue: date(status.nextDue),
+      overdue: status.overdue,
+    }
+  }
+
+  /**
+   * Forgets all runs, so that the job is due at once. A run that is under way is not affected, and will count.
+   *
+   * @param options - `timeout` in milliseconds, and `signal`
+   * @throws {@link IndeterminateError} if the timeout passes after the request was sent; {@link AcquireTimeoutError},
+   *   {@link NotAuthorizedError}, {@link ClosedError}, {@link InvalidArgumentError}; the signal's reason
    */
   async forget(options?: CallOptions): Promise<void> {
     await call(callOptions(options), (timeout) => this.#native.forget(timeout))
@@ -139,8 +196,9 @@ export class Turn {
    *
    * @param options - `timeout` in milliseconds, and `signal`: they end the wait only, and the report goes on in the background
    * @throws {@link LockLostError} if the lock was lost before: another client may run the job again. {@link IndeterminateError} if
-   *   the timeout passes first; {@link InvalidArgumentError} if the job is not this client's to run, or its success was reported
-   *   before; {@link NotAuthorizedError}, {@link QuotaExceededError}, {@link ClosedError}; the signal's reason
+   *   the timeout passes first, or without one the session timeout; {@link InvalidArgumentError} if the job is not this client's to
+   *   run, or its success was reported before;
+   *   {@link NotAuthorizedError}, {@link QuotaExceededError}, {@link ClosedError}; the signal's reason
    */
   async succeed(options?: CallOptions): Promise<void> {
     const { timeout, signal } = callbackOptions(options)

@@ -15,6 +15,10 @@ use crate::promise::{Pending, milliseconds};
 pub struct OnceOptions {
     /// Core's `Once::every`, in milliseconds.
     pub every: Option<f64>,
+    /// Core's `Once::schedule`.
+    pub schedule: Option<String>,
+    /// Core's `Once::tz`.
+    pub tz: Option<String>,
     /// Core's `Once::key`.
     pub key: Option<String>,
     /// Chooses between the values of core's `Counted`.
@@ -25,6 +29,12 @@ impl OnceOptions {
     pub(crate) fn apply(self, mut job: zkcoord::Once) -> zkcoord::Once {
         if let Some(every) = self.every {
             job = job.every(milliseconds(every));
+        }
+        if let Some(schedule) = self.schedule {
+            job = job.schedule(schedule);
+        }
+        if let Some(tz) = self.tz {
+            job = job.tz(tz);
         }
         if let Some(key) = self.key {
             job = job.key(key);
@@ -50,11 +60,44 @@ impl Once {
         })
     }
 
+    /// Core's `Once::status`.
+    #[napi(catch_unwind, ts_return_type = "Pending<JobStatus>")]
+    pub fn status(&self, timeout: Option<f64>) -> Pending {
+        Pending::new(self.0.status(), timeout, |job| JobStatus {
+            last_success: job.last_success.map(since_1970),
+            last_failure: job.last_failure.map(since_1970),
+            duration: job.duration.map(|duration| duration.as_millis() as f64),
+            by: job.by,
+            running: job.running,
+            next_due: job.next_due.map(since_1970),
+            overdue: job.overdue,
+        })
+    }
+
     /// Core's `Once::forget`.
     #[napi(catch_unwind, ts_return_type = "Pending<void>")]
     pub fn forget(&self, timeout: Option<f64>) -> Pending {
         Pending::new(self.0.forget(), timeout, |()| ())
     }
+}
+
+/// Core's `JobStatus`, in milliseconds. Times count from 1970.
+#[napi(object, object_from_js = false)]
+pub struct JobStatus {
+    /// Core's `JobStatus::last_success`.
+    pub last_success: Option<f64>,
+    /// Core's `JobStatus::last_failure`.
+    pub last_failure: Option<f64>,
+    /// Core's `JobStatus::duration`.
+    pub duration: Option<f64>,
+    /// Core's `JobStatus::by`.
+    pub by: Option<String>,
+    /// Core's `JobStatus::running`.
+    pub running: bool,
+    /// Core's `JobStatus::next_due`.
+    pub next_due: Option<f64>,
+    /// Core's `JobStatus::overdue`.
+    pub overdue: bool,
 }
 
 /// Core's `Turn`, if it is not the caller's turn.

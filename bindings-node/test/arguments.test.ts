@@ -214,7 +214,9 @@ scenario('invalid numbers and durations in options are refused', async ({ client
     assert.throws(() => own.missGuard('/misses', { [name]: value }), isInvalid(`${name} `))
   }
   refuses('every', [...times, 0, 0.5, 1e300], (options) => own.once('/job', options))
-  refuses('key', ['', 'a/b', 'a\0', 5, null], (options) => own.once('/job', options))
+  refuses('schedule', ['', '0 2 * *', 5, null], (options) => own.once('/job', options))
+  refuses('tz', ['Berlin', 'UTC', 5, null], (options) => own.once('/job', options))
+  refuses('key', ['', 5, null], (options) => own.once('/job', options))
   refuses('on', ['end', 1, null], (options) => own.once('/job', options))
   assert.throws(() => own.once('/job', { every: 5, key: 'a' }), isInvalid('key ', 'either a period or a key'))
   for (const stale of [1, 'true', null]) {

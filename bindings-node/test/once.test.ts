@@ -23,6 +23,19 @@ scenario('a job runs once per period, and everybody else is told by whom', async
   assert.equal(await other.run(() => 'again'), 'again')
 })
 
+scenario('a job with a schedule tells its status', async ({ client }) => {
+  const own = await client({ identity: 'a' })
+  const none = { lastSuccess: null, lastFailure: null, duration: null, by: null, nextDue: null }
+  assert.deepEqual(await own.once('/job').status(), { ...none, running: false, overdue: true })
+  const job = own.once('/job', { schedule: '0 9 29 2 *', tz: 'Asia/Tokyo' })
+  await assert.rejects(job.run(() => assert.fail()))
+  assert.equal(await job.run(async () => (await job.status()).running), true)
+  const { lastSuccess, lastFailure, duration, nextDue, ...rest } = await job.status()
+  assert.deepEqual(rest, { by: 'a', running: false, overdue: false })
+  assert(lastFailure && lastSuccess && lastFailure <= lastSuccess && duration !== null)
+  assert.match(nextDue!.toISOString(), /-02-29T00:00:00/)
+})
+
 scenario('a client does not wait for a run that is under way, or takes over if it fails', async ({ client }) => {
   const [mine, other] = [(await client()).once('/job'), (await client()).once('/job')]
   const failing = await mine.begin()

@@ -5,7 +5,7 @@ use std::sync::{Mutex as Lock, PoisonError};
 use std::time::SystemTime;
 
 use pyo3::prelude::*;
-use zkcoord::{Acl, Counted, CounterFormat, Depth, OnUnreachable, Scheme, Tls};
+use zkcoord::{Acl, CounterFormat, Depth, OnUnreachable, Scheme, Tls};
 
 use crate::callback;
 use crate::counter::Counter;
@@ -14,7 +14,7 @@ use crate::error::OrRaise;
 use crate::miss_guard::MissGuard;
 use crate::multi_mutex::MultiMutex;
 use crate::mutex::{Caller, Mutex};
-use crate::once::Once;
+use crate::once::{self, Once, OnceOptions};
 use crate::op::{Op, none, seconds};
 use crate::rate_limiter::RateLimiter;
 use crate::recipe::Recipe;
@@ -206,25 +206,8 @@ impl Client {
         })
     }
 
-    /// A job, whose runs count from their start or once they have succeeded.
-    fn once(
-        &self,
-        py: Python<'_>,
-        path: &str,
-        every: Option<f64>,
-        key: Option<&str>,
-        counts_from_start: bool,
-    ) -> PyResult<Once> {
-        let mut core = self.core.once(path);
-        if let Some(every) = every {
-            core = core.every(seconds(every));
-        }
-        if let Some(key) = key {
-            core = core.key(key);
-        }
-        if counts_from_start {
-            core = core.counted(Counted::Start);
-        }
+    fn once(&self, py: Python<'_>, path: &str, options: OnceOptions) -> PyResult<Once> {
+        let core = once::with_options(self.core.once(path), options);
         Ok(Once { core: core.checked(py)? })
     }
 

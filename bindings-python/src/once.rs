@@ -4,10 +4,22 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use pyo3::prelude::*;
-use zkcoord::Turn;
+use zkcoord::{Counted, Turn};
 
 use crate::guard::Guard;
-use crate::op::{Op, none};
+use crate::op::{Op, none, seconds};
+
+/// The period in seconds, the schedule, its time zone, the key, and whether a run counts from its start.
+pub(crate) type OnceOptions = (Option<f64>, Option<String>, Option<String>, Option<String>, bool);
+
+pub(crate) fn with_options(job: zkcoord::Once, options: OnceOptions) -> zkcoord::Once {
+    let (every, schedule, tz, key, counts_from_start) = options;
+    let job = every.map(seconds).into_iter().fold(job, zkcoord::Once::every);
+    let job = schedule.iter().fold(job, zkcoord::Once::schedule);
+    let job = tz.iter().fold(job, zkcoord::Once::tz);
+    let job = key.iter().fold(job, zkcoord::Once::key);
+    job.counted(if counts_from_start { Counted::Start } else { Counted::Success })
+}
 
 /// A job at a path.
 #[pyclass(frozen)]
@@ -22,6 +34,14 @@ impl Once {
             Turn::Run(run) => Answer::Run(OnceRun { core: Arc::new(run) }),
             Turn::Running { by, since } => Answer::NoTurn("running", by, since),
             Turn::Done { by, since } => Answer::NoTurn("done", by, since),
+        })
+    }
+
+    /// The fields of a `JobStatus`.
+    fn status(&self, timeout: Option<f64>) -> Op {
+        Op::new(self.core.status(), timeout, |job| {
+            let duration = job.duration.map(|duration| duration.as_secs_f64());
+            (job.last_success, job.last_failure, duration, job.by, job.running, job.next_due, job.overdue)
         })
     }
 
@@ -52,5 +72,10 @@ impl OnceRun {
     /// Reports that the run has succeeded, and releases the guard.
     fn succeed(&self, timeout: Option<f64>) -> Op {
         Op::new(self.core.succeed(), timeout, none)
+    }
+
+    /// Reports that the job was not started, and releases the guard.
+    fn withdraw(&self, timeout: Option<f64>) -> Op {
+        Op::new(self.core.withdraw(), timeout, none)
     }
 }

@@ -46,6 +46,22 @@ def test_run_returns_the_result_and_a_failed_run_is_made_up_for(client: Client) 
     assert client.once("/jobs", key="2026-12-01").run(lambda: 44) == 44
 
 
+def test_a_job_with_a_schedule_tells_its_status(client: Client) -> None:
+    assert client.once("/job").status() == zkcoord.JobStatus(None, None, None, None, False, None, True)
+    job = client.once("/job", schedule="0 9 29 2 *", tz="Asia/Tokyo")
+    with pytest.raises(LookupError):
+        job.run(_fail)
+    assert job.run(lambda: job.status().running) is True
+    assert job.run(_fail) is None
+    status = job.status(timeout=TIMEOUT)
+    assert status.last_failure is not None
+    assert status.last_success is not None
+    assert status.last_failure <= status.last_success
+    assert status.duration is not None
+    assert f"{status.next_due:%m-%d %H:%M %Z}" == "02-29 00:00 UTC"
+    assert (status.running, status.overdue) == (False, False)
+
+
 def test_a_run_that_counts_from_its_start_is_never_repeated(client: Client) -> None:
     job = client.once("/newsletter", on="start")
     with pytest.raises(LookupError):
@@ -107,7 +123,10 @@ async def _async() -> None: ...
         (lambda client: client.once("/job", every=0), 'every "0 s"'),
         (lambda client: client.once("/job", every="1d"), "every '1d'"),
         (lambda client: client.once("/job", every=1, key="a"), 'key "a": a job has either a period or a key'),
-        (lambda client: client.once("/job", key="a/b"), 'key "a/b"'),
+        (lambda client: client.once("/job", key=""), 'key ""'),
+        (lambda client: client.once("/job", schedule=5), "schedule 5"),
+        (lambda client: client.once("/job", schedule="0 0 30 2 *"), "names no day"),
+        (lambda client: client.once("/job", schedule="@daily", tz="Berlin"), 'tz "Berlin"'),
         (lambda client: client.once("/job", on="end"), 'on \'end\': must be "success" or "start"'),
         (lambda client: client.once("/job").run(None), "fn None: must be callable"),
         (lambda client: client.once("/job").run(_async), "must not be async"),

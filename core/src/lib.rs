@@ -73,7 +73,7 @@ pub use locks::{
     Semaphore, thread_owner, unique_owner,
 };
 pub use objects::{Depth, ObjectInfo, ObjectKind};
-pub use once::{Counted, Once, OnceRun, Turn};
+pub use once::{Counted, JobStatus, Once, OnceRun, Turn};
 pub use op::{AcquireOptions, Canceller, Op, Outcome};
 pub use runtime::{Subscription, callback, log};
 pub use session::{Acl, Loss, State, Tls};

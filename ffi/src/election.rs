@@ -77,8 +77,9 @@ pub extern "C" fn zkcoord_election_is_leader(election: Option<&zkcoord_election>
     run_infallible(false, || election.is_some_and(|election| election.0.is_leader()))
 }
 
-/// Stops leading: the guard is lost, which is reported as every loss, and soon after the next candidate leads. Returns
-/// whether this client led by a campaign with this object; false for NULL and in a child of fork(). Does not block.
+/// Stops leading: the guard is lost, which is reported as every loss, and the next candidate leads when the guard has been
+/// released or freed, after 3/8 of the session timeout at the latest. Returns whether this client led by a campaign with
+/// this object; false for NULL and in a child of fork(). Does not block.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_election_resign(election: Option<&zkcoord_election>) -> bool {
     run_infallible(false, || election.is_some_and(|election| election.0.resign()))

@@ -1,11 +1,13 @@
 /**
  * @file zkcoord/once.hpp
- * Jobs that run once per period or per key. Include zkcoord.hpp instead.
+ * Jobs that run once per period, per time of a schedule, or per key. Include zkcoord.hpp instead.
  */
 #ifndef ZKCOORD_ONCE_HPP
 #define ZKCOORD_ONCE_HPP
 
 #include <chrono>
+#include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -25,7 +27,7 @@ enum class Counted {
     start,
 };
 
-/** Options of Client::once(): `OnceOptions().every(24h)`. Without a period or a key the job runs once and never again. */
+/** Options of Client::once(): `OnceOptions().every(24h)`. Without a period, schedule or key the job runs only once. */
 class OnceOptions : public detail::Settings<OnceOptions, zkcoord_once_options, zkcoord_once_options_free> {
 public:
     OnceOptions() : Settings(zkcoord_once_options_new()) {}
@@ -36,6 +38,17 @@ public:
      */
     OnceOptions &every(std::chrono::milliseconds period) { return set(zkcoord_once_options_set_every, period); }
 
+    /**
+     * Runs the job once for each time of a cron expression, like "0 2 1 * *". It is due if it has never run, or if one of these
+     * times has come since the last run began. Nothing starts it by itself: ask at these times, or more often.
+     */
+    OnceOptions &schedule(const std::string &expression) {
+        return set(zkcoord_once_options_set_schedule, detail::text("schedule", expression));
+    }
+
+    /** Sets the time zone of the schedule, by its IANA name, like "Europe/Berlin". Default "UTC". */
+    OnceOptions &tz(const std::string &name) { return set(zkcoord_once_options_set_tz, detail::text("tz", name)); }
+
     /** Runs the job once for each key, such as the date or the name of a release. */
     OnceOptions &key(const std::string &key) { return set(zkcoord_once_options_set_key, detail::text("key", key)); }
 
@@ -44,6 +57,49 @@ public:
         return set(zkcoord_once_options_set_counted, from == Counted::start ? "start" : "success");
     }
 };
+
+/** The past and the next run of a job. Returned by Once::status(). Times are by the clock of the ensemble's leader. */
+struct JobStatus {
+    /** The time at which the last successful run ended. */
+    std::optional<std::chrono::system_clock::time_point> last_success;
+    /** The time at which the last failed run began. A run has failed too if its process died. */
+    std::optional<std::chrono::system_clock::time_point> last_failure;
+    /** The duration of the last successful run. */
+    std::optional<std::chrono::milliseconds> duration;
+    /** The identity of the client that runs the job, or began the last run. */
+    std::optional<std::string> by;
+    /** True if a client runs the job. */
+    bool running;
+    /** The time of the next run that is to begin, which may have passed. There is none without a period or a schedule. */
+    std::optional<std::chrono::system_clock::time_point> next_due;
+    /** True if the job has never run, has failed, or is late; see zkcoord_job_status_overdue(). */
+    bool overdue;
+};
+
+namespace detail {
+
+/** The status of a job, which is freed in C when its contents are copied. */
+template <> struct FromC<JobStatus> {
+    using Raw = zkcoord_job_status *;
+    static JobStatus make(Raw raw) {
+        const std::unique_ptr<zkcoord_job_status, void (*)(zkcoord_job_status *)> owned(raw, zkcoord_job_status_free);
+        const auto time = [](std::int64_t ms) -> std::optional<std::chrono::system_clock::time_point> {
+            if (ms == 0) return std::nullopt;
+            return std::chrono::system_clock::time_point(std::chrono::milliseconds(ms));
+        };
+        JobStatus status{};
+        status.last_success = time(zkcoord_job_status_last_success(raw));
+        status.last_failure = time(zkcoord_job_status_last_failure(raw));
+        if (const auto ms = zkcoord_job_status_duration_ms(raw); ms >= 0) status.duration.emplace(ms);
+        if (const char *by = zkcoord_job_status_by(raw)) status.by = by;
+        status.running = zkcoord_job_status_running(raw);
+        status.next_due = time(zkcoord_job_status_next_due(raw));
+        status.overdue = zkcoord_job_status_overdue(raw);
+        return status;
+    }
+};
+
+}  // namespace detail
 
 /**
  * The answer of Once::begin(), which is true if it is the caller's turn to run the job. Then no other client runs it until this
@@ -73,8 +129,8 @@ public:
 
     /**
      * Reports that the job has succeeded, and releases its lock. Throws Status::lock_lost if the lock was lost before: another
-     * client may run the job again. Throws Status::indeterminate if the timeout passes first, and Status::invalid_argument if it
-     * is not the caller's turn or was called before.
+     * client may run the job again. Throws Status::indeterminate if the timeout passes first, or without one the session
+     * timeout, and Status::invalid_argument if it is not the caller's turn or was called before.
      */
     void succeed(Timeout timeout = {}) { call(zkcoord_turn_succeed, timeout); }
 
@@ -92,7 +148,7 @@ private:
 };
 
 /**
- * A job that runs at most once per period, or per key, over all clients:
+ * A job that runs at most once per period, per time of a schedule, or per key, over all clients:
  *
  *     client.once("/jobs/report", OnceOptions().every(24h)).run([](Guard &guard) { write_report(guard.token()); });
  */
@@ -117,7 +173,7 @@ public:
     /**
      * Asks for the turn to run the job. While another client runs it, this waits for the timeout, to take over if that client
      * fails. Throws Status::timeout if the servers do not answer in time, and Status::bad_data if the job's record was written by
-     * another program.
+     * another program. With Counted::start it throws Status::indeterminate if the start may have been recorded.
      */
     Turn begin(Timeout timeout = std::chrono::milliseconds(0)) { return result<Turn>(zkcoord_once_begin, timeout); }
 
@@ -133,7 +189,15 @@ public:
     }
 #endif
 
-    /** Forgets the last run, so that the job is due at once. A run that is under way is not affected, and will count. */
+    /** Returns the past and the next run. Without a period or a schedule in the options, that of the last run counts. */
+    JobStatus status(Timeout timeout = {}) const { return result<JobStatus>(zkcoord_once_status, timeout); }
+
+    /** Starts status(). */
+    template <class Done> auto status_async(Timeout timeout, Done &&done) const {
+        return start<JobStatus>(std::forward<Done>(done), zkcoord_once_status_async, timeout);
+    }
+
+    /** Forgets all runs, so that the job is due at once. A run that is under way is not affected, and will count. */
     void forget(Timeout timeout = {}) { call(zkcoord_once_forget, timeout); }
 
     /** Starts forget(). */

@@ -461,8 +461,13 @@ static void null_for_a_miss_guard(void) {
 static void null_for_a_job(void) {
     zkcoord_once *out = NULL;
     zkcoord_turn *turn = NULL;
+    zkcoord_job_status *job_status = NULL;
     zkcoord_once_options *options_of_a_job = zkcoord_once_options_new();
     REFUSED("options", zkcoord_once_options_set_every, NULL, 1000);
+    REFUSED("options", zkcoord_once_options_set_schedule, NULL, "@daily");
+    REFUSED("schedule", zkcoord_once_options_set_schedule, options_of_a_job, NULL);
+    REFUSED("options", zkcoord_once_options_set_tz, NULL, "UTC");
+    REFUSED("tz", zkcoord_once_options_set_tz, options_of_a_job, NULL);
     REFUSED("options", zkcoord_once_options_set_key, NULL, "may");
     REFUSED("key", zkcoord_once_options_set_key, options_of_a_job, NULL);
     REFUSED("options", zkcoord_once_options_set_counted, NULL, "start");
@@ -476,6 +481,13 @@ static void null_for_a_job(void) {
     OK(zkcoord_once_new_with_options(client, "/job", NULL, &out, &err));
     REFUSED("once", zkcoord_once_begin, NULL, 1000, &turn);
     REFUSED("out", zkcoord_once_begin, out, 1000, NULL);
+    REFUSED("once", zkcoord_once_status, NULL, 1000, &job_status);
+    REFUSED("out", zkcoord_once_status, out, 1000, NULL);
+    CHECK(zkcoord_job_status_last_success(NULL) == 0 && zkcoord_job_status_last_failure(NULL) == 0);
+    CHECK(zkcoord_job_status_duration_ms(NULL) == -1 && zkcoord_job_status_by(NULL) == NULL);
+    CHECK(!zkcoord_job_status_running(NULL) && !zkcoord_job_status_overdue(NULL));
+    CHECK(zkcoord_job_status_next_due(NULL) == 0);
+    zkcoord_job_status_free(NULL);
     REFUSED("once", zkcoord_once_forget, NULL, 1000);
     zkcoord_once_free(out);
     zkcoord_once_free(NULL);

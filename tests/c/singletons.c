@@ -88,6 +88,35 @@ static void a_failed_run_is_repeated_unless_its_start_counts(void) {
     zkcoord_once_free(fails);
 }
 
+static void a_job_with_a_schedule_tells_its_status(void) {
+    const int64_t day = 86400000;
+    zkcoord_once_options *options = zkcoord_once_options_new();
+    zkcoord_once *job = NULL;
+    zkcoord_turn *turn = NULL;
+    zkcoord_job_status *status = NULL;
+    record seen = {0};
+    OK(zkcoord_once_options_set_schedule(options, "0 9 29 2 *", &err));
+    OK(zkcoord_once_options_set_tz(options, "Asia/Tokyo", &err));
+    OK(zkcoord_once_new_with_options(one, "/leap", options, &job, &err));
+    OK(zkcoord_once_status(job, TIMEOUT_MS, &status, &err));
+    CHECK(zkcoord_job_status_overdue(status) && zkcoord_job_status_by(status) == NULL);
+    CHECK(zkcoord_job_status_last_success(status) == 0 && zkcoord_job_status_duration_ms(status) == -1);
+    zkcoord_job_status_free(status);
+    CHECK(strcmp(ask(job), "") == 0); /* it fails */
+    OK(zkcoord_once_begin(job, TIMEOUT_MS, &turn, &err));
+    OK(zkcoord_turn_succeed(turn, TIMEOUT_MS, &err));
+    COMPLETES(OK, zkcoord_once_status_async(job, TIMEOUT_MS, CALLBACK(on_job_status, seen)), seen);
+    status = seen.object;
+    const int64_t failed = zkcoord_job_status_last_failure(status), next = zkcoord_job_status_next_due(status);
+    CHECK(failed > 0 && zkcoord_job_status_last_success(status) >= failed && next > failed && next % day == 0);
+    CHECK(zkcoord_job_status_duration_ms(status) >= 0 && strcmp(zkcoord_job_status_by(status), "one") == 0);
+    CHECK(!zkcoord_job_status_running(status) && !zkcoord_job_status_overdue(status));
+    zkcoord_job_status_free(status);
+    zkcoord_turn_free(turn);
+    zkcoord_once_free(job);
+    zkcoord_once_options_free(options);
+}
+
 static void bad_options_of_a_job(void) {
     static const int64_t periods[] = {0, INT64_MAX};
     zkcoord_once_options *options = zkcoord_once_options_new();
@@ -153,6 +182,7 @@ static void the_next_candidate_leads_when_the_leader_resigns(void) {
 
     OK(zkcoord_election_campaign_async(theirs, TIMEOUT_MS, NULL, CALLBACK(on_guard, seen)));
     CHECK(zkcoord_election_resign(mine) && !zkcoord_guard_is_held(guard));
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     COMPLETED(OK, seen);
     CHECK(zkcoord_election_is_leader(theirs) && zkcoord_guard_token(seen.object) > zkcoord_guard_token(guard));
     zkcoord_guard_free(guard);
@@ -208,6 +238,7 @@ int main(void) {
     two = new_client_named("two");
     RUN(a_job_runs_once_for_each_key);
     RUN(a_failed_run_is_repeated_unless_its_start_counts);
+    RUN(a_job_with_a_schedule_tells_its_status);
     RUN(bad_options_of_a_job);
     RUN(the_next_candidate_leads_when_the_leader_resigns);
     RUN(an_election_with_an_owner_does_not_wait_for_itself);

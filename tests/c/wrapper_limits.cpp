@@ -220,6 +220,13 @@ static void a_job_runs_once_unless_it_throws() {
     mine.forget_async({}, use_future).get();
     auto starts = client.once("/job", OnceOptions().key("a").counted(zkcoord::Counted::start));
     CHECK(starts.begin() && !starts.begin());
+    auto leap = other.once("/leap", OnceOptions().schedule("0 9 29 2 *").tz("Asia/Tokyo"));
+    const auto never = leap.status();
+    CHECK(never.overdue && !never.last_success && !never.duration && !never.by);
+    CHECK(leap.run([&](Guard &) { CHECK(leap.status().running); }));
+    const auto status = leap.status_async(30s, use_future).get();
+    CHECK(status.last_success && !status.last_failure && status.duration && status.by == "other" && !status.overdue);
+    CHECK(status.next_due > status.last_success && status.next_due->time_since_epoch() % 24h == 0h);
 #if defined(__cpp_lib_jthread)
     std::stop_source stop;
     {
@@ -245,6 +252,7 @@ static void one_candidate_leads() {
     CHECK(guard.node().find("__lock__") != std::string::npos && mine.is_leader() && leaders.next()->is_holder);
     auto next = theirs.campaign_async(30s, {}, use_future);
     CHECK(mine.resign() && !guard.is_held() && !mine.is_leader());
+    guard.release();
     auto leading = next.get();
     CHECK(leading.token() > guard.token() && theirs.is_leader() && mine.leader()->identity == "other");
     EVENTUALLY(other_leads);

@@ -49,6 +49,7 @@ from zkcoord.errors import (
     ZkcoordError,
 )
 from zkcoord.guard import Guard, Lost
+from zkcoord.job_status import JobStatus
 from zkcoord.literals import Acl, CounterFormat, Library, ObjectKind, Scheme, State
 from zkcoord.miss_guard import MissGuard
 from zkcoord.multi_mutex import MultiMutex
@@ -89,6 +90,7 @@ __all__ = [
     "Indeterminate",
     "InternalError",
     "InvalidArgument",
+    "JobStatus",
     "LeaderWatch",
     "Library",
     "LockLost",

@@ -11,15 +11,16 @@ from zkcoord._operations.once import OnceOperations
 from zkcoord._operations.success import is_success, reporting_success
 from zkcoord._operations.turn import TurnOperations
 from zkcoord.guard import Guard
+from zkcoord.job_status import JobStatus
 from zkcoord.no_turn import NoTurn
 
 _T = TypeVar("_T")
 
 
 class Once(OnceOperations, Block["Turn | NoTurn"]):
-    """A job that runs at most once per period or key, over all clients. Made by ``client.once(path)``.
+    """A job that runs at most once per period, time of a schedule, or key, over all clients.
 
-    ``with once as turn:`` is short for ``with once.begin() as turn:``.
+    Made by ``client.once(path)``. ``with once as turn:`` is short for ``with once.begin() as turn:``.
 
     Example::
 
@@ -46,6 +47,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             InvalidArgument: ``fn`` is not callable, or does not do its work when it is called: it is async or a
                 generator function, or returns an awaitable or a generator. The run has then failed.
             LockLost: The lock was lost while ``fn`` ran, so another client may run the job again.
+            Indeterminate: No server has confirmed the success within the session timeout.
             ZkcoordError: Otherwise as :meth:`begin`.
 
         Example::
@@ -57,7 +59,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             return _work.finished(fn, fn()) if turn else None
 
     def begin(self, timeout: float | None = 0) -> Turn | NoTurn:
-        """Asks for the turn to run the job. About four round trips.
+        """Asks for the turn to run the job. One round trip if it is done, and about five otherwise.
 
         Args:
             timeout: As for :meth:`run`.
@@ -69,6 +71,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         Raises:
             AcquireTimeout: The servers did not answer within the timeout.
             ConnectionLost: There is no connection, and the timeout is 0.
+            Indeterminate: With ``on="start"``: the start may have been recorded, although the job has not run.
             BadData: The node of the record was written by another program.
             ZkcoordError: Otherwise as :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
 
@@ -85,14 +88,34 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             else Turn(answer, Guard(answer.guard(), self._client))
         )
 
-    def forget(self, timeout: float | None = None) -> None:
-        """Forgets the last run, so that the job is due at once. A run that is under way is not affected, and counts.
+    def status(self, timeout: float | None = None) -> JobStatus:
+        """Returns the past and the next run. Without ``every`` and ``schedule``, that of the last run counts.
 
         Args:
             timeout: The seconds that the servers may take. ``None``: no limit; 0: try once.
 
         Raises:
-            ZkcoordError: As for :meth:`Mutex.inspect() <zkcoord.Mutex.inspect>`.
+            NotAuthorized: The client may not read the job, or may write at no node at or above it. Only a write tells
+                the servers' time.
+            BadData: The node of the record was written by another program.
+            ZkcoordError: Otherwise as for :meth:`Mutex.inspect() <zkcoord.Mutex.inspect>`.
+
+        Example::
+
+            if (status := client.once("/jobs/report").status()).overdue:
+                print("the last report was written at", status.last_success)
+        """
+        return self._status(timeout).wait()
+
+    def forget(self, timeout: float | None = None) -> None:
+        """Forgets all runs, so that the job is due at once. A run that is under way is not affected, and counts.
+
+        Args:
+            timeout: The seconds that the servers may take. ``None``: no limit; 0: try once.
+
+        Raises:
+            Indeterminate: The timeout has passed after the request was sent.
+            ZkcoordError: Otherwise as for :meth:`Mutex.inspect() <zkcoord.Mutex.inspect>`.
 
         Example::
 
@@ -109,13 +132,17 @@ class Turn(TurnOperations[Guard]):
 
     If its ``with`` block ends without an exception, the run has succeeded. The block waits until the servers have
     recorded that, and raises :class:`~zkcoord.LockLost` if the lock was lost before: then another client may run the
-    job again. If the block raises, the run has failed, and the next client that asks runs the job. A
-    ``sys.exit(0)`` is a success, unless a signal handler calls it.
+    job again. After the session timeout it raises :class:`~zkcoord.Indeterminate`. If the block raises, the run has
+    failed, and the next client that asks runs the job. A ``sys.exit(0)`` is a success, except in a signal handler.
 
     Attributes:
         guard: The guard of the job's lock, with the fencing token. The job must stop when it is lost.
         why: ``None``, as are ``by`` and ``since``. A :class:`~zkcoord.NoTurn` has them.
     """
+
+    def _withdraw(self) -> None:
+        """Records that the job was not started after all, so that the run neither counts nor has failed."""
+        self._native.withdraw(None).wait()
 
     def __enter__(self) -> Self:
         self.guard.__enter__()

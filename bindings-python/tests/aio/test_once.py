@@ -27,6 +27,7 @@ async def test_a_job_runs_once(client: aio.Client) -> None:
     assert not await standby
     async with job as turn:
         assert turn.why == "done"
+    assert (await job.status()).last_success
     await job.forget()
     assert await job.run(lambda: 42) == 42
 

@@ -50,7 +50,7 @@ fn is_part(parent: Option<ObjectKind>, node: &Node) -> bool {
     matches!(node.data, Data::Identity(_))
         || match parent {
             Some(ObjectKind::Semaphore) => [LEASES, LOCKS].contains(&name),
-            Some(ObjectKind::Once) => [once::LOCK, once::RECORD].contains(&name),
+            Some(ObjectKind::Once) => [once::LOCK, once::RECORD, once::HISTORY].contains(&name),
             Some(ObjectKind::MissGuard) => is_key(name),
             _ => false,
         }

@@ -1,52 +1,44 @@
-//! One run per period, or per key, over all hosts. A mutex alone does not remember: the second of two hosts that start a job a second
-//! apart would run it again.
+//! One run per period, per time of a schedule, or per key, over all hosts.
 //!
-//! The directory has two children: `lock`, the directory of a mutex, and `record`, a persistent node that says who ran last, when,
-//! and for which period. The record survives the reaping of containers, and so does the directory above it.
-//!
-//! 1. Acquire the mutex. If another client has it, the job is running there, or that client is at step 2 and will soon be done.
-//! 2. Write the record again, unchanged. The `mtime` of that write is the time on the leader's clock; no host's clock counts.
-//! 3. If the record says that no run was due when the caller asked (`record.rs`), release the mutex. Otherwise write who runs now, and
-//!    let the caller run. A record of a run whose mutex is free belongs to a client that died or failed, so the run is due again.
-//! 4. When the run has succeeded, record that. With [`Counted::Start`] this was done at
-//!    step 3 already. Release the mutex.
-//!
-//! Every write of the record is one transaction with a check of the mutex's node (`record_node.rs`). So a client that has lost the
-//! mutex changes nothing.
+//! | file | content |
+//! | --- | --- |
+//! | `begin.rs` | the algorithm |
+//! | `run.rs` | the turn to run the job, and its end |
+//! | `status.rs` | the past and the next run |
+//! | `recurrence.rs`, `schedule.rs` | when a run is due |
+//! | `nodes.rs`, `record_node.rs` | the requests without the mutex, and the writes under it |
+//! | `record.rs`, `history.rs`, `key.rs` | what is stored |
 
+mod begin;
+mod history;
+mod key;
+mod nodes;
 mod record;
 mod record_node;
+mod recurrence;
 mod run;
+mod schedule;
+mod status;
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
 use crate::context::{Context, SharedContext};
 use crate::error::{ArgumentValue, Error, ErrorCode, Result};
+use crate::locks::Mutex;
 use crate::locks::acquire::TRIES_PER_SESSION_TIMEOUT;
 use crate::locks::owner::role::Role;
-use crate::locks::{Guard, Mutex};
-use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
-use crate::util::time::Instant;
 
-use record::scheduled;
+use begin::Call;
+use nodes::Nodes;
+pub(crate) use nodes::{HISTORY, LOCK, RECORD};
 pub(crate) use record::{Progress, Record};
-use record_node::RecordNode;
+use recurrence::Recurrence;
 pub use run::OnceRun;
-
-/// The name of the mutex's directory.
-pub(crate) const LOCK: &str = "lock";
-
-/// The name of the record's node.
-pub(crate) const RECORD: &str = RecordNode::NAME;
-
-/// The pause before a client that found the mutex taken looks again, if the holder has not decided yet whether it runs.
-const DECIDING_PAUSE: Duration = Duration::from_millis(10);
-
-/// The longest time for which a holder is taken to be deciding. It takes three round trips.
-const DECIDING_LIMIT: Duration = Duration::from_secs(1);
+use schedule::{Expression, Schedule, Zone};
+pub use status::JobStatus;
 
 /// The moment from which a run counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -80,8 +72,8 @@ impl Counted {
     }
 }
 
-/// A job that runs at most once per period, or per key, over all clients. Made by [`Client::once`](crate::Client::once), without any
-/// request. Without a [period](Once::every) or a [key](Once::key) the job runs once and never again.
+/// A job that runs at most once per [period](Once::every), per time of a [schedule](Once::schedule), or per [key](Once::key), over all
+/// clients. Without any of them it runs once and never again. Made by [`Client::once`](crate::Client::once), without any request.
 ///
 /// Times are those of the ensemble's leader; the clocks of the hosts do not matter.
 ///
@@ -107,6 +99,8 @@ pub struct Once {
     context: SharedContext,
     path: Result<ZnodePath>,
     every: Option<Duration>,
+    schedule: Option<Expression>,
+    zone: Option<Zone>,
     keyed: bool,
     counted: Counted,
 }
@@ -134,7 +128,15 @@ pub enum Turn {
 
 impl Once {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>) -> Once {
-        Once { context, path, every: None, keyed: false, counted: Counted::default() }
+        Once {
+            context,
+            path,
+            every: None,
+            schedule: None,
+            zone: None,
+            keyed: false,
+            counted: Counted::default(),
+        }
     }
 
     /// Runs the job once in each period of this length, from a millisecond to a century.
@@ -142,7 +144,7 @@ impl Once {
     /// The first run sets the job's hour. Each period begins a quarter of its length before that hour, because hosts do not start a job at
     /// the very same time each day. So starts that vary by less than a quarter of a period neither repeat a run nor leave one out, and a
     /// late run that makes up for a missed one does not cost the next. If the job is started at another hour for several periods, its
-    /// hour follows. For boundaries of your own, use a [`key`](Once::key), such as the date.
+    /// hour follows. For months, weekdays and times of the day, use a [`schedule`](Once::schedule).
     ///
     /// # Examples
     /// ```no_run
@@ -155,6 +157,8 @@ impl Once {
         const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
         if self.keyed {
             self.refuse("every", period, "a job has either a period or a key");
+        } else if self.schedule.is_some() {
+            self.refuse("every", period, "a job with a schedule has no period and no key");
         } else if !(Duration::from_millis(1)..=CENTURY).contains(&period) {
             self.refuse("every", period, "must be from a millisecond to a century");
         }
@@ -162,11 +166,48 @@ impl Once {
         self
     }
 
+    /// Runs the job once for each time of a cron expression: minute, hour, day of the month, month and weekday, with seconds in front
+    /// if there are six fields. The times are those of UTC, or of the zone that [`tz`](Once::tz) names.
+    ///
+    /// The job is due if it has never run, or if a time has come since the last run began. So no run is early, and one run makes up for
+    /// all times that were missed. Nothing starts the job by itself: call [`begin`](Once::begin) at these times, or more often.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let monthly = client.once("/jobs/invoices").schedule("0 2 1 * *").tz("Europe/Berlin");
+    /// # }
+    /// ```
+    pub fn schedule(mut self, expression: impl AsRef<str>) -> Once {
+        let expression = expression.as_ref();
+        if self.keyed || self.every.is_some() {
+            self.refuse("schedule", expression, "a job with a schedule has no period and no key");
+        }
+        self.schedule = self.accept(Expression::parse(expression));
+        self
+    }
+
+    /// Sets the time zone of the [schedule](Once::schedule), by its IANA name. Default UTC. Its rules are those of the system, or
+    /// else built in.
+    ///
+    /// When daylight saving time skips a fixed time of the day, the job is due at the end of the gap. When it repeats one, the first
+    /// counts.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let weekdays = client.once("/jobs/report").schedule("30 8 * * MON-FRI").tz("America/New_York");
+    /// # }
+    /// ```
+    pub fn tz(mut self, name: impl AsRef<str>) -> Once {
+        self.zone = self.accept(Zone::named(name.as_ref()));
+        self
+    }
+
     /// Runs the job once for each key, such as a date or the name of a release. Keys are independent: the jobs of two keys may run
     /// at the same time.
     ///
-    /// Each key leaves one small node until it is [forgotten](Once::forget). A key may contain every character that a znode's name may
-    /// contain, so no `/`.
+    /// A key is any text that is not empty. Each leaves a few small nodes until it is [forgotten](Once::forget).
     ///
     /// # Examples
     /// ```no_run
@@ -178,13 +219,13 @@ impl Once {
         let key = key.as_ref();
         if self.keyed || self.every.is_some() {
             self.refuse("key", key, "a job has either a period or a key");
-        } else if key.is_empty() || key.contains('/') {
-            self.refuse("key", key, "must not be empty or contain \"/\"");
+        } else if self.schedule.is_some() {
+            self.refuse("key", key, "a job with a schedule has no period and no key");
+        } else if key.is_empty() {
+            self.refuse("key", key, "must not be empty");
         }
         self.keyed = true;
-        self.path = self
-            .path
-            .and_then(|path| ZnodePath::parse_made_of("key", key, &path.child(&format!("key={key}"))));
+        self.path = self.path.and_then(|path| key::directory(&path, key));
         self
     }
 
@@ -206,8 +247,8 @@ impl Once {
     /// Returns the job's directory, below the client's chroot. Each [key](Once::key) has a directory of its own.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if the path, the period or the key is invalid, `FORKED` in a child of fork(). Every operation then fails
-    /// with the same error.
+    /// `INVALID_ARGUMENT` if the path or an option is invalid, `FORKED` in a child of fork(). Every operation then fails with the
+    /// same error.
     ///
     /// # Examples
     /// ```no_run
@@ -218,7 +259,7 @@ impl Once {
     /// ```
     pub fn path(&self) -> Result<&str> {
         self.context.get()?;
-        self.path.as_ref().map(ZnodePath::as_str).map_err(Clone::clone)
+        self.checked().map(|(path, _)| path.as_str())
     }
 
     /// Asks for the turn to run the job.
@@ -226,14 +267,18 @@ impl Once {
     /// While another client runs it, this waits for the outcome, and takes over if that client fails or dies. With a
     /// [timeout](Op::timeout) it then returns [`Turn::Running`]; with a timeout of 0 it does so at once.
     ///
+    /// A call shortly before a time of the [schedule](Once::schedule) waits for that time, because the clock of its host may be ahead:
+    /// for at most a minute, a sixtieth of the time between two runs, and half its timeout (with 0: an eighth of the session timeout).
+    ///
     /// # Errors
     /// `TIMEOUT` if the servers do not answer in time; with a timeout of 0 `CONNECTION_LOST` if there is no connection, and `LOCK_LOST`
-    /// if the session ends meanwhile; `BAD_DATA` if the record was written by another program; `INVALID_ARGUMENT`, `NOT_AUTHORIZED`,
-    /// `QUOTA`, `CLOSED`, `FORKED`.
+    /// if the session ends meanwhile. No run counts after these. With [`Counted::Start`], `INDETERMINATE` takes their place if the start
+    /// may have been recorded; the client takes it back if it reaches a server before its lock is lost. `BAD_DATA` if the record was
+    /// written by another program; `INVALID_ARGUMENT`, `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
     /// Safe: a turn that is granted at that moment is given up, and the next client that asks gets it. With [`Counted::Start`] it
-    /// may count, as it may if the session ends at that moment.
+    /// may count.
     ///
     /// # Examples
     /// ```no_run
@@ -250,17 +295,50 @@ impl Once {
     /// ```
     pub fn begin(&self) -> Op<Turn> {
         Op::attempt(|| {
-            let runtime = self.context.get()?.runtime().clone();
-            let (once, path) = (self.clone(), self.path.clone()?);
-            Ok(Op::new(&runtime, move |deadline| async move { once.take_turn(&path, deadline).await }))
+            let (nodes, rule) = self.nodes()?;
+            let mutex = Mutex::new(self.context.clone(), Ok(nodes.lock.clone()), Role::Mutex);
+            let (runtime, counted) = (nodes.context.runtime().clone(), self.counted);
+            Ok(Op::new(&runtime, move |deadline| Call::new(nodes, mutex, rule, counted, deadline).turn()))
         })
     }
 
-    /// Forgets the last run, so that the job is due at once. A run that is under way is not affected, and will count.
+    /// Returns the past and the next run of the job, and changes nothing. If this handle has neither a period nor a schedule, that of
+    /// the last run counts.
     ///
     /// # Errors
-    /// `TIMEOUT`, with a timeout of 0 `CONNECTION_LOST` if there is no connection; `INVALID_ARGUMENT`, `NOT_AUTHORIZED`, `CLOSED`,
-    /// `FORKED`.
+    /// `TIMEOUT`, with a timeout of 0 `CONNECTION_LOST` if there is no connection; `NOT_AUTHORIZED` also if the client may write at
+    /// no node at or above the job, because only a write tells the leader's time; `BAD_DATA`, `INVALID_ARGUMENT`, `CLOSED`, `FORKED`.
+    ///
+    /// # Cancel safety
+    /// Safe: it changes nothing.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// let status = client.once("/jobs/report").status().await?;
+    /// if status.overdue {
+    ///     eprintln!("the last report was written at {:?}", status.last_success);
+    /// }
+    /// # Ok(()) }
+    /// ```
+    pub fn status(&self) -> Op<JobStatus> {
+        Op::attempt(|| {
+            let (nodes, rule) = self.nodes()?;
+            Ok(Op::new(&nodes.context.runtime().clone(), move |deadline| async move {
+                let reading = async {
+                    nodes.context.session(deadline.retry()).await?;
+                    JobStatus::read(&nodes, rule).await
+                };
+                bounded(deadline, &nodes.context).answer(reading).await
+            }))
+        })
+    }
+
+    /// Forgets all runs, so that the job is due at once. A run that is under way is not affected, and will count.
+    ///
+    /// # Errors
+    /// `TIMEOUT`, with a timeout of 0 `CONNECTION_LOST`, if there is no connection; `INDETERMINATE` if the timeout passes after the
+    /// request was sent; `INVALID_ARGUMENT`, `NOT_AUTHORIZED`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
     /// Safe: the record is deleted or not.
@@ -273,105 +351,58 @@ impl Once {
     /// ```
     pub fn forget(&self) -> Op<()> {
         Op::attempt(|| {
-            let (context, path) = (self.context.get()?.clone(), self.path.clone()?);
-            Ok(Op::new(&context.runtime().clone(), move |deadline| async move {
+            let (nodes, _) = self.nodes()?;
+            Ok(Op::new(&nodes.context.runtime().clone(), move |deadline| async move {
+                let is_sent = AtomicBool::new(false);
                 let forgetting = async {
-                    let session = context.session(deadline.retry()).await?;
-                    let record = path.child(RecordNode::NAME);
-                    session
-                        .delete(record.as_str().into())
-                        .await
-                        .map_err(|fault| fault.into_error(&format!("deleting {record}")))
+                    nodes.context.session(deadline.retry()).await?;
+                    nodes.delete(&is_sent).await
                 };
-                bounded(deadline, &context).answer(forgetting).await
+                match bounded(deadline, &nodes.context).answer(forgetting).await {
+                    Err(error) if error.code() == ErrorCode::Timeout && is_sent.load(Ordering::Relaxed) => {
+                        let message = format!(
+                            "{} may or may not be deleted: {}",
+                            nodes.record.as_str(),
+                            error.message()
+                        );
+                        Err(Error::new(ErrorCode::Indeterminate, message))
+                    }
+                    outcome => outcome,
+                }
             }))
         })
     }
 
     fn refuse(&mut self, argument: &str, value: impl Into<ArgumentValue>, problem: &str) {
-        if self.path.is_ok() {
-            self.path = Err(Error::invalid_argument(argument, value, problem));
-        }
+        self.accept::<()>(Err(Error::invalid_argument(argument, value, problem)));
     }
 
-    /// Steps 1 to 3.
-    async fn take_turn(&self, path: &ZnodePath, deadline: Deadline) -> Result<Turn> {
-        let context = self.context.get()?;
-        let mutex = Mutex::new(self.context.clone(), Ok(path.join(LOCK)), Role::Mutex);
-        let asked = Instant::now();
-        loop {
-            let timeout = match acquire(&mutex, deadline).await {
-                Ok(Some(guard)) => {
-                    let deciding = self.decide(context, path, guard, asked);
-                    match bounded(deadline, context).answer(deciding).await {
-                        Err(error) if error.code() == ErrorCode::LockLost && !deadline.is_once() => continue,
-                        outcome => return outcome,
-                    }
-                }
-                Ok(None) => None,
-                Err(error) if error.code() == ErrorCode::Timeout => Some(error),
-                Err(error) => return Err(error),
-            };
-            // Time was up because the mutex is taken, or because no server answers: then this fails too.
-            let current =
-                Deadline::Once.once_within(ONE_ANSWER).answer(RecordNode::read(context, path)).await;
-            match (current, timeout) {
-                (Ok(Some(record)), _) if record.progress != Progress::Done => {
-                    return Ok(record.into_running());
-                }
-                (Ok(_), _) if asked.elapsed() < DECIDING_LIMIT => tokio::time::sleep(DECIDING_PAUSE).await,
-                (Ok(_), timeout) => match (running(&mutex).await?, timeout) {
-                    (Some(turn), _) => return Ok(turn),
-                    (None, Some(timeout)) => return Err(timeout),
-                    // The holder has just decided.
-                    (None, None) => {}
-                },
-                (Err(_), Some(timeout)) => return Err(timeout),
-                (Err(error), None) => return Err(error),
-            }
+    /// Returns the value of an option. Keeps its error for the operations, unless there is an earlier one.
+    fn accept<T>(&mut self, option: Result<T>) -> Option<T> {
+        if let (Ok(_), Err(error)) = (&self.path, &option) {
+            self.path = Err(error.clone());
         }
+        option.ok()
     }
 
-    /// Steps 2 and 3.
-    async fn decide(
-        &self,
-        context: &Arc<Context>,
-        path: &ZnodePath,
-        guard: Guard,
-        asked: Instant,
-    ) -> Result<Turn> {
-        let (mut node, last) = RecordNode::open(context, path, &guard).await?;
-        let mut last = last.map(|data| Record::decode(node.path(), &data)).transpose()?.flatten();
-        // Measured before the write: its reply may be late, and the call must not seem to belong to the period before.
-        let waited = asked.elapsed().as_millis() as i64;
-        let began = loop {
-            match node.write(last.as_ref().map_or_else(Vec::new, Record::encode)).await? {
-                Some(began) => break began,
-                None => last = None,
+    fn checked(&self) -> Result<(&ZnodePath, Recurrence)> {
+        let path = self.path.as_ref().map_err(Clone::clone)?;
+        let rule = match (self.schedule.clone(), self.zone.clone(), self.every) {
+            (Some(expression), zone, _) => {
+                Recurrence::Schedule(Schedule { expression, zone: zone.unwrap_or(Zone::UTC) })
             }
+            (None, Some(zone), _) => {
+                return Err(Error::invalid_argument("tz", zone.name, "needs a schedule"));
+            }
+            (None, None, Some(every)) => Recurrence::Every(every.as_millis() as i64),
+            (None, None, None) => Recurrence::Never,
         };
-        // The time of the call counts. Otherwise a client that waited for a long run would repeat it.
-        let asked = began - waited;
-        let every = self.every.map_or(0, |every| every.as_millis() as i64);
-        let last = last.filter(|last| !last.is_from_future(began, every));
-        if let Some(last) = last.as_ref().filter(|last| !last.is_due(asked, every)) {
-            return Ok(last.clone().into_done());
-        }
-        let done = Record {
-            progress: Progress::Done,
-            began,
-            scheduled: scheduled(last.as_ref(), asked, every),
-            every,
-            by: context.options().identity.to_string(),
-        };
-        let progress = match self.counted {
-            Counted::Success => Progress::Running,
-            Counted::Start => Progress::Started,
-        };
-        node.write_run(&Record { progress, ..done.clone() }).await?;
-        // The write may have been applied just before the session ended.
-        guard.check()?;
-        Ok(Turn::Run(OnceRun::new(guard, node, done)))
+        Ok((path, rule))
+    }
+
+    fn nodes(&self) -> Result<(Nodes, Recurrence)> {
+        let context = self.context.get()?.clone();
+        self.checked().map(|(path, rule)| (Nodes::new(context, path), rule))
     }
 }
 
@@ -379,18 +410,4 @@ impl Once {
 /// for a lost reply, but does not wait for the end of an outage.
 fn bounded(deadline: Deadline, context: &Context) -> Deadline {
     deadline.once_within(context.options().session_timeout / TRIES_PER_SESSION_TIMEOUT)
-}
-
-/// Acquires the mutex. Returns `None` if the call does not wait, and another client has it.
-async fn acquire(mutex: &Mutex, deadline: Deadline) -> Result<Option<Guard>> {
-    match deadline.is_once() {
-        true => mutex.try_acquire().await,
-        false => mutex.acquire().until(deadline).await.map(Some),
-    }
-}
-
-/// Returns the answer of a holder that has not written yet that it runs, or `None` if the mutex is free.
-async fn running(mutex: &Mutex) -> Result<Option<Turn>> {
-    let queue = mutex.inspect().timeout(ONE_ANSWER).await?;
-    Ok(queue.first().map(|holder| Turn::Running { by: holder.identity.clone(), since: holder.waiting_since }))
 }

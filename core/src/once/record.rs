@@ -56,6 +56,12 @@ pub(super) fn scheduled(last: Option<&Record>, asked: i64, every: i64) -> i64 {
     (time + step).max(asked - every / 8 * 5).min(asked)
 }
 
+/// Converts a stored time. That of a damaged record is moved into the years that all languages can show.
+pub(super) fn system_time(millis: i64) -> SystemTime {
+    const YEAR_9000: i64 = 221_845_392_000_000;
+    SystemTime::UNIX_EPOCH + Duration::from_millis(millis.clamp(0, YEAR_9000) as u64)
+}
+
 impl Record {
     pub(crate) const FORMAT: Format = Format { name: "once ", version: 1, spelling: Spelling::Digits };
 
@@ -72,20 +78,16 @@ impl Record {
     }
 
     /// Returns the scheduled time if the period is now `every`. A schedule with another period says nothing about this one.
-    fn scheduled(&self, every: i64) -> i64 {
+    pub(super) fn scheduled(&self, every: i64) -> i64 {
         if self.every == every { self.scheduled } else { self.began }
     }
 
     pub(super) fn into_running(self) -> Turn {
-        Turn::Running { since: self.since(), by: self.by }
+        Turn::Running { since: system_time(self.began), by: self.by }
     }
 
     pub(super) fn into_done(self) -> Turn {
-        Turn::Done { since: self.since(), by: self.by }
-    }
-
-    fn since(&self) -> SystemTime {
-        SystemTime::UNIX_EPOCH + Duration::from_millis(self.began.max(0) as u64)
+        Turn::Done { since: system_time(self.began), by: self.by }
     }
 
     /// Encodes the record as text, so that people can read it: `once 1 done 1764547200123 1764547200000 86400000 web-1:4711`.
@@ -119,7 +121,9 @@ impl Record {
             "done" => Progress::Done,
             _ => return None,
         };
-        let mut number = || fields.next()?.parse().ok();
+        // Sums of such numbers cannot overflow.
+        let mut number =
+            || fields.next()?.parse().ok().filter(|number: &i64| number.unsigned_abs() < 1 << 56);
         let (began, scheduled, every) = (number()?, number()?, number()?);
         Some(Record { progress, began, scheduled, every, by: fields.next()?.to_owned() })
     }
@@ -265,7 +269,9 @@ mod tests {
     fn records_are_read_as_they_were_written_and_other_bytes_are_refused() {
         for progress in [Progress::Running, Progress::Started, Progress::Done] {
             let record =
-                Record { progress, began: 5, scheduled: -7, every: i64::MAX, by: "web 1:4711 ü".into() };
+                Record {
+                    progress, began: 5, scheduled: -7, every: (1 << 56) - 1, by: "web 1:4711 ü".into()
+                };
             assert_eq!(Record::decode("/a", &record.encode()).unwrap(), Some(record));
         }
         assert_eq!(Record::decode("/a", b"").unwrap(), None);
@@ -276,6 +282,7 @@ mod tests {
             "once 1 lost 1 2 3 a",
             "once 1 done x 2 3 a",
             "once 1 done 1 2 3",
+            "once 1 done 1 9223372036854775807 3 a",
         ] {
             let error = Record::decode("/a", foreign.as_bytes()).unwrap_err();
             assert_eq!(error.code(), ErrorCode::BadData, "{foreign}");

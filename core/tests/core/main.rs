@@ -33,6 +33,7 @@ mod mutex;
 mod newer_formats;
 mod objects;
 mod once;
+mod once_schedule;
 mod reentrant_mutex;
 mod revocation;
 mod rw_lock;

@@ -2,15 +2,17 @@
 
 use std::time::{Duration, SystemTime};
 
-use crate::support::{DEADLINE, Sandbox, TIMEOUT, expire_while_cut_off, is_waiting, lose_while_cut_off};
+use crate::support::{
+    DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, expire_while_cut_off, is_waiting, lose_while_cut_off,
+};
 use zkcoord::{Client, Counted, ErrorCode, Once, OnceRun, State, Turn};
-use zkcoord_testkit::Op;
 use zkcoord_testkit::eventually;
+use zkcoord_testkit::{Frame, Op};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
 /// Asks for the turn without waiting for another client. A busy server may not answer at the first time.
-fn ask(job: &Once) -> Turn {
+pub(crate) fn ask(job: &Once) -> Turn {
     let mut answer = None;
     let is_answered = eventually(TIMEOUT, || {
         let outcome = job.begin().timeout(Duration::ZERO).wait();
@@ -21,14 +23,14 @@ fn ask(job: &Once) -> Turn {
     answer.unwrap().unwrap()
 }
 
-fn run(job: &Once) -> OnceRun {
+pub(crate) fn run(job: &Once) -> OnceRun {
     match job.begin().timeout(TIMEOUT).wait().unwrap() {
         Turn::Run(run) => run,
         turn => panic!("{turn:?}"),
     }
 }
 
-fn connect(sandbox: &Sandbox, identity: &str) -> Client {
+pub(crate) fn connect(sandbox: &Sandbox, identity: &str) -> Client {
     let hosts = format!("{}{}", zkcoord_testkit::shared().hosts(), sandbox.root);
     Client::builder(hosts).identity(identity).connect().wait().unwrap()
 }
@@ -104,11 +106,13 @@ fn keys_run_once_each_and_at_the_same_time_until_they_are_forgotten() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let job = |key: &str| client.once("/migrations").key(key);
-    let runs = ["1", "2 ü"].map(|key| run(&job(key)));
+    let runs = ["1", "2 ü", "a/b", "a%2Fb", "\0\n\u{1f512}", &"x".repeat(5000)].map(|key| run(&job(key)));
     runs.iter().for_each(|run| run.succeed().wait().unwrap());
     assert!(matches!(ask(&job("1")), Turn::Done { .. }));
-    assert_eq!(sandbox.children("/migrations").len(), 2);
+    assert_eq!(sandbox.children("/migrations").len(), 6);
+    assert!(matches!(ask(&job("a/b")), Turn::Done { .. }));
     job("1").forget().wait().unwrap();
+    assert!(sandbox.children("/migrations/key=1").iter().all(|name| name == "lock"));
     run(&job("1")).succeed().wait().unwrap();
     assert!(matches!(ask(&job("2 ü")), Turn::Done { .. }));
 }
@@ -133,7 +137,8 @@ fn a_run_that_is_under_way_counts_although_the_job_is_forgotten() {
 fn a_job_that_is_forgotten_while_a_client_asks_is_due() {
     let sandbox = Sandbox::new();
     let (proxy, other) = (sandbox.proxy(), sandbox.client().once("/job"));
-    run(&other).succeed().timeout(TIMEOUT).wait().unwrap();
+    let failed = run(&other);
+    failed.guard().release().timeout(TIMEOUT).wait().unwrap();
     let job = sandbox.client_through(&proxy).once("/job");
     proxy.refuse_new();
     // The client has read the record, and asks for the time.
@@ -146,6 +151,7 @@ fn a_job_that_is_forgotten_while_a_client_asks_is_due() {
     proxy.refuse(false);
     let turn = beginning.wait_for(TIMEOUT).unwrap().unwrap();
     assert!(matches!(turn, Turn::Run(_)), "{turn:?}");
+    assert_eq!(other.status().timeout(TIMEOUT).wait().unwrap().last_failure, None);
 }
 
 #[test]
@@ -157,8 +163,12 @@ fn arguments_that_contradict_or_are_out_of_range_are_named() {
         (job().every(HOUR).key("a"), "key"),
         (job().key("a").every(HOUR), "every"),
         (job().key(""), "key"),
-        (job().key("a/b"), "key"),
-        (job().key("a\0"), r#"key "a\0""#),
+        (job().schedule("0 2 * *"), "schedule"),
+        (job().schedule("@daily").every(HOUR), "every"),
+        (job().schedule("@daily").key("a"), "key"),
+        (job().key("a").schedule("@daily"), "schedule"),
+        (job().schedule("@daily").tz("Berlin"), "tz"),
+        (job().every(HOUR).tz("UTC"), "tz"),
         (sandbox.client().once("job"), "path"),
     ];
     for (job, argument) in cases {
@@ -190,8 +200,8 @@ fn a_success_that_cannot_be_recorded_releases_the_mutex() {
 #[test]
 fn no_lost_reply_makes_a_job_run_twice_or_fail() {
     let sandbox = Sandbox::new();
-    // The writes of a run are transactions: the lock with its directory, the time, the start, the success.
-    for nth in 1..=4 {
+    // The writes of a run are transactions: the time, the lock with its directory, the time again, the start, the success.
+    for nth in 1..=5 {
         let proxy = sandbox.proxy();
         let client = sandbox.client_through(&proxy);
         let job = client.once(format!("/job{nth}")).every(HOUR);
@@ -209,11 +219,11 @@ fn no_lost_reply_makes_a_job_run_twice_or_fail() {
 #[test]
 fn a_turn_comes_with_a_lock_that_is_held_although_the_session_ended_on_the_way() {
     let sandbox = Sandbox::new();
-    // The lost reply is that to the lock with its directory, to the time, or to the start.
-    for nth in 1..=3 {
+    // The lost reply is that to the time, to the lock with its directory, to the time again, or to the start.
+    for (nth, counted) in (1..=4).map(|nth| (nth, Counted::Success)).chain([(4, Counted::Start)]) {
         let proxy = sandbox.proxy();
         let client = sandbox.client_through(&proxy);
-        let job = client.once(format!("/job{nth}")).every(HOUR);
+        let job = client.once(format!("/job{nth}-{counted:?}")).every(HOUR).counted(counted);
         proxy.refuse_new();
         let rule = proxy.swallow_reply(Op::Multi, nth);
         let mut beginning = job.begin();
@@ -283,4 +293,75 @@ fn a_free_job_is_not_said_to_run_if_the_server_answers_too_late() {
     proxy.delay(Duration::from_millis(20));
     let error = job.begin().timeout(Duration::from_millis(1)).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::Timeout);
+}
+
+#[test]
+fn a_finished_job_is_done_for_one_read_and_without_its_mutex() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let (client, other) = (sandbox.client_through(&proxy), sandbox.client());
+    let jobs = [client.once("/a"), client.once("/b").every(HOUR), client.once("/c").schedule("0 0 29 2 *")];
+    for job in jobs {
+        run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
+        // Another client is deciding.
+        let _taken = other.mutex(format!("{}/lock", job.path().unwrap())).acquire().wait().unwrap();
+        proxy.clear_frames();
+        assert!(matches!(job.begin().timeout(TIMEOUT).wait().unwrap(), Turn::Done { .. }));
+        let count = |op| proxy.frames().iter().filter(|frame| Frame::is_request(frame, op)).count();
+        assert_eq!([Op::GetData, Op::GetChildren, Op::Create].map(count), [1, 0, 0]);
+        assert!(count(Op::Multi) <= 1);
+    }
+}
+
+#[test]
+fn a_start_that_is_not_confirmed_in_time_is_indeterminate_and_taken_back() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let job = |client: Client| client.once("/job").counted(Counted::Start);
+    let mine = job(sandbox.client_through(&proxy));
+    proxy.refuse_new();
+    // The lock with its directory, the time, the start.
+    let rule = proxy.swallow_reply(Op::Multi, 3);
+    let error = mine.begin().timeout(DEADLINE).wait().unwrap_err();
+    assert_eq!((rule.fired(), error.code()), (1, ErrorCode::Indeterminate), "{error}");
+    let (record, _) = sandbox.observer.data(&sandbox.path("/job/record")).unwrap().unwrap();
+    assert!(record.starts_with(b"once 1 started"));
+    proxy.refuse(false);
+    run(&job(sandbox.client())).succeed().timeout(TIMEOUT).wait().unwrap();
+}
+
+#[test]
+fn the_end_of_a_run_does_not_wait_for_the_end_of_an_outage() {
+    let sandbox = Sandbox::new();
+    let end = |path: &str, is_sent: bool| {
+        let proxy = sandbox.proxy();
+        let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+        let run = run(&client.once(path));
+        proxy.refuse_new();
+        let rule = proxy.swallow_reply(Op::Multi, 1);
+        if !is_sent {
+            proxy.refuse(true);
+            assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));
+        }
+        let error = run.succeed().wait_for(TIMEOUT).unwrap().unwrap_err();
+        assert!(error.message().contains("the success of the run"), "{error}");
+        (rule.fired(), error.code())
+    };
+    std::thread::scope(|threads| {
+        threads.spawn(|| assert_eq!(end("/unsent", false), (0, ErrorCode::LockLost)));
+        assert_eq!(end("/sent", true), (1, ErrorCode::Indeterminate));
+    });
+}
+
+#[test]
+fn a_forget_times_out_only_if_nothing_was_sent() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    let forget = |timeout| client.once("/job").forget().timeout(timeout).wait().unwrap_err().code();
+    proxy.refuse_new();
+    proxy.swallow_reply(Op::Delete, 1);
+    assert_eq!(forget(DEADLINE), ErrorCode::Indeterminate);
+    assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));
+    assert_eq!(forget(Duration::from_millis(10)), ErrorCode::Timeout);
 }

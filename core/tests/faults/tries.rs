@@ -209,7 +209,8 @@ fn a_job_that_is_asked_for_once_or_forgotten_does_not_wait_for_the_end_of_an_out
         assert!(rule.wait_fired(TIMEOUT));
         proxy.refuse(true);
         assert!(eventually(TIMEOUT, || calling.is_finished()), "{op:?} waits for the end of the outage");
-        assert_eq!(calling.join().unwrap().unwrap_err().code(), ErrorCode::Timeout);
+        let expected = if op == Op::Delete { ErrorCode::Indeterminate } else { ErrorCode::Timeout };
+        assert_eq!(calling.join().unwrap().unwrap_err().code(), expected);
     }
 }
 

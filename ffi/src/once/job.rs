@@ -4,6 +4,7 @@ use std::ffi::c_char;
 
 use zkcoord_core::Once;
 
+use super::job_status::{zkcoord_job_status, zkcoord_job_status_fn};
 use super::once_options::zkcoord_once_options;
 use super::turn::{zkcoord_turn, zkcoord_turn_fn};
 use crate::client::zkcoord_client;
@@ -13,8 +14,8 @@ use crate::pointer::{free, given, handle};
 use crate::text::text;
 use crate::time::timed;
 
-/// A job that runs at most once per period, or per key, over all clients. A mutex alone does not remember: the second of
-/// two hosts that start a job a second apart would run it again.
+/// A job that runs at most once per period, per time of a schedule, or per key, over all clients. A mutex alone does not
+/// remember: the second of two hosts that start a job a second apart would run it again.
 ///
 /// @code
 /// zkcoord_turn *turn = NULL;
@@ -37,7 +38,8 @@ exported! {
     /// Creates a job as zkcoord_once_new() does, with options, such as the period; it borrows them for the call. NULL means
     /// the defaults.
     ///
-    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT also if the period or the key is invalid, or both are set.
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT also if an option is invalid, or more than one of period, schedule and key
+    /// is set.
     fn zkcoord_once_new_with_options(options: Option<&zkcoord_once_options>) {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
@@ -50,14 +52,15 @@ exported! {
 
 exported! {
     /// Asks for the turn to run the job, and returns the answer as a new turn; free it with zkcoord_turn_free(). Blocks for
-    /// the server's answers, about four round trips.
+    /// the server's answers: one round trip if the job is done, and about five otherwise.
     ///
     /// While another client runs the job, this waits for the outcome until `timeout_ms` expires, and takes over if that client
     /// fails or dies. With 0 it does not wait.
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the servers do not answer in time, with ZKCOORD_STATUS_BAD_DATA if the job's
     /// record was written by another program, and with ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the
-    /// server refuses.
+    /// server refuses. If runs count from their start, it fails with ZKCOORD_STATUS_INDETERMINATE if the start may have been
+    /// recorded.
     #[must_use]
     fn zkcoord_once_begin(once: Option<&zkcoord_once>, timeout_ms: i64) -> *mut zkcoord_turn {
         timed(given("once", once)?.0.begin(), timeout_ms)
@@ -67,10 +70,25 @@ exported! {
 }
 
 exported! {
-    /// Forgets the last run, so that the job is due at once. A run that is under way is not affected, and will count. Blocks
+    /// Reads the past and the next run of the job, and returns them as a new status; free it with zkcoord_job_status_free().
+    /// Without a period or a schedule in the options, that of the last run counts. Blocks for the server's answers.
+    ///
+    /// Fails with ZKCOORD_STATUS_BAD_DATA if the job's record was written by another program, and with
+    /// ZKCOORD_STATUS_NOT_AUTHORIZED if the client may not read it, or may write at no node at or above it: only a write tells
+    /// the leader's time.
+    fn zkcoord_once_status(once: Option<&zkcoord_once>, timeout_ms: i64) -> *mut zkcoord_job_status {
+        timed(given("once", once)?.0.status(), timeout_ms)
+    }
+    /// `done` receives the new status.
+    async fn zkcoord_once_status_async(done: zkcoord_job_status_fn);
+}
+
+exported! {
+    /// Forgets all runs, so that the job is due at once. A run that is under way is not affected, and will count. Blocks
     /// until the server has answered.
     ///
-    /// Fails with ZKCOORD_STATUS_NOT_AUTHORIZED if the server refuses.
+    /// Fails with ZKCOORD_STATUS_NOT_AUTHORIZED if the server refuses, and with ZKCOORD_STATUS_INDETERMINATE if `timeout_ms`
+    /// expires after the request was sent.
     fn zkcoord_once_forget(once: Option<&zkcoord_once>, timeout_ms: i64) {
         timed(given("once", once)?.0.forget(), timeout_ms)
     }

@@ -4,4 +4,6 @@ pub mod once_options;
 
 pub mod turn;
 
+pub mod job_status;
+
 pub mod job;

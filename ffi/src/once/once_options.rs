@@ -10,11 +10,14 @@ use crate::pointer::{free, given, handle};
 use crate::text::text;
 use crate::time::duration;
 
-/// Options for zkcoord_once_new_with_options(): the job runs once in each period, or once for each key, and without
-/// either once and never again. Must not be set by two threads at the same time, nor while they are in use.
+/// Options for zkcoord_once_new_with_options(): the job runs once in each period, for each time of a schedule, or for each
+/// key, and without any of them once and never again. Must not be set by two threads at the same time, nor while they are
+/// in use.
 #[derive(Default)]
 pub struct zkcoord_once_options {
     every: Option<Duration>,
+    schedule: Option<String>,
+    tz: Option<String>,
     key: Option<String>,
     counted: Counted,
 }
@@ -40,11 +43,36 @@ exported! {
 }
 
 exported! {
+    /// Sets the schedule, a cron expression like "0 2 1 * *". The job is due if it has never run, or if one of these times
+    /// has come since the last run began. Nothing starts it by itself: call zkcoord_once_begin() at these times, or more often.
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `schedule` is NULL or not UTF-8. zkcoord_once_new_with_options() checks
+    /// the rest.
+    fn zkcoord_once_options_set_schedule(options: Option<&mut zkcoord_once_options>, schedule: *const c_char) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        options.schedule = Some(unsafe { text("schedule", schedule) }?.to_owned());
+    }
+}
+
+exported! {
+    /// Sets the time zone of the schedule, by its IANA name, like "Europe/Berlin". Default "UTC".
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `tz` is NULL or not UTF-8. zkcoord_once_new_with_options() checks the
+    /// rest.
+    fn zkcoord_once_options_set_tz(options: Option<&mut zkcoord_once_options>, tz: *const c_char) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        options.tz = Some(unsafe { text("tz", tz) }?.to_owned());
+    }
+}
+
+exported! {
     /// Sets the key, such as the date or the name of a release. Jobs with different keys are independent. Each key leaves
-    /// one small node, until zkcoord_once_forget().
+    /// a few small nodes, until zkcoord_once_forget().
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `key` is NULL or not UTF-8. zkcoord_once_new_with_options() refuses
-    /// an empty key, one with a "/", and a key together with a period.
+    /// an empty key, and a key together with a period or a schedule.
     fn zkcoord_once_options_set_key(options: Option<&mut zkcoord_once_options>, key: *const c_char) {
         let options = given("options", options)?;
         // SAFETY: borrowed for the call.
@@ -75,6 +103,8 @@ impl zkcoord_once_options {
     pub(super) fn apply(options: Option<&Self>, job: Once) -> Once {
         let Some(options) = options else { return job };
         let job = options.every.into_iter().fold(job, Once::every);
+        let job = options.schedule.iter().fold(job, Once::schedule);
+        let job = options.tz.iter().fold(job, Once::tz);
         options.key.iter().fold(job, Once::key).counted(options.counted)
     }
 }

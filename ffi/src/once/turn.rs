@@ -85,9 +85,9 @@ exported! {
     /// lock, also if the report fails. Blocks until the server has confirmed it.
     ///
     /// Fails with ZKCOORD_STATUS_LOCK_LOST if the lock was lost before: another client may run the job again. Fails with
-    /// ZKCOORD_STATUS_INDETERMINATE if `timeout_ms` expires first; the report continues in the background. Fails with
-    /// ZKCOORD_STATUS_INVALID_ARGUMENT if it is not the caller's turn, and if the success was reported before.
-    /// ZKCOORD_STATUS_WOULD_DEADLOCK leaves the turn unchanged.
+    /// ZKCOORD_STATUS_INDETERMINATE if `timeout_ms` expires first, or if it is negative the session timeout; the report
+    /// continues in the background. Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if it is not the caller's turn, and if the
+    /// success was reported before. ZKCOORD_STATUS_WOULD_DEADLOCK leaves the turn unchanged.
     #[must_use]
     fn zkcoord_turn_succeed(turn: Option<&zkcoord_turn>, timeout_ms: i64) {
         // First, because the report can be made only once.

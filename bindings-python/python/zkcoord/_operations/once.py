@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations.recipe import Recipe
+from zkcoord.job_status import JobStatus
 
 
 class OnceOperations(Recipe[_zkcoord.Once]):
@@ -11,6 +12,9 @@ class OnceOperations(Recipe[_zkcoord.Once]):
 
     def _begin(self, timeout: float | None) -> _zkcoord.Op[_zkcoord.OnceRun | _zkcoord._NoTurn]:
         return self._native.begin(_arguments.timeout(timeout))
+
+    def _status(self, timeout: float | None) -> _zkcoord.Op[JobStatus]:
+        return self._native.status(_arguments.timeout(timeout)).then(lambda fields: JobStatus(*fields))
 
     def _forget(self, timeout: float | None) -> _zkcoord.Op[None]:
         return self._native.forget(_arguments.timeout(timeout))

@@ -35,20 +35,25 @@ class SingletonFactory(Generic[_Once, _Election]):
         path: str,
         *,
         every: float | None = None,
+        schedule: str | None = None,
+        tz: str | None = None,
         key: str | None = None,
         on: Literal["success", "start"] = "success",
     ) -> _Once:
-        """Returns a job that runs once per period or key, over all clients. Makes no request.
+        """Returns a job that runs once per period, time of a schedule, or key, over all clients. Makes no request.
 
-        Without ``every`` and ``key`` the job runs once and never again. Only the clock of the servers counts.
+        Give one of ``every``, ``schedule`` and ``key``; without any, the job runs once and never again. Only the clock
+        of the servers counts.
 
         Args:
             path: The directory of the job, below the chroot, like ``"/jobs/report"``; created if it is missing.
             every: The length of a period in seconds, like ``86400``. The first run sets the job's hour, and each
                 period begins a quarter of its length before that hour. So hosts may start the job up to a quarter of a
                 period early or late, and a late run does not cost the next one.
-            key: A text for which the job runs once, like ``"2026-11-30"`` or the name of a release. Must not contain
-                ``/``. Not together with ``every``.
+            schedule: A cron expression, like ``"0 2 1 * *"``. The job is due if it has never run, or if one of these
+                times has come since the last run began. Nothing starts it by itself: ask at these times, or more often.
+            tz: The IANA name of the schedule's time zone, like ``"Europe/Berlin"``. Default: UTC.
+            key: A text for which the job runs once, like ``"2026-11-30"`` or the name of a release.
             on: The moment from which a run counts. ``"success"``: if it fails, or its process dies, the next client
                 that asks runs the job again. ``"start"``: it counts even if it fails, so the job never starts twice.
 
@@ -61,12 +66,15 @@ class SingletonFactory(Generic[_Once, _Election]):
         """
         if on not in ("success", "start"):
             raise _arguments.invalid("on", on, 'must be "success" or "start"', "value")
-        native = self._native.once(
-            _arguments.text("path", path),
+        path = _arguments.text("path", path)
+        options = (
             _arguments.optional(_arguments.period, "every", every),
+            _arguments.optional(_arguments.text, "schedule", schedule),
+            _arguments.optional(_arguments.text, "tz", tz),
             _arguments.optional(_arguments.text, "key", key),
             on == "start",
         )
+        native = self._native.once(path, options)
         return self._singletons.once(native, self, path if key is None else f"{path} key={key}")
 
     def election(self, path: str, *, scheme: Scheme = "curator") -> _Election:

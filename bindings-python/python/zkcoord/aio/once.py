@@ -14,13 +14,14 @@ from zkcoord.aio._block import Block
 from zkcoord.aio._bridge import result_of
 from zkcoord.aio._work import finished
 from zkcoord.aio.guard import Guard
+from zkcoord.job_status import JobStatus
 from zkcoord.no_turn import NoTurn
 
 _T = TypeVar("_T")
 
 
 class Once(OnceOperations, Block["Turn | NoTurn"]):
-    """A job that runs at most once per period or key, over all clients: :class:`zkcoord.Once` for asyncio.
+    """A job that runs at most once per period, time of a schedule, or key: :class:`zkcoord.Once` for asyncio.
 
     Made by ``client.once(path)``. ``async with once as turn:`` is short for ``async with once.begin() as turn:``.
 
@@ -77,8 +78,12 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
 
         return Awaiting(begin())
 
+    async def status(self, timeout: float | None = None) -> JobStatus:
+        """Returns the past and the next run. As :meth:`zkcoord.Once.status`."""
+        return await result_of(self._status(timeout))
+
     async def forget(self, timeout: float | None = None) -> None:
-        """Forgets the last run, so that the job is due at once. As :meth:`zkcoord.Once.forget`."""
+        """Forgets all runs, so that the job is due at once. As :meth:`zkcoord.Once.forget`."""
         await result_of(self._forget(timeout))
 
     def _acquire_for_block(self) -> Awaiting[Turn | NoTurn]:

@@ -1,0 +1,31 @@
+"""The past and the next run of a job."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+
+
+@dataclass(frozen=True, slots=True)
+class JobStatus:
+    """The past and the next run of a job. Made by ``once.status()``. Times are by the servers' clock, in UTC.
+
+    Attributes:
+        last_success: The time at which the last successful run ended.
+        last_failure: The time at which the last failed run began. A run has failed too if its process died.
+        duration: The seconds that the last successful run took.
+        by: The identity of the client that runs the job, or began the last run.
+        running: ``True`` if a client runs the job.
+        next_due: The time of the next run that is to begin, which may have passed. ``None`` without a period or a
+            schedule.
+        overdue: ``True`` if the job has never run, if a failed run waits to be repeated, or if ``next_due`` has passed
+            by more than five minutes or a quarter of the time between two runs, whichever is less.
+    """
+
+    last_success: datetime | None
+    last_failure: datetime | None
+    duration: float | None
+    by: str | None
+    running: bool
+    next_due: datetime | None
+    overdue: bool

@@ -1,0 +1,161 @@
+//! The nodes of a job, and the requests that need no mutex. Each is repeated until it is answered.
+
+use std::future::Future;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use futures_util::future::{join, join3};
+
+use super::history::History;
+use super::record::Record;
+use crate::context::Context;
+use crate::error::Result;
+use crate::op::Retry;
+use crate::path::ZnodePath;
+use crate::session::{Connection, Entry, Fault, Refusal, Written, time_probe};
+
+/// The name of the mutex's directory.
+pub(crate) const LOCK: &str = "lock";
+
+/// The name of the record's node.
+pub(crate) const RECORD: &str = "record";
+
+/// The name of the history's node.
+pub(crate) const HISTORY: &str = "record.history";
+
+/// The nodes below the directory of a job.
+#[derive(Clone, Debug)]
+pub(super) struct Nodes {
+    pub(super) context: Arc<Context>,
+    pub(super) lock: ZnodePath,
+    pub(super) record: ZnodePath,
+    pub(super) history: ZnodePath,
+}
+
+/// The record and the history of a job.
+#[derive(Debug)]
+pub(super) struct Stored {
+    pub(super) record: Option<Record>,
+    pub(super) history: History,
+    /// The version of the record's node, or `None` if it is missing.
+    pub(super) version: Option<i32>,
+    /// `true` if the history's node exists.
+    pub(super) has_history: bool,
+}
+
+impl Nodes {
+    pub(super) fn new(context: Arc<Context>, job: &ZnodePath) -> Nodes {
+        Nodes { context, lock: job.join(LOCK), record: job.join(RECORD), history: job.join(HISTORY) }
+    }
+
+    /// Reads the record's node as of some time after all that this client sent over earlier connections has taken effect or never will.
+    pub(super) async fn entry(&self) -> Result<Option<Entry>> {
+        self.request("reading", |link| async move { found(link.get_fenced(self.record.as_str()).await) })
+            .await
+    }
+
+    /// Reads the record in one round trip. With `is_timed` it returns the leader's time too, if there is a record and the client may
+    /// write below it.
+    pub(super) async fn record(&self, is_timed: bool) -> Result<(Option<Record>, Option<i64>)> {
+        let path = self.record.as_str();
+        // The probe is committed like a fence, also if it finds no node.
+        let timed = |link: Arc<Connection>| async move {
+            let (now, entry) = join(time_below(&link, path), link.get(path)).await;
+            Ok((found(entry)?, now?))
+        };
+        let (entry, now) =
+            if is_timed { self.request("reading", timed).await? } else { (self.entry().await?, None) };
+        Ok((self.decode(entry.as_ref())?, now))
+    }
+
+    /// Reads the record and the history in one round trip.
+    pub(super) async fn stored(&self) -> Result<Stored> {
+        let read = |link: Arc<Connection>| async move {
+            let fence = link.send_fence().await.answer();
+            let (fenced, record, history) =
+                join3(fence, link.get(self.record.as_str()), link.get(self.history.as_str())).await;
+            fenced?;
+            Ok((found(record)?, found(history)?))
+        };
+        let (entry, history) = self.request("reading", read).await?;
+        let (record, has_history) = (self.decode(entry.as_ref())?, history.is_some());
+        let history = history.map(|entry| History::decode(self.history.as_str(), &entry.data)).transpose()?;
+        let history = history.filter(|_| record.is_some()).unwrap_or_default();
+        Ok(Stored { record, history, version: entry.map(|entry| entry.version), has_history })
+    }
+
+    /// Returns whether somebody holds the mutex.
+    pub(super) async fn is_locked(&self) -> Result<bool> {
+        let names =
+            self.request("reading", |link| async move { found(link.children(self.lock.as_str()).await) });
+        Ok(names.await?.is_some_and(|names| !names.is_empty()))
+    }
+
+    /// Returns the leader's time, from the nearest node at or above the record below which the client may write.
+    pub(super) async fn time(&self) -> Result<Option<i64>> {
+        let nodes: Vec<_> =
+            [""].into_iter().chain(self.record.ancestors()).chain([self.record.as_str()]).collect();
+        for node in nodes.into_iter().rev() {
+            let now = self.request("reading", |link| async move { time_below(&link, node).await }).await?;
+            if now.is_some() {
+                return Ok(now);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Deletes the history and the record. Sets `is_sent` before it sends a request.
+    pub(super) async fn delete(&self, is_sent: &AtomicBool) -> Result<()> {
+        let delete = |link: Arc<Connection>| async move {
+            is_sent.store(true, Ordering::Relaxed);
+            let (history, record) =
+                join(link.delete(self.history.as_str()), link.delete(self.record.as_str())).await;
+            found(history).and(found(record)).map(drop)
+        };
+        self.request("deleting", delete).await
+    }
+
+    fn decode(&self, entry: Option<&Entry>) -> Result<Option<Record>> {
+        entry.map_or(Ok(None), |entry| Record::decode(self.record.as_str(), &entry.data))
+    }
+
+    async fn request<T, F>(&self, verb: &str, send: impl Fn(Arc<Connection>) -> F) -> Result<T>
+    where
+        F: Future<Output = Result<T, Fault>>,
+    {
+        loop {
+            let session = self.context.session(Retry::UntilDone).await?;
+            let Ok(link) = session.link().await else { continue };
+            match send(link.clone()).await {
+                Ok(answer) => return Ok(answer),
+                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
+                Err(Fault::Gone) => {}
+                Err(fault) => return Err(fault.into_error(&format!("{verb} {}", self.record.as_str()))),
+            }
+        }
+    }
+}
+
+/// Returns the leader's time, by a transaction that leaves nothing below `node`. Returns `None` if the server refuses it.
+async fn time_below(link: &Connection, node: &str) -> Result<Option<i64>, Fault> {
+    match link.multi(&time_probe(&format!("{node}/_zkcoord-time"))).await.map_err(|fault| fault.fault) {
+        Ok(written) => Ok(first_set(&written).map(|(_, mtime)| mtime)),
+        Err(Fault::Refused(_)) => Ok(None),
+        Err(fault) => Err(fault),
+    }
+}
+
+/// Returns the version and the time of the first node that a transaction has set.
+pub(super) fn first_set(written: &[Written]) -> Option<(i32, i64)> {
+    written.iter().find_map(|written| match written {
+        Written::Set { version, mtime, .. } => Some((*version, *mtime)),
+        Written::Created { .. } | Written::Other => None,
+    })
+}
+
+fn found<T>(answer: Result<T, Fault>) -> Result<Option<T>, Fault> {
+    match answer {
+        Err(Fault::Refused(Refusal::NoNode)) => Ok(None),
+        answer => answer.map(Some),
+    }
+}

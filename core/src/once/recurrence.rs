@@ -1,0 +1,202 @@
+//! The policy that says when a job is due. Times are milliseconds since 1970, by the leader's clock.
+//!
+//! A job with a schedule is due if one of its times lies between the beginning of the last run and the call. So no run is early, and
+//! one run makes up for all times that were missed. `record.rs` has the periods of a job that runs `every` so often.
+
+use super::record::{Progress, Record, scheduled};
+use super::schedule::Schedule;
+
+const MINUTE: i64 = 60_000;
+const DAY: i64 = 24 * 60 * MINUTE;
+
+/// The rule by which a job runs again.
+#[derive(Clone, Debug)]
+pub(super) enum Recurrence {
+    Never,
+    Every(i64),
+    Schedule(Schedule),
+}
+
+impl Recurrence {
+    /// Returns whether the rule needs the time.
+    pub(super) fn is_timed(&self) -> bool {
+        !matches!(self, Recurrence::Never)
+    }
+
+    pub(super) fn schedule(&self) -> Option<&Schedule> {
+        match self {
+            Recurrence::Schedule(schedule) => Some(schedule),
+            Recurrence::Never | Recurrence::Every(_) => None,
+        }
+    }
+
+    /// Returns whether the job is to be run for a call that was made at `asked`, if nobody runs it at `now`.
+    pub(super) fn is_due(&self, last: &Record, asked: i64, now: i64) -> bool {
+        let has_come = |schedule: &Schedule| schedule.next(last.began).is_some_and(|time| time <= asked);
+        last.is_due(asked, self.every())
+            || self.is_from_future(last, now)
+            || self.schedule().is_some_and(has_come)
+    }
+
+    /// Returns the record of a run that begins at `now`, for a call that was made at `asked`.
+    pub(super) fn run(&self, last: Option<&Record>, asked: i64, now: i64, by: &str) -> Record {
+        let scheduled = match self.schedule() {
+            Some(schedule) => schedule.latest(now).unwrap_or(now),
+            None => scheduled(last.filter(|last| !self.is_from_future(last, now)), asked, self.every()),
+        };
+        Record { progress: Progress::Running, began: now, scheduled, every: self.every(), by: by.to_owned() }
+    }
+
+    /// Returns the time of the run after `last`, and by how much that run may be late before it is overdue.
+    pub(super) fn next(&self, last: &Record) -> Option<(i64, i64)> {
+        let (time, interval) = match self {
+            Recurrence::Never => return None,
+            Recurrence::Every(every) => (last.scheduled(*every).saturating_add(*every), *every),
+            Recurrence::Schedule(schedule) => (schedule.next(last.began)?, schedule.interval(last.began)?),
+        };
+        Some((time, (interval / 4).min(5 * MINUTE)))
+    }
+
+    /// Returns how long it is until the next time of the schedule, if a call at `now` is probably meant for that time: a cron has
+    /// started it on a host whose clock is ahead.
+    pub(super) fn early_by(&self, now: i64) -> Option<i64> {
+        let schedule = self.schedule()?;
+        let early_by = schedule.next(now)? - now;
+        (early_by <= MINUTE && early_by <= schedule.interval(now)? / 60).then_some(early_by)
+    }
+
+    /// Returns whether the leader's clock was so far ahead that the record says nothing about the present.
+    fn is_from_future(&self, last: &Record, now: i64) -> bool {
+        match self.schedule() {
+            Some(schedule) if last.began > now => {
+                last.is_from_future(now, schedule.interval(now).map_or(DAY, |interval| interval.max(DAY)))
+            }
+            _ => last.is_from_future(now, self.every()),
+        }
+    }
+
+    fn every(&self) -> i64 {
+        match self {
+            Recurrence::Every(every) => *every,
+            Recurrence::Never | Recurrence::Schedule(_) => 0,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::once::schedule::tests::at;
+
+    const HOUR: i64 = 60 * MINUTE;
+
+    fn by(schedule: &str) -> Recurrence {
+        Recurrence::Schedule(Schedule::decode(schedule).unwrap())
+    }
+
+    fn done(rule: &Recurrence, last: Option<&Record>, now: i64) -> Record {
+        Record { progress: Progress::Done, ..rule.run(last, now, now, "a") }
+    }
+
+    /// Five hosts ask around each of the times: up to 50 s early, as by a clock that is ahead, or up to 20 minutes late. Each asks
+    /// at some other time of that day too. The first attempt at every seventh time fails. Asserts one success for each time.
+    fn assert_one_run_for_each(rule: &Recurrence, times: &[i64]) {
+        let scattered = |index: usize, host: i64, range: i64| {
+            (index as i64 * 7919 * 7919 + host * 104_729 * 1009 * (index as i64 + 3)) % range
+        };
+        let mut calls = Vec::new();
+        for (index, time) in times.iter().enumerate() {
+            for host in 0..5 {
+                let is_early = index % 5 == 0 || host == 0;
+                let (low, range) = if is_early { (-50_000, 50_000) } else { (0, 20 * MINUTE) };
+                let cron = time + low + scattered(index, host, range);
+                let other = time - 11 * HOUR + scattered(index, host, 22 * HOUR);
+                calls.extend([cron, other].map(|call| call + rule.early_by(call).unwrap_or(0)));
+            }
+        }
+        calls.sort_unstable();
+        let mut last = done(rule, None, times[0] - 12 * HOUR);
+        let mut runs = Vec::new();
+        for now in calls {
+            if rule.is_due(&last, now, now) {
+                let fails = runs.len() % 7 == 0 && last.progress == Progress::Done;
+                last = rule.run(Some(&last), now, now, "a");
+                if !fails {
+                    last.progress = Progress::Done;
+                    runs.push((last.scheduled, last.began));
+                }
+            }
+        }
+        assert_eq!(runs.iter().map(|(time, _)| *time).collect::<Vec<_>>(), times);
+        assert!(runs.iter().all(|(time, began)| (0..20 * MINUTE).contains(&(began - time))));
+    }
+
+    #[test]
+    fn five_hosts_run_a_monthly_job_once_in_each_of_48_months() {
+        let first_of = |months: i32| {
+            let (year, month) = (2027 + months / 12, months % 12 + 1);
+            let offset = if (4..=10).contains(&month) { 2 } else { 1 };
+            at(&format!("{year}-{month:02}-01T02:00+0{offset}"))
+        };
+        assert_one_run_for_each(&by("Europe/Berlin 0 2 1 * *"), &(0..48).map(first_of).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn five_hosts_run_a_job_at_half_past_two_in_berlin_once_on_each_day_of_two_years() {
+        let summers = [("2027-03-28", "2027-10-31"), ("2028-03-26", "2028-10-29")];
+        let summers = summers.map(|(first, last)| [first, last].map(|day| at(&format!("{day}T00:00Z"))));
+        let time_of = |days: i64| {
+            let midnight = at("2027-01-01T00:00Z") + days * DAY;
+            match summers.iter().find(|[first, last]| (*first..=*last).contains(&midnight)) {
+                // There is no 2:30 on that day, so it is 3:00. On the last day it is the first 2:30 of two.
+                Some([first, _]) if *first == midnight => midnight + HOUR,
+                Some(_) => midnight + 30 * MINUTE,
+                None => midnight + 90 * MINUTE,
+            }
+        };
+        assert_one_run_for_each(&by("Europe/Berlin 30 2 * * *"), &(0..731).map(time_of).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn a_client_that_asks_all_the_time_runs_a_job_at_its_time_and_not_in_the_repeated_hour() {
+        let rule = by("Europe/Berlin 30 2 * * *");
+        let mut last = done(&rule, None, at("2027-10-30T12:00Z"));
+        let mut runs = Vec::new();
+        for now in (at("2027-10-30T12:00Z")..at("2027-11-01T12:00Z")).step_by(MINUTE as usize) {
+            if rule.is_due(&last, now, now) {
+                last = done(&rule, Some(&last), now);
+                runs.push(now);
+            }
+        }
+        assert_eq!(runs, [at("2027-10-31T02:30+02"), at("2027-11-01T02:30+01")]);
+    }
+
+    #[test]
+    fn one_run_makes_up_for_all_missed_times_and_another_schedule_counts_at_once() {
+        let (daily, now) = (by("UTC 0 2 * * *"), at("2027-01-09T15:00Z"));
+        assert!(daily.is_due(&done(&daily, None, at("2027-01-01T02:00Z")), now, now));
+        for last in [done(&daily, None, now), done(&Recurrence::Every(7 * DAY), None, now)] {
+            assert!(!daily.is_due(&last, now + 11 * HOUR - 1, now + 11 * HOUR));
+            assert!(daily.is_due(&last, now + 11 * HOUR, now + 11 * HOUR));
+            assert!(by("UTC 0 * * * *").is_due(&last, now + HOUR, now + HOUR));
+        }
+    }
+
+    #[test]
+    fn a_clock_that_is_set_back_neither_repeats_a_run_nor_blocks_the_job() {
+        let (rule, time) = (by("UTC 0 2 * * *"), at("2027-01-09T02:00Z"));
+        let last = done(&rule, None, time);
+        for now in [time - HOUR, time, time + HOUR] {
+            assert!(!rule.is_due(&last, now, now));
+        }
+        assert!(rule.is_due(&last, time - 3 * DAY, time - 3 * DAY));
+    }
+
+    #[test]
+    fn only_a_call_shortly_before_a_time_is_meant_for_it() {
+        let (daily, minutely, time) = (by("UTC 0 2 * * *"), by("UTC * * * * *"), at("2027-01-09T02:00Z"));
+        let early_by = |rule: &Recurrence, early: [i64; 3]| early.map(|early| rule.early_by(time - early));
+        assert_eq!(early_by(&daily, [0, MINUTE, MINUTE + 1]), [None, Some(MINUTE), None]);
+        assert_eq!(early_by(&minutely, [0, 1000, 1001]), [None, Some(1000), None]);
+    }
+}

@@ -1,0 +1,118 @@
+//! Jobs by the calendar, and the status of jobs. `core/src/once/recurrence.rs` tests years of schedules without a server.
+
+use std::time::{Duration, SystemTime};
+
+use crate::once::{ask, connect, run};
+use crate::support::{Sandbox, TIMEOUT};
+use zkcoord::{Counted, JobStatus, Once, Turn};
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+fn status(job: &Once) -> JobStatus {
+    job.status().timeout(TIMEOUT).wait().unwrap()
+}
+
+fn since_1970(time: SystemTime) -> Duration {
+    time.duration_since(SystemTime::UNIX_EPOCH).unwrap()
+}
+
+/// Writes the record of `/job` as a client does that knows no history.
+fn write_record(sandbox: &Sandbox, progress: &str, ago: Duration, every: Duration) -> SystemTime {
+    let began = since_1970(SystemTime::now() - ago).as_secs();
+    let record = format!("once 1 {progress} {began}000 {began}000 {} old", every.as_millis());
+    sandbox.observer.create_all(&sandbox.path("/job/record")).unwrap();
+    sandbox.observer.set(&sandbox.path("/job/record"), record.as_bytes()).unwrap();
+    SystemTime::UNIX_EPOCH + Duration::from_secs(began)
+}
+
+#[test]
+fn a_job_is_due_when_a_time_of_its_schedule_has_come_since_its_last_run() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    // Twelve hours from now, in a zone that is nine hours ahead.
+    let hour = (since_1970(SystemTime::now()).as_secs() / 3600 + 12) % 24;
+    let job = client.once("/job").schedule(format!("0 {} * * *", (hour + 9) % 24)).tz("Asia/Tokyo");
+    let never = status(&job);
+    assert!(never.overdue && never.by.is_none() && never.next_due.unwrap() < SystemTime::now());
+    assert_eq!(sandbox.observer.children(&sandbox.root).unwrap(), Some(Vec::new()));
+    run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
+    // A handle without the schedule tells the same.
+    let done = status(&client.once("/job"));
+    assert_eq!((&done, done.overdue), (&status(&job), false));
+    assert_eq!(since_1970(done.next_due.unwrap()).as_secs() % DAY.as_secs(), hour * 3600);
+    write_record(&sandbox, "done", DAY / 4, Duration::ZERO);
+    assert!(matches!(ask(&job), Turn::Done { .. }));
+    write_record(&sandbox, "done", 3 * DAY, DAY);
+    assert!(status(&job).overdue);
+    run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
+    assert!(matches!(ask(&job), Turn::Done { .. }));
+    let (record, _) = sandbox.observer.data(&sandbox.path("/job/record")).unwrap().unwrap();
+    assert!(record.starts_with(b"once 1 done "));
+}
+
+#[test]
+fn a_call_shortly_before_a_time_waits_for_it() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    write_record(&sandbox, "done", DAY / 24, Duration::ZERO);
+    let time = since_1970(SystemTime::now()).as_secs() + 2;
+    let job =
+        client.once("/job").schedule(format!("{} {} {} * * *", time % 60, time / 60 % 60, time / 3600 % 24));
+    run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
+    assert!(matches!(ask(&job), Turn::Done { since, .. } if since_1970(since).as_secs() >= time));
+}
+
+#[test]
+fn the_status_tells_the_last_success_and_the_last_failure() {
+    const WORK: Duration = Duration::from_millis(50);
+    let sandbox = Sandbox::new();
+    let [a, b] = ["a", "b"].map(|name| connect(&sandbox, name).once("/job").every(DAY));
+    let failing = run(&a);
+    let running = status(&b);
+    assert!(running.running && !running.overdue && running.last_failure.is_none());
+    failing.guard().release().timeout(TIMEOUT).wait().unwrap();
+    let failed = status(&b);
+    assert!(
+        !failed.running && failed.overdue && failed.last_failure.is_some() && failed.last_success.is_none()
+    );
+    assert_eq!(failed.by.as_deref(), Some("a"));
+    let succeeding = run(&b);
+    std::thread::sleep(WORK);
+    succeeding.succeed().timeout(TIMEOUT).wait().unwrap();
+    let done = status(&sandbox.client().once("/job"));
+    assert!(!done.running && !done.overdue && done.duration.unwrap() >= WORK);
+    assert_eq!((done.by.as_deref(), done.last_failure), (Some("b"), failed.last_failure));
+    assert!(done.last_success.unwrap() >= failed.last_failure.unwrap() + WORK);
+    assert_eq!(done.next_due, failed.next_due.map(|time| time + DAY));
+    a.forget().timeout(TIMEOUT).wait().unwrap();
+    let forgotten = status(&b);
+    assert!(forgotten.overdue && forgotten.last_success.is_none() && forgotten.last_failure.is_none());
+}
+
+#[test]
+fn the_status_includes_the_runs_of_clients_that_write_no_history() {
+    let sandbox = Sandbox::new();
+    let job = sandbox.client().once("/job").every(DAY);
+    run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
+    let succeeded = write_record(&sandbox, "done", 2 * DAY, DAY);
+    let late = status(&job);
+    assert_eq!((late.last_success, late.duration, late.overdue), (Some(succeeded), None, true));
+    run(&job).guard().release().timeout(TIMEOUT).wait().unwrap();
+    let failed = write_record(&sandbox, "running", Duration::ZERO, DAY);
+    assert_eq!((status(&job).last_success, status(&job).last_failure), (Some(succeeded), Some(failed)));
+    // Such a client forgets the job.
+    sandbox.observer.delete(&sandbox.path("/job/record")).unwrap();
+    let _running = run(&job);
+    assert_eq!((status(&job).last_success, status(&job).last_failure), (None, None));
+}
+
+#[test]
+fn a_run_that_is_withdrawn_neither_counts_nor_has_failed() {
+    let sandbox = Sandbox::new();
+    let job = sandbox.client().once("/job").every(DAY).counted(Counted::Start);
+    write_record(&sandbox, "done", 2 * DAY, DAY);
+    let before = status(&job);
+    run(&job).withdraw().timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(status(&job), before);
+    run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
+}
