@@ -1,9 +1,10 @@
 import json
 import os
 import signal
+from pathlib import Path
 
 import pytest
-from conftest import TIMEOUT, Sandbox
+from conftest import TIMEOUT, Proxied, Sandbox
 from zkcoord import Client
 from zkcoord_command import SHORT_SESSION, Running, call, run
 from zkcoord_testkit import Kit
@@ -21,7 +22,7 @@ def test_a_command_runs_on_one_host_per_period(sandbox: Sandbox) -> None:
 
 
 def test_a_command_runs_once_per_key(sandbox: Sandbox) -> None:
-    for key, code in (("2026-11-30", 0), ("2026-11-30", 75), ("2026-12-01", 0)):
+    for key, code in (("2026-11-30", 0), ("2026-11-30", 75), ("2026/12/01", 0)):
         assert run(sandbox, "once", "--key", key, "/job", "--", "true").code == code
 
 
@@ -57,6 +58,48 @@ def test_a_run_whose_lock_was_lost_is_ended_and_does_not_count(sandbox: Sandbox,
     assert client.once("/job", every=86400).run(os.getpid) == os.getpid()
 
 
+@pytest.mark.parametrize("cause", ["signal", "outage"])
+def test_a_command_that_was_told_to_end_has_not_succeeded(
+    proxied: Proxied, tmp_path: Path, cause: str
+) -> None:
+    ending = f"echo ending; until [ -e {tmp_path}/go ]; do sleep 0.02; done; exit 0"
+    script = f"trap '{ending}' TERM; echo began; while :; do sleep 0.02; done"
+    running = Running(proxied, *JOB, "--session-timeout", "6", "--grace", "2", "--", "sh", "-c", script)
+    assert running.line() == "began"
+    if cause == "signal":
+        running.signal(signal.SIGTERM)
+    else:
+        proxied.proxy.stall()
+    assert running.line() == "ending"
+    proxied.proxy.stall(False)
+    (tmp_path / "go").touch()
+    assert running.finish().code in (76, 137)  # killed if the servers are not back within the grace
+    assert run(proxied, *JOB, "--timeout", str(TIMEOUT), "--", "true").code == 0
+
+
+def test_a_command_that_cannot_be_started_has_not_started(sandbox: Sandbox, tmp_path: Path) -> None:
+    (script := tmp_path / "job").write_text("#!/no/such/interpreter\n")
+    script.chmod(0o755)
+    assert run(sandbox, *JOB, "--on", "start", "--", str(script)).code in (126, 127)
+    assert run(sandbox, *JOB, "--on", "start", "--", "true").code == 0
+
+
+def test_the_status_of_a_job_with_a_schedule_is_shown_until_it_is_forgotten(sandbox: Sandbox) -> None:
+    job = ["once", "--schedule", "0 9 29 2 *", "--tz", "Asia/Tokyo", "--identity", "web-1", "/job"]
+    assert [run(sandbox, *job, "--", "true").code for _ in range(2)] == [0, 75]
+    shown = call(sandbox, "once", "--status", "--json", "/job")
+    status = json.loads(shown.out)
+    assert shown.code == 0
+    assert status.pop("next_due").endswith("-02-29T00:00:00+00:00")
+    assert status.pop("last_success").startswith("20")
+    assert status.pop("duration") >= 0
+    assert status == {"path": "/job", "last_failure": None, "by": "web-1", "running": False, "overdue": False}
+    assert "by            web-1\n" in call(sandbox, "once", "--status", "/job").out
+    assert call(sandbox, "once", "--forget", "/job") == (0, "", "")
+    shown = call(sandbox, "once", "--status", "/job")
+    assert (shown.code, shown.out.splitlines()[-1]) == (1, "overdue       yes")
+
+
 def test_silent_servers_are_not_taken_for_another_host_that_runs_it(
     sandbox: Sandbox, client: Client, kit: Kit
 ) -> None:
@@ -71,11 +114,15 @@ def test_silent_servers_are_not_taken_for_another_host_that_runs_it(
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ([], "one of the arguments --every --key is required"),
+        ([], "one of the arguments --every --schedule --key is required"),
         (["--every", "1x"], "more than 0: '1x'"),
         (["--every", "-1"], "more than 0: '-1'"),
         (["--every", "0"], 'every "0 s"'),
-        (["--key", "a/b"], 'key "a/b"'),
+        (["--key", ""], 'key "": must not be empty'),
+        (["--schedule", "0 2 * *"], 'schedule "0 2 * *": must be minute'),
+        (["--schedule", "@daily", "--tz", "Berlin"], 'tz "Berlin"'),
+        (["--every", "1d", "--tz", "UTC"], "needs a schedule"),
+        (["--status"], "--status runs no command"),
     ],
 )
 def test_invalid_jobs_are_refused(sandbox: Sandbox, options: list[str], message: str) -> None:

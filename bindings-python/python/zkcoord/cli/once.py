@@ -1,34 +1,48 @@
-"""The command ``zkcoord once PATH -- CMD...``, which runs a command once per period or key, over all hosts."""
+"""The command ``zkcoord once PATH -- CMD...``, which runs a command once per period, time or key, over all hosts."""
 
 from __future__ import annotations
 
 import argparse
+import dataclasses
 import sys
 import time
+from contextlib import suppress
+from datetime import datetime
 
 from zkcoord.cli import command, exit_codes, options
-from zkcoord.cli.console import Console, printable
-from zkcoord.errors import AcquireTimeout, ConnectionLost
+from zkcoord.cli.console import Console, printable, seconds
+from zkcoord.cli.supervision import CannotRun
+from zkcoord.client import Client
+from zkcoord.errors import AcquireTimeout, ConnectionLost, ZkcoordError
+from zkcoord.job_status import JobStatus
 from zkcoord.no_turn import NoTurn
+from zkcoord.once import Once, Turn
 
 _DESCRIPTION = """\
-Runs a command if no other host has run it in this period, or for this key, and none is
-running it. Start it on every host, by cron or a systemd timer: one of them runs the command.
+Runs a command if no other host has run it in this period, for this time of the schedule, or
+for this key, and none is running it. Start it on every host, by cron or a systemd timer: one
+of them runs the command.
 
-A run counts if the command ends with 0. Otherwise, or if its host dies, the next host that
-asks runs it. The clocks of the hosts do not matter. See docs/once.md for when a run is due.
+A run counts if the command ends with 0 by itself. Otherwise, or if its host dies, the next
+host that asks runs it. The servers' clock counts. See docs/once.md for when a run is due.
 The command runs under a lock, with the same environment, signals and end as in zkcoord lock.
 """
 _EPILOG = """\
 examples:
   zkcoord once --every 1d /jobs/report -- ./make-report
   zkcoord once --every 1d --timeout 2h /jobs/report -- ./make-report   # take over if it fails elsewhere
+  zkcoord once --schedule '0 2 1 * *' --tz Europe/Berlin /jobs/invoices -- ./send-invoices
   zkcoord once --key 2026-add-invoices /jobs/migrations -- ./migrate
   zkcoord once --every 1h --skip-ok /jobs/cleanup -- ./clean-up        # succeeds on all hosts
+  zkcoord once --status /jobs/report                                   # fails if the job is overdue
 
-exit codes: 0 the command ran and succeeded; 75 it was not its turn; 76 the lock was lost, so
-another host may run the command again; 69 no server answers; otherwise as zkcoord lock.
+exit codes: 0 the command ran and succeeded; 75 it was not its turn; 76 the command ended with
+0, but its lock was lost or it was told to end, so another host may run it again; 74 its start
+or success may or may not be recorded; 69 no server answers; 1 with --status: the job is
+overdue; otherwise as zkcoord lock.
 """
+# The seconds that --status and --forget wait for the servers, unless --timeout is given.
+_ANSWER_TIMEOUT = 10.0
 
 
 def add_to(commands: options.Commands) -> None:
@@ -37,18 +51,32 @@ def add_to(commands: options.Commands) -> None:
         commands,
         "once",
         run,
-        summary="run a command once per period or key, on one host",
+        summary="run a command once per period, scheduled time or key, on one host",
         description=_DESCRIPTION,
         epilog=_EPILOG,
         path="the job's node, like /jobs/report",
         takes_command=True,
     )
-    parser.usage = "zkcoord once (--every PERIOD | --key KEY) [options] PATH -- CMD..."
-    which = parser.add_mutually_exclusive_group(required=True)
+    parser.usage = (
+        "zkcoord once (--every PERIOD | --schedule CRON | --key KEY) [options] PATH -- CMD...\n"
+        "       zkcoord once (--status | --forget) [--key KEY] [options] PATH"
+    )
+    which = parser.add_mutually_exclusive_group()
     which.add_argument(
         "--every", metavar="PERIOD", type=options.period, help="once in each period, like 30m, 12h or 1d"
     )
+    which.add_argument(
+        "--schedule", metavar="CRON", help="once for each time of a cron expression, like '0 2 1 * *'"
+    )
     which.add_argument("--key", help="once for each key, like a date or the name of a release")
+    parser.add_argument(
+        "--tz", metavar="ZONE", help="the time zone of the schedule, like Europe/Berlin; default: UTC"
+    )
+    instead = parser.add_mutually_exclusive_group()
+    instead.add_argument(
+        "--status", action="store_true", help="show the past and the next run, and fail if the job is overdue"
+    )
+    instead.add_argument("--forget", action="store_true", help="forget all runs, so that the job is due")
     parser.add_argument(
         "--on",
         choices=("success", "start"),
@@ -70,28 +98,84 @@ def add_to(commands: options.Commands) -> None:
 
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
+    if given.status or given.forget:
+        return _administer(given, out)
+    if given.every is None and given.schedule is None and given.key is None:
+        given.parser.error("one of the arguments --every --schedule --key is required")
     command.check(given)
     deadline = time.monotonic() + given.timeout
     with options.connect(given) as client:
         locked = command.LockedCommand(given, out, client)
-        job = client.once(given.path, every=given.every, key=given.key, on=given.on)
         try:
-            asked = job.begin(timeout=max(0.0, deadline - time.monotonic()))
+            asked = _job(given, client).begin(timeout=max(0.0, deadline - time.monotonic()))
         except AcquireTimeout as error:
             # Exit code 75 would claim that another host runs the job.
             raise ConnectionLost(str(error)) from error
         with asked as turn:
             if not turn:
                 return _not_its_turn(given, out, turn)
-            if code := locked.run(turn.guard).code:
+            if code := _run_in_turn(given, out, locked, turn):
                 sys.exit(code)  # an exception, so that the run does not count
     return exit_codes.OK
 
 
+def _job(given: argparse.Namespace, client: Client) -> Once:
+    return client.once(
+        given.path, every=given.every, schedule=given.schedule, tz=given.tz, key=given.key, on=given.on
+    )
+
+
+def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.LockedCommand, turn: Turn) -> int:
+    """Runs the command. Returns the exit code, which is 0 only if the run has succeeded."""
+    try:
+        ended = locked.run(turn.guard)
+    except CannotRun:
+        if given.on == "start":
+            with suppress(ZkcoordError):  # the reason why it cannot run is the more useful error
+                turn._withdraw()
+        raise
+    if ended.code == 0 and (ended.for_the_lock or ended.on_request):
+        out.event("interrupted", f"{given.path}: the command was told to end, so the run has failed")
+        return exit_codes.LOST
+    return ended.code
+
+
 def _not_its_turn(given: argparse.Namespace, out: Console, turn: NoTurn) -> int:
     if out.json or given.verbose or not (given.skip_ok or given.quiet):
-        since = turn.since.astimezone().strftime("%Y-%m-%d %H:%M:%S")
         did = "is running it" if turn.why == "running" else "has run it"
-        text = f"{given.path}: {printable(turn.by)} {did}, since {since}"
+        text = f"{given.path}: {printable(turn.by)} {did}, since {_local(turn.since)}"
         out.event("skipped", text, why=turn.why, by=turn.by, since=turn.since.isoformat())
     return exit_codes.OK if given.skip_ok else exit_codes.TIMED_OUT
+
+
+def _administer(given: argparse.Namespace, out: Console) -> int:
+    """Runs ``--status`` or ``--forget``."""
+    if given.command is not None:
+        given.parser.error(f"{'--status' if given.status else '--forget'} runs no command")
+    timeout = given.timeout or _ANSWER_TIMEOUT
+    with options.connect(given) as client:
+        if given.forget:
+            _job(given, client).forget(timeout)
+            return exit_codes.OK
+        status = _job(given, client).status(timeout)
+    fields = dataclasses.asdict(status)
+    times = {name: value.isoformat() for name, value in fields.items() if isinstance(value, datetime)}
+    out.result({"path": given.path, **fields, **times}, _describe(status, out))
+    return exit_codes.PROBLEMS_FOUND if status.overdue else exit_codes.OK
+
+
+def _describe(status: JobStatus, out: Console) -> str:
+    lines = {
+        "last success": _local(status.last_success),
+        "duration": "-" if status.duration is None else seconds(status.duration),
+        "last failure": _local(status.last_failure),
+        "by": printable(status.by or "-"),
+        "running": "yes" if status.running else "no",
+        "next due": _local(status.next_due),
+        "overdue": out.style("yes", "red") if status.overdue else "no",
+    }
+    return "\n".join(f"{name:14}{value}" for name, value in lines.items())
+
+
+def _local(moment: datetime | None) -> str:
+    return moment.astimezone().strftime("%Y-%m-%d %H:%M:%S") if moment else "-"
