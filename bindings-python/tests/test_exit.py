@@ -156,3 +156,15 @@ def test_a_callback_that_never_returns_delays_the_exit_only_for_a_time(sandbox: 
     assert program.stdout.readline() == "called\n"
     _, err = program.communicate("\n", timeout=TIMEOUT)
     assert (program.returncode, err) == (3, "")
+
+
+def test_an_exit_within_a_function_that_has_a_guard_prints_nothing(sandbox: Sandbox) -> None:
+    process = sandbox.run_python("""
+        import warnings
+        warnings.simplefilter("ignore", ResourceWarning)  # as by default
+        def main():
+            guard = zkcoord.connect(hosts).mutex("/lock").acquire()
+            sys.exit(3)
+        main()
+    """)
+    assert (process.communicate(timeout=TIMEOUT), process.returncode) == (("", ""), 3)

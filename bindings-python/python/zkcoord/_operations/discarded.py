@@ -25,5 +25,8 @@ def is_discarded(depth: int) -> bool:
     Args:
         depth: The number of frames from the caller of this function to that frame.
     """
-    frame = sys._getframe(depth + 1)
+    try:
+        frame = sys._getframe(depth + 1)
+    except ValueError:
+        return False  # the interpreter itself has dropped it, as with the frames of an exception that ends the program
     return frame.f_lasti >= 0 and frame.f_code.co_code[frame.f_lasti] in _DROPPING
