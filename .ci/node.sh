@@ -2,7 +2,8 @@
 # Runs the tests and the examples in Node against real servers, packs the package, and tries the tarball.
 #
 #     .ci/node.sh                       all of that, with the debug build
-#     .ci/node.sh pack                  only packs it as for npm, optimized, and tries that with several releases of Node
+#     .ci/node.sh pack                  only packs it as for npm, optimized, and tries that with several releases of Node,
+#                                       Jest, bundlers and Next.js
 #     .ci/node.sh test mutex            only bindings-node/test/mutex.test.ts
 #     .ci/node.sh test mutex timeout    of that file only the tests whose names match the pattern
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
@@ -52,6 +53,15 @@ needs_old_glibc() {
     [ "$(printf '%s\n' "$newest" GLIBC_2.17 | sort -V | tail -n 1)" = GLIBC_2.17 ]
 }
 
+# try_deployments TARBALL: tries the package with Jest, bundlers and Next.js.
+try_deployments() {
+    local project=$scratch/deployments
+    mkdir "$project"
+    cp .ci/node-deployments/*.json $package/test/package/*js "$project"
+    (cd "$project" && npm install --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel=error "$1") >&2
+    check env --chdir "$project" "$kit" run -- node deployments.mjs
+}
+
 # try_package NPM_PACK_ARGUMENT...: packs the package, and tries it in an empty project outside of the repository.
 try_package() {
     local tarball project=$scratch/project program node nodes=(node)
@@ -59,14 +69,14 @@ try_package() {
     tarball=$(echo "$scratch"/zkcoord-*.tgz)
     say "$(basename "$tarball"): $(du -h "$tarball" | cut -f1)"
     check tool publint run "$tarball" --strict
-    # A required ES module is not a mistake: the supported versions of Node allow it.
-    check tool attw "$tarball" --ignore-rules cjs-resolves-to-esm
+    check tool attw "$tarball"
     mkdir "$project"
     cp $package/test/package/*js "$project"
     echo '{ "private": true }' >"$project/package.json"
     (cd "$project" && npm install --offline --no-audit --no-fund --loglevel=error "$tarball") >&2
     if [ $# = 0 ]; then
         check needs_old_glibc "$project"/node_modules/zkcoord/*.node
+        try_deployments "$tarball"
         install_node_versions
         # Other platforms than Linux on x64 have only their own Node.
         mapfile -t -O 1 nodes < <(compgen -G "$node_versions/node_modules/*/bin/node")

@@ -4,18 +4,34 @@
 
 const platform = require('./platform.cjs')
 
+const BUNDLED = `zkcoord was bundled, but its native addon cannot be. Keep the package out of the bundle, and install it beside it:
+  Next.js: serverExternalPackages: ['zkcoord'] in next.config.js
+  esbuild: --external:zkcoord
+  webpack: externals: { zkcoord: 'commonjs zkcoord' }`
+
+/** Returns whether this code runs in another place than the package. A bundle of ES modules has no `__dirname`. */
+function isBundled() {
+  return typeof __dirname !== 'string' || !process.getBuiltinModule('node:fs').existsSync(`${__dirname}/platform.cjs`)
+}
+
+/** Tools that trace the files of a deployment, those of Next.js and @vercel/nft, recognize this form of a path. */
+function pathOfAddon() {
+  const path = require('node:path')
+  return path.join(__dirname, `zkcoord.${platform}.node`)
+}
+
 function load() {
-  const missing = []
-  for (const name of [`./zkcoord.${platform}.node`, `zkcoord-${platform}`]) {
+  const names = [isBundled() ? `./zkcoord.${platform}.node` : pathOfAddon(), `zkcoord-${platform}`]
+  for (const name of names) {
     try {
       return require(name)
     } catch (error) {
       // An addon that exists but does not load has the more useful error.
-      if (error.code !== 'MODULE_NOT_FOUND') throw error
-      missing.push(name)
+      if (error.code === 'ERR_DLOPEN_FAILED' || (error.code !== 'MODULE_NOT_FOUND' && !isBundled())) throw error
     }
   }
-  const problem = `zkcoord has no native addon for ${platform}: neither ${missing.join(' nor ')} exists.`
+  if (isBundled()) throw new Error(BUNDLED)
+  const problem = `zkcoord has no native addon for ${platform}: neither ${names.join(' nor ')} exists.`
   if (platform.endsWith('-musl')) {
     throw new Error(`${problem} Alpine Linux has the C library musl: use an image with glibc, such as node:22-slim`)
   }

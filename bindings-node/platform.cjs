@@ -1,7 +1,8 @@
 // The name of this platform in the names of addons, as napi-rs forms it: for example linux-x64-gnu.
 'use strict'
 
-const { readFileSync } = require('node:fs')
+// Not by require(), which fails in a bundle of ES modules before native.cjs can say what to do.
+const { readFileSync } = process.getBuiltinModule('node:fs')
 
 /** Returns whether the C library is musl, as on Alpine Linux. */
 function isMusl() {

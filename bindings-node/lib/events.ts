@@ -7,13 +7,26 @@ import { unwrap } from './op.js'
 /** Gets the text of an event, and the leader if it is one of an election. */
 type Listener = (text: string, leader: Event['leader']) => void
 
-const listeners = new Map<number, Listener>()
-let latest = 0
+interface Registry {
+  listeners: Map<number, Listener>
+  latest: number
+}
 
-// One function for all events, because each function that other threads can call makes every wake-up of the event loop slower.
-native.openQueue((events) => {
-  for (const { listener, text, leader } of events) listeners.get(listener)?.(text, leader)
-})
+function openRegistry(): Registry {
+  const listeners = new Map<number, Listener>()
+  // One function for all events, because each function that other threads can call makes every wake-up of the event loop slower.
+  native.openQueue((events) => {
+    for (const { listener, text, leader } of events) listeners.get(listener)?.(text, leader)
+  })
+  return { listeners, latest: 0 }
+}
+
+// Jest evaluates this file again for each test file, but loads the addon, which has one queue, only once.
+const REGISTRY = Symbol.for('zkcoord.listeners')
+const addon = native as { [REGISTRY]?: Registry }
+addon[REGISTRY] ??= openRegistry()
+const registry = addon[REGISTRY]
+const { listeners } = registry
 
 /**
  * Registers a listener until {@link unlisten}. It must not throw, because other events wait behind it.
@@ -23,10 +36,10 @@ native.openQueue((events) => {
  * @internal
  */
 export function listen(listener: Listener): number {
-  do latest = (latest + 1) >>> 0
-  while (latest === 0 || listeners.has(latest))
-  listeners.set(latest, listener)
-  return latest
+  do registry.latest = (registry.latest + 1) >>> 0
+  while (registry.latest === 0 || listeners.has(registry.latest))
+  listeners.set(registry.latest, listener)
+  return registry.latest
 }
 
 /** @internal */

@@ -18,6 +18,9 @@
  * @packageDocumentation
  */
 
+// First, so that its advice about bundles comes before any other failure.
+import '../native.cjs'
+
 import { Client } from './client.js'
 import { Counter, UniqueNumbers } from './counter.js'
 import { Election } from './election.js'

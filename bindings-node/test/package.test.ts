@@ -1,12 +1,10 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { test } from 'node:test'
 
-import { connect } from 'zkcoord'
-
 import native from '../native.cjs'
+import { TIMEOUT } from './support.js'
 
 const read = (name: string) => readFileSync(new URL(`../${name}`, import.meta.url), 'utf8')
 
@@ -42,9 +40,29 @@ test('the error on Alpine Linux names musl', () => {
   assert.match(stderr, /no native addon for linux-\w+-musl: .* use an image with glibc/)
 })
 
-test('require() returns the same module if Node can require ES modules', (t) => {
-  if (!('require_module' in process.features)) return t.skip()
-  assert.equal((createRequire(import.meta.url)('zkcoord') as { connect: unknown }).connect, connect)
+test('require() and import share their classes, also in a loader that cannot require ES modules', () => {
+  const program = `
+    const [required, assert] = [require('zkcoord'), require('node:assert')]
+    import('zkcoord').then((imported) => {
+      assert(required.ZkcoordError)
+      for (const [name, value] of Object.entries(required)) assert.strictEqual(imported[name], value, name)
+    })`
+  const flags = ['--no-experimental-require-module', '--input-type=commonjs', '--eval', program]
+  const { status, stderr } = spawnSync(process.execPath, flags, {
+    cwd: new URL('..', import.meta.url),
+    encoding: 'utf8',
+  })
+  assert.equal(status, 0, stderr)
+})
+
+test('a call is settled although the modules are evaluated again meanwhile, as by jest.resetModules()', () => {
+  const program = `
+    require('zkcoord').connect('127.0.0.1:1', { connectTimeout: 100 }).catch((error) => console.log(error.code))
+    for (const file of Object.keys(require.cache)) if (!file.endsWith('.node')) delete require.cache[file]
+    require('zkcoord')`
+  const options = { cwd: new URL('..', import.meta.url), encoding: 'utf8', timeout: TIMEOUT } as const
+  const { stdout, stderr } = spawnSync(process.execPath, ['--input-type=commonjs', '--eval', program], options)
+  assert.equal(stdout, 'ERR_ZKCOORD_CONNECTION_LOST\n', stderr)
 })
 
 test('native.d.cts declares everything that the addon exports', () => {

@@ -11,7 +11,9 @@ exports.exercise = async ({ connect, AcquireTimeoutError, ZkcoordError }) => {
     return error instanceof AcquireTimeoutError && error instanceof ZkcoordError
   })
   await guard.release()
-  const counter = client.counter(`/package/counter-${process.pid}`)
+  const brief = await mutex.acquire({ maxHold: 50 })
+  if (!brief.signal.aborted) await new Promise((resolve) => brief.signal.addEventListener('abort', resolve))
+  const counter = client.counter(`/package/counter-${client.sessionId}`)
   assert.deepEqual(await Promise.all([counter.add(), counter.add(), counter.add()]).then((values) => values.sort()), [
     1n,
     2n,
