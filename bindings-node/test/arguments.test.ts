@@ -34,7 +34,7 @@ test('invalid hosts are refused', async () => {
     'zk1:99999',
     'zk1:',
     '::1',
-    'zk1/app/',
+    'zk1/app//',
     'zk1/a//b',
     'tcp+tls://zk1,zk2',
   ]

@@ -30,7 +30,7 @@ BAD_HOSTS = [
     "zk1:port",
     "zk1,,zk2",
     "::1",
-    "zk1/a/",
+    "zk1/a//",
     "zk1/a//b",
 ]
 

@@ -326,7 +326,7 @@ static void bad_hosts(void) {
     static const char *const bad[] = {
         "",           " ",        ",",         ":",          "host:",         "host:port", "host:-1",
         "host:70000", "a:1,,b:2", ":1",        "[::1",       "[::1]x:2181",   "/chroot",   "h:1/a//b",
-        "h:1/../b",   "h:1/a/",   "\xff:2181", "ftp://host", "tcp+tls://a,b",
+        "h:1/../b",   "h:1/a//",  "\xff:2181", "ftp://host", "tcp+tls://a,b",
     };
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         zkcoord_client *out = client;

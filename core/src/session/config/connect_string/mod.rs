@@ -3,6 +3,7 @@
 //! zookeeper-client reports an invalid string as a bare "invalid address". It spins forever if TLS is requested but not
 //! configured, and it panics at host names for which no certificate can be issued. So it only gets checked strings.
 
+mod pasted;
 mod secrets;
 mod spelling;
 
@@ -11,6 +12,7 @@ use std::fmt;
 use super::tls::is_host_name;
 use crate::error::{Error, Result};
 use crate::path::ZnodePath;
+use pasted::stray_in_server;
 use spelling::misspelling;
 
 pub(crate) use secrets::without_credentials;
@@ -47,6 +49,11 @@ impl ConnectString {
     /// # Errors
     /// `INVALID_ARGUMENT`, with the server at fault, or with the right spelling of the chroot. It shows no password.
     pub(crate) fn parse(hosts: &str, tls: bool) -> Result<ConnectString> {
+        if hosts.trim_start().starts_with('<') && hosts.contains("</") {
+            let problem = "is XML; write the hosts and ports in it as in \"zk1:2181,zk2:2181/app\"";
+            return Err(Error::invalid_argument("hosts", "<...", problem));
+        }
+        let hosts = &pasted::tidy(hosts);
         let refuse = |problem: &str| Error::invalid_argument("hosts", without_credentials(hosts), problem);
         let literal = hosts.strip_suffix(LITERAL);
         let (listed, chroot) = split_chroot(literal.unwrap_or(hosts));
@@ -75,15 +82,20 @@ impl ConnectString {
         let listed: Vec<_> = listed.split(',').map(|server| Scheme::split_off(server.trim())).collect();
         let is_encrypted = |scheme: &Option<Scheme>| scheme.map_or(tls, |scheme| scheme == Scheme::Tls);
         let any_encrypted = tls || listed.iter().any(|(scheme, _)| is_encrypted(scheme));
+        // A server with a stray character in its name cannot be reached, but the others can.
+        let are_all_stray = listed.iter().all(|(_, server)| stray_in_server(server).is_some());
         let servers = listed.iter().map(|(scheme, server)| {
             let problem = match parse_server(server, any_encrypted) {
+                Ok(_) if are_all_stray => stray_in_server(server).unwrap_or_default(),
                 Ok(_) if is_encrypted(scheme) != any_encrypted => NOT_ENCRYPTED,
                 Ok(server) => return Ok(server),
-                Err(problem) => problem,
+                Err(problem) => stray_in_server(server).unwrap_or(problem),
             };
             Err(refuse(&format!("server {:?} {problem}", without_credentials(server))))
         });
         let servers = servers.collect::<Result<_>>()?;
+        let chroot =
+            chroot.map(|path| path.strip_suffix('/').filter(|path| !path.ends_with('/')).unwrap_or(path));
         let parse = |path| ZnodePath::parse_made_of("hosts (chroot)", &without_credentials(path), path);
         Ok(ConnectString { servers, tls: any_encrypted, chroot: chroot.map(parse).transpose()? })
     }
@@ -127,8 +139,17 @@ impl Scheme {
 
     /// Splits the scheme, if there is one, from the rest of a server.
     fn split_off(server: &str) -> (Option<Scheme>, &str) {
-        let strip = |scheme: &Scheme| server.strip_prefix(scheme.prefix()).map(|rest| (Some(*scheme), rest));
-        [Scheme::Plain, Scheme::Tls].iter().find_map(strip).unwrap_or((None, server))
+        let prefixes = [
+            (Scheme::Plain.prefix(), Some(Scheme::Plain)),
+            (Scheme::Tls.prefix(), Some(Scheme::Tls)),
+            // As ClickHouse writes it.
+            ("secure://", Some(Scheme::Tls)),
+            // As Mesos and Dubbo write it. It says nothing about TLS.
+            ("zk://", None),
+            ("zookeeper://", None),
+        ];
+        let strip = |(prefix, scheme): (&str, Option<Scheme>)| Some((scheme, server.strip_prefix(prefix)?));
+        prefixes.into_iter().find_map(strip).unwrap_or((None, server))
     }
 }
 
@@ -176,6 +197,9 @@ fn split_server(server: &str) -> Result<(&str, u16), &'static str> {
             (host, port.strip_prefix(':').or(port.is_empty().then_some("")).ok_or("has text behind \"]\"")?)
         }
         None => match server.rsplit_once(':') {
+            Some((host, _)) if host.matches(':').count() == 1 && !server.contains("::") => {
+                return Err("has more than one port; give only the port for clients");
+            }
             Some((host, _)) if host.contains(':') => return Err("needs brackets around its IPv6 address"),
             Some((_, "")) => return Err("has an empty port"),
             Some(pair) => pair,
@@ -258,7 +282,6 @@ mod tests {
             (false, "::1", "brackets"),
             (false, "[::1", "closing"),
             (false, "zk 1:2181", "white space"),
-            (false, "zk1/app/", "end with"),
             (false, "zk1/a//b", "empty component"),
             (false, "http://zk1", "scheme"),
             (false, "zk1/app,tcp://zk2", "behind the last server"),

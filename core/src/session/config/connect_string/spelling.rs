@@ -13,7 +13,7 @@ use crate::path::ZnodePath;
 /// The characters that people and other programs put between servers. The last three are Chinese and Japanese.
 pub(super) const SEPARATORS: &str = ",;|\u{ff0c}\u{ff1b}\u{3001}";
 
-const QUOTES: &str = "\"'`\u{ab}\u{bb}\u{2018}\u{2019}\u{201c}\u{201d}\u{201e}";
+pub(super) const QUOTES: &str = "\"'`\u{ab}\u{bb}\u{2018}\u{2019}\u{201c}\u{201d}\u{201e}";
 
 const BRACKETS: [(char, char); 4] = [('(', ')'), ('[', ']'), ('{', '}'), ('<', '>')];
 
@@ -121,7 +121,7 @@ fn continues_name(root: &str, word: &str, has_port: bool) -> bool {
 }
 
 /// Returns whether text that is copied from a page or a file may have this character without showing it.
-fn is_invisible(c: char) -> bool {
+pub(super) fn is_invisible(c: char) -> bool {
     matches!(c, '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
 }
 
@@ -223,10 +223,8 @@ mod tests {
 
     #[test]
     fn a_spelling_that_never_led_to_a_root_names_none() {
-        for (hosts, right) in [("a/app\n", "a/app"), ("a/app\r\n", "a/app"), ("a/app/,b/app/", "a,b/app")] {
-            let message = refusal(hosts);
-            assert!(message.ends_with(&format!("as in {right:?}")), "{message}");
-        }
+        let message = refusal("a/app/,b/app/");
+        assert!(message.ends_with("as in \"a,b/app\""), "{message}");
     }
 
     #[test]
