@@ -54,6 +54,7 @@ missing_packages() {
     have make || echo make
     have cmake || echo cmake
     have pkg-config || echo pkg-config
+    have openssl || echo openssl
     have valgrind || echo valgrind
     have abidiff || echo abigail-tools
     have systemd-analyze || echo systemd

@@ -404,6 +404,8 @@ export interface ConnectOptions {
   tls?: TlsOptions
   /** Core's `ClientBuilder::max_ephemeral_bytes`, if it is given. */
   maxEphemeralBytes?: number
+  /** Core's `ClientBuilder::wait`. */
+  wait: boolean
 }
 
 /** Core's `Contender`. */
@@ -611,6 +613,8 @@ export interface TlsOptions {
   cert?: string
   /** The path of a PEM file. */
   key?: string
+  /** Core's `Tls::key_password`. */
+  keyPassword?: Uint8Array
   /** Core's `Tls::verify_hostname`. */
   verifyHostname: boolean
 }

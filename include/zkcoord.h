@@ -403,6 +403,13 @@ zkcoord_status zkcoord_options_set_connect_timeout(zkcoord_options *options,
                                                    zkcoord_error **err);
 
 /**
+ * Sets whether zkcoord_client_connect() waits for a server. Default: true. With false, a program can start during
+ * an outage: the client is suspended until a server answers, and its calls wait for that within their own
+ * timeouts, or follow their on_unreachable. It tries for ever, also if the servers refuse it, and logs why.
+ */
+ZKCOORD_API zkcoord_status zkcoord_options_set_wait(zkcoord_options *options, bool wait, zkcoord_error **err);
+
+/**
  * Sets how many bytes the paths of the client's ephemeral nodes may have in all. A call that needs one more node fails
  * with ZKCOORD_STATUS_QUOTA. Default: 2000000, which is enough for 25000 locks like "/locks/orders/4711". Servers do
  * not start again after a session with more than twice their jute.maxbuffer: raise that on all of them first, and
@@ -468,12 +475,22 @@ ZKCOORD_API zkcoord_status zkcoord_options_set_tls_ca(zkcoord_options *options, 
 ZKCOORD_API zkcoord_status zkcoord_options_set_tls_cert(zkcoord_options *options, const char *file, zkcoord_error **err);
 
 /**
- * Sets the PEM file with the unencrypted private key of the certificate. It may be the same file.
+ * Sets the PEM file with the private key of the certificate. It may be the same file.
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `file` is NULL or not UTF-8. zkcoord_client_connect() reads the
  * file.
  */
 ZKCOORD_API zkcoord_status zkcoord_options_set_tls_key(zkcoord_options *options, const char *file, zkcoord_error **err);
+
+/**
+ * Sets the password of an encrypted private key, which is copied. It is ignored if the key is not encrypted.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `password` is NULL.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_options_set_tls_key_password(zkcoord_options *options,
+                                                    const char *password,
+                                                    zkcoord_error **err);
 
 /**
  * Sets whether a server's certificate must be valid for the host named in `hosts`. Default: true. Without this

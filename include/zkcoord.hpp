@@ -66,6 +66,12 @@ public:
     Options &connect_timeout(Timeout timeout) { return set(zkcoord_options_set_connect_timeout, timeout); }
 
     /**
+     * Sets whether Client::connect() waits for a server. Default true. With false, calls wait for the first connection within
+     * their own timeouts, or follow their on_unreachable.
+     */
+    Options &wait(bool wait) { return set(zkcoord_options_set_wait, wait); }
+
+    /**
      * Sets how many bytes the paths of the client's ephemeral nodes may have in all; a call that needs one more node throws
      * Status::quota. Default 2000000. Raise jute.maxbuffer on all servers first, and give at most 1.9 times its value.
      */
@@ -95,8 +101,14 @@ public:
     /** Sets the PEM file with the certificate that the client presents to servers. Needs tls_key(). */
     Options &tls_cert(const std::string &file) { return set(zkcoord_options_set_tls_cert, detail::text("file", file)); }
 
-    /** Sets the PEM file with the private key of the certificate, not encrypted. */
+    /** Sets the PEM file with the private key of the certificate. */
     Options &tls_key(const std::string &file) { return set(zkcoord_options_set_tls_key, detail::text("file", file)); }
+
+    /** Sets the password of an encrypted private key. */
+    Options &tls_key_password(const std::string &password) {
+        // Not by detail::text(), whose error would show the password. OpenSSL ends one at a NUL too.
+        return set(zkcoord_options_set_tls_key_password, password.c_str());
+    }
 
     /** Sets whether a server's certificate must be valid for the host name that was given. Default true. */
     Options &tls_verify_hostname(bool verify) { return set(zkcoord_options_set_tls_verify_hostname, verify); }

@@ -63,6 +63,12 @@ export interface ConnectOptions {
    */
   maxEphemeralBytes?: number | undefined
   /**
+   * `false` resolves at once, so that a program can start during an outage. The client is `'suspended'` until a server answers. Its
+   * calls wait for that within their own timeouts, or follow their `onUnreachable`. It tries for ever, also if the servers refuse
+   * it, and logs why after `connectTimeout`. Default `true`.
+   */
+  wait?: boolean | undefined
+  /**
    * The path below which {@link Client.locks} keeps its locks. Nothing else should be stored there. Default `'/locks'`.
    */
   locksPath?: string | undefined
@@ -126,6 +132,7 @@ const CONNECT_OPTIONS = [
   'locksPath',
   'tls',
   'maxEphemeralBytes',
+  'wait',
   'signal',
 ] as const
 
@@ -133,7 +140,7 @@ const CONNECT_OPTIONS = [
 export function connectOptions(given: ConnectOptions | undefined) {
   const options = check.options(given, CONNECT_OPTIONS)
   const { sessionTimeout = 10_000, connectTimeout = 10_000, identity, auth, acl = 'open', tls, signal } = options
-  const { locksPath = '/locks', maxEphemeralBytes } = options
+  const { locksPath = '/locks', maxEphemeralBytes, wait = true } = options
   return {
     native: {
       sessionTimeout: check.milliseconds('sessionTimeout', sessionTimeout, 'more than 0') ?? Infinity,
@@ -141,6 +148,7 @@ export function connectOptions(given: ConnectOptions | undefined) {
       ...(identity !== undefined && { identity: check.text('identity', identity) }),
       auth: auth === undefined ? [] : allCredentials(auth),
       acl: check.word('acl', acl, ['open', 'creator', 'read']),
+      wait: check.boolean('wait', wait),
       ...(tls !== undefined && { tls: tlsOptions(tls) }),
       ...(maxEphemeralBytes !== undefined && {
         maxEphemeralBytes: check.int32('maxEphemeralBytes', maxEphemeralBytes, 1024),

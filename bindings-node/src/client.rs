@@ -40,6 +40,8 @@ pub struct ConnectOptions {
     pub tls: Option<TlsOptions>,
     /// Core's `ClientBuilder::max_ephemeral_bytes`, if it is given.
     pub max_ephemeral_bytes: Option<u32>,
+    /// Core's `ClientBuilder::wait`.
+    pub wait: bool,
 }
 
 /// Core's `Tls`.
@@ -51,6 +53,8 @@ pub struct TlsOptions {
     pub cert: Option<String>,
     /// The path of a PEM file.
     pub key: Option<String>,
+    /// Core's `Tls::key_password`.
+    pub key_password: Option<Uint8Array>,
     /// Core's `Tls::verify_hostname`.
     pub verify_hostname: bool,
 }
@@ -60,7 +64,9 @@ impl From<TlsOptions> for Tls {
         type Set = fn(Tls, String) -> Tls;
         let files = [(options.ca, Tls::ca as Set), (options.cert, Tls::cert), (options.key, Tls::key)];
         let given = files.into_iter().filter_map(|(file, set)| Some((file?, set)));
-        given.fold(Tls::new().verify_hostname(options.verify_hostname), |tls, (file, set)| set(tls, file))
+        let tls = Tls::new().verify_hostname(options.verify_hostname);
+        let tls = options.key_password.iter().fold(tls, |tls, password| tls.key_password(password.to_vec()));
+        given.fold(tls, |tls, (file, set)| set(tls, file))
     }
 }
 
@@ -83,6 +89,7 @@ fn connecting(hosts: &str, options: ConnectOptions) -> zkcoord::Result<Op<zkcoor
     let mut builder = zkcoord::Client::builder(hosts)
         .session_timeout(milliseconds(options.session_timeout))
         .connect_timeout(milliseconds(options.connect_timeout))
+        .wait(options.wait)
         .acl(Acl::from_name(&options.acl)?);
     if let Some(identity) = options.identity {
         builder = builder.identity(identity);

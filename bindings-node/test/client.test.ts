@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
 
 import { ClosedError, connect, NotAuthorizedError, type State } from 'zkcoord'
 
@@ -130,4 +131,10 @@ scenario('access returns what the servers permit', async ({ client }) => {
   assert.deepEqual({ create, nearest }, { create: null, nearest: '/own' })
   const refused = await stranger.access('/own')
   assert(refused.create instanceof NotAuthorizedError && refused.delete instanceof NotAuthorizedError)
+})
+
+test('a client that does not wait starts without a server', async () => {
+  const client = await connect('127.0.0.1:1', { wait: false })
+  assert.equal(client.state, 'suspended')
+  await client.close()
 })

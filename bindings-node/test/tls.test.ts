@@ -1,6 +1,8 @@
 // Encrypted connections to a server that requires a certificate.
 
 import assert from 'node:assert/strict'
+import { createPrivateKey } from 'node:crypto'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 
@@ -72,4 +74,12 @@ test('an invalid file is named in the error', { timeout: 4 * TIMEOUT }, async ()
   for (const tls of [{ cert: valid.cert }, { key: valid.key }, { ...valid, key: secure.stranger_key }]) {
     await assert.rejects(connect(secure.hosts, { tls }), InvalidArgumentError)
   }
+})
+
+test('an encrypted key needs its password', { timeout: 4 * TIMEOUT }, async () => {
+  const key = `${valid.key}.encrypted`
+  const encryption = { type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'secret' } as const
+  writeFileSync(key, createPrivateKey(readFileSync(valid.key)).export(encryption))
+  await (await connect(secure.hosts, { tls: { ...valid, key, keyPassword: 'secret' } })).close()
+  await assert.rejects(connect(secure.hosts, { tls: { ...valid, key, keyPassword: Buffer.of(1) } }), /does not decrypt/)
 })

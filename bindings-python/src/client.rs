@@ -29,14 +29,15 @@ pub(crate) struct Client {
     core: zkcoord::Client,
 }
 
-/// The files of the authorities, of the certificate and of its key, and whether to verify host names.
-type Files = (Option<PathBuf>, Option<PathBuf>, Option<PathBuf>, bool);
+/// The files of the authorities, of the certificate and of its key, the password of the key, and whether to verify host names.
+type Files = (Option<PathBuf>, Option<PathBuf>, Option<PathBuf>, Option<Vec<u8>>, bool);
 
-fn tls_of((ca, cert, key, verify_hostname): Files) -> Tls {
+fn tls_of((ca, cert, key, password, verify_hostname): Files) -> Tls {
     type Set = fn(Tls, PathBuf) -> Tls;
     let files = [(ca, Tls::ca as Set), (cert, Tls::cert), (key, Tls::key)];
     let present = files.into_iter().filter_map(|(file, set)| Some((file?, set)));
-    present.fold(Tls::new().verify_hostname(verify_hostname), |tls, (file, set)| set(tls, file))
+    let tls = password.into_iter().fold(Tls::new().verify_hostname(verify_hostname), Tls::key_password);
+    present.fold(tls, |tls, (file, set)| set(tls, file))
 }
 
 /// Connects. Times are in seconds; `auth` is pairs of scheme and credentials.
@@ -52,11 +53,13 @@ pub(crate) fn connect(
     acl: &str,
     tls: Option<Files>,
     max_ephemeral_bytes: usize,
+    wait: bool,
 ) -> PyResult<Op> {
     let mut builder = zkcoord::Client::builder(hosts)
         .session_timeout(seconds(session_timeout))
         .connect_timeout(seconds(connect_timeout))
         .max_ephemeral_bytes(max_ephemeral_bytes)
+        .wait(wait)
         .acl(Acl::from_name(acl).or_raise(py)?);
     if let Some(identity) = identity {
         builder = builder.identity(identity);

@@ -221,3 +221,11 @@ def print_result(capsys: pytest.CaptureFixture[str]) -> Callable[[str], None]:
             print(f"\n    {text}", end="", flush=True)
 
     return print_result
+
+
+def encrypted_key(secure: ZooKeeper) -> str:
+    """Returns the file of the client's key, encrypted with the password ``secret``."""
+    key = secure.tls["key"]
+    arguments = ["-in", key, "-passout", "pass:secret", "-out", f"{key}.encrypted"]
+    subprocess.run(["openssl", "pkcs8", "-topk8", *arguments], check=True)
+    return f"{key}.encrypted"

@@ -206,3 +206,9 @@ def test_a_client_that_may_open_no_more_files_says_so_and_tries_again(sandbox: S
         asyncio.run(connect())
     """)
     assert program.communicate(timeout=TIMEOUT) == ("", "")
+
+
+def test_a_client_that_does_not_wait_starts_without_a_server() -> None:
+    with zkcoord.connect("127.0.0.1:1", session_timeout=0.4, wait=False) as client:
+        assert client.rate_limiter("/limit", permits=1, per=1, on_unreachable="allow").try_acquire()
+        assert client.state == "suspended"

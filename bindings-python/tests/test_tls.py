@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 import zkcoord
-from conftest import LATENESS, SESSION_TIMEOUT, TIMEOUT, Background, Sandbox
+from conftest import LATENESS, SESSION_TIMEOUT, TIMEOUT, Background, Sandbox, encrypted_key
 from zkcoord import Tls, aio
 from zkcoord_testkit import ZooKeeper
 
@@ -113,4 +113,15 @@ def test_a_child_of_fork_can_connect_with_tls(secure: ZooKeeper, accepted: Tls) 
 
 
 def test_a_key_that_was_given_in_place_of_its_path_is_not_shown() -> None:
-    assert "secret" not in repr(zkcoord.Tls(cert="/cert.pem", key="-----BEGIN PRIVATE KEY-----\nsecret"))
+    key = "-----BEGIN PRIVATE KEY-----\nsecret"
+    assert "secret" not in repr(zkcoord.Tls(cert=key, key=key, key_password="secret"))
+    with pytest.raises(zkcoord.InvalidArgument) as caught:
+        zkcoord.connect("127.0.0.1:1", tls={"key_password": "secret"})  # type: ignore[arg-type]
+    assert "secret" not in repr(caught.value)
+
+
+def test_an_encrypted_key_needs_its_password(secure: ZooKeeper) -> None:
+    tls = partial(Tls, ca=secure.tls["ca"], cert=secure.tls["cert"], key=encrypted_key(secure))
+    connect(secure.tls["hosts"], tls(key_password="secret")).close()
+    with pytest.raises(zkcoord.InvalidArgument, match="does not decrypt"):
+        connect(secure.tls["hosts"], tls(key_password=b"\xff"))

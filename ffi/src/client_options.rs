@@ -1,13 +1,13 @@
 //! Options for connecting.
 
-use std::ffi::c_char;
+use std::ffi::{CStr, c_char};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use zkcoord_core::{Acl, Client, ClientBuilder, Error, Tls};
 
 use crate::exported::exported;
-use crate::pointer::{free, given, handle};
+use crate::pointer::{free, given, handle, null};
 use crate::text::{slice, text};
 use crate::time::{duration, timeout};
 
@@ -21,6 +21,7 @@ pub struct zkcoord_options {
     tls: Option<Tls>,
     acl: Acl,
     max_ephemeral_bytes: Option<usize>,
+    wait: Option<bool>,
 }
 
 /// Returns new options with the default values; free them with zkcoord_options_free().
@@ -45,6 +46,15 @@ exported! {
     /// zkcoord_client_connect() refuses 0.
     fn zkcoord_options_set_connect_timeout(options: Option<&mut zkcoord_options>, timeout_ms: i64) {
         given("options", options)?.connect_timeout = Some(timeout(timeout_ms));
+    }
+}
+
+exported! {
+    /// Sets whether zkcoord_client_connect() waits for a server. Default: true. With false, a program can start during
+    /// an outage: the client is suspended until a server answers, and its calls wait for that within their own
+    /// timeouts, or follow their on_unreachable. It tries for ever, also if the servers refuse it, and logs why.
+    fn zkcoord_options_set_wait(options: Option<&mut zkcoord_options>, wait: bool) {
+        given("options", options)?.wait = Some(wait);
     }
 }
 
@@ -136,13 +146,28 @@ exported! {
 }
 
 exported! {
-    /// Sets the PEM file with the unencrypted private key of the certificate. It may be the same file.
+    /// Sets the PEM file with the private key of the certificate. It may be the same file.
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `file` is NULL or not UTF-8. zkcoord_client_connect() reads the
     /// file.
     fn zkcoord_options_set_tls_key(options: Option<&mut zkcoord_options>, file: *const c_char) {
         // SAFETY: borrowed for the call.
         unsafe { set_tls_file(options, file, Tls::key) }?;
+    }
+}
+
+exported! {
+    /// Sets the password of an encrypted private key, which is copied. It is ignored if the key is not encrypted.
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `password` is NULL.
+    fn zkcoord_options_set_tls_key_password(options: Option<&mut zkcoord_options>, password: *const c_char) {
+        let options = given("options", options)?;
+        if password.is_null() {
+            return Err(null("password"));
+        }
+        // SAFETY: borrowed for the call.
+        let password = unsafe { CStr::from_ptr(password) }.to_bytes();
+        options.change_tls(|tls| tls.key_password(password));
     }
 }
 
@@ -183,8 +208,13 @@ unsafe fn set_tls_file(
     set: fn(Tls, PathBuf) -> Tls,
 ) -> Result<(), Error> {
     let options = given("options", options)?;
+    if file.is_null() {
+        return Err(null("file"));
+    }
     // SAFETY: the caller's promise.
-    let file = PathBuf::from(unsafe { text("file", file) }?);
+    let file = unsafe { text("file", file) };
+    // It may be the contents of a key in place of their path.
+    let file = PathBuf::from(file.map_err(|_| Error::invalid_argument("file", "...", "must be UTF-8"))?);
     options.change_tls(|tls| set(tls, file));
     Ok(())
 }
@@ -205,6 +235,9 @@ impl zkcoord_options {
         }
         if let Some(bytes) = self.max_ephemeral_bytes {
             builder = builder.max_ephemeral_bytes(bytes);
+        }
+        if let Some(wait) = self.wait {
+            builder = builder.wait(wait);
         }
         if let Some(identity) = &self.identity {
             builder = builder.identity(identity);

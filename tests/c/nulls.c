@@ -71,6 +71,9 @@ static void null_for_options(void) {
     REFUSED("file", zkcoord_options_set_tls_cert, options, NULL);
     REFUSED("options", zkcoord_options_set_tls_key, NULL, "client.key");
     REFUSED("file", zkcoord_options_set_tls_key, options, NULL);
+    REFUSED("options", zkcoord_options_set_wait, NULL, false);
+    REFUSED("options", zkcoord_options_set_tls_key_password, NULL, "secret");
+    REFUSED("password", zkcoord_options_set_tls_key_password, options, NULL);
     REFUSED("options", zkcoord_options_set_tls_verify_hostname, NULL, true);
     REFUSED("options", zkcoord_options_set_acl, NULL, "open");
     REFUSED("acl", zkcoord_options_set_acl, options, NULL);

@@ -128,6 +128,33 @@ static void bad_files_are_named(void) {
     zkcoord_options_free(options);
 }
 
+static void an_encrypted_key_needs_its_password(void) {
+    char key[1024], command[2200];
+    snprintf(key, sizeof key, "%.900s.c", getenv("ZKCOORD_TLS_KEY"));
+    snprintf(command, sizeof command, "openssl pkcs8 -topk8 -in \"$ZKCOORD_TLS_KEY\" -passout pass:secret -out '%s'",
+             key);
+    CHECK(system(command) == 0);
+    zkcoord_options *options = accepted_options();
+    zkcoord_client *client = NULL;
+    OK(zkcoord_options_set_tls_key(options, key, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_client_connect(secure, options, &client, &err));
+    OK(zkcoord_options_set_tls_key_password(options, "secret", &err));
+    OK(zkcoord_client_connect(secure, options, &client, &err));
+    zkcoord_client_free(client);
+    zkcoord_options_free(options);
+}
+
+static void without_waiting_only_the_files_are_checked(void) {
+    zkcoord_options *options = accepted_options();
+    zkcoord_client *client = NULL;
+    OK(zkcoord_options_set_wait(options, false, &err));
+    OK(zkcoord_client_connect("127.0.0.1:1", options, &client, &err));
+    zkcoord_client_free(client);
+    OK(zkcoord_options_set_tls_ca(options, "/nowhere/ca.pem", &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_client_connect("127.0.0.1:1", options, &client, &err));
+    zkcoord_options_free(options);
+}
+
 int main(void) {
     set_up("tls");
     const char *servers = getenv("ZKCOORD_TLS_HOSTS");
@@ -141,5 +168,7 @@ int main(void) {
     RUN(host_names_need_not_be_verified);
     RUN(a_password_goes_through_tls);
     RUN(bad_files_are_named);
+    RUN(an_encrypted_key_needs_its_password);
+    RUN(without_waiting_only_the_files_are_checked);
     return finish();
 }

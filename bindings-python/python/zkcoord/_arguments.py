@@ -131,6 +131,19 @@ def hosts(value: object) -> str:
     return value
 
 
+def secret(name: str, value: object) -> bytes:
+    """Returns a password as bytes. Neither the messages nor their causes contain it."""
+    if isinstance(value, bytes):
+        return value
+    if not isinstance(value, str):
+        message = f"{name} of type {type(value).__name__}: must be a str or bytes"
+        raise InvalidArgument(message, name=name, kind="type")
+    if any("\ud800" <= character <= "\udfff" for character in value):
+        message = f"{name}: must not contain surrogates; give bytes for a secret that is not UTF-8"
+        raise InvalidArgument(message, name=name, kind="value")
+    return value.encode()
+
+
 def texts(name: str, value: object) -> list[str]:
     """Returns several strings. A single string is refused: its characters would be taken for the items."""
     if isinstance(value, str | bytes | bytearray) or not isinstance(value, Iterable):

@@ -273,8 +273,9 @@ def connect(
     identity: str | None,
     auth: list[tuple[str, bytes]],
     acl: str,
-    tls: tuple[str | None, str | None, str | None, bool] | None,
+    tls: tuple[str | None, str | None, str | None, bytes | None, bool] | None,
     max_ephemeral_bytes: int,
+    wait: bool,
 ) -> Op[Client]: ...
 def closed_error_delay() -> float: ...
 def error_table() -> list[tuple[str, int, str, str]]: ...

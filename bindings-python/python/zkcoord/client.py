@@ -38,6 +38,7 @@ def connect(
     tls: Tls | None = None,
     acl: Acl = "open",
     max_ephemeral_bytes: int = 2_000_000,
+    wait: bool = True,
 ) -> Client:
     """Connects to a ZooKeeper ensemble and opens a session.
 
@@ -58,6 +59,9 @@ def connect(
             needs one more node raises :class:`QuotaExceeded`. The default is enough for 25,000 locks like
             ``/locks/orders/4711``. Servers do not start again after a session with more than twice their
             ``jute.maxbuffer``: raise that on all of them first, and give at most 1.9 times its value.
+        wait: ``False`` returns at once, so that a program can start during an outage. The client is ``"suspended"``
+            until a server answers. Its calls wait for that within their own timeouts, or follow their
+            ``on_unreachable``. It tries for ever, also if servers refuse it, and logs why after ``connect_timeout``.
 
     Raises:
         InvalidArgument: An argument is invalid, or a file of ``tls`` cannot be used.
@@ -71,7 +75,7 @@ def connect(
             print(client.counter("/counters/runs").increment())
     """
     operation = connect_operation(
-        hosts, session_timeout, connect_timeout, identity, auth, tls, acl, max_ephemeral_bytes
+        hosts, session_timeout, connect_timeout, identity, auth, tls, acl, max_ephemeral_bytes, wait
     )
     return Client(operation.wait(), hosts)
 

@@ -3,24 +3,26 @@
 from __future__ import annotations
 
 import os
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from zkcoord import _arguments
+from zkcoord.errors import InvalidArgument
 
 
-@dataclass(frozen=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True, repr=False)
 class Tls:
     """The encryption of connections and the certificates of both sides: the argument ``tls`` of :func:`connect`.
 
-    All files are PEM files. They are checked before anything is sent, and read again for every new connection, so that
-    renewed certificates need no restart.
+    The files hold PEM or DER. They are checked before anything is sent, and read again for every new connection, so
+    that renewed certificates need no restart.
 
     Args:
         ca: The file with the certificates of the only authorities to trust. ``None``: those of the system, which the
             environment variable ``SSL_CERT_FILE`` can replace.
         cert: The file with the certificate to present to servers, which require one unless their ``ssl.clientAuth`` is
             ``none``. Needs ``key``.
-        key: The file with the unencrypted private key of ``cert``. It may be the same file.
+        key: The file with the private key of ``cert``. It may be the same file.
+        key_password: The password of ``key``, which is ignored if the key is not encrypted.
         verify_hostname: ``True`` requires that a server's certificate is valid for its host name. Otherwise anyone with
             a certificate of a trusted authority can impersonate the server.
 
@@ -35,20 +37,33 @@ class Tls:
 
     ca: str | os.PathLike[str] | None = None
     cert: str | os.PathLike[str] | None = None
-    key: str | os.PathLike[str] | None = field(default=None, repr=False)  # its text may be given by mistake
+    key: str | os.PathLike[str] | None = None
+    key_password: str | bytes | None = None
     verify_hostname: bool = True
 
     def __post_init__(self) -> None:
         for name in ("ca", "cert", "key"):
             _arguments.optional(_arguments.file, f"tls.{name}", getattr(self, name))
+        _arguments.optional(_arguments.secret, "tls.key_password", self.key_password)
         _arguments.boolean("tls.verify_hostname", self.verify_hostname)
 
+    def __repr__(self) -> str:
+        return f"Tls(ca={_shown(self.ca)}, cert={_shown(self.cert)}, verify_hostname={self.verify_hostname})"
 
-def native(tls: object) -> tuple[str | None, str | None, str | None, bool] | None:
+
+def _shown(file: str | os.PathLike[str] | None) -> str:
+    """Returns a path for a log, unless it may be a key or a password that was given in its place."""
+    return repr(file) if file is None or os.path.exists(file) else "..."
+
+
+def native(tls: object) -> tuple[str | None, str | None, str | None, bytes | None, bool] | None:
     """Returns the argument ``tls`` in the form that the native module takes."""
     if tls is None:
         return None
     if not isinstance(tls, Tls):
-        raise _arguments.invalid("tls", tls, "must be a zkcoord.Tls")
+        # The value is omitted, because it may contain a key or a password.
+        message = f"tls of type {type(tls).__name__}: must be a zkcoord.Tls"
+        raise InvalidArgument(message, name="tls", kind="type")
     ca, cert, key = (None if file is None else os.fspath(file) for file in (tls.ca, tls.cert, tls.key))
-    return ca, cert, key, tls.verify_hostname
+    password = _arguments.optional(_arguments.secret, "tls.key_password", tls.key_password)
+    return ca, cert, key, password, tls.verify_hostname

@@ -205,3 +205,8 @@ async def test_ephemeral_paths_are_limited(sandbox: Sandbox) -> None:
     async with aio.connect(sandbox.hosts, max_ephemeral_bytes=1024) as client:
         with pytest.raises(zkcoord.QuotaExceeded, match="1024 bytes"):
             await client.mutex("/" + "x" * 1024).acquire(timeout=TIMEOUT)
+
+
+async def test_a_client_that_does_not_wait_starts_without_a_server() -> None:
+    async with aio.connect("127.0.0.1:1", wait=False) as client:
+        assert client.state == "suspended"

@@ -39,6 +39,7 @@ pub struct ClientBuilder {
     tls: Option<Tls>,
     acl: Acl,
     max_ephemeral_bytes: usize,
+    wait: bool,
 }
 
 impl ClientBuilder {
@@ -52,6 +53,7 @@ impl ClientBuilder {
             tls: None,
             acl: Acl::Open,
             max_ephemeral_bytes: ClientOptions::DEFAULT_MAX_EPHEMERAL_BYTES,
+            wait: true,
         }
     }
 
@@ -161,6 +163,24 @@ impl ClientBuilder {
         self
     }
 
+    /// Sets whether [`connect`](ClientBuilder::connect) waits for a server. Default `true`.
+    ///
+    /// With `false`, a program can start during an outage. `connect` only checks the options and the files of [`Tls`], and the client is
+    /// [`Suspended`](crate::State::Suspended) until a server answers. Its calls wait for that within their own timeouts, or follow their
+    /// [`OnUnreachable`](crate::OnUnreachable). It tries for ever, also if the servers refuse it, and logs why after the connect timeout.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # use zkcoord::Client;
+    /// # async fn example() -> zkcoord::Result<()> {
+    /// let client = Client::builder("zk1:2181/app").wait(false).connect().await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn wait(mut self, wait: bool) -> ClientBuilder {
+        self.wait = wait;
+        self
+    }
+
     /// Connects, and creates a missing chroot.
     ///
     /// # Errors
@@ -180,11 +200,12 @@ impl ClientBuilder {
     /// ```
     pub fn connect(self) -> Op<Client> {
         Op::attempt(|| {
+            let wait = self.wait;
             let (options, runtime) = self.check().and_then(|options| Ok((options, Runtime::get()?)))?;
             let own = runtime.clone();
-            Ok(Op::new(&runtime, |deadline| async move {
+            Ok(Op::new(&runtime, move |deadline| async move {
                 let late = || Error::new(ErrorCode::Timeout, "timed out connecting");
-                let supervisor = deadline.run(Supervisor::start(options)).await.ok_or_else(late)??;
+                let supervisor = deadline.run(Supervisor::start(options, wait)).await.ok_or_else(late)??;
                 Ok(Client::new(own, supervisor))
             }))
         })
@@ -219,6 +240,7 @@ impl fmt::Debug for ClientBuilder {
             .field("tls", &self.tls)
             .field("acl", &self.acl)
             .field("max_ephemeral_bytes", &self.max_ephemeral_bytes)
+            .field("wait", &self.wait)
             .finish_non_exhaustive()
     }
 }

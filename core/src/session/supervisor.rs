@@ -39,7 +39,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 pub enum State {
     /// The client is connected and its session is live.
     Connected,
-    /// The connection is lost. The session may still live, and locks are held until their lease ends.
+    /// The connection is lost, or not yet made. The session may still live, and locks are held until their lease ends.
     Suspended,
     /// The session has ended, and every lock with it. A new session is being opened.
     Expired,
@@ -87,12 +87,13 @@ pub(crate) struct Supervisor {
 }
 
 impl Supervisor {
-    /// Opens the first session, within the connect timeout of the options.
+    /// Opens the first session, within the connect timeout of the options. Without `wait`, only checks the TLS files, and opens it
+    /// in the background.
     ///
     /// # Errors
     /// `CONNECTION_LOST` if no server opens a session in time, `NOT_AUTHORIZED` if the servers refuse the authentication or
     /// the creation of the chroot, `UNSUPPORTED` if a server is too old, `INVALID_ARGUMENT` for TLS files that cannot be used.
-    pub(crate) async fn start(options: ClientOptions) -> Result<Arc<Supervisor>> {
+    pub(crate) async fn start(options: ClientOptions, wait: bool) -> Result<Arc<Supervisor>> {
         let supervisor = Supervisor {
             slot: watch::Sender::new(Slot::Opening),
             state: watch::Sender::new(State::Suspended),
@@ -110,7 +111,7 @@ impl Supervisor {
             {
                 return Err(error);
             }
-            supervisor.open(Some(&last_failure)).await
+            if wait { supervisor.open(Some(&last_failure)).await.map(Some) } else { Ok(None) }
         })
         .await;
         let link = opened.unwrap_or_else(|_| {
@@ -118,10 +119,22 @@ impl Supervisor {
             Err(Error::new(ErrorCode::ConnectionLost, message))
         })?;
         let supervisor = Arc::new(supervisor);
-        let session = supervisor.publish_session(&link);
-        let (running, mut first) = (supervisor.clone(), Some((session, link)));
+        let mut first = link.map(|link| (supervisor.publish_session(&link), link));
+        if first.is_none() {
+            supervisor.set_state(State::Suspended);
+            spawn(supervisor.clone().report_late_start());
+        }
+        let running = supervisor.clone();
         spawn(restarted(Box::new(move || Box::pin(running.clone().run(first.take())))));
         Ok(supervisor)
+    }
+
+    /// Logs what a caller that had waited for the first session would have been told.
+    async fn report_late_start(self: Arc<Supervisor>) {
+        if tokio::time::timeout(self.options().connect_timeout, self.session()).await.is_err() {
+            let why = diagnose(self.options()).await;
+            tracing::warn!(why, "could not connect yet; trying again");
+        }
     }
 
     /// Returns the current session, connected or not. Waits while a new one is being opened.
@@ -191,7 +204,7 @@ impl Supervisor {
     }
 
     /// Serves one session after another until the client is closed. Begins with a session that is open, or without one if
-    /// this task panicked before.
+    /// nobody waits for the first or this task panicked before.
     async fn run(self: Arc<Supervisor>, mut current: Option<(Arc<Session>, Arc<Link>)>) {
         if current.is_none()
             && let Some(abandoned) = self.session_now()
@@ -207,8 +220,9 @@ impl Supervisor {
                 }
                 tracing::warn!(session = %hexadecimal(session.id()), "the session expired; opening a new one");
             }
-            self.slot.send_replace(Slot::Opening);
-            self.set_state(State::Expired);
+            if matches!(self.slot.send_replace(Slot::Opening), Slot::Open(_)) {
+                self.set_state(State::Expired);
+            }
             let link = tokio::select! {
                 () = self.close_requested() => break,
                 link = self.open_until_success() => link,

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use crate::support::misses::{KEY, turn};
 use crate::support::{DEADLINE, ROOM, SESSION, Sandbox, TIMEOUT};
-use zkcoord::{Acl, Client, ErrorCode};
-use zkcoord_testkit::{Direction, Observer, ZooKeeper, shared};
+use zkcoord::{Acl, Client, ErrorCode, OnUnreachable, State};
+use zkcoord_testkit::{Direction, Observer, Proxy, ZooKeeper, shared};
 
 #[test]
 fn a_chroot_below_a_node_that_is_closed_to_the_client_is_used() {
@@ -176,4 +176,26 @@ fn the_error_names_a_server_that_is_too_old() {
     let server = play_status("Zookeeper version: 3.4.14-4c25d48, built on 2019\nMode: standalone\n");
     let message = connect_error(&server);
     assert!(message.contains("3.4.14") && message.contains("3.5"), "{message}");
+}
+
+#[test]
+fn a_client_that_does_not_wait_starts_during_an_outage() {
+    let (sandbox, proxy) = (Sandbox::new(), Proxy::start(&shared().host(0)).unwrap());
+    proxy.refuse(true);
+    let builder = Client::builder(format!("{}{}/new", proxy.address(), sandbox.root)).wait(false);
+    let client = builder.clone().session_timeout(SESSION).connect().wait().unwrap();
+    let limiter = |choice| client.rate_limiter("/limit", 1, TIMEOUT).on_unreachable(choice);
+    let (allowing, denying) = (limiter(OnUnreachable::Allow), limiter(OnUnreachable::Deny));
+    assert!(allowing.try_acquire(1).wait().unwrap() && !denying.try_acquire(1).wait().unwrap());
+    let late = client.mutex("/lock").acquire().timeout(Duration::from_millis(50)).wait().unwrap_err();
+    assert!(matches!(late.code(), ErrorCode::Timeout | ErrorCode::ConnectionLost), "{late}");
+    assert_eq!((client.state().unwrap(), client.session_id().unwrap()), (State::Suspended, 0));
+
+    let never_connected = builder.connect().wait().unwrap();
+    never_connected.close().timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(never_connected.state().unwrap(), State::Closed);
+
+    proxy.refuse(false);
+    assert_eq!(client.counter("/counter").add(1).timeout(TIMEOUT).wait().unwrap(), 1);
+    assert!(sandbox.children("/new").contains(&"counter".to_owned()));
 }

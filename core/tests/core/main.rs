@@ -48,5 +48,7 @@ mod stored;
 mod striped_counter;
 #[cfg(feature = "tls")]
 mod tls;
+#[cfg(feature = "tls")]
+mod tls_files;
 mod unique_numbers;
 mod window_counter;

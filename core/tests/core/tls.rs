@@ -18,7 +18,7 @@ fn server() -> &'static ZooKeeper {
     })
 }
 
-fn certificates() -> &'static Certificates {
+pub(crate) fn certificates() -> &'static Certificates {
     server().certificates().unwrap()
 }
 

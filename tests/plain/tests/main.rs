@@ -5,6 +5,7 @@ mod support;
 
 mod lagging_server;
 mod sample;
+mod tls;
 mod unsupported;
 
 /// Tests of the core that take long. The full tier repeats them on this build.

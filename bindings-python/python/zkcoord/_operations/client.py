@@ -25,6 +25,7 @@ def connect_operation(
     tls: Tls | None,
     acl: str,
     max_ephemeral_bytes: int,
+    wait: bool,
 ) -> _zkcoord.Op[_zkcoord.Client]:
     """Returns the operation that connects."""
     log.start()
@@ -39,6 +40,7 @@ def connect_operation(
         _arguments.integer_in(
             range(1024, 2**31), "max_ephemeral_bytes", max_ephemeral_bytes, "must be from 1024 to 2147483647"
         ),
+        _arguments.boolean("wait", wait),
     )
 
 

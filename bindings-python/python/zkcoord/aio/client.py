@@ -40,6 +40,7 @@ def connect(
     tls: Tls | None = None,
     acl: Acl = "open",
     max_ephemeral_bytes: int = 2_000_000,
+    wait: bool = True,
 ) -> Awaiting[Client]:
     """Connects to a ZooKeeper ensemble and opens a session. Await it, or use it in ``async with``.
 
@@ -51,7 +52,7 @@ def connect(
             print(await client.counter("/counters/runs").increment())
     """
     operation = connect_operation(
-        hosts, session_timeout, connect_timeout, identity, auth, tls, acl, max_ephemeral_bytes
+        hosts, session_timeout, connect_timeout, identity, auth, tls, acl, max_ephemeral_bytes, wait
     )
 
     async def connect() -> Client:

@@ -92,6 +92,16 @@ impl ClientOptions {
                 "needs an authenticated client: give auth too, or a client certificate",
             ));
         }
+        // The scheme is sent to the servers, which log it.
+        if self.auth.iter().any(|(scheme, _)| scheme.contains(':')) {
+            let problem = "must be a name like \"digest\", without \":\"; give the scheme first and the credentials second";
+            return Err(Error::invalid_argument("auth (scheme)", "...", problem));
+        }
+        if self.auth.iter().any(|(scheme, secret)| scheme == "digest" && secret.ends_with(b"\n")) {
+            tracing::warn!(
+                "the credentials in auth end with a line break, which makes this client another user"
+            );
+        }
         match self.auth.iter().find(|(scheme, _)| scheme.is_empty()) {
             Some((scheme, _)) => Err(Error::invalid_argument("auth (scheme)", scheme, "must not be empty")),
             None => Ok(()),

@@ -1,5 +1,6 @@
 //! Opens one connection to one server, and makes the handshake.
 
+use std::future::poll_fn;
 use std::time::Duration;
 
 use zookeeper_client as zk;
@@ -45,7 +46,12 @@ pub(crate) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
     if !settings.has_containers {
         connector = connector.with_server_version(3, 4, 0);
     }
-    let (connected, task) = capture_task(connector.connect(endpoint)).await;
+    let mut connecting = Box::pin(connector.connect(endpoint));
+    let connecting = poll_fn(|cx| match settings.tls {
+        Some(tls) => tls.scope(|| connecting.as_mut().poll(cx)),
+        None => connecting.as_mut().poll(cx),
+    });
+    let (connected, task) = capture_task(connecting).await;
     let client = Client::new(connected?, settings.acl, settings.has_containers);
     let no_task = || zk::Error::UnexpectedError("zookeeper-client spawned no task".into());
     Ok((client, task.ok_or_else(no_task)?))

@@ -1,32 +1,70 @@
 //! The certificates and keys of a connection, in the form that zookeeper-client takes.
 
+#[cfg(feature = "tls")]
+use std::{fmt, sync::Arc};
+
+#[cfg(feature = "tls")]
+use rustls::ClientConfig;
 use zookeeper_client as zk;
 
 #[cfg(feature = "tls")]
-#[derive(Clone, Debug)]
-pub(crate) struct TlsOptions(zk::TlsOptions);
+#[derive(Clone)]
+pub(crate) struct TlsOptions {
+    options: zk::TlsOptions,
+    config: Arc<ClientConfig>,
+}
 
 #[cfg(feature = "tls")]
 impl TlsOptions {
+    /// True if connections use the core's configuration of rustls. zookeeper-client takes none, so that needs our transport.
+    pub(crate) const USES_CONFIG: bool = super::transport::HAS_OUR_TLS;
+
     /// Makes options that trust the authorities in this PEM text.
-    pub(crate) fn new(ca: &str, verify_hostname: bool) -> Result<TlsOptions, super::error::Error> {
+    pub(crate) fn new(
+        ca: &str,
+        verify_hostname: bool,
+        config: Arc<ClientConfig>,
+    ) -> Result<TlsOptions, super::error::Error> {
         let options = zk::TlsOptions::new().with_pem_ca(ca)?;
-        Ok(TlsOptions(if verify_hostname {
-            options
-        } else {
-            zkcoord_any_host_name::accept_any_host_name(options)
-        }))
+        let options =
+            if verify_hostname { options } else { zkcoord_any_host_name::accept_any_host_name(options) };
+        Ok(TlsOptions { options, config })
     }
 
     /// Adds the client's certificate and its key, both in PEM.
     pub(crate) fn with_identity(self, cert: &str, key: &str) -> Result<TlsOptions, super::error::Error> {
-        Ok(TlsOptions(self.0.with_pem_identity(cert, key)?))
+        Ok(TlsOptions { options: self.options.with_pem_identity(cert, key)?, ..self })
     }
 
     pub(super) fn secure(&self, connector: zk::Connector) -> zk::Connector {
-        connector.with_tls(self.0.clone())
+        connector.with_tls(self.options.clone())
+    }
+
+    /// Runs a step of connecting, in which zookeeper-client may set TLS up.
+    pub(super) fn scope<T>(&self, step: impl FnOnce() -> T) -> T {
+        futures_rustls::TlsConnector::with_config(&self.config, step)
     }
 }
+
+#[cfg(feature = "tls")]
+impl fmt::Debug for TlsOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // A library might show the key.
+        f.debug_struct("TlsOptions").finish_non_exhaustive()
+    }
+}
+
+/// The connector of our transport has an inherent function of this name, which takes precedence.
+#[cfg(feature = "tls")]
+#[allow(dead_code, reason = "unused if the crate is ours")]
+trait Original {
+    fn with_config<T>(_config: &Arc<ClientConfig>, step: impl FnOnce() -> T) -> T {
+        step()
+    }
+}
+
+#[cfg(feature = "tls")]
+impl Original for futures_rustls::TlsConnector {}
 
 /// Has no value in a build without TLS.
 #[cfg(not(feature = "tls"))]
@@ -36,6 +74,10 @@ pub(crate) enum TlsOptions {}
 #[cfg(not(feature = "tls"))]
 impl TlsOptions {
     pub(super) fn secure(&self, _connector: zk::Connector) -> zk::Connector {
+        match *self {}
+    }
+
+    pub(super) fn scope<T>(&self, _step: impl FnOnce() -> T) -> T {
         match *self {}
     }
 }

@@ -12,7 +12,7 @@ pub(crate) const HAS_OUR_SOCKETS: bool = async_net::TcpStream::IS_ZKCOORD;
 const HAS_OUR_TIMERS: bool = async_io::Timer::IS_ZKCOORD;
 
 #[cfg(feature = "tls")]
-const HAS_OUR_TLS: bool = futures_rustls::TlsConnector::IS_ZKCOORD;
+pub(super) const HAS_OUR_TLS: bool = futures_rustls::TlsConnector::IS_ZKCOORD;
 #[cfg(not(feature = "tls"))]
 const HAS_OUR_TLS: bool = false;
 

@@ -1,17 +1,19 @@
 //! Replaces the crate `futures-rustls` under `zookeeper-client`: it has the two types that `zookeeper-client` uses,
 //! [`TlsConnector`] and [`TlsStream`](client::TlsStream).
 //!
-//! It differs from the original in two ways:
+//! It differs from the original in three ways:
 //!
 //! 1. Every answer of a server is checked after it was decrypted, as `async-net` does for plain connections. A damaged or
 //!    malicious answer fails the read.
 //! 2. A flush that is pending, because `async-net` lets other tasks send first, is finished. The original takes it for done
 //!    during a handshake.
+//! 3. The core can put its own configuration of rustls in place of that of `zookeeper-client`, which has no option for it.
 
 #![forbid(unsafe_code)]
 
 mod stream;
 
+use std::cell::Cell;
 use std::future::poll_fn;
 use std::io::{Error, Result};
 use std::sync::Arc;
@@ -31,13 +33,33 @@ pub struct TlsConnector(Arc<ClientConfig>);
 
 impl From<Arc<ClientConfig>> for TlsConnector {
     fn from(config: Arc<ClientConfig>) -> TlsConnector {
-        TlsConnector(config)
+        TlsConnector(swap_replacement(None).unwrap_or(config))
     }
+}
+
+/// Sets the configuration for the next connector that this thread makes, and returns the previous one.
+fn swap_replacement(config: Option<Arc<ClientConfig>>) -> Option<Arc<ClientConfig>> {
+    thread_local!(static REPLACEMENT: Cell<Option<Arc<ClientConfig>>> = const { Cell::new(None) });
+    REPLACEMENT.try_with(|replacement| replacement.replace(config)).ok().flatten()
 }
 
 impl TlsConnector {
     /// Tells the core that this crate stands in for the original (`core/src/session/wire/transport.rs`).
     pub const IS_ZKCOORD: bool = true;
+
+    /// Runs `step`. The connector that it makes uses `config` in place of the configuration that it is given.
+    pub fn with_config<T>(config: &Arc<ClientConfig>, step: impl FnOnce() -> T) -> T {
+        /// Also after a panic, no other client may get this one's key.
+        struct Reset;
+        impl Drop for Reset {
+            fn drop(&mut self) {
+                swap_replacement(None);
+            }
+        }
+        swap_replacement(Some(config.clone()));
+        let _reset = Reset;
+        step()
+    }
 
     /// Encrypts `io`. Returns when the handshake is complete and the certificate of the server, which must be for `name`, is
     /// verified.

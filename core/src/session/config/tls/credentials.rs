@@ -1,29 +1,29 @@
 //! The contents of the files of a [`Tls`], checked, and read again when they change.
 //!
-//! zookeeper-client takes PEM, has no default authorities, and skips certificates that it cannot use. So the files are read
+//! zookeeper-client takes only tidy PEM, has no default authorities, and skips certificates that it cannot use. So the files are read
 //! and tried out with rustls here, which tells which file is at fault, and why.
 //!
-//! The default authorities are the system's PEM file, found by openssl-probe: rustls-native-certs would give DER, which would have to be
-//! encoded again. The cryptography is AWS-LC, because zookeeper-client brings it with the default features of rustls anyway.
+//! The default authorities are the system's file, found by openssl-probe. The cryptography is AWS-LC, because zookeeper-client brings it
+//! with the default features of rustls anyway.
 
-use std::fmt;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::ServerCertVerifier;
+use rustls::ClientConfig;
+use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
-use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer, ServerName};
-use rustls::{ClientConfig, InconsistentKeys, RootCertStore};
+use rustls::pki_types::ServerName;
+use rustls::sign::SingleCertAndKey;
 
-use super::Tls;
-use super::any_host_name::AnyHostName;
+use super::authorities::Authorities;
+use super::file::{File, refuse};
+use super::identity::Identity;
+use super::verifier::Verifier;
+use super::{Tls, is_contents};
 use crate::error::{Error, ErrorCode, Result};
 use crate::runtime::try_compute;
-use crate::session::wire::TlsOptions;
+use crate::session::wire::{ADD_THE_PATCH, TlsOptions};
 
 const CA: &str = "tls.ca";
 const CERT: &str = "tls.cert";
@@ -86,7 +86,7 @@ impl TlsCredentials {
         let latest = self.latest.lock().clone();
         let found = Files::read(&self.tls).and_then(|files| match &latest {
             Some(latest) if latest.files == files => Ok(latest.clone()),
-            _ => Ok(Arc::new(LoadedCredentials::check(files, self.tls.verifies_hostname())?)),
+            _ => Ok(Arc::new(LoadedCredentials::check(files, &self.tls)?)),
         });
         match (found, latest) {
             (Ok(found), _) => {
@@ -100,73 +100,6 @@ impl TlsCredentials {
             (Err(error), None) => Err(error),
         }
     }
-}
-
-/// A file that an argument names, with its contents.
-#[derive(Clone, PartialEq, Eq)]
-struct File {
-    argument: &'static str,
-    path: PathBuf,
-    // zookeeper-client takes text. The parts of PEM that matter are ASCII.
-    text: String,
-}
-
-impl File {
-    /// More than any bundle of certificates has.
-    const MAX_BYTES: u64 = 16 << 20;
-
-    fn read(argument: &'static str, path: &Path) -> Result<File> {
-        let unreadable = |error| {
-            let what = format!("{argument} {path:?}: cannot be read");
-            Error::of_system(ErrorCode::InvalidArgument, what, &error)
-        };
-        let metadata = fs::metadata(path).map_err(unreadable)?;
-        if !metadata.is_file() {
-            return Err(refuse(argument, path, "is not a file"));
-        }
-        if metadata.len() > File::MAX_BYTES {
-            return Err(refuse(
-                argument,
-                path,
-                "is too large: certificates and keys may have at most 16 MiB",
-            ));
-        }
-        let bytes = fs::read(path).map_err(unreadable)?;
-        let text = String::from_utf8_lossy(&bytes).into_owned();
-        Ok(File { argument, path: path.to_owned(), text })
-    }
-
-    /// Returns all items of one kind in the file.
-    fn all<T: PemObject>(&self) -> Result<Vec<T>> {
-        let found = T::pem_slice_iter(self.text.as_bytes()).collect::<Result<Vec<_>, pem::Error>>();
-        found.map_err(|error| self.refuse(format!("is not valid PEM: {error}")))
-    }
-
-    fn refuse(&self, problem: impl fmt::Display) -> Error {
-        refuse(self.argument, &self.path, problem)
-    }
-}
-
-impl fmt::Debug for File {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The text is left out, because it may be a key.
-        f.debug_struct("File")
-            .field("argument", &self.argument)
-            .field("path", &self.path)
-            .finish_non_exhaustive()
-    }
-}
-
-/// Returns whether a text that was given as a path is the contents of a file. No message may show it, because it may be a key.
-fn is_contents(path: &Path) -> bool {
-    let text = path.to_string_lossy();
-    text.contains(['\n', '\r']) || text.contains("-----BEGIN")
-}
-
-/// Returns an error that says which file cannot be used and why. It has the whole path, because files often differ only in the
-/// end of their paths.
-fn refuse(argument: &str, path: &Path, problem: impl fmt::Display) -> Error {
-    Error::new(ErrorCode::InvalidArgument, format!("{argument} {path:?}: {problem}"))
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -198,22 +131,40 @@ pub(in crate::session) struct LoadedCredentials {
     files: Files,
     /// The options for the connections of zookeeper-client.
     options: TlsOptions,
-    /// The configuration for the handshake that finds out what is wrong (`handshake.rs`).
+    /// The configuration for the handshake that finds out what is wrong (`handshake.rs`), and for all others with our transport.
     config: Arc<ClientConfig>,
+    /// The blocks of the authorities' file that are not trusted, each with the reason.
+    pub(super) skipped: Vec<String>,
 }
 
 impl LoadedCredentials {
-    fn check(files: Files, verify_hostname: bool) -> Result<LoadedCredentials> {
-        let config = client_config(&files, verify_hostname)?;
-        let unusable = |file: &File| {
-            let file = file.clone();
-            move |error| file.refuse(format!("cannot be used: {error}"))
-        };
-        let mut options = TlsOptions::new(&files.ca.text, verify_hostname).map_err(unusable(&files.ca))?;
-        if let Some((cert, key)) = &files.identity {
-            options = options.with_identity(&cert.text, &key.text).map_err(unusable(cert))?;
+    fn check(files: Files, tls: &Tls) -> Result<LoadedCredentials> {
+        let provider = provider();
+        let authorities = Authorities::read(&files.ca)?;
+        let read = |(cert, key): &(File, File)| Identity::read(cert, key, tls.password(), &provider);
+        let identity = files.identity.as_ref().map(read).transpose()?;
+        let encoded = identity.as_ref().and_then(Identity::encode);
+        let verifier = verifier(&files.ca, &authorities, tls, provider.clone())?;
+        let config = Arc::new(client_config(verifier, identity, provider)?);
+
+        let options = TlsOptions::new(&authorities.encode(), tls.verifies_hostname(), config.clone());
+        let mut options = options.map_err(|_| files.ca.refuse("cannot be used"))?;
+        match (&files.identity, encoded) {
+            (Some((file, _)), Some((cert, key))) => {
+                options = options.with_identity(&cert, &key).map_err(|_| file.refuse("cannot be used"))?;
+            }
+            (Some((file, _)), None) if !TlsOptions::USES_CONFIG => {
+                return Err(file.refuse(format!(
+                    "holds a certificate of version 1, or with an unknown critical extension; reissue it with \
+                     `openssl x509 -req -extfile FILE` and extendedKeyUsage=clientAuth in that file, or {ADD_THE_PATCH}"
+                )));
+            }
+            _ => {}
         }
-        Ok(LoadedCredentials { files, options, config: Arc::new(config) })
+        for why in &authorities.skipped {
+            tracing::warn!(file = ?files.ca.path, why, "a certificate of tls.ca is not trusted");
+        }
+        Ok(LoadedCredentials { files, options, config, skipped: authorities.skipped })
     }
 
     pub(in crate::session) fn config(&self) -> Arc<ClientConfig> {
@@ -241,51 +192,39 @@ fn provider() -> Arc<CryptoProvider> {
     CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(aws_lc_rs::default_provider()))
 }
 
-fn client_config(files: &Files, verify_hostname: bool) -> Result<ClientConfig> {
-    let provider = provider();
-    let verifier = verifier(&files.ca, provider.clone())?;
-    let verifier: Arc<dyn ServerCertVerifier> =
-        if verify_hostname { verifier } else { Arc::new(AnyHostName(verifier)) };
+fn client_config(
+    verifier: Verifier,
+    identity: Option<Identity>,
+    provider: Arc<CryptoProvider>,
+) -> Result<ClientConfig> {
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| Error::new(ErrorCode::Unsupported, format!("tls: {error}")))?
         .dangerous()
-        .with_custom_certificate_verifier(verifier);
-    let Some((cert, key)) = &files.identity else { return Ok(builder.with_no_client_auth()) };
-    let config = builder.with_client_auth_cert(certificates(cert)?, private_key(key)?);
-    config.map_err(|error| match error {
-        rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch) => {
-            key.refuse(format!("is not the key to the certificate in {:?}", cert.path))
+        .with_custom_certificate_verifier(Arc::new(verifier));
+    let mut config = match identity {
+        Some(identity) => {
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.certified)))
         }
-        rustls::Error::InvalidCertificate(reason) => {
-            cert.refuse(format!("holds a bad certificate: {reason}"))
-        }
-        error => key.refuse(format!("holds no key that can be used: {error}")),
-    })
-}
-
-fn verifier(ca: &File, provider: Arc<CryptoProvider>) -> Result<Arc<WebPkiServerVerifier>> {
-    let mut roots = RootCertStore::empty();
-    // Certificates in a bundle that cannot be used are skipped, as zookeeper-client does.
-    let (usable, _) = roots.add_parsable_certificates(certificates(ca)?);
-    if usable == 0 {
-        return Err(ca.refuse("holds no certificate of an authority that can be used"));
-    }
-    WebPkiServerVerifier::builder_with_provider(roots.into(), provider)
-        .with_crls(ca.all::<CertificateRevocationListDer<'_>>()?)
-        .build()
-        .map_err(|error| ca.refuse(format!("cannot be used: {error}")))
-}
-
-fn certificates(file: &File) -> Result<Vec<CertificateDer<'static>>> {
-    let found = file.all()?;
-    if found.is_empty() { Err(file.refuse("holds no certificate in PEM")) } else { Ok(found) }
-}
-
-fn private_key(file: &File) -> Result<PrivateKeyDer<'static>> {
-    let missing = match file.text.contains("ENCRYPTED") {
-        true => "holds an encrypted private key; decrypt it first",
-        false => "holds no private key in PEM",
+        None => builder.with_no_client_auth(),
     };
-    file.all()?.into_iter().next().ok_or_else(|| file.refuse(missing))
+    // A resumed connection would not notice that the certificate of its server has expired.
+    config.resumption = Resumption::disabled();
+    Ok(config)
+}
+
+fn verifier(
+    ca: &File,
+    authorities: &Authorities,
+    tls: &Tls,
+    provider: Arc<CryptoProvider>,
+) -> Result<Verifier> {
+    let standard = WebPkiServerVerifier::builder_with_provider(authorities.roots.clone().into(), provider)
+        .with_crls(authorities.revocation_lists.clone())
+        .build()
+        .map_err(|error| ca.refuse(format!("cannot be used: {error}")))?;
+    // Nothing would look a trusted certificate up in the lists. And a diagnosis must fail where zookeeper-client's own verifier does.
+    let may_be_shown = authorities.revocation_lists.is_empty() && TlsOptions::USES_CONFIG;
+    let trusted = if may_be_shown { authorities.certificates.clone() } else { Vec::new() };
+    Ok(Verifier { standard, trusted, verify_hostname: tls.verifies_hostname() })
 }

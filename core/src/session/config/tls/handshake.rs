@@ -7,7 +7,8 @@ use rustls::pki_types::ServerName;
 use rustls::{AlertDescription, CertificateError, ClientConnection};
 
 use super::credentials::{LoadedCredentials, TlsCredentials};
-use crate::session::wire::Socket;
+use super::verifier::is_of_webpki;
+use crate::session::wire::{ADD_THE_PATCH, Socket, TlsOptions};
 
 impl TlsCredentials {
     /// Sends `command` to a server over TLS and returns the first part of the answer, which is empty if the server closes the
@@ -46,13 +47,40 @@ impl From<io::Error> for HandshakeError {
 impl HandshakeError {
     /// Returns a text that continues the server's name.
     fn describe(self, credentials: &LoadedCredentials) -> String {
-        use CertificateError::UnknownIssuer;
+        use CertificateError::{NotValidForNameContext, UnknownIssuer};
+        const REISSUE: &str = "reissue it with subjectAltName=DNS:HOST and basicConstraints=CA:FALSE";
+        let trusted = credentials.ca_path();
+        let skipped = credentials.skipped.first().map(|why| format!(", where {why}")).unwrap_or_default();
         match self {
             HandshakeError::Tls(rustls::Error::InvalidCertificate(UnknownIssuer)) => {
-                let trusted = credentials.ca_path();
                 format!(
                     "failed the TLS handshake: UnknownIssuer: no authority in {trusted:?} signed its certificate; \
-                     check tls.ca"
+                     check tls.ca{skipped}"
+                )
+            }
+            HandshakeError::Tls(error) if is_of_webpki(&error, "CaUsedAsEndEntity") => {
+                let or = match TlsOptions::USES_CONFIG {
+                    true => format!(
+                        "give that certificate as tls.ca, without revocation lists; tls.ca is {trusted:?}{skipped}"
+                    ),
+                    false => format!("give that certificate as tls.ca and {ADD_THE_PATCH}"),
+                };
+                format!(
+                    "failed the TLS handshake: it shows the certificate of an authority, as self-signed ones often are; \
+                     {REISSUE}, or {or}"
+                )
+            }
+            HandshakeError::Tls(error) if is_of_webpki(&error, "UnsupportedCertVersion") => {
+                format!(
+                    "failed the TLS handshake: its certificate is of version 1, which names no host; {REISSUE}"
+                )
+            }
+            HandshakeError::Tls(rustls::Error::InvalidCertificate(NotValidForNameContext {
+                presented,
+                ..
+            })) if presented.is_empty() => {
+                format!(
+                    "failed the TLS handshake: its certificate names no host, because a CN does not count; {REISSUE}"
                 )
             }
             HandshakeError::Tls(rustls::Error::AlertReceived(alert)) => describe_alert(alert),

@@ -1,11 +1,23 @@
 //! Encrypted connections: the authorities to trust, and the certificate to show.
 
 #[cfg(feature = "tls")]
-mod any_host_name;
+mod authorities;
 #[cfg_attr(not(feature = "tls"), path = "no_credentials.rs")]
 mod credentials;
 #[cfg(feature = "tls")]
+mod der;
+#[cfg(feature = "tls")]
+mod file;
+#[cfg(feature = "tls")]
 mod handshake;
+#[cfg(feature = "tls")]
+mod identity;
+#[cfg(feature = "tls")]
+mod pem;
+#[cfg(feature = "tls")]
+mod private_key;
+#[cfg(feature = "tls")]
+mod verifier;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -15,7 +27,7 @@ pub(super) use credentials::is_host_name;
 
 /// Settings for encrypted connections: the authorities to trust, and the certificate to show to servers.
 ///
-/// All files are in PEM format. They are checked before anything is sent, and read again for every new connection, so that
+/// The files hold PEM or DER. They are checked before anything is sent, and read again for every new connection, so that
 /// renewed certificates need no restart. If the new contents of a file cannot be used, the client continues with the previous
 /// ones.
 ///
@@ -34,6 +46,7 @@ pub struct Tls {
     ca: Option<PathBuf>,
     cert: Option<PathBuf>,
     key: Option<PathBuf>,
+    key_password: Option<Vec<u8>>,
     verify_hostname: bool,
 }
 
@@ -49,7 +62,7 @@ impl Tls {
     /// # Ok(()) }
     /// ```
     pub fn new() -> Tls {
-        Tls { ca: None, cert: None, key: None, verify_hostname: true }
+        Tls { ca: None, cert: None, key: None, key_password: None, verify_hostname: true }
     }
 
     /// Sets the file with the certificates of the trusted authorities. No other authorities are trusted. The file may also
@@ -82,8 +95,7 @@ impl Tls {
         self
     }
 
-    /// Sets the file with the private key of [`cert`](Tls::cert). The key must not be encrypted. The file may be the same as
-    /// that of the certificate.
+    /// Sets the file with the private key of [`cert`](Tls::cert). The file may be the same as that of the certificate.
     ///
     /// # Examples
     /// ```
@@ -94,6 +106,19 @@ impl Tls {
     /// ```
     pub fn key(mut self, file: impl Into<PathBuf>) -> Tls {
         self.key = Some(file.into());
+        self
+    }
+
+    /// Sets the password of an encrypted [`key`](Tls::key). It is ignored if the key is not encrypted.
+    ///
+    /// # Examples
+    /// ```
+    /// use zkcoord::Tls;
+    ///
+    /// let tls = Tls::new().cert("/etc/zk/worker.pem").key("/etc/zk/worker.key").key_password("secret");
+    /// ```
+    pub fn key_password(mut self, password: impl Into<Vec<u8>>) -> Tls {
+        self.key_password = Some(password.into());
         self
     }
 
@@ -115,12 +140,32 @@ impl Tls {
     }
 }
 
-/// Leaves the key out: its text may have been given in place of its path.
+/// Returns whether a text that was given as a path is the contents of a file.
+fn is_contents(path: &Path) -> bool {
+    let text = path.to_string_lossy();
+    text.contains(['\n', '\r']) || text.contains("-----BEGIN")
+}
+
+/// Returns a path for a message, unless it may be a key or a password that was given in its place.
+fn shown(path: &Path) -> String {
+    const EXTENSIONS: [&str; 9] = ["pem", "key", "crt", "cer", "cert", "der", "p12", "pfx", "jks"];
+    let has_extension = path.extension().is_some_and(|found| EXTENSIONS.iter().any(|known| found == *known));
+    let is_in_folder = || path.parent().is_some_and(|folder| folder.file_name().is_some() && folder.is_dir());
+    // One random password in 64 begins with a slash, but hardly any is without a capital letter.
+    let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "/._-".contains(c);
+    let is_absolute = path.is_absolute() && path.to_string_lossy().chars().all(is_plain);
+    match !is_contents(path) && (has_extension || is_absolute || path.exists() || is_in_folder()) {
+        true => format!("{path:?}"),
+        false => "(not shown, because it may be a secret in place of a path)".to_owned(),
+    }
+}
+
+/// Leaves the key and its password out.
 impl fmt::Debug for Tls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Tls")
-            .field("ca", &self.ca)
-            .field("cert", &self.cert)
+            .field("ca", &format_args!("{}", self.ca.as_deref().map_or("None".into(), shown)))
+            .field("cert", &format_args!("{}", self.cert.as_deref().map_or("None".into(), shown)))
             .field("verify_hostname", &self.verify_hostname)
             .finish_non_exhaustive()
     }
@@ -146,6 +191,10 @@ impl Tls {
         self.key.as_deref()
     }
 
+    pub(crate) fn password(&self) -> Option<&[u8]> {
+        self.key_password.as_deref()
+    }
+
     pub(crate) fn verifies_hostname(&self) -> bool {
         self.verify_hostname
     }
@@ -158,7 +207,7 @@ mod tests {
     #[test]
     fn a_key_that_was_given_in_place_of_its_path_is_not_shown() {
         let text = "-----BEGIN PRIVATE KEY-----\nc2VjcmV0";
-        let shown = format!("{:?}", Tls::new().ca("/ca.pem").key(text));
+        let shown = format!("{:?}", Tls::new().ca("/ca.pem").cert(text).key(text).key_password("c2VjcmV0"));
         assert!(shown.contains("/ca.pem") && !shown.contains("c2VjcmV0"), "{shown}");
     }
 }
