@@ -101,7 +101,7 @@ def test_a_command_that_cannot_run_does_not_queue(sandbox: Sandbox, tmp_path: Pa
         (str(tmp_path / "nothing"), 127, "nothing: command not found"),
         (str(tmp_path / "script"), 126, "script: it is not executable"),
         (str(tmp_path), 126, "it is not executable"),
-        (str(broken), 127, "broken: command not found"),
+        (str(broken), 127, "broken: its interpreter '/nowhere/interpreter' does not exist"),
         (str(headless), 126, "headless: Exec format error"),
     ):
         ran = run(sandbox, "lock", "/lock", "--", command)

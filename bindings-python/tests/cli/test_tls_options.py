@@ -1,5 +1,5 @@
-from conftest import Sandbox
-from zkcoord_command import call
+from conftest import Sandbox, encrypted_key
+from zkcoord_command import call, run
 from zkcoord_testkit import ZooKeeper
 
 
@@ -22,3 +22,15 @@ def test_tls_options_encrypt_connections(secure: ZooKeeper) -> None:
     assert "fail  server" in ran.out
     ran = call(sandbox, *known, "--tls-key", "/nowhere", "counter", "/n")
     assert (ran.code, "/nowhere" in ran.err) == (64, True), ran
+
+
+def test_the_password_of_a_key_is_not_passed_on_to_the_command(secure: ZooKeeper) -> None:
+    sandbox, tls = Sandbox(secure), secure.tls
+    known = ["--hosts", tls["hosts"] + sandbox.root, "--tls-ca", tls["ca"], "--tls-cert", tls["cert"]]
+    known += ["--tls-key", encrypted_key(secure)]
+    assert (
+        "answers: standalone" in call(sandbox, *known, "--tls-key-password", "secret", "doctor", "/lock").out
+    )
+    assert "set tls.key_password" in call(sandbox, *known, "doctor", "/lock").err
+    ran = run(sandbox, *known, "lock", "/lock", "--", "env", ZKCOORD_TLS_KEY_PASSWORD="secret\n")
+    assert (ran.code, "KEY_PASSWORD" in ran.out) == (0, False), ran.err

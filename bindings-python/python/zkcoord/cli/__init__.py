@@ -10,6 +10,7 @@ import signal
 from collections.abc import Sequence
 
 from zkcoord.cli import (
+    completions,
     console,
     counter,
     dev,
@@ -19,12 +20,13 @@ from zkcoord.cli import (
     inspect,
     lock,
     ls,
+    manual,
     once,
     options,
     streams,
 )
 from zkcoord.cli.interruption import Interrupted, interruptible
-from zkcoord.cli.supervision import CannotRun
+from zkcoord.cli.program import CannotRun
 from zkcoord.errors import ZkcoordError
 
 _DESCRIPTION = "Locks and counters over ZooKeeper, from the command line."
@@ -40,7 +42,8 @@ examples:
   zkcoord doctor /locks/report                       look for problems
   zkcoord dev                                        run a throwaway ZooKeeper to try all this
 
-environment: ZKCOORD_HOSTS and ZKCOORD_AUTH are the defaults of --hosts and --auth.
+environment: ZKCOORD_HOSTS, ZKCOORD_AUTH and ZKCOORD_TLS_KEY_PASSWORD are the defaults of --hosts,
+--auth and --tls-key-password.
 exit codes: 0 success, 64 invalid usage, 69 no server reachable, 75 timed out, 77 not authorized;
 lock, once and elect otherwise exit with the code of their command. All exit codes: docs/cli.md.
 """
@@ -53,6 +56,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     commands = parser.add_subparsers(metavar="COMMAND", required=True)
     for command in (lock, once, elect, inspect, ls, counter, doctor, dev):
         command.add_to(commands)
+    completions.add_to(commands, parser)
+    manual.add_to(commands, parser)
     out = console.Console(json=False)
     try:
         parsed = options.parse(parser, arguments)

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import argparse
 import os
-import shutil
 
-from zkcoord.cli import options
+from zkcoord.cli import options, program
 from zkcoord.cli.console import Console
-from zkcoord.cli.supervision import CannotRun, Ended, Supervisor
+from zkcoord.cli.supervision import Ended, Supervisor
 from zkcoord.client import Client
 from zkcoord.guard import Guard
 
@@ -38,8 +37,7 @@ def check(given: argparse.Namespace) -> None:
     """
     if not given.command or not given.command[0]:
         given.parser.error(f"missing the command to run; usage: {given.parser.usage}")
-    if shutil.which(given.command[0]) is None:
-        raise CannotRun(given.command[0])
+    program.check(given.command[0])
 
 
 class LockedCommand:
@@ -64,8 +62,9 @@ class LockedCommand:
             self._out.event("acquired", text, token=guard.token, node=guard.node)
         environment = {**os.environ, "ZKCOORD_TOKEN": str(guard.token), "ZKCOORD_LOCK": path}
         # The command may print its environment, or pass it on. The name of a file is no secret.
-        if not environment.get("ZKCOORD_AUTH", "").startswith("@"):
-            environment.pop("ZKCOORD_AUTH", None)
+        for name in ("ZKCOORD_AUTH", "ZKCOORD_TLS_KEY_PASSWORD"):
+            if not environment.get(name, "").startswith("@"):
+                environment.pop(name, None)
         ended = self._supervisor.run(guard, self._given.command, environment)
         if self._out.json:
             self._out.event("ended", "", code=ended.code)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import argparse
+import codecs
 import math
 import os
+import re
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -33,6 +35,21 @@ class Parser(argparse.ArgumentParser):
         """Exits, and fails if --help or --version could not be written."""
         flush_results()
         super().exit(status, message)
+
+    def arguments(self) -> list[argparse.Action]:
+        """Returns the options and the positional arguments that the help shows, without the commands."""
+        shown = (action for action in self._actions if action.help != argparse.SUPPRESS)
+        return [action for action in shown if action.nargs != argparse.PARSER]
+
+    def commands(self) -> list[tuple[str, str, Parser]]:
+        """Returns the name, the summary and the parser of each command."""
+        # argparse has no public way to them.
+        found = [vars(action) for action in self._actions if action.nargs == argparse.PARSER]
+        return [
+            (one.dest, one.help, each["choices"][one.dest])
+            for each in found
+            for one in each["_choices_actions"]
+        ]
 
 
 Commands: TypeAlias = "argparse._SubParsersAction[Parser]"
@@ -113,6 +130,7 @@ def _common() -> Parser:
     add(
         "--auth",
         metavar="SCHEME:SECRET",
+        type=_credentials,
         help="credentials like digest:user:password, or @FILE for a file that contains them; default: $ZKCOORD_AUTH. "
         "All users of this machine can see arguments, but not the file and the environment",
     )
@@ -129,6 +147,11 @@ def _common() -> Parser:
     add("--tls-ca", metavar="FILE", help="the only authorities to trust")
     add("--tls-cert", metavar="FILE", help="the certificate to present")
     add("--tls-key", metavar="FILE", help="the private key of the certificate")
+    add(
+        "--tls-key-password",
+        metavar="SECRET",
+        help="the password of an encrypted key, or @FILE; default: $ZKCOORD_TLS_KEY_PASSWORD",
+    )
     add("--no-verify-hostname", action="store_true", help="accept a certificate for another host")
     return made
 
@@ -145,6 +168,7 @@ _DEFAULTS = {
     "tls_ca": None,
     "tls_cert": None,
     "tls_key": None,
+    "tls_key_password": None,
     "no_verify_hostname": False,
     "json": False,
 }
@@ -169,18 +193,32 @@ def parse(parser: Parser, arguments: Sequence[str] | None) -> argparse.Namespace
     return parsed
 
 
-_UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+_SECONDS_OF_UNITS = {
+    0.001: ("ms", "msec"),
+    1: ("s", "sec", "secs", "second", "seconds"),
+    60: ("m", "min", "mins", "minute", "minutes"),
+    3600: ("h", "hr", "hour", "hours"),
+    86400: ("d", "day", "days"),
+    604800: ("w", "week", "weeks"),
+}
+_UNITS = {name: seconds for seconds, names in _SECONDS_OF_UNITS.items() for name in names}
+_PART = re.compile(r"((?:\d[\d_]*(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?) *([a-z]+) *")
 
 
 def duration(text: str, bound: str = "at least 0") -> float:
-    """Returns an argument in seconds, which may have a unit, like ``12h``."""
-    unit = _UNITS.get(text[-1:])
+    """Returns an argument in seconds, which may have units, like ``500ms`` or ``1h30m``."""
     try:
-        value = float(text[:-1]) * unit if unit else float(text)
-    except ValueError:
+        bare = text.strip().removeprefix("+")
+        if bare and not _PART.sub("", bare):
+            value = math.fsum(float(number) * _UNITS[unit] for number, unit in _PART.findall(bare))
+        else:
+            value = float(text)
+    except (ValueError, KeyError, OverflowError):
         value = math.nan
     if not value >= 0:
-        raise argparse.ArgumentTypeError(f"must be seconds, or like 5m, 12h or 1d, and {bound}: {text!r}")
+        raise argparse.ArgumentTypeError(
+            f"must be seconds, or like 500ms, 5m, 1h30m or 1d, and {bound}: {text!r}"
+        )
     return value
 
 
@@ -198,15 +236,25 @@ def count(text: str) -> int:
 
 def hosts(options: argparse.Namespace) -> str:
     """Returns the servers to connect to."""
-    return options.hosts or os.environ.get("ZKCOORD_HOSTS") or "localhost:2181"
+    given: str | None = options.hosts
+    found = os.environ.get("ZKCOORD_HOSTS", "localhost:2181") if given is None else given
+    if not found.strip():
+        # A variable was not set. A lock on a local server would exclude no other machine.
+        source = "ZKCOORD_HOSTS" if given is None else "--hosts"
+        raise zkcoord.InvalidArgument(f"{source}: is empty; name the servers, like zk1:2181,zk2:2181/app")
+    return found
 
 
 def tls(options: argparse.Namespace) -> Tls | None:
     """Returns the options of encrypted connections, or ``None`` if connections are not encrypted."""
     ca, cert, key = options.tls_ca, options.tls_cert, options.tls_key
-    if not (options.tls or ca or cert or key or options.no_verify_hostname):
+    password = options.tls_key_password
+    if not (options.tls or ca or cert or key or password or options.no_verify_hostname):
         return None
-    return Tls(ca=ca, cert=cert, key=key, verify_hostname=not options.no_verify_hostname)
+    if key and password is None:
+        password = os.environ.get("ZKCOORD_TLS_KEY_PASSWORD")
+    secret = _secret("--tls-key-password", password) if password else None
+    return Tls(ca=ca, cert=cert, key=key, key_password=secret, verify_hostname=not options.no_verify_hostname)
 
 
 def connect(options: argparse.Namespace, within: float | None = None) -> Client:
@@ -228,17 +276,42 @@ def connect(options: argparse.Namespace, within: float | None = None) -> Client:
     )
 
 
-def _auth(options: argparse.Namespace) -> tuple[str, str | bytes] | None:
-    given: str | None = options.auth or os.environ.get("ZKCOORD_AUTH")
+# The messages about credentials omit the value, which may contain a password.
+_AUTH_FORM = "must be SCHEME:SECRET, like digest:user:password, or @FILE"
+
+
+def _credentials(text: str) -> str:
+    """Checks ``--auth`` before a later message can show the password of ``--auth digest user:password``."""
+    if text and ":" not in text and not _unquoted(text).startswith("@"):
+        raise argparse.ArgumentTypeError(_AUTH_FORM)
+    return text
+
+
+def _auth(options: argparse.Namespace) -> tuple[str, bytes] | None:
+    given = _unquoted(options.auth or os.environ.get("ZKCOORD_AUTH", ""))
     if not given:
         return None
-    if given.startswith("@"):
-        try:
-            given = Path(given[1:]).read_text().rstrip("\r\n")
-        except (OSError, ValueError) as error:
-            raise zkcoord.InvalidArgument(f"--auth {printable(given)}: {error}") from None
-    scheme, colon, secret = given.partition(":")
+    scheme, colon, secret = _unquoted(os.fsdecode(_secret("--auth", given))).partition(":")
     if not scheme or not colon:
-        # The message omits the value, which may contain a password.
-        raise zkcoord.InvalidArgument("--auth: must be SCHEME:SECRET, like digest:user:password, or @FILE")
-    return scheme, secret
+        raise zkcoord.InvalidArgument(f"--auth: {_AUTH_FORM}")
+    return scheme, os.fsencode(secret)
+
+
+def _unquoted(text: str) -> str:
+    """Removes a line end, and the quotes that ``docker --env-file`` keeps. A last blank may belong to a password."""
+    text = text.lstrip().rstrip("\r\n")
+    is_quoted = len(text) > 1 and text[0] == text[-1] and text[0] in "\"'"
+    return text[1:-1] if is_quoted else text
+
+
+def _secret(option: str, given: str) -> bytes:
+    """Returns the value of an option, or the line in the file that ``@FILE`` names."""
+    if not given.startswith("@"):
+        return os.fsencode(given)
+    try:
+        return Path(given[1:].rstrip("\r\n")).read_bytes().removeprefix(codecs.BOM_UTF8).rstrip(b"\r\n")
+    except OSError as error:
+        # A password may begin with "@".
+        raise zkcoord.InvalidArgument(
+            f"{option}: the file behind @ cannot be read: {error.strerror}"
+        ) from None

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from zkcoord.tls import Tls
 
 _PORT = 2181
+_HOST = r"(?:\[([\w:.%]+)\]|([\w.-]+))"
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,12 +34,12 @@ def addresses(hosts: str) -> list[tuple[str, int]]:
     """Returns the servers of a connect string, like ``zk1:2181,[::1]:2182/app``."""
     if re.search(r"@[^/]*[:,]", hosts):
         return []  # credentials, perhaps with a slash, which connecting refuses
-    found = []
-    for part in hosts.partition("/")[0].split(","):
-        match = re.fullmatch(r"\s*(?:\[(.+)\]|([^:\[\]@=]+))(?::(\d{1,5}))?\s*", part)
-        if match:
-            found.append((match[1] or match[2], int(match[3] or _PORT)))
-    return found
+    listed = re.sub(r"[\w+]+://", "", hosts).partition("/")[0]
+    plain = [re.fullmatch(rf"\s*{_HOST}(?::(\d{{1,5}}))?\s*", part) for part in listed.split(",")]
+    # Of a list that was pasted with quotes or other separators, only the servers with a port are certain.
+    before_settings = re.split(r"[?#&]|[;,\s][\w.-]+=", listed)[0]
+    found = plain if all(plain) else re.finditer(rf"{_HOST}:(\d{{1,5}})\b", before_settings)
+    return [(match[1] or match[2], int(match[3] or _PORT)) for match in found if match]
 
 
 def ask(address: tuple[str, int], timeout: float, tls: Tls | None = None) -> Server:
@@ -49,20 +50,27 @@ def ask(address: tuple[str, int], timeout: float, tls: Tls | None = None) -> Ser
         with socket.create_connection(address, timeout=timeout) as connection:
             if tls is None:
                 answer = _answer(connection)
-            else:
-                with _encrypted(connection, host, tls) as encrypted:
+            elif context := _context(tls):
+                with context.wrap_socket(connection, server_hostname=host) as encrypted:
                     answer = _answer(encrypted)
+            else:
+                answer = ""
     except (OSError, OverflowError, UnicodeError) as error:
         return Server(name, error=str(getattr(error, "strerror", None) or error))
     return Server(name, mode=_find(r"^Mode: (\S+)", answer), version=_find(r"version: ([\d.]+\d)", answer))
 
 
-def _encrypted(connection: socket.socket, host: str, tls: Tls) -> ssl.SSLSocket:
-    context = ssl.create_default_context(cafile=tls.ca)
+def _context(tls: Tls) -> ssl.SSLContext | None:
+    """Returns ``None`` if OpenSSL cannot read the files. zkcoord reads more forms, or names their fault."""
+    try:
+        context = ssl.create_default_context(cafile=tls.ca)
+        if tls.cert is not None:
+            # Without a password, OpenSSL would ask for one on the terminal.
+            context.load_cert_chain(tls.cert, tls.key, tls.key_password or b"")
+    except (OSError, ValueError):
+        return None
     context.check_hostname = tls.verify_hostname
-    if tls.cert is not None:
-        context.load_cert_chain(tls.cert, tls.key)
-    return context.wrap_socket(connection, server_hostname=host)
+    return context
 
 
 def _answer(connection: socket.socket) -> str:

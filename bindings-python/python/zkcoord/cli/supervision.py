@@ -14,6 +14,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import signal
 import time
@@ -22,7 +23,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass
 
-from zkcoord.cli import exit_codes
+from zkcoord.cli import exit_codes, program
 from zkcoord.cli.console import Console
 from zkcoord.cli.process_group import ProcessGroup
 from zkcoord.cli.terminal import Terminal
@@ -40,25 +41,6 @@ _HARMLESS = (signal.SIGWINCH, signal.SIGTSTP, signal.SIGCONT)
 _POLL = 0.1
 # The seconds for which processes may outlive the command before that is reported.
 _REPORT_AFTER = 1.0
-
-
-class CannotRun(Exception):
-    """The command does not exist or cannot be run.
-
-    Attributes:
-        code: ``"NOT_FOUND"`` or ``"NOT_EXECUTABLE"``.
-        exit_code: The exit code of shells for that.
-    """
-
-    def __init__(self, command: str, error: OSError | None = None) -> None:
-        exists = os.path.exists(command) if os.sep in command else False
-        is_missing = isinstance(error, FileNotFoundError) or (error is None and not exists)
-        self.code: str = "NOT_FOUND" if is_missing else "NOT_EXECUTABLE"
-        self.exit_code: int = exit_codes.NOT_FOUND if is_missing else exit_codes.NOT_EXECUTABLE
-        reason = "command not found" if is_missing else "it is not executable"
-        if not is_missing and error and error.strerror:
-            reason = error.strerror
-        super().__init__(f"{command}: {reason}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +91,9 @@ class Supervisor:
                 f"--grace {grace:g}: must be at most {timeout * 3 / 8:g} seconds with the session timeout of "
                 f"{timeout:g} seconds that the servers granted; see --session-timeout"
             )
+        if os.getpid() == 1:
+            # The first process of a container also inherits orphans while no command runs. The kernel collects those.
+            signal.signal(signal.SIGCHLD, signal.SIG_IGN)
         self._out = out
         self._rules = _Rules(grace, timeout / 32, is_quiet, is_service)
 
@@ -123,10 +108,9 @@ class Supervisor:
             try:
                 opened.callback((wakeups := Wakeups(guard)).close)
                 opened.callback((terminal := Terminal()).close)
-                opened.callback((watchdog := Watchdog()).stop)
-                group = ProcessGroup(command, environment, prepare=watchdog.guard_own_group)
+                group = _start(command, environment, opened)
             except OSError as error:
-                raise CannotRun(command[0], error) from error
+                raise program.failure(command[0], error) from error
             after_exception = opened.enter_context(ExitStack())
             after_exception.callback(group.signal, signal.SIGKILL)
             terminal.give_foreground(group.id)
@@ -142,6 +126,21 @@ class Supervisor:
         elif code == 0 and (lost or supervised.was_cut_short):
             code = exit_codes.LOST
         return Ended(code, lost or supervised.was_terminated, wakeups.asked_to_end)
+
+
+def _start(command: list[str], environment: Mapping[str, str], opened: ExitStack) -> ProcessGroup:
+    """Starts the command under a watchdog, which ends with ``opened``."""
+    try:
+        # A watchdog knows one group, so each attempt has its own.
+        with ExitStack() as attempt:
+            attempt.callback((watchdog := Watchdog()).stop)
+            group = ProcessGroup(command, environment, prepare=watchdog.guard_own_group)
+            opened.push(attempt.pop_all())
+            return group
+    except OSError as error:
+        if error.errno != errno.ENOEXEC or (script := program.through_shell(command)) is None:
+            raise
+    return _start(script, environment, opened)
 
 
 class _Reports(ThreadPoolExecutor):
