@@ -11,7 +11,7 @@ from datetime import datetime
 
 from zkcoord.cli import command, exit_codes, options
 from zkcoord.cli.console import Console, printable, seconds
-from zkcoord.cli.supervision import CannotRun
+from zkcoord.cli.program import CannotRun
 from zkcoord.client import Client
 from zkcoord.errors import AcquireTimeout, ConnectionLost, ZkcoordError
 from zkcoord.job_status import JobStatus
