@@ -69,6 +69,14 @@ def test_a_run_that_counts_from_its_start_is_never_repeated(client: Client) -> N
     assert job.run(_fail) is None
 
 
+def test_a_turn_that_is_withdrawn_does_not_count(client: Client) -> None:
+    job = client.once("/newsletter", on="start")
+    with job as turn:
+        assert turn
+        turn.withdraw()
+    assert job.run(lambda: 42) == 42
+
+
 def test_a_client_that_stands_by_takes_over_from_a_process_that_dies(
     sandbox: Sandbox, client: Client
 ) -> None:

@@ -140,9 +140,26 @@ class Turn(TurnOperations[Guard]):
         why: ``None``, as are ``by`` and ``since``. A :class:`~zkcoord.NoTurn` has them.
     """
 
-    def _withdraw(self) -> None:
-        """Records that the job was not started after all, so that the run neither counts nor has failed."""
-        self._native.withdraw(None).wait()
+    def withdraw(self, timeout: float | None = None) -> None:
+        """Gives the turn up because the job could not be started, and releases the lock.
+
+        The run neither counts, even with ``on="start"``, nor has it failed. The end of the block records nothing.
+
+        Args:
+            timeout: The seconds that the servers may take. ``None``: the session timeout.
+
+        Raises:
+            LockLost: The lock was lost before, so the run has failed.
+            Indeterminate: No server has confirmed it in time.
+            InvalidArgument: The turn has ended before.
+
+        Example::
+
+            with client.once("/jobs/newsletter", key="2026-12", on="start") as turn:
+                if turn and not os.path.exists("newsletter.html"):
+                    turn.withdraw()
+        """
+        self._withdraw(timeout).wait()
 
     def __enter__(self) -> Self:
         self.guard.__enter__()
@@ -150,7 +167,7 @@ class Turn(TurnOperations[Guard]):
 
     def __exit__(self, kind: object, exception: object = None, *_: object) -> None:
         try:
-            if is_success(kind, exception):
+            if not self._is_withdrawn and is_success(kind, exception):
                 with reporting_success(kind):
                     self._native.succeed(None).wait()
         finally:

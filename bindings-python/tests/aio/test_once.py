@@ -29,6 +29,9 @@ async def test_a_job_runs_once(client: aio.Client) -> None:
         assert turn.why == "done"
     assert (await job.status()).last_success
     await job.forget()
+    async with job as turn:
+        assert turn
+        await turn.withdraw()
     assert await job.run(lambda: 42) == 42
 
 

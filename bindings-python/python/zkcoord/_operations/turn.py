@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Generic, Literal, TypeVar
 
-from zkcoord import _zkcoord
+from zkcoord import _arguments, _zkcoord
 from zkcoord._operations import PublicObject, public_name
 
 _Guard = TypeVar("_Guard")
@@ -16,10 +16,16 @@ class TurnOperations(PublicObject, Generic[_Guard]):
     def __init__(self, native: _zkcoord.OnceRun, guard: _Guard) -> None:
         self._native = native
         self.guard: _Guard = guard
+        self._is_withdrawn = False
         # Those of a NoTurn, for code that has not asked which of them it has.
         self.why: None = None
         self.by: None = None
         self.since: None = None
+
+    def _withdraw(self, timeout: float | None) -> _zkcoord.Op[None]:
+        operation = self._native.withdraw(_arguments.timeout(timeout))
+        self._is_withdrawn = True
+        return operation
 
     def __bool__(self) -> Literal[True]:
         return True

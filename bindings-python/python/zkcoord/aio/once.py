@@ -96,13 +96,17 @@ class Turn(TurnOperations[Guard]):
     Add ``turn.guard.cancel_on_loss()`` to cancel the job if its lock is lost.
     """
 
+    async def withdraw(self, timeout: float | None = None) -> None:
+        """Gives the turn up because the job could not be started. As :meth:`zkcoord.Turn.withdraw`."""
+        await result_of(self._withdraw(timeout))
+
     async def __aenter__(self) -> Self:
         await self.guard.__aenter__()
         return self
 
     async def __aexit__(self, kind: object = None, exception: object = None, *_: object) -> None:
         try:
-            if is_success(kind, exception):
+            if not self._is_withdrawn and is_success(kind, exception):
                 with reporting_success(kind):
                     await result_of(self._native.succeed(None))
         finally:

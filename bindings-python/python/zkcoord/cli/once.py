@@ -132,7 +132,7 @@ def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.Locked
     except CannotRun:
         if given.on == "start":
             with suppress(ZkcoordError):  # the reason why it cannot run is the more useful error
-                turn._withdraw()
+                turn.withdraw()
         raise
     if ended.code == 0 and (ended.for_the_lock or ended.on_request):
         out.event("interrupted", f"{given.path}: the command was told to end, so the run has failed")
