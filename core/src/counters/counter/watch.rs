@@ -1,19 +1,15 @@
 //! Follows a counter's value.
 //!
-//! 1. Read the node and set a watch on it, in one request. If the node is missing, watch for its creation. The first read on a
-//!    connection follows a fence, because another server may lag behind the previous one, or may be a leader that has been
-//!    replaced. A session refuses servers that lag, but the connection may belong to a new session.
-//! 2. Return the value unless it is the one delivered last.
-//! 3. Wait until the watch fires or the connection ends, and go to 1.
-//!
-//! The watch stays set when a call is cancelled, and the next call goes on with it. A value counts as delivered only when the
-//! caller has taken it; a value that no caller took is returned again.
+//! `session/followed.rs` has the loop. Each read sets a watch on the node, in the same request. If the node is missing, it watches for its
+//! creation. The first read on a connection follows a fence, because another server may lag behind the previous one, or may be a leader
+//! that has been replaced. A session refuses servers that lag, but the connection may belong to a new session.
 
 use std::fmt;
 use std::sync::{Arc, Weak};
 
 use futures_util::future::{OptionFuture, join};
-use futures_util::{FutureExt, Stream, stream};
+use futures_util::{Stream, stream};
+use parking_lot::Mutex;
 
 use super::{Counter, CounterFormat};
 use crate::context::Context;
@@ -23,7 +19,7 @@ use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Retry};
 use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
-use crate::session::{Connection, Fault, Refusal, Watch};
+use crate::session::{Connection, Fault, Followed, Refusal, Watch};
 
 /// Follows the value of a counter. Returned by [`Counter::watch`].
 ///
@@ -46,8 +42,9 @@ pub struct CounterWatch {
 
 #[derive(Default)]
 struct Watcher {
-    last_read: tokio::sync::Mutex<LastRead>,
-    delivered: parking_lot::Mutex<Option<Result<i64>>>,
+    followed: Followed<Seen>,
+    /// The connection of the latest read. Later reads over the same connection never return older data.
+    link: Mutex<Weak<Connection>>,
 }
 
 /// The counter that is followed.
@@ -58,19 +55,20 @@ struct Target {
     default: i64,
 }
 
-/// The latest read of the node.
-#[derive(Default)]
-struct LastRead {
-    seen: Option<Seen>,
-    /// The connection of the latest read. Later reads over the same connection never return older data.
-    link: Weak<Connection>,
+/// The value of the node, or `BAD_DATA`.
+#[derive(Clone)]
+struct Seen(Result<i64>);
+
+impl PartialEq for Seen {
+    fn eq(&self, other: &Seen) -> bool {
+        // The message contains the bytes, so it differs if they do.
+        self.0.as_ref().map_err(Error::message) == other.0.as_ref().map_err(Error::message)
+    }
 }
 
-struct Seen {
-    /// The value of the node, or `BAD_DATA`.
-    value: Result<i64>,
-    /// Fires when the value may have changed.
-    watch: Watch,
+/// Returns whether an outcome is the content of the node.
+fn is_content(outcome: &Result<i64>) -> bool {
+    outcome.as_ref().err().is_none_or(|error| error.code() == ErrorCode::BadData)
 }
 
 impl CounterWatch {
@@ -122,12 +120,15 @@ impl CounterWatch {
             let watcher = watcher.clone();
             let (runtime, recipient) = (target.context.runtime().clone(), watcher.clone());
             let follow = move |deadline: Deadline| async move {
-                let next =
-                    async { watcher.last_read.lock().await.next(&target, &watcher, deadline.retry()).await };
+                let next = watcher.followed.next(|| watcher.read(&target), deadline.retry());
                 let outcome = deadline.once_within(ONE_ANSWER).run(next).await;
-                outcome.unwrap_or_else(|| Err(target.unchanged()))
+                outcome.transpose()?.flatten().ok_or_else(|| target.unchanged())?.0
             };
-            Ok(Op::new(&runtime, follow).observed(move |outcome, _| recipient.mark_delivered(outcome)))
+            Ok(Op::new(&runtime, follow).observed(move |outcome, _| {
+                if is_content(outcome) {
+                    recipient.followed.mark_delivered(&Seen(outcome.clone()));
+                }
+            }))
         })
     }
 
@@ -136,7 +137,7 @@ impl CounterWatch {
         stream::unfold(Some(self), |watch| async {
             let watch = watch?;
             let outcome = watch.next().await;
-            let continues = outcome.as_ref().err().is_none_or(|error| error.code() == ErrorCode::BadData);
+            let continues = is_content(&outcome);
             Some((outcome, continues.then_some(watch)))
         })
     }
@@ -162,51 +163,8 @@ impl Target {
 }
 
 impl Watcher {
-    fn mark_delivered(&self, outcome: &Result<i64>) {
-        let is_node_content = match outcome {
-            Ok(_) => true,
-            Err(error) => error.code() == ErrorCode::BadData,
-        };
-        if is_node_content {
-            *self.delivered.lock() = Some(outcome.clone());
-        }
-    }
-
-    fn has_delivered(&self, seen: &Result<i64>) -> bool {
-        match (&*self.delivered.lock(), seen) {
-            (Some(Ok(delivered)), Ok(seen)) => delivered == seen,
-            // The message contains the bytes, so it differs if they do.
-            (Some(Err(delivered)), Err(seen)) => delivered.message() == seen.message(),
-            _ => false,
-        }
-    }
-}
-
-impl LastRead {
-    async fn next(&mut self, target: &Target, watcher: &Watcher, retry: Retry) -> Result<i64> {
-        loop {
-            let fired = |seen: &mut Seen| seen.watch.wait().now_or_never().is_some();
-            if self.seen.as_mut().is_some_and(fired) {
-                self.seen = None;
-            }
-            let seen = match self.seen.take() {
-                Some(seen) => seen,
-                None => self.read(target).await?,
-            };
-            let seen = self.seen.insert(seen);
-            if !watcher.has_delivered(&seen.value) {
-                return seen.value.clone();
-            }
-            if retry.is_never() {
-                return Err(target.unchanged());
-            }
-            seen.watch.wait().await;
-            self.seen = None;
-        }
-    }
-
     /// Reads the node and sets a watch on it.
-    async fn read(&mut self, target: &Target) -> Result<Seen> {
+    async fn read(&self, target: &Target) -> Result<(Seen, Watch)> {
         let path = target.path.as_str();
         loop {
             let session = target.context.session(Retry::UntilDone).await?;
@@ -215,7 +173,7 @@ impl LastRead {
                 Ok((data, watch)) => {
                     let value = data.map_or(Ok(None), |data| target.format.decode(path, &data));
                     let value = value.map(|value| value.unwrap_or(target.default));
-                    return Ok(Seen { value, watch });
+                    return Ok((Seen(value), watch));
                 }
                 // The node was created between the two requests.
                 Err(Fault::Refused(Refusal::NodeExists)) | Err(Fault::Gone) => {}
@@ -225,17 +183,17 @@ impl LastRead {
         }
     }
 
-    /// Does step 1 over one link. Returns the node's data, or `None` if the node is missing.
+    /// Does that over one link. Returns the node's data, or `None` if the node is missing.
     async fn read_and_watch(
-        &mut self,
+        &self,
         link: &Arc<Connection>,
         path: &str,
     ) -> Result<(Option<Vec<u8>>, Watch), Fault> {
-        let same_link = Weak::ptr_eq(&self.link, &Arc::downgrade(link));
+        let same_link = Weak::ptr_eq(&self.link.lock(), &Arc::downgrade(link));
         let fence = if same_link { None } else { Some(link.send_fence().await.answer()) };
         let (fenced, read) = join(OptionFuture::from(fence), link.watch(path)).await;
         fenced.unwrap_or(Ok(()))?;
-        self.link = Arc::downgrade(link);
+        *self.link.lock() = Arc::downgrade(link);
         match read {
             Ok((data, watch)) => Ok((Some(data), watch)),
             Err(Fault::Refused(Refusal::NoNode)) => match link.watch_existence(path).await? {
