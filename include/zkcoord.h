@@ -2909,8 +2909,8 @@ zkcoord_status zkcoord_counter_reserve_async(const zkcoord_counter *counter,
 
 /**
  * Deletes the counter: its value is the default again, and its node is removed; the next change creates it again. Does
- * nothing if it does not exist. Changes made after the deletion are never lost: if another client makes one at the
- * same moment, the node stays. So it does if it has children other than those of the clients that count.
+ * nothing if it does not exist. Changes made after the deletion are never lost. The node stays, with the default,
+ * if it has children other than those of the clients that count.
  *
  * If the reply to another client's change is lost at the same moment, that change fails with
  * ZKCOORD_STATUS_INDETERMINATE.
@@ -3215,7 +3215,7 @@ zkcoord_status zkcoord_striped_counter_add(const zkcoord_striped_counter *counte
  * meanwhile, or was merged by another client after an hour without a connection. That write is not retried, and is reported once, by the next flush if it was made in the
  * background. After all other failures the adds keep waiting and are retried: ZKCOORD_STATUS_TIMEOUT,
  * ZKCOORD_STATUS_CONNECTION_LOST, ZKCOORD_STATUS_BAD_DATA if the node has another format,
- * ZKCOORD_STATUS_INVALID_ARGUMENT if the node is empty and has children, and ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the server refuses.
+ * and ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the server refuses.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_striped_counter_flush(const zkcoord_striped_counter *counter,

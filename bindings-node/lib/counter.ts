@@ -224,8 +224,8 @@ export class Counter {
   /**
    * Deletes the counter: it has its default value again, and its node is removed. The next change creates it again.
    *
-   * Changes that are made after the deletion are never lost: if another client makes one at the same moment, the node stays.
-   * So it does if it has children other than those of the clients that count. If the reply to another client's change is
+   * Changes that are made after the deletion are never lost. The node stays, with the default,
+   * if it has children other than those of the clients that count. If the reply to another client's change is
    * lost at that moment, that change rejects with {@link IndeterminateError}.
    */
   async delete(options?: CallOptions): Promise<void> {

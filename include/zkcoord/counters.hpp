@@ -244,8 +244,8 @@ public:
 
     /**
      * Deletes the counter: its value is the default again, and its node is removed. The next change creates it again. Changes
-     * made after the deletion are never lost: if another client makes one at the same moment, the node stays. So it does if it
-     * has children other than those of the clients that count.
+     * made after the deletion are never lost. The node stays, with the default, if it has children other than those of the
+     * clients that count.
      */
     void remove(Timeout timeout = {}) { call(zkcoord_counter_delete, timeout); }
 

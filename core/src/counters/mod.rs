@@ -2,6 +2,7 @@
 
 pub(crate) mod counter;
 pub(crate) mod striped_counter;
+pub(crate) mod stripes;
 pub(crate) mod window_counter;
 
 pub use counter::{Counter, CounterFormat, CounterWatch, UniqueNumbers, Versioned};

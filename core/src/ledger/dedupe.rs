@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join};
 
+use super::cleanup::{clean_up, delete_records_beside};
 use super::node::{Memory, Node, conditional_writes};
-use super::record::{Records, sweep};
+use super::record::Records;
 use super::writer::WriteOutcome;
 use super::{Ledger, Model};
 use crate::context::Context;
-use crate::error::{Error, Result};
+use crate::error::{Error, ErrorCode, Result};
 use crate::session::{Fault, Link, MultiFault, NodeMode, Refusal, Session, Write};
 use crate::util::time::BootInstant;
 
@@ -32,13 +33,20 @@ impl<M: Model> Ledger<M> {
                 if let Ok(node) = node {
                     memory.learn(node?);
                 }
-                let _detached = context.spawn(sweep(link, path));
+                let children = memory.node.as_ref().and_then(Node::children).map_or(0, |it| it.count);
+                if children > 1 {
+                    Box::pin(clean_up(context, children, delete_records_beside(link, path))).await;
+                }
             }
-            // An earlier attempt has created it.
+            // Its version was forgotten.
             Err(Fault::Refused(Refusal::NodeExists)) => self.reread_dedupe(&link, memory).await?,
             Err(Fault::Refused(Refusal::NoNode)) => {}
             Err(Fault::Refused(refusal)) => return Err(self.write_error(&refusal, true)),
-            Err(Fault::Unknown) => session.wait_reconnect(&link).await,
+            Err(Fault::Unknown) => {
+                // The create may still come, also below another node at this path.
+                self.give_up_dedupe(context, memory);
+                session.wait_reconnect(&link).await;
+            }
             Err(Fault::Gone) => {}
         }
         Ok(())
@@ -55,10 +63,12 @@ impl<M: Model> Ledger<M> {
         let state = self.state_of(&node);
         if let Node::Absent = node {
             // The record needs a parent. An empty node is equivalent to a missing one, so creating it changes nothing.
-            match self.try_write(context, session, node, state, memory).await? {
-                WriteOutcome::Applied(node) => memory.node = Some(node),
-                WriteOutcome::NotApplied(node) => memory.node = node,
-            }
+            memory.node = match self.try_write(context, session, node, state, memory).await {
+                Ok(WriteOutcome::Applied(node)) => Some(node),
+                Ok(WriteOutcome::NotApplied(node)) => node,
+                Err(error) if error.code() == ErrorCode::Indeterminate => None,
+                Err(error) => return Err(error),
+            };
             return Ok(());
         }
         let Some(path) = memory.dedupe_path() else {

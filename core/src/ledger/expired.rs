@@ -3,42 +3,59 @@
 //! Some time after its last change, the state of such a node is equivalent to that of a missing one. The client that wrote it last
 //! deletes it then, so that a limiter for each user costs nothing when the user has gone:
 //!
-//! 1. A ledger that becomes idle gives up its memory and its record (`record.rs`). Path, version and expiry of the node remain.
-//! 2. When the leader's clock shows the expiry, the node is deleted, on condition that it is still the same one, with the same version.
-//!    Otherwise another client wrote it later, and deletes it.
+//! 1. A ledger that becomes idle gives up its memory and its record (`record.rs`). The node's path, its expiry and a hash of its bytes
+//!    remain, in place of what remained when it was idle before.
+//! 2. When the leader's clock shows the expiry, the node is pinned (`pin.rs`), and deleted if it still has these bytes. Otherwise another
+//!    client wrote it later, and deletes it.
 //! 3. A node with children cannot be deleted. They are records of clients that still use it, or have died. The client looks again
 //!    later, each time after twice as long, and deletes records that need not be kept any longer. Only the child that keeps a container
 //!    is deleted together with the node.
-//! 4. A node that was deleted may be created again, and reach the same version. So a client writes an existing node only as read
-//!    behind the creation of its own record there, which keeps the node from being deleted (`writer.rs`).
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 
-use super::record::{KEPT, delete_old_records};
+use super::cleanup::delete_old_records;
+use super::pin::NodePin;
+use super::record::KEPT;
 use crate::context::Context;
-use crate::session::{Fault, Link, Moment, Refusal, Write, time_probe};
+use crate::session::{Connection, Entry, Fault, Link, Moment, Refusal, Write, time_probe};
 use crate::util::time::{BootInstant, Instant};
 
 /// The number of nodes that are deleted at the same time.
 const PARALLEL: usize = 500;
 
 /// A node that this client wrote last, as far as it knows.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug)]
 pub(super) struct Expiring {
     /// The time from which on it can be deleted, in microseconds since 1970 by the leader's clock.
-    pub(super) expiry: i64,
-    pub(super) path: Box<str>,
-    pub(super) version: i32,
-    /// The transaction that created it, if that is known: a node that is deleted and created again may reach the same version.
-    pub(super) czxid: Option<i64>,
+    expiry: i64,
+    path: Arc<str>,
+    /// The hash of its bytes, which determine the expiry.
+    hash: u64,
     /// The number of times that it had children.
-    pub(super) tries: u8,
+    tries: u8,
+}
+
+impl Expiring {
+    pub(super) fn new(path: &str, data: &[u8], expiry: i64) -> Expiring {
+        Expiring { expiry, path: path.into(), hash: hash(data), tries: 0 }
+    }
+
+    /// Returns whether the node is as this client left it. A delete that is conditional on version -1 would be unconditional.
+    fn matches(&self, entry: &Entry) -> bool {
+        hash(&entry.data) == self.hash && entry.version != -1
+    }
+}
+
+fn hash(data: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(data);
+    hasher.finish()
 }
 
 /// The nodes that this client is to delete.
@@ -47,19 +64,17 @@ pub(super) struct ExpiringNodes(Mutex<Queue>);
 
 #[derive(Debug, Default)]
 struct Queue {
-    nodes: BinaryHeap<Reverse<Expiring>>,
+    /// The hash and the tries of each node, by its expiry and path.
+    nodes: BTreeMap<(i64, Arc<str>), (u64, u8)>,
+    /// The expiry of each node, by its path.
+    expiries: BTreeMap<Arc<str>, i64>,
     /// The time before which none expires. `None` if that is not known.
     next: Option<Instant>,
 }
 
 impl ExpiringNodes {
     pub(super) fn add(&self, node: Expiring) {
-        // A delete that is conditional on version -1 would be unconditional.
-        if node.version != -1 {
-            let mut queue = self.0.lock();
-            queue.nodes.push(Reverse(node));
-            queue.next = None;
-        }
+        self.0.lock().push(node);
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -67,7 +82,12 @@ impl ExpiringNodes {
     }
 
     /// Deletes the expired nodes. `pause` is the time after which a node that has children is looked at for the second time.
-    pub(super) async fn delete_expired(&self, context: &Context, link: &Arc<Link>, pause: Duration) {
+    pub(super) async fn delete_expired(
+        &self,
+        context: &Arc<Context>,
+        link: &Arc<Connection>,
+        pause: Duration,
+    ) {
         let is_early = |at: Instant| at > Instant::now();
         if self.is_empty() || self.0.lock().next.is_some_and(is_early) {
             return;
@@ -78,7 +98,7 @@ impl ExpiringNodes {
             if expired.is_empty() {
                 return;
             }
-            let deletes = expired.into_iter().map(|node| delete(link, node, now, pause));
+            let deletes = expired.into_iter().map(|node| delete(context, link, node, now, pause));
             let kept = join_all(deletes).await;
             kept.into_iter().flatten().for_each(|node| self.add(node));
             if link.has_ended() {
@@ -90,7 +110,7 @@ impl ExpiringNodes {
     /// Learns the leader's time if it is unknown, by a child of the node that expires first.
     async fn learn_time(&self, context: &Context, link: &Link) {
         while context.server_time_now().is_none() {
-            let Some(node) = self.0.lock().nodes.peek().map(|Reverse(node)| node.path.clone()) else {
+            let Some(node) = self.0.lock().nodes.keys().next().map(|(_, path)| path.clone()) else {
                 return;
             };
             let child = format!("{node}/_zkcoord-time");
@@ -98,7 +118,7 @@ impl ExpiringNodes {
             match link.multi(&time_probe(&child)).await.map_err(|fault| fault.fault) {
                 Ok(written) => return context.clock().note(link, &written, sent),
                 // Somebody has deleted the node.
-                Err(Fault::Refused(Refusal::NoNode)) => drop(self.0.lock().nodes.pop()),
+                Err(Fault::Refused(Refusal::NoNode)) => drop(self.0.lock().pop()),
                 Err(_) => return,
             }
         }
@@ -106,19 +126,34 @@ impl ExpiringNodes {
 }
 
 impl Queue {
+    fn push(&mut self, Expiring { expiry, path, hash, tries }: Expiring) {
+        if let Some(earlier) = self.expiries.insert(path.clone(), expiry) {
+            self.nodes.remove(&(earlier, path.clone()));
+        }
+        self.nodes.insert((expiry, path), (hash, tries));
+        self.next = None;
+    }
+
+    /// Takes out the node that expires first.
+    fn pop(&mut self) -> Option<Expiring> {
+        let ((expiry, path), (hash, tries)) = self.nodes.pop_first()?;
+        self.expiries.remove(&path);
+        Some(Expiring { expiry, path, hash, tries })
+    }
+
+    fn first_expiry(&self) -> Option<i64> {
+        self.nodes.keys().next().map(|(expiry, _)| *expiry)
+    }
+
     /// Takes out some of the nodes that have expired. If there are none, notes when the next one expires. `now` and `instant` are
     /// the same time on the leader's clock and on this one.
     fn take_expired(&mut self, now: Moment, instant: Instant) -> Vec<Expiring> {
         let mut expired = Vec::new();
-        while expired.len() < PARALLEL
-            && let Some(first) = self.nodes.peek()
-            && first.0.expiry <= now.earliest
-        {
-            expired.extend(self.nodes.pop().map(|Reverse(node)| node));
+        while expired.len() < PARALLEL && self.first_expiry().is_some_and(|first| first <= now.earliest) {
+            expired.extend(self.pop());
         }
         if expired.is_empty() {
-            self.nodes.shrink_to(self.nodes.len() * 2);
-            let wait = self.nodes.peek().map(|first| first.0.expiry.saturating_sub(now.earliest));
+            let wait = self.first_expiry().map(|first| first.saturating_sub(now.earliest));
             self.next = wait.and_then(|wait| instant.checked_add(Duration::from_micros(wait as u64)));
         }
         expired
@@ -126,11 +161,17 @@ impl Queue {
 }
 
 /// Deletes a node, and returns it if it has to be tried again.
-async fn delete(link: &Arc<Link>, node: Expiring, now: Moment, pause: Duration) -> Option<Expiring> {
-    match delete_unchanged(link, &node).await {
+async fn delete(
+    context: &Arc<Context>,
+    link: &Arc<Connection>,
+    node: Expiring,
+    now: Moment,
+    pause: Duration,
+) -> Option<Expiring> {
+    match delete_unchanged(context, link, &node).await {
         Err(Fault::Unknown | Fault::Gone) => Some(node),
         Err(Fault::Refused(Refusal::NotEmpty)) => {
-            delete_old_records(link, &node.path, now.earliest / 1000).await;
+            delete_old_records(link, &node.path, now.earliest).await;
             let pause = pause.saturating_mul(1 << node.tries.min(16)).as_micros() as i64;
             Some(Expiring {
                 expiry: now.latest.saturating_add(pause),
@@ -144,21 +185,50 @@ async fn delete(link: &Arc<Link>, node: Expiring, now: Moment, pause: Duration) 
 }
 
 /// Deletes a node unless another client wrote it later, together with the child that keeps a container.
-async fn delete_unchanged(link: &Link, node: &Expiring) -> Result<(), Fault> {
+async fn delete_unchanged(
+    context: &Arc<Context>,
+    link: &Arc<Connection>,
+    node: &Expiring,
+) -> Result<(), Fault> {
+    // A node that others use gets no pin.
     let entry = link.get(&node.path).await?;
-    if entry.version != node.version || node.czxid.is_some_and(|czxid| czxid != entry.czxid) {
+    if !node.matches(&entry) {
         return Ok(());
     }
     let kept = format!("{}/{KEPT}", node.path);
-    let kept = Write::Delete { path: &kept, version: None };
-    let delete = Write::Delete { path: &node.path, version: Some(node.version) };
-    let outcome = link.multi(std::slice::from_ref(&delete)).await.map_err(|fault| fault.fault);
-    if !matches!(outcome, Err(Fault::Refused(Refusal::NotEmpty))) {
-        return outcome.map(drop);
+    let is_kept = entry.children.count == 1 && link.get(&kept).await.is_ok();
+    if entry.children.count > usize::from(is_kept) {
+        return Err(Fault::Refused(Refusal::NotEmpty));
     }
-    match link.multi(&[kept, delete]).await.map_err(|fault| fault.fault) {
-        // There is no such child, but others.
-        Err(Fault::Refused(Refusal::NoNode)) => Err(Fault::Refused(Refusal::NotEmpty)),
-        outcome => outcome.map(drop),
+    let (pin, entry) = NodePin::create(context, link, &node.path).await?;
+    if !node.matches(&entry) {
+        return Ok(());
+    }
+    let mut writes = vec![pin.delete()];
+    writes.extend(is_kept.then_some(Write::Delete { path: &kept, version: None }));
+    writes.push(Write::Delete { path: &node.path, version: Some(entry.version) });
+    link.multi(&writes).await.map_err(|fault| fault.fault)?;
+    pin.forget();
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_comes_back_again_and_again_is_remembered_once() {
+        let mut queue = Queue::default();
+        for expiry in 1..=1000 {
+            queue.push(Expiring::new("/ada", &[expiry as u8], expiry));
+        }
+        queue.push(Expiring::new("/bob", b"", 500));
+        assert_eq!((queue.nodes.len(), queue.expiries.len()), (2, 2));
+        let mut take = |now| {
+            let expired = queue.take_expired(Moment { earliest: now, latest: now }, Instant::now());
+            expired.iter().map(|node| node.path.to_string()).collect::<Vec<_>>()
+        };
+        assert_eq!([take(499), take(999), take(1000)], [vec![], vec!["/bob"], vec!["/ada"]]);
+        assert!(queue.nodes.is_empty() && queue.expiries.is_empty());
     }
 }

@@ -10,6 +10,8 @@
 //! | `outcome.rs` | the outcome of a write whose reply was lost |
 //! | `dedupe.rs` | the dedupe record of one ledger |
 //! | `record.rs` | the dedupe records of a client: their names, and when they are deleted |
+//! | `pin.rs` | records that tie one transaction to the node that was read |
+//! | `cleanup.rs` | the removal of what killed processes have left |
 //! | `expired.rs` | the nodes that are worth nothing after some time, and when they are deleted |
 //! | `node.rs` | the node as last seen |
 //! | `fairness.rs` | fairness between clients that write at the same time |
@@ -19,12 +21,14 @@
 
 mod batch;
 mod batch_window;
+mod cleanup;
 mod dedupe;
 mod expired;
 mod fairness;
 mod node;
 mod outcome;
 mod pending;
+mod pin;
 mod read;
 mod record;
 mod writer;
@@ -48,10 +52,12 @@ use crate::util::weak_map::WeakMap;
 pub(crate) use batch::Reply;
 use batch::Request;
 use batch_window::BatchWindow;
+pub(crate) use cleanup::{Cleanups, clean_up, delete_each, page_size, shuffled_children, spawn_cleanup};
 use expired::Expiring;
 use node::Node;
 use pending::{Pending, Writer};
-pub(crate) use record::{IDLE_TIMEOUTS, KEEP, STRIPED, is_record};
+pub(crate) use pin::NodePin;
+pub(crate) use record::{IDLE_TIMEOUTS, KEEP, KEPT, STRIPED, is_record};
 use record::{Owner, Records};
 
 /// The meaning of a node's bytes, and the changes that callers may request.
@@ -168,11 +174,11 @@ impl<M: Model> Owner for Ledger<M> {
 
     fn expiring(&self) -> Option<Expiring> {
         let pending = self.pending.lock();
-        let Some(Node::Present { state, version, czxid, .. }) = &pending.writer.memory()?.node else {
+        let Some(Node::Present { state, .. }) = &pending.writer.memory()?.node else {
             return None;
         };
         let expiry = self.model.expiry(state)?;
-        Some(Expiring { expiry, czxid: *czxid, path: self.path.as_str().into(), version: *version, tries: 0 })
+        Some(Expiring::new(self.path.as_str(), &self.model.encode(state), expiry))
     }
 
     fn give_up(&self, number: u64) -> bool {

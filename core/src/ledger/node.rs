@@ -125,11 +125,6 @@ impl<M: Model> Node<M> {
         }
     }
 
-    /// Returns whether the node is known to have had children: other clients write it too.
-    pub(super) fn has_children(&self) -> bool {
-        self.children().is_some_and(|children| children.count > 0)
-    }
-
     /// Returns the node after a write of `state` that was conditional on this one. `written` is the server's answer to the write
     /// of the node; it is empty if the reply was lost.
     pub(super) fn after(&self, state: M::State, written: &[Written]) -> Node<M> {
@@ -146,16 +141,9 @@ impl<M: Model> Node<M> {
         Node::Present { state, version, czxid, children, may_be_container: false }
     }
 
-    /// Returns whether this node proves that none of its children was deleted since `before`.
-    pub(super) fn lost_no_child_since(&self, before: &Node<M>) -> bool {
-        match (self, before) {
-            (Node::Present { children: Some(children), .. }, Node::Absent) => children.deleted == 0,
-            (
-                Node::Present { czxid: Some(czxid), children: Some(children), .. },
-                Node::Present { czxid: Some(czxid_before), children: Some(children_before), .. },
-            ) => czxid == czxid_before && children.deleted == children_before.deleted,
-            _ => false,
-        }
+    /// Returns whether this node proves that none of its children was ever deleted.
+    pub(super) fn lost_no_child(&self) -> bool {
+        self.children().is_some_and(|children| children.deleted == 0)
     }
 
     /// Returns whether this node proves that nothing was written since `before`.

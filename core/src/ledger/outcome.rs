@@ -10,8 +10,8 @@
 //! - The node still has this version, in the same incarnation (`czxid`): nothing was written since. A node that was missing
 //!   and is missing counts as unchanged, too: if the write created it, its effect was deleted with it.
 //! - The node has the next version, and its bytes are not those of the write: another client wrote that version.
-//! - The write would have created the record, which was missing at step 4, and no child of the node was deleted since: the
-//!   record never existed.
+//! - The write would have created the node and the record, which was missing at step 4. Another client has created the node, because
+//!   none of its children was ever deleted, or because it still has its first bytes and they are not those of the write.
 //!
 //! The first and the last of these are of one moment: they count only if the write cannot be applied any more. No fence proves that.
 //! A server that was paused may still have the write, and the session may return to it (`session/late_creates.rs`). So without a
@@ -167,9 +167,10 @@ impl<M: Model> Ledger<M> {
         let is_foreign = || self.model.encode(&self.state_of(now)) != sent.data;
         let created_dedupe = sent.dedupe.is_some() && sent.dedupe_version.is_none();
         let is_missing = verdict == Verdict::Missing;
+        let is_created_by_another = || now.lost_no_child() || now.version() == Some(0) && is_foreign();
         now.is_one_write_after(before) && is_foreign()
             || is_settled && now.is_unchanged_since(before)
-            || is_settled && created_dedupe && is_missing && now.lost_no_child_since(before)
+            || is_settled && created_dedupe && is_missing && is_created_by_another()
     }
 
     fn indeterminate(&self, why: &str) -> Error {

@@ -10,7 +10,7 @@
 //!    closed, or dropped.
 //! 3. A process that was killed leaves its records behind. A record says for how long it must be kept after its last change. The
 //!    next client that creates a record at a node with children lists them, and deletes those that are older, each on the
-//!    condition that it has not changed. Their age is the difference to the youngest record there, its own, so that no clocks are
+//!    condition that it has not changed (`cleanup.rs`). Their age is the difference to its own record, so that no clocks are
 //!    compared. A client looks again each time that its own record has existed for [`KEEP`].
 //!
 //! When a ledger becomes idle, its node may be worth nothing soon: `expired.rs` deletes it then.
@@ -27,12 +27,11 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
+use super::cleanup::{Cleanups, delete_records_beside};
 use super::expired::{Expiring, ExpiringNodes};
 use crate::context::{Context, PerClient};
 use crate::error::Result;
-use crate::path::ZnodePath;
-use crate::session::{Connection, Entry, Fault, Link, Refusal, Supervisor, Write};
-use crate::util::random;
+use crate::session::{Connection, Entry, Fault, Supervisor};
 use crate::util::time::Instant;
 use crate::util::uuids;
 
@@ -41,9 +40,6 @@ pub(crate) const IDLE_TIMEOUTS: u32 = 4;
 
 /// The shortest time for which a record is kept after its last change. It is longer than an outage that callers wait for.
 pub(crate) const KEEP: Duration = Duration::from_secs(3600);
-
-/// The largest number of records of other clients that are looked at in one go.
-const MAX_SWEPT: usize = 100;
 
 /// The number of records that are deleted at the same time.
 const MAX_DELETES: usize = 1000;
@@ -57,7 +53,7 @@ pub(crate) const STRIPED: &str = "_zkcoord-00000000000000000000000000000001-0";
 
 /// The name of a child that keeps the servers from deleting a counter in a container (`writer.rs`). It looks like a record for the same
 /// reasons.
-pub(super) const KEPT: &str = "_zkcoord-00000000000000000000000000000002-0";
+pub(crate) const KEPT: &str = "_zkcoord-00000000000000000000000000000002-0";
 
 /// The ledger that a record belongs to.
 pub(super) trait Owner: Debug + Send + Sync {
@@ -93,6 +89,7 @@ pub(super) struct Records {
     /// `true` while [`tidy`] runs.
     is_tidied: AtomicBool,
     expiring: ExpiringNodes,
+    cleanups: Arc<Cleanups>,
     forget: Mutex<Vec<Forget>>,
 }
 
@@ -109,6 +106,7 @@ impl PerClient for Records {
             tracked: Mutex::default(),
             is_tidied: AtomicBool::new(false),
             expiring: ExpiringNodes::default(),
+            cleanups: context.shared(),
             forget: Mutex::default(),
         }
     }
@@ -120,22 +118,23 @@ impl Records {
         self.forget.lock().push(forget);
     }
 
-    /// Chooses the path of a new record for the node at `node`. The caller may create it from now on.
+    /// Chooses the path of a new record for the node at `node`. The caller may create it from now on. Without an owner it is
+    /// deleted at the next opportunity.
     pub(super) fn begin(
         self: &Arc<Self>,
         context: &Arc<Context>,
-        node: &ZnodePath,
-        owner: Arc<dyn Owner>,
+        node: &str,
+        owner: Option<Arc<dyn Owner>>,
     ) -> Arc<str> {
         let number = self.named.fetch_add(1, Ordering::Relaxed);
-        let path: Arc<str> = node.child(&format!("{PREFIX}{}-{number}", self.client.simple())).into();
+        let path: Arc<str> = format!("{node}/{PREFIX}{}-{number}", self.client.simple()).into();
         if number == 0 {
             let (records, supervisor, weak) =
                 (self.clone(), context.supervisor().clone(), Arc::downgrade(context));
             context.before_close(move || delete_all(records.clone(), supervisor.clone(), weak.clone()));
         }
         let mut tracked = self.tracked.lock();
-        tracked.insert(path.clone(), Tracked { owner: Some(owner), number: None, swept: Instant::now() });
+        tracked.insert(path.clone(), Tracked { owner, number: None, swept: Instant::now() });
         drop(tracked);
         if !self.is_tidied.swap(true, Ordering::AcqRel) {
             let period = context.options().session_timeout * IDLE_TIMEOUTS / 2;
@@ -157,6 +156,11 @@ impl Records {
         if let Some(tracked) = self.tracked.lock().get_mut(path) {
             tracked.owner = None;
         }
+    }
+
+    /// Forgets a record that does not exist.
+    pub(super) fn forget(&self, path: &str) {
+        self.tracked.lock().remove(path);
     }
 
     /// Takes note of the ledgers that write, and of those that have given up their records. Returns the paths of the records to
@@ -223,7 +227,7 @@ async fn tidy(records: Arc<Records>, context: Weak<Context>, period: Duration) {
             let (unused, unswept) = records.inspect(Instant::now());
             records.delete(&link, &unused).await;
             for path in unswept {
-                sweep(link.clone(), path).await;
+                delete_records_beside(link.clone(), path).await;
             }
             records.expiring.delete_expired(&context, &link, period * 2).await;
         } else if context.check_open().is_err() {
@@ -249,6 +253,7 @@ async fn delete_all(
         tracked.iter().map(|(path, tracked)| (path.clone(), expiring(tracked))).unzip()
     };
     if let Some(link) = supervisor.session_now().and_then(|session| session.linked_now()) {
+        records.cleanups.finish().await;
         records.delete(&link, &paths).await;
         if let Some(context) = context.upgrade() {
             expiring.into_iter().flatten().for_each(|node| records.expiring.add(node));
@@ -258,49 +263,18 @@ async fn delete_all(
     Ok(())
 }
 
-/// Does step 3: deletes the records beside `own` that nobody has changed for as long as they had to be kept. A delete that
-/// fails is left to the next client.
-pub(super) async fn sweep(link: Arc<Connection>, own: Arc<str>) {
-    if let (Some((node, _)), Ok(youngest)) = (own.rsplit_once('/'), link.get(&own).await) {
-        delete_old_records(&link, node, youngest.mtime).await;
-    }
-}
-
-/// Deletes the records of a node that have expired at the time `now` of the server, in milliseconds.
-pub(super) async fn delete_old_records(link: &Link, node: &str, now: i64) {
-    let Ok(names) = link.children(node).await else { return };
-    let mut paths: Vec<_> =
-        names.iter().filter(|name| is_record(name)).map(|name| format!("{node}/{name}")).collect();
-    random::shuffle(&mut paths);
-    paths.truncate(MAX_SWEPT);
-    let found = join_all(paths.iter().map(|path| link.get(path))).await;
-    let expired = paths.iter().zip(found).filter_map(|(path, entry)| {
-        let entry = entry.ok()?;
-        has_expired(&entry, now).then_some((path, entry.version))
-    });
-    let deletes = expired.map(async |(path, version)| {
-        let delete = [Write::Delete { path, version: Some(version) }];
-        match link.multi(&delete).await.map_err(|fault| fault.fault) {
-            Ok(_) => tracing::debug!(path, "deleted the record of a client that is gone"),
-            Err(Fault::Refused(Refusal::NoNode)) => {}
-            Err(fault) => tracing::debug!(path, ?fault, "could not delete a record"),
-        }
-    });
-    join_all(deletes).await;
-}
-
 /// Returns whether a node of this name is a dedupe record.
 pub(crate) fn is_record(name: &str) -> bool {
     let parts = name.strip_prefix(PREFIX).and_then(|rest| rest.split_once('-'));
     parts.is_some_and(|(client, number)| Uuid::try_parse(client).is_ok() && number.parse::<u64>().is_ok())
 }
 
-/// Returns whether a record is older, at the time `now` of the server in milliseconds, than it had to be kept.
+/// Returns the time after which a node may be deleted if it is a record, in microseconds since 1970 by the leader's clock.
 ///
 /// The length of a record is its version. Those of 8 bytes are ephemeral, and only a newer zkcoord knows for how long its own must be
 /// kept. A write that is conditional on version -1 would be unconditional.
-fn has_expired(record: &Entry, now: i64) -> bool {
-    let keep = record.data.get(8..).and_then(|keep| Some(u32::from_be_bytes(keep.try_into().ok()?)));
-    let age = now.saturating_sub(record.mtime);
-    record.owner == 0 && record.version != -1 && keep.is_some_and(|keep| age > i64::from(keep) * 1000)
+pub(crate) fn record_expiry(name: &str, record: &Entry) -> Option<i64> {
+    let keep = u32::from_be_bytes(record.data.get(8..)?.try_into().ok()?);
+    let expiry = record.mtime.saturating_add(i64::from(keep) * 1000).saturating_mul(1000);
+    (is_record(name) && record.owner == 0 && record.version != -1).then_some(expiry)
 }

@@ -17,13 +17,13 @@
 //! 5. If the record is missing, somebody has deleted it. Then only the node itself can prove that the write was not applied: go
 //!    to 2. Otherwise the outcome cannot be known: fail with `INDETERMINATE`, without another attempt. A name is never used
 //!    again, so the condition of a lost write cannot become true later.
-//! 6. A record that was to be created in step 2 may be missing because the write was not applied. A node that had children is
-//!    written by others too, whose records come and go, so that it proves little. There the record is created before step 2.
-//!    So it is at a node that is deleted when it is worth nothing (`expired.rs`). The node is then read behind the creation.
+//! 6. Step 2 creates the record only together with the node. Below an existing node the record is created before, and the node is read
+//!    behind that. The node cannot be deleted without the record. So a write applies to the node that was read, and never to one that was
+//!    created again and has the same version.
 //! 7. An empty node may be a container, which was created as the parent of another node. The servers delete it some time after its last
 //!    child is gone, whatever it holds. So it first gets a child that stays, and is deleted together with it.
 //!
-//! Without a dedupe record, for a node that cannot have children, only step 5 remains. `outcome.rs` does steps 4 and 5, and
+//! Without a dedupe record, for a node that cannot have children, only steps 5 and 7 remain. `outcome.rs` does steps 4 and 5, and
 //! `record.rs` deletes the records.
 //!
 //! If a model needs the time and the time is not known, the record is written first: its `mtime` is the leader's time.
@@ -210,7 +210,7 @@ impl<M: Model> Ledger<M> {
             // Until there is a connection, callers can withdraw their requests.
             let Ok(_) = session.link().await else { continue };
             if self.is_deduped && memory.dedupe.is_none() {
-                let path = context.shared::<Records>().begin(context, &self.path, self.clone());
+                let path = context.shared::<Records>().begin(context, self.path.as_str(), Some(self.clone()));
                 memory.dedupe = Some(Dedupe { path, version: None });
             }
             let (node, fresh) = match memory.node.take() {
@@ -220,6 +220,12 @@ impl<M: Model> Ledger<M> {
                     None => continue,
                 },
             };
+            if node.version().is_none() && memory.dedupe_version().is_some() {
+                // The record was deleted with the node.
+                self.give_up_dedupe(context, memory);
+                memory.node = Some(node);
+                continue;
+            }
             let now = match context.server_time(&session) {
                 None if M::TIMED => {
                     self.learn_time(context, &session, node, memory).await?;
@@ -241,13 +247,12 @@ impl<M: Model> Ledger<M> {
                 batch.requeue();
                 continue;
             };
-            let may_vanish = M::TIMED && node.version().is_some();
-            if self.is_deduped && memory.dedupe_version().is_none() && (node.has_children() || may_vanish) {
+            if self.is_deduped && memory.dedupe_version().is_none() && node.version().is_some() {
                 batch.requeue();
                 self.create_dedupe(context, &session, memory).await?;
                 continue;
             }
-            if !self.keep(&session, &node).await {
+            if !self.keep(&session, &node).await? {
                 batch.requeue();
                 continue;
             }
@@ -269,22 +274,24 @@ impl<M: Model> Ledger<M> {
     }
 
     /// Does step 7. Returns whether the node can be written now.
-    async fn keep(&self, session: &Arc<Session>, node: &Node<M>) -> bool {
-        if !self.is_deduped || !node.may_be_container() {
-            return true;
+    async fn keep(&self, session: &Arc<Session>, node: &Node<M>) -> Result<bool> {
+        if !node.may_be_container() {
+            return Ok(true);
         }
-        let Ok(link) = session.link().await else { return false };
+        let Ok(link) = session.link().await else { return Ok(false) };
         if !link.has_containers() {
-            return true;
+            return Ok(true);
         }
         match link.create(&self.path.child(KEPT), b"", NodeMode::Persistent).await {
+            Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => Ok(true),
             Err(Fault::Unknown) => {
                 session.wait_reconnect(&link).await;
-                false
+                Ok(false)
             }
-            Err(Fault::Gone | Fault::Refused(Refusal::NoNode)) => false,
-            // It exists already, or the node's ACL forbids children. Then the record of step 2 is refused too.
-            _ => true,
+            Err(Fault::Gone | Fault::Refused(Refusal::NoNode)) => Ok(false),
+            // A node that can have no children was not created as a parent.
+            Err(Fault::Refused(Refusal::NotAuthorized | Refusal::Other(_))) if !self.is_deduped => Ok(true),
+            Err(Fault::Refused(refusal)) => Err(self.write_error(&refusal, true)),
         }
     }
 

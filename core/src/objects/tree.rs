@@ -6,7 +6,7 @@ use futures_util::stream::{self, StreamExt};
 
 use super::Depth;
 use crate::counters::counter::likely_value;
-use crate::counters::striped_counter::is_stripe;
+use crate::counters::stripes::is_stripe;
 use crate::counters::window_counter;
 use crate::ledger::{STRIPED, is_record};
 use crate::limits::miss_guard::{TOMBSTONE, has_misses, is_key};

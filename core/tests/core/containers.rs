@@ -42,6 +42,27 @@ fn a_counter_that_was_a_parent_keeps_its_value() {
 }
 
 #[test]
+fn every_kind_of_counter_above_a_lock_keeps_its_value() {
+    let (zookeeper, observer) = server_that_checks_containers_often();
+    let client = Client::connect(zookeeper.hosts()).wait().unwrap();
+    let lock = |parent| client.mutex(format!("{parent}/lock")).acquire().timeout(TIMEOUT).wait().unwrap();
+    let (guards, other) = (["/plain", "/bare", "/striped"].map(lock), lock("/other"));
+    client.counter("/plain").add(5).timeout(TIMEOUT).wait().unwrap();
+    client.counter("/bare").exactly_once(false).add(5).timeout(TIMEOUT).wait().unwrap();
+    client.striped_counter("/striped").add(5).unwrap();
+    client.close().timeout(TIMEOUT).wait().unwrap();
+    drop((guards, other));
+    let client = Client::connect(zookeeper.hosts()).wait().unwrap();
+    let sum = |path| client.striped_counter(path).sum().timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(sum("/striped"), 5, "this merges the stripe");
+    let is_gone = |path: &str| eventually(TIMEOUT, || observer.exists(path).unwrap().is_none());
+    assert!(["/plain/lock", "/bare/lock", "/striped/lock", "/other"].into_iter().all(is_gone));
+    drop(client.mutex("/later/lock").acquire().timeout(TIMEOUT).wait().unwrap());
+    assert!(is_gone("/later"), "the containers were checked again");
+    assert_eq!(["/plain", "/bare", "/striped"].map(sum), [5; 3]);
+}
+
+#[test]
 fn an_idle_window_that_was_a_parent_is_deleted() {
     let (zookeeper, observer) = server_that_checks_containers_often();
     let client = connect(&zookeeper);

@@ -57,31 +57,63 @@ fn data_that_is_no_counter_is_not_deleted() {
 }
 
 #[test]
+fn a_deletion_that_is_refused_leaves_the_value() {
+    let sandbox = Sandbox::new();
+    sandbox.observer.create_undeletable(&sandbox.path("/kept"), b"").unwrap();
+    let counter = sandbox.client().counter("/kept/c");
+    assert_eq!(add(&counter, 3), 3);
+    assert_eq!(counter.delete().timeout(TIMEOUT).wait().unwrap_err().code(), ErrorCode::NotAuthorized);
+    assert_eq!(add(&counter, 1), 4);
+    sandbox.await_children("/kept/c", 1);
+}
+
+#[test]
+fn a_node_that_can_have_no_children_is_deleted() {
+    let sandbox = Sandbox::new();
+    sandbox.observer.create_childless(&sandbox.path("/c"), &3i64.to_be_bytes()).unwrap();
+    delete(&sandbox.client().counter("/c").exactly_once(false));
+    assert!(!exists(&sandbox, "/c"));
+}
+
+#[test]
+fn a_striped_counter_is_deleted_with_its_stripes() {
+    for is_directory in [false, true] {
+        let sandbox = Sandbox::new();
+        let striped = sandbox.client().striped_counter("/c");
+        let add_and_sum = |n| {
+            striped.add(n).unwrap();
+            striped.flush().timeout(TIMEOUT).wait().unwrap();
+            striped.sum().timeout(TIMEOUT).wait().unwrap()
+        };
+        assert_eq!(add_and_sum(5), 5);
+        if is_directory {
+            sandbox.observer.create(&sandbox.path("/c/below"), b"").unwrap();
+        }
+        delete(&sandbox.client().counter("/c"));
+        assert_eq!((exists(&sandbox, "/c"), add_and_sum(1)), (is_directory, 1));
+    }
+}
+
+#[test]
 fn a_deletion_whose_message_is_lost_is_applied_once() {
-    for (number, lose_reply) in [(1, true), (1, false), (2, true), (2, false)] {
+    for is_applied in [true, false] {
         let sandbox = Sandbox::new();
         let proxy = sandbox.proxy();
         let counter = sandbox.client_through(&proxy).counter("/c");
         let other = sandbox.client().counter("/c");
         assert_eq!(add(&counter, 3), 3);
-        // The first multi sets the default, the second removes the nodes.
-        let rule = match lose_reply {
-            true => proxy.swallow_reply(Op::Multi, number),
-            false => proxy.swallow_request(Op::Multi, number),
+        let rule = match is_applied {
+            true => proxy.swallow_reply(Op::Multi, 1),
+            false => proxy.swallow_request(Op::Multi, 1),
         };
+        proxy.refuse_new();
         let mut deleting = counter.delete();
         assert!(deleting.wait_for(std::time::Duration::ZERO).is_none());
         assert!(rule.wait_fired(TIMEOUT));
-        // Whether it is applied or not, a change that comes now is not deleted by another attempt once it is acknowledged
-        // after the default.
-        let value = add(&other, 10);
+        assert_eq!(add(&other, 10), if is_applied { 10 } else { 13 });
+        proxy.refuse(false);
         deleting.wait_for(TIMEOUT).unwrap().unwrap();
-        let expected = if value == 10 { 10 } else { 0 };
-        assert_eq!(
-            other.get().wait().unwrap(),
-            expected,
-            "message {number}, lost reply: {lose_reply}, {value}"
-        );
+        assert_eq!(other.get().wait().unwrap(), if is_applied { 10 } else { 0 });
     }
 }
 

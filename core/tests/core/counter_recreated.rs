@@ -1,8 +1,10 @@
 //! A counter that is deleted and recreated while a client uses it, and whose version is the same as before.
 
+use std::time::Duration;
+
 use crate::support::{Sandbox, TIMEOUT};
 use zkcoord::Counter;
-use zkcoord_testkit::{eventually, shared};
+use zkcoord_testkit::{Frame, Op, Proxy, eventually, shared};
 
 /// Deletes the counter and recreates it with the value 100, at version 0.
 fn recreate(sandbox: &Sandbox) {
@@ -56,4 +58,62 @@ fn an_add_after_the_end_of_the_session_uses_the_new_node() {
     assert!(eventually(TIMEOUT, || ![0, session].contains(&client.session_id().unwrap())));
     recreate(&sandbox);
     assert_eq!(add(&counter), 101);
+}
+
+/// Runs an operation up to its first `multi`, which `proxy` holds while the counter is recreated. Returns the operation's result.
+fn recreate_before_write<T: Send + 'static>(sandbox: &Sandbox, proxy: &Proxy, mut op: zkcoord::Op<T>) -> T {
+    let is_answered = |frames: &[Frame]| {
+        let count = |op| {
+            let requests = frames.iter().filter(|frame| frame.is_request(op)).count();
+            requests as isize - frames.iter().filter(|frame| frame.is_reply(op)).count() as isize
+        };
+        count(Op::Any) == count(Op::Ping) + count(Op::Heartbeat)
+    };
+    proxy.hold_requests(true);
+    proxy.clear_frames();
+    assert!(op.wait_for(Duration::ZERO).is_none());
+    // Requests and replies never pass at the same time, so each round trip is a step.
+    loop {
+        assert!(proxy.wait_for(TIMEOUT, |frames| !is_answered(frames)));
+        if proxy.frames().iter().any(|frame| frame.is_request(Op::Multi)) {
+            break;
+        }
+        proxy.hold_replies(true);
+        proxy.hold_requests(false);
+        assert!(proxy.wait_for(TIMEOUT, is_answered));
+        proxy.hold_requests(true);
+        proxy.hold_replies(false);
+    }
+    recreate(sandbox);
+    proxy.hold_requests(false);
+    op.wait_for(TIMEOUT).unwrap().unwrap()
+}
+
+/// A counter that holds 7 and has no children, and a client that has not used it.
+fn unused() -> (Sandbox, Proxy, zkcoord::Client) {
+    let sandbox = Sandbox::new();
+    sandbox.observer.create(&sandbox.path("/c"), &7i64.to_be_bytes()).unwrap();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    (sandbox, proxy, client)
+}
+
+#[test]
+fn a_first_add_under_way_uses_the_new_node() {
+    let (sandbox, proxy, client) = unused();
+    assert_eq!(recreate_before_write(&sandbox, &proxy, client.counter("/c").add(1)), 101);
+}
+
+#[test]
+fn a_sum_that_is_being_taken_is_that_of_the_new_node() {
+    let (sandbox, proxy, client) = unused();
+    assert_eq!(recreate_before_write(&sandbox, &proxy, client.striped_counter("/c").sum_then_reset()), 100);
+    assert_eq!(client.counter("/c").get().wait().unwrap(), 0);
+}
+
+#[test]
+fn a_deletion_under_way_leaves_the_new_node() {
+    let (sandbox, proxy, client) = unused();
+    recreate_before_write(&sandbox, &proxy, client.counter("/c").delete());
+    assert_eq!(client.counter("/c").get().wait().unwrap(), 100);
 }

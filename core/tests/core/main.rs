@@ -11,6 +11,7 @@ mod arguments;
 mod connect;
 mod containers;
 mod counter;
+mod counter_crowded;
 mod counter_deleted;
 mod counter_formats;
 mod counter_reads;

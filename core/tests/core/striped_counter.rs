@@ -314,24 +314,15 @@ fn invalid_data_is_left_unchanged_and_no_add_is_lost() {
 }
 
 #[test]
-fn a_container_node_is_refused() {
+fn the_parent_of_another_node_becomes_the_base() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    // A node created as the parent of another is a container, which the server deletes after its last child.
-    client.counter("/hits/other").add(1).timeout(TIMEOUT).wait().unwrap();
+    client.counter("/hits/other").add(7).timeout(TIMEOUT).wait().unwrap();
     let striped = client.striped_counter("/hits");
     striped.add(1).unwrap();
-    let error = striped.flush().timeout(TIMEOUT).wait().unwrap_err();
-    assert_eq!(error.code(), ErrorCode::InvalidArgument);
-    assert!(error.message().contains("/hits") && error.message().contains("children"), "{error}");
-    // The dedupe records of open clients are children too.
-    let observer = &sandbox.observer;
-    for name in sandbox.children("/hits/other") {
-        observer.delete(&sandbox.path(&format!("/hits/other/{name}"))).unwrap();
-    }
-    observer.delete(&sandbox.path("/hits/other")).unwrap();
     flush(&striped);
-    assert_eq!((sum(&striped), base(&sandbox, "/hits")), (1, 0), "an empty container is replaced");
+    assert_eq!((sum(&striped), base(&sandbox, "/hits"), base(&sandbox, "/hits/other")), (1, 0, 7));
+    assert!(sandbox.children("/hits").contains(&MARK.to_owned()));
 }
 
 #[test]

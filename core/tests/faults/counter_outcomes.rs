@@ -155,6 +155,20 @@ fn a_first_add_that_was_not_applied_is_proven_so_by_the_number_of_deleted_childr
 }
 
 #[test]
+fn a_first_add_counts_once_while_short_clients_come_and_go() {
+    let add_and_close = |case: &Case| {
+        let client = case.sandbox.client();
+        client.counter("/c").add(1).timeout(TIMEOUT).wait().unwrap();
+        client.close().timeout(TIMEOUT).wait().unwrap();
+    };
+    for (lost, value) in [(Lost::Request, 3), (Lost::Reply, 2)] {
+        let case = Case::new();
+        add_and_close(&case);
+        assert_eq!((case.add(lost, add_and_close), case.value()), (Ok(value), 3), "{lost:?}");
+    }
+}
+
+#[test]
 fn an_add_whose_dedupe_node_cannot_be_read_counts_once() {
     let forbid = |case: &Case| {
         for child in case.sandbox.children("/c") {

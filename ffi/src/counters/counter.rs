@@ -158,8 +158,8 @@ exported! {
 
 exported! {
     /// Deletes the counter: its value is the default again, and its node is removed; the next change creates it again. Does
-    /// nothing if it does not exist. Changes made after the deletion are never lost: if another client makes one at the
-    /// same moment, the node stays. So it does if it has children other than those of the clients that count.
+    /// nothing if it does not exist. Changes made after the deletion are never lost. The node stays, with the default,
+    /// if it has children other than those of the clients that count.
     ///
     /// If the reply to another client's change is lost at the same moment, that change fails with
     /// ZKCOORD_STATUS_INDETERMINATE.

@@ -63,7 +63,7 @@ exported! {
     /// meanwhile, or was merged by another client after an hour without a connection. That write is not retried, and is reported once, by the next flush if it was made in the
     /// background. After all other failures the adds keep waiting and are retried: ZKCOORD_STATUS_TIMEOUT,
     /// ZKCOORD_STATUS_CONNECTION_LOST, ZKCOORD_STATUS_BAD_DATA if the node has another format,
-    /// ZKCOORD_STATUS_INVALID_ARGUMENT if the node is empty and has children, and ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the server refuses.
+    /// and ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the server refuses.
     fn zkcoord_striped_counter_flush(counter: Option<&zkcoord_striped_counter>, timeout_ms: i64) {
         timed(given("counter", counter)?.0.flush(), timeout_ms)
     }

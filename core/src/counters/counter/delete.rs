@@ -1,26 +1,31 @@
-//! Deletes a counter.
+//! Deletes a counter, wholly or not at all.
 //!
-//! 1. Read the node behind a fence, and the names of its children. If the node is missing, the counter is deleted.
-//! 2. Set the default, once, as every other change: see `ledger/writer.rs`. This is the moment at which the counter is deleted,
-//!    because a node with the default is equivalent to a missing one. From then on, this client has a record below the node.
-//! 3. Go to 1. If the value is no longer the default, the counter is in use again. If the node has children other than the
-//!    records of the clients that count, it is also a directory. In both cases it stays.
-//! 4. One `multi` deletes all records and the node, on condition that the node has not changed. If it is refused, or if the reply
-//!    is lost, go to 1. If it arrives late, it deletes nothing, because it names a record that is gone, and no record's name is
-//!    used again.
+//! 1. Read the node behind a fence. If it is missing, or is not the node that the first attempt read, the counter was deleted during
+//!    this call, and nothing is left to do.
+//! 2. Pin the node (`ledger/pin.rs`), and list its children. If it can have none, its version takes the place of the pin.
+//! 3. One `multi` deletes the pin, the records, the stripes and the node. This is the moment at which the counter is deleted. If it is
+//!    refused because children have come or gone, or if the reply is lost, go to 1. If it arrives late, it deletes nothing, because
+//!    its pin is gone.
+//! 4. If the children are too many for one request, delete the records and merge the stripes before, in pages, and go to 1. Neither
+//!    changes the sum.
+//! 5. A node with other children is also a directory, and stays. Merge its stripes, and set the default as every other change does
+//!    (`ledger/writer.rs`). A node with the default is equivalent to a missing one.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
-
-use futures_util::future::join;
 
 use super::change::{Change, CounterReply, Update};
 use super::{Counter, CounterFormat};
 use crate::context::Context;
+use crate::counters::stripes::{LIVE, is_stripe, live_of, merge_stripes};
 use crate::error::{Error, ErrorCode, Result};
-use crate::ledger::{Ledger, is_record};
+use crate::ledger::{KEPT, Ledger, NodePin, STRIPED, delete_each, is_record, page_size};
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
-use crate::session::{Connection, Entry, Fault, Refusal, Write};
+use crate::session::{Connection, Fault, Link, Refusal, Write};
+
+/// The number of times that step 4 may remove nothing.
+const MAX_STALLS: usize = 10;
 
 /// A counter that is being deleted.
 struct Deletion {
@@ -30,25 +35,40 @@ struct Deletion {
     format: CounterFormat,
     /// Sets the default.
     reset: Change,
+    /// The transaction that created the node, once it has been read.
+    czxid: Option<i64>,
+    /// The stripes of the first listing, which hold all that was flushed before the call.
+    first_stripes: Option<BTreeSet<String>>,
+    /// A transaction of step 3 has not been answered.
+    is_in_doubt: bool,
+    stalls: usize,
+}
+
+/// The outcome of one attempt.
+enum Attempt {
+    Deleted,
+    IsDirectory,
+    Again,
+    Failed(Error),
 }
 
 impl Counter {
     /// Deletes the counter: its value is the [default](Counter::default) again, as if it had never been used, and its node is
     /// removed. The next change creates it again. Nothing happens if it does not exist.
     ///
-    /// Like every change, a deletion is applied exactly once: changes that are made after it are never lost. The node stays, with
-    /// the default, if another client changes the counter at the same moment, or if it has other children than those of
-    /// the clients that count. To set the counter back without removing the node, use [`set`](Counter::set).
+    /// Like every change, a deletion is applied wholly and exactly once: changes that are made after it are never lost. The node stays,
+    /// with the default, if it has other children than those of the clients that count. If the path is that of a
+    /// [`StripedCounter`](crate::StripedCounter), all that was flushed is deleted. To set the counter back without removing the node, use
+    /// [`set`](Counter::set).
     ///
     /// If the server's reply to a change by another client is lost at the moment of the deletion, that change fails with
     /// `INDETERMINATE`.
     ///
     /// # Errors
-    /// Those of [`add`](Counter::add). After `INDETERMINATE` the counter may or may not be deleted. After `NOT_AUTHORIZED` it may
-    /// have the default, in a node that this client may not delete.
+    /// Those of [`add`](Counter::add). After `INDETERMINATE` the counter may or may not be deleted. After all others it has its value.
     ///
     /// # Cancel safety
-    /// Not safe: a cancelled deletion may or may not be applied, and may leave a node with the default.
+    /// Not safe: a cancelled deletion may or may not be applied.
     ///
     /// # Examples
     /// ```no_run
@@ -68,6 +88,10 @@ impl Counter {
                 path: self.checked()?.1.clone(),
                 format: self.format,
                 reset: Change { update: Update::Set(self.bounds.default), bounds: self.bounds },
+                czxid: None,
+                first_stripes: None,
+                is_in_doubt: false,
+                stalls: 0,
             };
             Ok(Op::new(&context.runtime().clone(), move |deadline| deletion.run(deadline)))
         })
@@ -75,49 +99,38 @@ impl Counter {
 }
 
 impl Deletion {
-    async fn run(self, deadline: Deadline) -> Result<()> {
-        if deadline.answer(self.read(deadline.retry())).await?.is_none() {
-            return Ok(());
+    async fn run(mut self, deadline: Deadline) -> Result<()> {
+        let bounded = deadline.once_within(self.context.options().session_timeout);
+        let outcome = bounded.run(self.remove(deadline.retry())).await;
+        match outcome.unwrap_or_else(|| Err(self.error(ErrorCode::Timeout, "timed out"))) {
+            Ok(true) => Ok(()),
+            Ok(false) => {
+                let reset = self.ledger.request(&self.context, deadline, self.reset, CounterReply::Done)?;
+                reset.await.unwrap_or_else(|_| Err(Error::internal("a change was dropped unanswered")))
+            }
+            Err(error) if self.is_in_doubt => {
+                let message = format!("{}; it may or may not have been deleted", error.message());
+                Err(Error::new(ErrorCode::Indeterminate, message))
+            }
+            Err(error) => Err(error),
         }
-        self.reset(deadline).await?;
-        let removed =
-            deadline.once_within(self.context.options().session_timeout).run(self.remove(deadline)).await;
-        removed.unwrap_or_else(|| Err(self.unfinished("the timeout passed")))
     }
 
-    /// Does step 2.
-    async fn reset(&self, deadline: Deadline) -> Result<()> {
-        let reset = self.ledger.request(&self.context, deadline, self.reset, CounterReply::Done)?;
-        reset.await.unwrap_or_else(|_| Err(Error::internal("a change was dropped unanswered")))
-    }
-
-    /// Does steps 3 and 4.
-    async fn remove(&self, deadline: Deadline) -> Result<()> {
+    /// Makes one attempt after another. Returns `false` if the node is a directory.
+    async fn remove(&mut self, retry: Retry) -> Result<bool> {
         loop {
-            let Some((link, node, children)) = self.read(deadline.retry()).await? else { return Ok(()) };
-            let is_default =
-                self.format.decode(self.path.as_str(), &node.data)? == Some(self.reset.bounds.default);
-            if !is_default || !children.iter().all(|name| is_record(name)) {
-                return Ok(());
-            }
-            if node.version == -1 {
-                // A write that is conditional on version -1 would be unconditional. The next version is 0.
-                self.reset(deadline).await?;
-                continue;
-            }
-            let records: Vec<_> = children.iter().map(|name| self.path.child(name)).collect();
-            let records = records.iter().map(|path| Write::Delete { path, version: None });
-            let node = Write::Delete { path: self.path.as_str(), version: Some(node.version) };
-            match link.multi(&records.chain([node]).collect::<Vec<_>>()).await.map_err(|fault| fault.fault) {
-                Ok(_) => return Ok(()),
-                Err(
-                    Fault::Refused(Refusal::NoNode | Refusal::BadVersion | Refusal::NotEmpty) | Fault::Gone,
-                ) => {}
-                Err(Fault::Unknown) if deadline.is_once() => {
-                    return Err(self.unfinished("the connection was lost"));
+            let session = self.context.session(retry).await?;
+            let Ok(link) = session.link().await else { continue };
+            match self.attempt(&link).await {
+                Ok(Attempt::Deleted) => return Ok(true),
+                Ok(Attempt::IsDirectory) => return Ok(false),
+                Ok(Attempt::Failed(error)) => return Err(error),
+                Ok(Attempt::Again)
+                | Err(Fault::Refused(Refusal::NoNode | Refusal::BadVersion) | Fault::Gone) => {}
+                Err(Fault::Unknown) if retry.is_never() => {
+                    return Err(self.error(ErrorCode::ConnectionLost, "the connection was lost"));
                 }
-                // The next read waits for the next connection.
-                Err(Fault::Unknown) => {}
+                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
                 Err(fault) => {
                     return Err(fault.into_error(&format!("deleting counter {}", self.path.as_str())));
                 }
@@ -125,36 +138,105 @@ impl Deletion {
         }
     }
 
-    /// Does step 1. Returns `None` if the node is missing.
-    async fn read(&self, retry: Retry) -> Result<Option<(Arc<Connection>, Entry, Vec<String>)>> {
-        let path = self.path.as_str();
-        loop {
-            let session = self.context.session(retry).await?;
-            let Ok(link) = session.link().await else { continue };
-            match join(link.get_fenced(path), link.children(path)).await {
-                (Ok(node), Ok(children)) => return Ok(Some((link, node, children))),
-                (Err(Fault::Refused(Refusal::NoNode)), _) => return Ok(None),
-                (Err(Fault::Unknown), _) | (_, Err(Fault::Unknown)) => {
-                    if retry.is_never() {
-                        let message = "the connection was lost before the server answered";
-                        return Err(Error::new(ErrorCode::ConnectionLost, message));
-                    }
-                    session.wait_reconnect(&link).await;
-                }
-                // The node was created or deleted between the two.
-                (_, Err(Fault::Refused(Refusal::NoNode))) | (Err(Fault::Gone), _) | (_, Err(Fault::Gone)) => {
-                }
-                (Err(fault), _) | (_, Err(fault)) => {
-                    return Err(fault.into_error(&format!("reading counter {path}")));
-                }
+    async fn attempt(&mut self, link: &Arc<Connection>) -> Result<Attempt, Fault> {
+        let path = self.path.clone();
+        let path = path.as_str();
+        let node = match link.get_fenced(path).await {
+            Err(Fault::Refused(Refusal::NoNode)) => return Ok(Attempt::Deleted),
+            node => node?,
+        };
+        if *self.czxid.get_or_insert(node.czxid) != node.czxid {
+            return Ok(Attempt::Deleted);
+        }
+        if let Err(error) = self.format.decode(path, &node.data) {
+            return Ok(Attempt::Failed(error));
+        }
+        let pin = match NodePin::create(&self.context, link, path).await {
+            Ok((_, pinned)) if pinned.czxid != node.czxid => return Ok(Attempt::Deleted),
+            Ok((pin, _)) => Some(pin),
+            Err(Fault::Refused(refusal)) if refusal != Refusal::NoNode => None,
+            Err(fault) => return Err(fault),
+        };
+        let names = link.children(path).await?;
+        let stripes = names.iter().filter(|name| is_stripe(name));
+        let first_stripes = self.first_stripes.get_or_insert_with(|| stripes.cloned().collect());
+        let has_first_stripes = names.iter().any(|name| first_stripes.contains(name));
+        // A delete that is conditional on version -1 would be unconditional.
+        let stays = names.iter().any(|name| !is_record(name) && !is_stripe(name))
+            || pin.is_none() && node.version == -1;
+        if stays && !has_first_stripes {
+            return Ok(Attempt::IsDirectory);
+        }
+        if stays || names.len() > page_size(path) {
+            return self.reduce(link, if stays { &[] } else { &names }, pin.as_ref()).await;
+        }
+        let version = pin.is_none().then_some(node.version);
+        self.delete_all(link, &names, pin, version).await
+    }
+
+    /// Does step 3.
+    async fn delete_all(
+        &mut self,
+        link: &Link,
+        names: &[String],
+        pin: Option<NodePin>,
+        version: Option<i32>,
+    ) -> Result<Attempt, Fault> {
+        let stripes: Vec<_> =
+            names.iter().filter(|name| is_stripe(name)).map(|name| self.path.child(name)).collect();
+        let mut paths = Vec::new();
+        if !stripes.is_empty() {
+            let stripes: Vec<_> = stripes.iter().map(String::as_str).collect();
+            for (stripe, children) in stripes.iter().zip(link.children_of_all(&stripes).await) {
+                paths.extend(children?.iter().any(|name| name == LIVE).then(|| live_of(stripe)));
             }
+        }
+        paths.extend(names.iter().map(|name| self.path.child(name)));
+        paths.retain(|path| pin.as_ref().is_none_or(|pin| pin.path() != path));
+        let mut writes = Vec::from_iter(pin.as_ref().map(NodePin::delete));
+        writes.extend(paths.iter().map(|path| Write::Delete { path, version: None }));
+        writes.push(Write::Delete { path: self.path.as_str(), version });
+        let was_in_doubt = std::mem::replace(&mut self.is_in_doubt, true);
+        let Err(fault) = link.multi(&writes).await else {
+            pin.into_iter().for_each(NodePin::forget);
+            return Ok(Attempt::Deleted);
+        };
+        self.is_in_doubt = was_in_doubt || matches!(fault.fault, Fault::Unknown);
+        match fault.refusal() {
+            // A client has come meanwhile.
+            Some((Refusal::NotEmpty, member)) if member + 1 == writes.len() => Ok(Attempt::Again),
+            Some((Refusal::NotEmpty, _)) => {
+                let problem = "another program has created nodes below the records or stripes of its clients";
+                Ok(Attempt::Failed(self.error(ErrorCode::BadData, problem)))
+            }
+            _ => Err(fault.fault),
         }
     }
 
-    fn unfinished(&self, why: &str) -> Error {
-        let path = self.path.as_str();
-        let message =
-            format!("counter {path}: {why} after it was set to its default; its node may still exist");
-        Error::new(ErrorCode::Indeterminate, message)
+    /// Does step 4: merges all stripes, and deletes the records among `names`. The marks stay, because they keep a container.
+    async fn reduce(
+        &mut self,
+        link: &Link,
+        names: &[String],
+        pin: Option<&NodePin>,
+    ) -> Result<Attempt, Fault> {
+        let mut removed = merge_stripes(link, self.path.as_str(), i64::MAX, false).await?;
+        for names in names.chunks(page_size(self.path.as_str())) {
+            let records =
+                names.iter().filter(|name| is_record(name) && ![KEPT, STRIPED].contains(&name.as_str()));
+            let mut paths: Vec<_> = records.map(|name| self.path.child(name)).collect();
+            paths.retain(|path| pin.is_none_or(|pin| pin.path() != path));
+            let deletes: Vec<_> = paths.iter().map(|path| Write::Delete { path, version: None }).collect();
+            removed += delete_each(link, &deletes).await?;
+        }
+        self.stalls += usize::from(removed == 0);
+        Ok(match self.stalls > MAX_STALLS {
+            true => Attempt::Failed(self.error(ErrorCode::BadData, "its stripes cannot be merged")),
+            false => Attempt::Again,
+        })
+    }
+
+    fn error(&self, code: ErrorCode, problem: &str) -> Error {
+        Error::new(code, format!("deleting counter {}: {problem}", self.path.as_str()))
     }
 }

@@ -76,12 +76,13 @@ impl Counter {
         self
     }
 
-    /// Sets whether a change whose reply is lost still has a known outcome. Default `true`. The client needs an ephemeral child of
+    /// Sets whether a change whose reply is lost still has a known outcome. Default `true`. The client needs a child of
     /// the counter's node for this.
     ///
     /// `false` is for nodes whose ACL forbids children. A change whose reply is lost is then `INDETERMINATE`, unless
     /// the node's version proves that it was not applied. A change that is made while no other is under way costs a second round
-    /// trip, to read the node first: without the child, a node that was deleted and created again could not be noticed.
+    /// trip, to read the node first: without the child, a node that was deleted and created again could not be noticed. If that happens
+    /// between the read and the write, and the new node has the same version, the write replaces its value, as that of Curator or kazoo would.
     ///
     /// # Examples
     /// ```no_run

@@ -9,7 +9,6 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
 
 use super::stripe::Stripe;
-use super::sum::Snapshot;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Answer;
@@ -29,8 +28,10 @@ pub(super) struct Adder {
     wake: Notify,
     /// The name of a stripe that is being created.
     pub(super) next_name: Mutex<Option<String>>,
-    /// The names of all stripes as last seen.
+    /// The names of all stripes as last seen, if one request can read them.
     pub(super) stripes: Mutex<Arc<Vec<String>>>,
+    /// Locked during a merge, because two at once would refuse each other.
+    pub(super) merging: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
@@ -88,6 +89,7 @@ impl Adder {
             wake: Notify::new(),
             next_name: Mutex::default(),
             stripes: Mutex::default(),
+            merging: tokio::sync::Mutex::default(),
         })
     }
 
@@ -184,14 +186,14 @@ impl Adder {
         pending.given_up.is_some()
     }
 
-    /// Returns whether this client has given up the stripe of this name.
-    pub(super) fn has_given_up(&self, name: &str) -> bool {
-        self.pending.lock().given_up.as_ref().is_some_and(|stripe| stripe.name == name)
+    /// Returns the name of the stripe that this client has given up.
+    pub(super) fn given_up(&self) -> Option<String> {
+        self.pending.lock().given_up.as_ref().map(|stripe| stripe.name.clone())
     }
 
-    /// Forgets the stripe that was given up if it has been merged.
-    pub(super) fn forget_merged(&self, snapshot: &Snapshot) {
-        self.pending.lock().given_up.take_if(|stripe| !snapshot.has_stripe(&stripe.name));
+    /// Forgets the stripe that was given up, because it has been merged.
+    pub(super) fn forget_given_up(&self) {
+        self.pending.lock().given_up = None;
     }
 
     /// Returns whether there is nothing to remember.

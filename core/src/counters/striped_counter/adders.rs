@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::adder::Adder;
 use crate::context::{Context, PerClient};
 use crate::error::{Error, Result};
-use crate::ledger::IDLE_TIMEOUTS;
+use crate::ledger::{Cleanups, IDLE_TIMEOUTS};
 use crate::path::ZnodePath;
 use crate::session::Supervisor;
 
@@ -40,7 +40,9 @@ impl PerClient for Adders {
     fn for_client(context: &Context) -> Adders {
         let shared = Arc::<Mutex<AddersByPath>>::default();
         let (closing, supervisor) = (shared.clone(), context.supervisor().clone());
-        let registered = context.before_close(move || close(closing.clone(), supervisor.clone()));
+        let cleanups = context.shared::<Cleanups>();
+        let registered =
+            context.before_close(move || close(closing.clone(), supervisor.clone(), cleanups.clone()));
         shared.lock().closed = !registered;
         Adders { shared }
     }
@@ -70,7 +72,11 @@ impl AddersByPath {
 }
 
 /// Refuses further adds, flushes all adders, and lets other clients merge their stripes. Returns the first error.
-async fn close(shared: Arc<Mutex<AddersByPath>>, supervisor: Arc<Supervisor>) -> Result<()> {
+async fn close(
+    shared: Arc<Mutex<AddersByPath>>,
+    supervisor: Arc<Supervisor>,
+    cleanups: Arc<Cleanups>,
+) -> Result<()> {
     let adders: Vec<_> = {
         let mut shared = shared.lock();
         shared.closed = true;
@@ -83,6 +89,7 @@ async fn close(shared: Arc<Mutex<AddersByPath>>, supervisor: Arc<Supervisor>) ->
         // A stripe whose child is not deleted by then is merged an hour later.
         let _bounded = tokio::time::timeout(FREE_TIMEOUT, delete(&supervisor, &live)).await;
     }
+    cleanups.finish().await;
     outcomes.into_iter().try_for_each(|outcome| outcome.unwrap_or_else(|_| Err(Error::closed())))
 }
 
@@ -98,7 +105,7 @@ async fn tidy(shared: Arc<Mutex<AddersByPath>>, context: Weak<Context>, period: 
             let mut idle: Vec<_> = shared.lock().adders.values().cloned().collect();
             idle.retain(|adder| adder.give_up_idle_stripe());
             for idle in idle.chunks(PARALLEL) {
-                join_all(idle.iter().map(|adder| adder.clone().merge(context.clone()))).await;
+                join_all(idle.iter().map(|adder| adder.merge_given_up(&context))).await;
             }
         }
         if shared.lock().forget_unused() {

@@ -14,18 +14,17 @@
 //! 4. If the session was lost too: do step 3 with a new session, which keeps the stripe. If the stripe is missing, because somebody
 //!    deleted it or because it was merged (step 6) after an hour, the outcome cannot be known: fail with `INDETERMINATE`,
 //!    without another attempt.
-//! 5. `sum`: a fence, and one multi-read of the names of the children, the base and all stripes, as they are at one moment. This
-//!    takes one round trip if the names are those of the previous read; otherwise it is repeated.
-//! 6. Merge: a client that sums or creates a stripe, and sees stripes without a child, adds them to the base. One `multi` sets
-//!    the base, conditional on its version, and deletes the stripes, conditional on theirs. A process that was killed leaves a
-//!    stripe with a child. It is merged likewise, and the child deleted, if it was written [`KEEP`](crate::ledger::KEEP) earlier
-//!    than the youngest node of the counter, by the server's clock. A client that needs it nevertheless creates another one. A
-//!    lost reply does not matter: the next read shows whether the stripes are gone.
+//! 5. `sum`: a fence, and a read of the base and all stripes (`sum.rs`).
+//! 6. Merge: a client that sums or creates a stripe, and sees stripes without a child, adds them to the base (`../stripes.rs`). A
+//!    process that was killed leaves a stripe with a child. It is merged likewise, and the child deleted, if it was written
+//!    [`KEEP`](crate::ledger::KEEP) earlier than the youngest node of the counter, by the server's clock. A client that needs it
+//!    nevertheless creates another one. `merge.rs` decides when to merge.
 //!
 //! `reset.rs` describes how a sum is taken.
 
 mod adder;
 mod adders;
+mod merge;
 mod reset;
 mod stripe;
 mod sum;
@@ -40,7 +39,6 @@ use crate::path::ZnodePath;
 
 use adder::Adder;
 pub(crate) use adders::Adders;
-pub(crate) use sum::is_stripe;
 
 /// A sum to which many clients add often. [`Client::striped_counter`](crate::Client::striped_counter) returns one without
 /// making a request.
@@ -165,8 +163,7 @@ impl StripedCounter {
     /// - `INDETERMINATE` if the reply to a write was lost and somebody has deleted the stripe. That write may or may not be in the sum, and is not tried again. The error is returned once; after a write in the background
     ///   the next flush returns it.
     /// - `TIMEOUT` if the deadline passes first, and `CONNECTION_LOST` if there is no connection and the timeout is 0.
-    /// - `BAD_DATA` if the node at the path holds something else than a counter, `INVALID_ARGUMENT` if it is empty and has
-    ///   children.
+    /// - `BAD_DATA` if the node at the path holds something else than a counter.
     /// - `NOT_AUTHORIZED`, `QUOTA`; `UNSUPPORTED` if the server is older than ZooKeeper 3.6.
     /// - `CLOSED`, `FORKED`.
     ///
@@ -209,7 +206,8 @@ impl StripedCounter {
     /// client has added and not flushed.
     ///
     /// One round trip, in which the server reads a node for each client. Two if clients have come or gone since this client's
-    /// previous sum, and three more if it merges the stripes of clients that are gone.
+    /// previous sum, and two more if it merges the stripes of clients that are gone. More than a thousand stripes are read in pages,
+    /// so that of the flushes during the call a later one may be in the sum without an earlier one.
     ///
     /// # Errors
     /// `OVERFLOW` if the sum is outside the 64-bit range, `BAD_DATA` if a node holds something else than a counter, `UNSUPPORTED`
@@ -233,9 +231,7 @@ impl StripedCounter {
                 let retry = deadline.retry();
                 let deadline = deadline.once_within(context.options().session_timeout);
                 let snapshot = deadline.answer(adder.snapshot(&context, retry)).await?;
-                if adder.needs_merge(&snapshot)
-                    && let Some(merge) = context.spawn(adder.clone().merge(context.clone()))
-                {
+                if let Some(merge) = adder.merge_seen(&context, &snapshot) {
                     // The sum is known already. If the deadline passes first, the merge goes on in the background.
                     let _merged = deadline.run(merge).await;
                 }

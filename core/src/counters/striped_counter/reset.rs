@@ -1,11 +1,11 @@
 //! Takes the sum: returns it and subtracts it, so that each add is in the result of exactly one call.
 //!
-//! 1. Read the base and all stripes as they are at one moment. If the sum is 0, there is nothing to take.
-//! 2. One `multi` subtracts the sum from the base, on condition that the base has not changed since, and creates a stripe that
-//!    holds 0 and has an owner: the receipt. Stripes are never reset, so a flush and this do not wait for each other: what is
+//! 1. Read the base and all stripes (`sum.rs`). If the sum is 0, there is nothing to take. Otherwise pin the base (`ledger/pin.rs`).
+//! 2. One `multi` deletes the pin, subtracts the sum from the base, on condition that the base has not changed since, and creates a stripe
+//!    that holds 0 and has an owner: the receipt. Stripes are never reset, so a flush and this do not wait for each other: what is
 //!    flushed after step 1 is in the next sum. If the write is refused, another client has merged stripes or has taken the sum: go to 1.
-//! 3. If the reply is lost: write the base as it was, on the condition of the lost write, and read the receipt. If it exists, the sum
-//!    was taken. Otherwise it was not and never will be, because the condition has become false: go to 1.
+//! 3. If the reply is lost: delete the pin, and read the receipt. If it exists, the sum was taken. Otherwise it was not and never will
+//!    be, because the pin is gone: go to 1.
 //! 4. Delete the receipt. If the process is killed before, it is merged as every stripe whose owner is gone.
 
 use std::sync::Arc;
@@ -15,12 +15,12 @@ use futures_util::future::join;
 
 use super::StripedCounter;
 use super::adder::Adder;
-use super::stripe::{PREFIX, live_of};
 use super::sum::Part;
 use crate::context::Context;
 use crate::counters::counter::CounterFormat;
+use crate::counters::stripes::{PREFIX, live_of};
 use crate::error::{Error, ErrorCode, Result};
-use crate::ledger::KEEP;
+use crate::ledger::{KEEP, NodePin};
 use crate::op::{Op, Retry};
 use crate::session::{Fault, NodeMode, Refusal, Write};
 use crate::util::time::BootInstant;
@@ -28,7 +28,7 @@ use crate::util::uuids;
 
 impl StripedCounter {
     /// Returns the [`sum`](StripedCounter::sum) and subtracts it, so that the next sum starts at 0. Each add that was flushed is in the
-    /// result of exactly one call, whichever clients flush or call this at the same time. Two round trips, or one if the sum is 0.
+    /// result of exactly one call, whichever clients flush or call this at the same time. Three round trips, or one if the sum is 0.
     ///
     /// The sum is subtracted from the node at the path, so that a plain [`Counter`](crate::Counter) there may read a negative number.
     ///
@@ -64,13 +64,19 @@ impl StripedCounter {
 
 impl Adder {
     /// Does all steps. `is_sent` is true while a write with an unknown outcome is under way.
-    async fn take_sum(&self, context: &Arc<Context>, retry: Retry, is_sent: &AtomicBool) -> Result<i64> {
+    async fn take_sum(
+        self: &Arc<Self>,
+        context: &Arc<Context>,
+        retry: Retry,
+        is_sent: &AtomicBool,
+    ) -> Result<i64> {
         loop {
             let snapshot = self.snapshot(context, retry).await?;
             let sum = snapshot.total()?;
             match &snapshot.base {
                 Some(base) if sum != 0 => {
                     if self.subtract(context, base, sum, is_sent).await? {
+                        let _detached = self.merge_seen(context, &snapshot);
                         return Ok(sum);
                     }
                 }
@@ -99,6 +105,15 @@ impl Adder {
         })?;
         let session = context.session(Retry::UntilDone).await?;
         let Ok(link) = session.link().await else { return Ok(false) };
+        let pin = match NodePin::create(context, &link, self.path()).await {
+            Ok((pin, pinned)) if pinned.czxid == base.czxid => pin,
+            Ok(_) | Err(Fault::Refused(Refusal::NoNode) | Fault::Gone) => return Ok(false),
+            Err(Fault::Unknown) => {
+                session.wait_reconnect(&link).await;
+                return Ok(false);
+            }
+            Err(fault) => return Err(fault.into_error(&self.name())),
+        };
         let receipt = self.path.child(&format!("{PREFIX}{}", uuids::random().simple()));
         let (owner, zero) = (live_of(&receipt), CounterFormat::I64.encode(0));
         let create = |path, data| Write::Create { path, data, mode: NodeMode::Persistent };
@@ -106,18 +121,19 @@ impl Adder {
         let subtract = Write::Set { path: self.path(), data: &rest, version: Some(base.version) };
         is_sent.store(true, Ordering::Relaxed);
         let sent = BootInstant::now();
-        let writes = [subtract, create(&receipt, &zero), create(&owner, b"")];
+        let writes = [pin.delete(), subtract, create(&receipt, &zero), create(&owner, b"")];
         let is_subtracted = match link.multi(&writes).await.map_err(|fault| fault.fault) {
             Ok(_) => true,
             Err(Fault::Refused(Refusal::BadVersion | Refusal::NoNode) | Fault::Gone) => false,
             Err(Fault::Unknown) => {
                 session.wait_reconnect(&link).await;
-                self.find_receipt(context, base, &receipt, sent).await?
+                self.find_receipt(context, &pin, &receipt, sent).await?
             }
             Err(fault) => return Err(fault.into_error(&self.name())),
         };
         is_sent.store(false, Ordering::Relaxed);
         if is_subtracted {
+            pin.forget();
             // If this fails, the receipt is merged later.
             let _detached = context.spawn(async move {
                 let delete = [&owner, &receipt].map(|path| Write::Delete { path, version: None });
@@ -131,19 +147,16 @@ impl Adder {
     async fn find_receipt(
         &self,
         context: &Context,
-        base: &Part,
+        pin: &NodePin,
         receipt: &str,
         sent: BootInstant,
     ) -> Result<bool> {
-        let unchanged = CounterFormat::I64.encode(base.value);
         let is_lost = |fault: &Fault| matches!(fault, Fault::Unknown | Fault::Gone);
         loop {
             let session = context.session(Retry::UntilDone).await;
             let session = session.map_err(|_| self.sum_is_indeterminate("the client was closed"))?;
             let Ok(link) = session.fenced_link().await else { continue };
-            let fence = [Write::Set { path: self.path(), data: &unchanged, version: Some(base.version) }];
-            let (written, receipt) = join(link.multi(&fence), link.get(receipt)).await;
-            let written = written.map_err(|fault| fault.fault);
+            let (written, receipt) = join(link.delete(pin.path()), link.get(receipt)).await;
             match (written, receipt) {
                 (Err(fault), _) | (_, Err(fault)) if is_lost(&fault) => session.wait_reconnect(&link).await,
                 (_, Ok(_)) => return Ok(true),
@@ -151,10 +164,9 @@ impl Adder {
                 (_, Err(Fault::Refused(Refusal::NoNode))) if sent.until(BootInstant::now()) > KEEP / 2 => {
                     return Err(self.sum_is_indeterminate("no server could be reached for too long"));
                 }
-                (
-                    Ok(_) | Err(Fault::Refused(Refusal::BadVersion | Refusal::NoNode)),
-                    Err(Fault::Refused(Refusal::NoNode)),
-                ) => return Ok(false),
+                (Ok(()) | Err(Fault::Refused(Refusal::NoNode)), Err(Fault::Refused(Refusal::NoNode))) => {
+                    return Ok(false);
+                }
                 _ => return Err(self.sum_is_indeterminate("the server refuses to tell")),
             }
         }

@@ -2,25 +2,22 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join;
+use futures_util::future::{join, join3};
 
 use super::adder::{Adder, Batch};
-use super::sum::Snapshot;
+use super::sum::Part;
 use crate::context::Context;
 use crate::counters::counter::CounterFormat;
+use crate::counters::stripes::{PREFIX, live_of, mark};
 use crate::error::{Error, ErrorCode, Result};
-use crate::ledger::STRIPED;
+use crate::ledger::{STRIPED, clean_up};
 use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::parents::{ParentsError, make_parents};
-use crate::session::{Entry, Fault, Link, MultiFault, NodeMode, Refusal, Session, Write, Written};
+use crate::session::{
+    Connection, Entry, Fault, Found, Link, MultiFault, NodeMode, Read, Refusal, Session, Write, Written,
+};
 use crate::util::uuids;
-
-/// The prefix of a stripe's name. A UUID follows.
-pub(super) const PREFIX: &str = "stripe-";
-
-/// The name of the child that shows other clients that a stripe's owner still needs it.
-const LIVE: &str = "live";
 
 /// This client's stripe, as the client wrote it last.
 #[derive(Debug)]
@@ -44,11 +41,6 @@ impl Stripe {
     pub(super) fn live(&self) -> String {
         live_of(self.path.as_str())
     }
-}
-
-/// Returns the path of the child that keeps the stripe at `path` from being merged.
-pub(super) fn live_of(path: &str) -> String {
-    format!("{path}/{LIVE}")
 }
 
 impl Adder {
@@ -160,11 +152,14 @@ impl Adder {
     async fn make_stripe(
         self: &Arc<Self>,
         context: &Arc<Context>,
-        link: &Arc<Link>,
+        link: &Arc<Connection>,
     ) -> Result<Option<Stripe>, ParentsError> {
-        let snapshot = self.read_snapshot(link).await?;
-        if !self.ensure_base(link, &snapshot).await? {
-            return Ok(None);
+        // A multi-read, so that nothing is written to a server that cannot sum.
+        let base = link.read_all(&[Read::Data(self.path())]).await.map_err(ParentsError::Fault)?.pop();
+        match base.unwrap_or(Err(Fault::Unknown)).and_then(Found::entry) {
+            Ok(base) => drop(Part::read(self.path(), "", &base).map_err(ParentsError::Refused)?),
+            Err(Fault::Refused(Refusal::NoNode)) => return self.create_base(link).await.map(|()| None),
+            Err(fault) => return Err(ParentsError::Fault(fault)),
         }
         let new_name = || format!("{PREFIX}{}", uuids::random().simple());
         // After a lost reply the same name is tried again, so that no second stripe is left behind.
@@ -175,48 +170,54 @@ impl Adder {
             Write::Create { path: path.as_str(), data: &zero, mode: NodeMode::Persistent },
             Write::Create { path: &live, data: b"", mode: NodeMode::Persistent },
         ];
-        match link.multi(&writes).await {
+        let (created, base, own) =
+            join3(link.multi(&writes), link.get(self.path()), link.get(path.as_str())).await;
+        let (base, own) = match (created.map_err(|fault| fault.fault), base, own) {
             // If it exists, an earlier attempt has created it, and it was never written.
-            Ok(_) | Err(MultiFault { fault: Fault::Refused(Refusal::NodeExists), .. }) => {
-                *self.next_name.lock() = None;
+            (Ok(_) | Err(Fault::Refused(Refusal::NodeExists)), Ok(base), Ok(own)) => (base, own),
+            (Ok(_) | Err(Fault::Refused(Refusal::NodeExists)), Err(fault), _)
+            | (Ok(_) | Err(Fault::Refused(Refusal::NodeExists)), _, Err(fault))
+            | (Err(fault), _, _) => {
+                return match fault {
+                    // The counter was deleted meanwhile.
+                    Fault::Refused(Refusal::NoNode) => Ok(None),
+                    fault => Err(ParentsError::Fault(fault)),
+                };
             }
-            // The base was deleted meanwhile.
-            Err(MultiFault { fault: Fault::Refused(Refusal::NoNode), .. }) => return Ok(None),
-            Err(fault) => return Err(ParentsError::Fault(fault.fault)),
+        };
+        if base.data.is_empty() {
+            self.fill_base(link, &base, path.as_str()).await.map_err(ParentsError::Fault)?;
         }
-        if self.needs_merge(&snapshot) {
-            let _detached = context.spawn(self.clone().merge(context.clone()));
+        *self.next_name.lock() = None;
+        if base.children.count > 1 {
+            let merge = self.clone().merge_others(link.clone(), own.mtime);
+            clean_up(context, base.children.count, merge).await;
         }
         Ok(Some(Stripe { name, path, value: 0, version: 0 }))
     }
 
-    /// Creates the base if it is missing, as a persistent node that holds 0, with a mark that tells it from a plain counter. Returns
-    /// whether it existed already, so that the snapshot is still valid.
-    ///
-    /// An empty node may be a container that was created as the parent of another node. The server would delete it, with the sum
-    /// in it, after its last child is gone, and a client cannot see whether a node is a container
-    /// (`DataNode.getClientEphemeralOwner`). An empty node is therefore replaced.
-    async fn ensure_base(&self, link: &Link, snapshot: &Snapshot) -> Result<bool, ParentsError> {
-        let (path, data) = (self.path(), &CounterFormat::I64.encode(0)[..]);
-        let create = Write::Create { path, data, mode: NodeMode::Persistent };
-        let mark = self.path.child(STRIPED);
-        let mark = Write::Create { path: &mark, data: b"", mode: NodeMode::Persistent };
-        let outcome = match &snapshot.base {
-            Some(base) if !base.is_empty => return Ok(true),
-            Some(empty) => {
-                let delete = Write::Delete { path, version: Some(empty.version) };
-                link.multi(&[delete, create, mark]).await
-            }
-            None => link.multi(&[create, mark]).await,
-        };
-        match outcome.map_err(|fault| fault.fault) {
-            Ok(_) | Err(Fault::Refused(Refusal::NodeExists | Refusal::BadVersion)) => Ok(false),
-            Err(Fault::Refused(Refusal::NoNode)) => make_parents(link, &self.path).await.map(|()| false),
-            Err(Fault::Refused(Refusal::NotEmpty)) => {
-                let problem = "is an empty node with children, which the server may delete after them; use another path";
-                Err(ParentsError::Refused(Error::invalid_argument("path", path, problem)))
-            }
+    /// Creates the base as a persistent node that holds 0, with a mark that tells it from a plain counter, or else its missing parents.
+    async fn create_base(&self, link: &Link) -> Result<(), ParentsError> {
+        let (zero, mark) = (CounterFormat::I64.encode(0), self.path.child(STRIPED));
+        let writes = [
+            Write::Create { path: self.path(), data: &zero, mode: NodeMode::Persistent },
+            Write::Create { path: &mark, data: b"", mode: NodeMode::Persistent },
+        ];
+        match link.multi(&writes).await.map_err(|fault| fault.fault) {
+            Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => Ok(()),
+            Err(Fault::Refused(Refusal::NoNode)) => make_parents(link, &self.path).await,
             Err(fault) => Err(ParentsError::Fault(fault)),
+        }
+    }
+
+    /// Makes an empty node a base that holds 0. It was read behind the creation of `stripe`, which ties the write to that node.
+    async fn fill_base(&self, link: &Link, base: &Entry, stripe: &str) -> Result<(), Fault> {
+        mark(link, self.path()).await?;
+        let zero = CounterFormat::I64.encode(0);
+        let fill = Write::Set { path: self.path(), data: &zero, version: Some(base.version) };
+        match link.multi(&[Write::Check { path: stripe }, fill]).await.map_err(|fault| fault.fault) {
+            Ok(_) | Err(Fault::Refused(Refusal::BadVersion | Refusal::NoNode)) => Ok(()),
+            Err(fault) => Err(fault),
         }
     }
 

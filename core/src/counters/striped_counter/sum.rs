@@ -1,50 +1,53 @@
-//! The sum of the base and all stripes at one moment, and the merge of stripes whose owners are gone.
+//! Reads the base and all stripes.
+//!
+//! 1. Behind a fence, one multi-read gets the names of the children, the base, and the stripes that the previous sum saw. If the names
+//!    are the same, this is the counter at one moment. Otherwise it is repeated with the new names.
+//! 2. If the stripes are too many for one request, or keep coming and going, they are read in pages behind the base. If none is missing,
+//!    none was in the base yet, so each add counts once. The base is read first, so no stripe is older than a sum that was subtracted.
+//! 3. If one is missing, it has been merged: go to 1. The stripes of clients that are gone do not change, and are not read again. Of the
+//!    others the youngest are read first, because their clients may be about to close. So merges of others do not starve a sum.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join};
-use uuid::Uuid;
 
 use super::adder::Adder;
-use super::stripe::{PREFIX, live_of};
 use crate::context::Context;
 use crate::counters::counter::CounterFormat;
+use crate::counters::stripes::{is_left_behind, is_stripe};
 use crate::error::{Error, ErrorCode, Result};
 use crate::format::{Format, Spelling};
-use crate::ledger::KEEP;
+use crate::ledger::{KEEP, page_size};
 use crate::op::Retry;
 use crate::session::parents::ParentsError;
-use crate::session::{Entry, Fault, Fence, Found, Link, Read, Refusal, Write};
+use crate::session::{Entry, Fault, Fence, Found, Link, Read, Refusal};
 
-/// The largest number of stripes that are merged in one transaction, which must fit in a packet.
-const MAX_STRIPES_PER_TRANSACTION: usize = 100;
-
-/// The largest number of transactions in one merge. Stripes that are left then are for the next merge.
-const MAX_TRANSACTIONS: usize = 10;
+/// The number of attempts at step 1 before step 2.
+const MAX_ATTEMPTS: usize = 8;
 
 /// A stripe of version 1 is a bare number of 8 bytes. Later versions have another length, and begin with this name and their version.
 const FORMAT: Format = Format { name: "zks", version: 1, spelling: Spelling::Byte };
 
-/// A striped counter at one moment.
+/// The base and the stripes of a counter, in which each add is at most once.
 #[derive(Debug)]
 pub(super) struct Snapshot {
     path: String,
     pub(super) base: Option<Part>,
-    stripes: Vec<Part>,
+    pub(super) stripes: Vec<Part>,
 }
 
 /// A node that holds a part of the sum.
 #[derive(Debug)]
 pub(super) struct Part {
-    name: String,
+    pub(super) name: String,
     pub(super) value: i64,
     pub(super) version: i32,
-    /// The node has no bytes. Its value is then 0.
-    pub(super) is_empty: bool,
-    has_children: bool,
+    pub(super) czxid: i64,
+    pub(super) has_children: bool,
     /// The time of its last write by the server's clock: milliseconds since 1970.
-    mtime: i64,
+    pub(super) mtime: i64,
 }
 
 impl Snapshot {
@@ -59,10 +62,6 @@ impl Snapshot {
                 format!("striped counter {}: the sum {total} is outside the 64-bit range", self.path);
             Error::new(ErrorCode::Overflow, message)
         })
-    }
-
-    pub(super) fn has_stripe(&self, name: &str) -> bool {
-        self.stripes.iter().any(|stripe| stripe.name == name)
     }
 }
 
@@ -84,10 +83,11 @@ impl Adder {
         }
     }
 
-    /// Does step 5 over one link.
-    pub(super) async fn read_snapshot(&self, link: &Arc<Link>) -> Result<Snapshot, ParentsError> {
+    /// Does all steps over one link.
+    async fn read_snapshot(&self, link: &Arc<Link>) -> Result<Snapshot, ParentsError> {
         // The first read follows the fence, and the others follow the first.
         let mut fence = Some(link.send_fence().await);
+        let (mut attempts, mut seen) = (0, BTreeMap::new());
         loop {
             let expected = self.stripes.lock().clone();
             let paths: Vec<_> = expected.iter().map(|name| self.path.child(name)).collect();
@@ -105,93 +105,67 @@ impl Adder {
                 }
                 Err(fault) => return Err(ParentsError::Fault(fault)),
             };
-            if names != *expected {
-                *self.stripes.lock() = Arc::new(names);
-                continue;
-            }
             let mut part = |name: &str| {
                 let entry = next().and_then(Found::entry).map_err(ParentsError::Fault)?;
-                Part::read(self.path(), name, entry).map_err(ParentsError::Refused)
+                Part::read(self.path(), name, &entry).map_err(ParentsError::Refused)
             };
             let base = Some(part("")?);
-            let stripes = names.iter().map(|name| part(name)).collect::<Result<_, _>>()?;
-            return Ok(Snapshot { path: self.path().to_owned(), base, stripes });
+            let stripes = if names == *expected {
+                Some(names.iter().map(|name| part(name)).collect::<Result<_, _>>()?)
+            } else {
+                attempts += 1;
+                let fits = names.len() <= self.reads_per_request();
+                *self.stripes.lock() = Arc::new(if fits { names.clone() } else { Vec::new() });
+                match fits && attempts < MAX_ATTEMPTS {
+                    true => None,
+                    false => self.read_in_pages(link, &names, &mut seen).await?,
+                }
+            };
+            if let Some(stripes) = stripes {
+                return Ok(Snapshot { path: self.path().to_owned(), base, stripes });
+            }
         }
     }
 
-    /// Returns whether there are stripes to merge.
-    pub(super) fn needs_merge(&self, snapshot: &Snapshot) -> bool {
-        self.plan_merge(snapshot).is_some()
-    }
-
-    /// Does step 6. Stripes that cannot be merged now are left to the next merge of any client.
-    pub(super) async fn merge(self: Arc<Self>, context: Arc<Context>) {
-        for _ in 0..MAX_TRANSACTIONS {
-            let Ok(session) = context.connected_now() else { return };
-            let Ok(link) = session.link().await else { return };
-            let Ok(snapshot) = self.read_snapshot(&link).await else { return };
-            self.forget_merged(&snapshot);
-            let Some(merge) = self.plan_merge(&snapshot) else { return };
-            let writes: Vec<_> = merge.writes(self.path()).collect();
-            match link.multi(&writes).await.as_ref().map_err(|fault| &fault.fault) {
-                Ok(_) => tracing::debug!(path = self.path(), stripes = merge.stripes.len(), "merged"),
-                // Another client merged, or wrote the base.
-                Err(Fault::Refused(Refusal::BadVersion | Refusal::NoNode | Refusal::NotEmpty)) => {}
-                Err(fault) => {
-                    tracing::debug!(path = self.path(), ?fault, "merge failed");
-                    return;
+    /// Does steps 2 and 3. `seen` has the stripes that were read since the fence. Returns `None` if one is missing.
+    async fn read_in_pages(
+        &self,
+        link: &Link,
+        names: &[String],
+        seen: &mut BTreeMap<String, Part>,
+    ) -> Result<Option<Vec<Part>>, ParentsError> {
+        // This includes the stripes that others begin to merge during this read.
+        let youngest = seen.values().map(|part| part.mtime).max().unwrap_or(0);
+        let soon = youngest.saturating_add(KEEP.as_millis() as i64 / 2);
+        let may_change = |part: &Part| !is_left_behind(part.has_children, part.mtime, soon);
+        let mut unread: Vec<_> = names.iter().filter(|name| seen.get(*name).is_none_or(may_change)).collect();
+        unread.sort_by_cached_key(|name| Reverse(seen.get(*name).map_or(i64::MAX, |part| part.mtime)));
+        let mut is_complete = true;
+        for names in unread.chunks(self.reads_per_request()) {
+            let paths: Vec<_> = names.iter().map(|name| self.path.child(name)).collect();
+            let reads: Vec<_> = paths.iter().map(|path| Read::Data(path)).collect();
+            for (name, found) in names.iter().zip(link.read_all(&reads).await.map_err(ParentsError::Fault)?) {
+                match found.and_then(Found::entry) {
+                    Ok(entry) => {
+                        let part = Part::read(self.path(), name, &entry).map_err(ParentsError::Refused)?;
+                        seen.insert(part.name.clone(), part);
+                    }
+                    Err(Fault::Refused(Refusal::NoNode)) => is_complete = false,
+                    Err(fault) => return Err(ParentsError::Fault(fault)),
                 }
             }
         }
+        Ok(is_complete.then(|| names.iter().filter_map(|name| seen.remove(name)).collect()))
     }
 
-    /// Returns the next transaction of a merge. It leaves out a stripe that this client is writing, because the outcome of that
-    /// write may yet have to be read from it.
-    fn plan_merge(&self, snapshot: &Snapshot) -> Option<Merge> {
-        let youngest = snapshot.base.iter().chain(&snapshot.stripes).map(|part| part.mtime).max()?;
-        let left_behind = |part: &&Part| {
-            let is_free =
-                !part.has_children || part.is_older_than(KEEP, youngest) || self.has_given_up(&part.name);
-            is_free && !self.is_writing(&part.name)
-        };
-        let stripes: Vec<_> =
-            snapshot.stripes.iter().filter(left_behind).take(MAX_STRIPES_PER_TRANSACTION).collect();
-        // A write that is conditional on version -1 would be unconditional.
-        let base = snapshot.base.as_ref().filter(|base| base.version != -1)?;
-        if stripes.is_empty() {
-            return None;
-        }
-        let sum = stripes.iter().try_fold(base.value, |sum, part| sum.checked_add(part.value))?;
-        let stripes = stripes.iter().map(|part| {
-            let path = self.path.child(&part.name);
-            (part.has_children.then(|| live_of(&path)), path, part.version)
-        });
-        let stripes = stripes.collect();
-        Some(Merge { data: CounterFormat::I64.encode(sum), version: base.version, stripes })
-    }
-}
-
-/// One transaction of a merge.
-struct Merge {
-    data: Vec<u8>,
-    version: i32,
-    /// The child, if there is one, the path and the version of each stripe.
-    stripes: Vec<(Option<String>, String, i32)>,
-}
-
-impl Merge {
-    fn writes<'a>(&'a self, path: &'a str) -> impl Iterator<Item = Write<'a>> {
-        let base = Write::Set { path, data: &self.data, version: Some(self.version) };
-        let deletes = self.stripes.iter().flat_map(|(live, path, version)| {
-            let live = live.iter().map(|path| Write::Delete { path, version: None });
-            live.chain([Write::Delete { path, version: Some(*version) }])
-        });
-        std::iter::once(base).chain(deletes)
+    fn reads_per_request(&self) -> usize {
+        2 * page_size(self.path())
     }
 }
 
 impl Part {
-    fn read(path: &str, name: &str, entry: Entry) -> Result<Part> {
+    /// Decodes the stripe of this name, or the base if the name is empty. A node without bytes holds 0.
+    pub(super) fn read(path: &str, name: &str, entry: &Entry) -> Result<Part> {
         let at = if name.is_empty() { path.to_owned() } else { format!("{path}/{name}") };
         let value = CounterFormat::I64.decode(&at, &entry.data).map_err(|foreign| {
             FORMAT.refuse_newer(&format!("striped counter: {at}"), &entry.data).unwrap_or(foreign)
@@ -199,21 +173,12 @@ impl Part {
         Ok(Part {
             name: name.to_owned(),
             value: value.unwrap_or(0),
-            is_empty: value.is_none(),
+            czxid: entry.czxid,
             version: entry.version,
             has_children: entry.children.count > 0,
             mtime: entry.mtime,
         })
     }
-
-    fn is_older_than(&self, age: Duration, now: i64) -> bool {
-        now.saturating_sub(self.mtime) > age.as_millis() as i64
-    }
-}
-
-/// Returns whether a child of this name is a stripe.
-pub(crate) fn is_stripe(name: &str) -> bool {
-    name.strip_prefix(PREFIX).is_some_and(|uuid| Uuid::try_parse(uuid).is_ok())
 }
 
 /// Returns the names of the stripes, sorted. A plain counter at the path has other children there.
@@ -221,37 +186,4 @@ fn stripes_among(mut names: Vec<String>) -> Vec<String> {
     names.retain(|name| is_stripe(name));
     names.sort_unstable();
     names
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::path::ZnodePath;
-
-    const NOW: i64 = 1_800_000_000_000;
-
-    fn part(name: &str, has_children: bool, age: Duration) -> Part {
-        let mtime = NOW - age.as_millis() as i64;
-        Part { name: name.to_owned(), value: 1, version: 0, is_empty: false, has_children, mtime }
-    }
-
-    #[test]
-    fn stripes_of_closed_clients_are_merged_and_those_of_others_when_they_are_old() {
-        let adder = Adder::new(&ZnodePath::parse("path", "/hits").unwrap(), false);
-        let stripes = vec![
-            part("closed", false, Duration::ZERO),
-            part("idle", true, KEEP),
-            part("killed", true, KEEP + Duration::from_millis(1)),
-        ];
-        let base = Some(part("", true, 2 * KEEP));
-        let snapshot = Snapshot { path: "/hits".to_owned(), base, stripes };
-        let merge = adder.plan_merge(&snapshot).unwrap();
-        let deleted = |write: &Write<'_>| match write {
-            Write::Delete { path, .. } => Some((*path).to_owned()),
-            _ => None,
-        };
-        let deleted: Vec<_> = merge.writes("/hits").filter_map(|write| deleted(&write)).collect();
-        assert_eq!(deleted, ["/hits/closed", "/hits/killed/live", "/hits/killed"]);
-        assert_eq!(merge.data, CounterFormat::I64.encode(3));
-    }
 }

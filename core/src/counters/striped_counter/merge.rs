@@ -1,0 +1,75 @@
+//! The moments at which a client merges stripes: after a sum, when it creates its own, and when it is idle.
+
+use std::sync::Arc;
+
+use tokio::task::JoinHandle;
+
+use super::adder::Adder;
+use super::sum::Snapshot;
+use crate::context::Context;
+use crate::counters::stripes::{is_left_behind, is_stripe, merge_page};
+use crate::ledger::{page_size, shuffled_children, spawn_cleanup};
+use crate::session::{Connection, Entry, Fault, Link, Refusal};
+use crate::util::random;
+
+impl Adder {
+    /// Starts to merge the stripes of a snapshot whose owners are gone, if there are any.
+    pub(super) fn merge_seen(
+        self: &Arc<Self>,
+        context: &Context,
+        snapshot: &Snapshot,
+    ) -> Option<JoinHandle<()>> {
+        let now = snapshot.base.iter().chain(&snapshot.stripes).map(|part| part.mtime).max()?;
+        let free =
+            snapshot.stripes.iter().filter(|it| self.may_merge(&it.name, it.has_children, it.mtime, now));
+        let mut names: Vec<_> = free.map(|stripe| stripe.name.clone()).collect();
+        if names.is_empty() {
+            return None;
+        }
+        random::shuffle(&mut names);
+        let (adder, link) = (self.clone(), context.connected_now().ok()?.linked_now()?);
+        spawn_cleanup(context, async move {
+            let _merging = adder.merging.lock().await;
+            for names in names.chunks(page_size(adder.path())) {
+                if adder.merge(&link, names, now).await.is_none() {
+                    return;
+                }
+            }
+        })
+    }
+
+    /// Merges the stripes whose owners are gone at the time `now`, as `ledger/cleanup.rs` describes.
+    pub(super) async fn merge_others(self: Arc<Self>, link: Arc<Connection>, now: i64) {
+        let _merging = self.merging.lock().await;
+        let Ok(names) = shuffled_children(&link, self.path(), is_stripe).await else { return };
+        for names in names.chunks(page_size(self.path())) {
+            if let None | Some(0) = self.merge(&link, names, now).await {
+                return;
+            }
+        }
+    }
+
+    /// Merges the stripe that this client has given up. It is tried again later unless the stripe is gone.
+    pub(super) async fn merge_given_up(&self, context: &Context) {
+        let link = context.connected_now().ok().and_then(|session| session.linked_now());
+        let (Some(link), Some(name)) = (link, self.given_up()) else { return };
+        let path = self.path.child(&name);
+        if self.merge(&link, &[name], i64::MAX).await == Some(1)
+            || matches!(link.get_fenced(&path).await, Err(Fault::Refused(Refusal::NoNode)))
+        {
+            self.forget_given_up();
+        }
+    }
+
+    /// Merges one page. Returns the number of merged stripes, or `None` after a fault.
+    async fn merge(&self, link: &Link, names: &[String], now: i64) -> Option<usize> {
+        let is_free = |name: &str, it: &Entry| self.may_merge(name, it.children.count > 0, it.mtime, now);
+        let merged = merge_page(link, self.path(), names, is_free, false).await;
+        merged.inspect_err(|fault| tracing::debug!(path = self.path(), ?fault, "merge failed")).ok()
+    }
+
+    /// Leaves out the stripe that this client is writing, because the outcome of that write may yet have to be read from it.
+    fn may_merge(&self, name: &str, has_children: bool, mtime: i64, now: i64) -> bool {
+        is_left_behind(has_children, mtime, now) && !self.is_writing(name)
+    }
+}

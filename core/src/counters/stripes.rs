@@ -1,0 +1,134 @@
+//! The stripes below a counter's node, and how they are merged into it. `striped_counter/` describes what they are for.
+//!
+//! 1. Read the node and a page of stripes, as they are at one moment.
+//! 2. One `multi` adds the stripes that are left behind to the node, conditional on its version, and deletes them, conditional on theirs.
+//!    The name of a stripe is never used again, so this cannot apply to a node that was deleted and created again.
+//! 3. If that is refused, another client has merged or written: go to 1. A lost reply does not matter, because the sum is the same
+//!    either way.
+
+use uuid::Uuid;
+
+use crate::ledger::{KEEP, STRIPED, page_size, shuffled_children};
+use crate::session::{Entry, Fault, Found, Link, NodeMode, Read, Refusal, Write};
+
+/// The prefix of a stripe's name. A UUID follows.
+pub(super) const PREFIX: &str = "stripe-";
+
+/// The name of the child that shows other clients that a stripe's owner still needs it.
+pub(super) const LIVE: &str = "live";
+
+/// The number of attempts to merge one page. It is left to the next merge then.
+const MAX_ATTEMPTS: usize = 10;
+
+/// Returns whether a child of this name is a stripe.
+pub(crate) fn is_stripe(name: &str) -> bool {
+    name.strip_prefix(PREFIX).is_some_and(|uuid| Uuid::try_parse(uuid).is_ok())
+}
+
+/// Returns the path of the child that keeps the stripe at `path` from being merged.
+pub(super) fn live_of(path: &str) -> String {
+    format!("{path}/{LIVE}")
+}
+
+/// Returns whether the owner of a stripe is gone at the time `now`. Times are milliseconds since 1970, by the leader's clock.
+pub(super) fn is_left_behind(has_children: bool, mtime: i64, now: i64) -> bool {
+    !has_children || now.saturating_sub(mtime) > KEEP.as_millis() as i64
+}
+
+/// Merges all stripes of the counter at `path` whose owners are gone at the time `now`, in microseconds since 1970 by the leader's
+/// clock. Returns their number. A dry run only counts them. It is safe to call this again after any fault.
+pub(crate) async fn merge_stripes(link: &Link, path: &str, now: i64, dry_run: bool) -> Result<usize, Fault> {
+    let is_free =
+        |_: &str, stripe: &Entry| is_left_behind(stripe.children.count > 0, stripe.mtime, now / 1000);
+    let mut merged = 0;
+    for names in shuffled_children(link, path, is_stripe).await?.chunks(page_size(path)) {
+        merged += merge_page(link, path, names, is_free, dry_run).await?;
+    }
+    Ok(merged)
+}
+
+/// Merges those of the named stripes that are free, and returns their number. Stripes that hold no number of this release stay, and so
+/// do those with which the node would leave the 64-bit range.
+pub(super) async fn merge_page(
+    link: &Link,
+    path: &str,
+    names: &[String],
+    is_free: impl Fn(&str, &Entry) -> bool,
+    dry_run: bool,
+) -> Result<usize, Fault> {
+    let paths: Vec<_> = names.iter().map(|name| format!("{path}/{name}")).collect();
+    let lives: Vec<_> = paths.iter().map(|path| live_of(path)).collect();
+    let mut reads = vec![Read::Data(path)];
+    reads.extend(paths.iter().map(|path| Read::Data(path)));
+    for _ in 0..MAX_ATTEMPTS {
+        let mut found = link.read_all(&reads).await?.into_iter();
+        let base = match found.next().unwrap_or(Err(Fault::Unknown)).and_then(Found::entry) {
+            Err(Fault::Refused(Refusal::NoNode)) => break,
+            base => base?,
+        };
+        let Some(mut sum) = number_in(&base) else { break };
+        let (mut writes, mut merged) = (Vec::new(), 0);
+        for (index, stripe) in found.enumerate().take(names.len()) {
+            if let Ok(stripe) = stripe.and_then(Found::entry)
+                && stripe.children.count <= 1
+                && is_free(&names[index], &stripe)
+                && let Some(more) = number_in(&stripe).and_then(|value| sum.checked_add(value))
+            {
+                (sum, merged) = (more, merged + 1);
+                let live = Write::Delete { path: &lives[index], version: None };
+                writes.extend((stripe.children.count > 0).then_some(live));
+                writes.push(Write::Delete { path: &paths[index], version: Some(stripe.version) });
+            }
+        }
+        if merged == 0 || dry_run {
+            return Ok(merged);
+        }
+        if base.data.is_empty() {
+            mark(link, path).await?;
+        }
+        let data = sum.to_be_bytes();
+        writes.insert(0, Write::Set { path, data: &data, version: Some(base.version) });
+        match link.multi(&writes).await.map_err(|fault| fault.fault) {
+            Ok(_) => {
+                tracing::debug!(path, stripes = merged, "merged");
+                return Ok(merged);
+            }
+            Err(Fault::Refused(Refusal::BadVersion | Refusal::NoNode | Refusal::NotEmpty)) => {}
+            Err(fault) => return Err(fault),
+        }
+    }
+    Ok(0)
+}
+
+/// Gives an empty node the child that marks a striped counter, before a number is written to it.
+///
+/// The node may be a container that was created as the parent of another node, and a client cannot see that
+/// (`DataNode.getClientEphemeralOwner`). Without a child that stays, the servers would delete it with the sum in it.
+pub(super) async fn mark(link: &Link, path: &str) -> Result<(), Fault> {
+    match link.create(&format!("{path}/{STRIPED}"), b"", NodeMode::Persistent).await {
+        Ok(_) | Err(Fault::Refused(Refusal::NodeExists | Refusal::NoNode)) => Ok(()),
+        Err(fault) => Err(fault),
+    }
+}
+
+/// Returns the number in a node, if a write can be conditional on its version. In a request, the version -1 means "any".
+fn number_in(node: &Entry) -> Option<i64> {
+    match &node.data[..] {
+        _ if node.version == -1 => None,
+        [] => Some(0),
+        data => data.try_into().ok().map(i64::from_be_bytes),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stripes_of_closed_clients_are_left_behind_and_those_of_others_when_they_are_old() {
+        let (now, keep) = (1_800_000_000_000, KEEP.as_millis() as i64);
+        assert!(is_left_behind(false, now, now));
+        assert!(!is_left_behind(true, now - keep, now));
+        assert!(is_left_behind(true, now - keep - 1, now));
+    }
+}

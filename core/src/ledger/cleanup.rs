@@ -1,0 +1,135 @@
+//! Removes what killed processes have left below a node: records here, and stripes in `counters/`.
+//!
+//! 1. A client that creates a child of its own beside others lists them, and reads them in pages, in random order.
+//! 2. It removes those of a page that have expired, and stops at the first page without any. So a pass costs one page if there is
+//!    nothing to do, and about one child in a page stays for longer than it must.
+//! 3. This runs in the background, but a short process would end first. So closing the client waits for it, for at most [`WAIT`].
+//! 4. A process that is killed does not even do that. So below a node with more than [`CROWD`] children, the first write waits likewise.
+
+use std::future::Future;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use super::record::{is_record, record_expiry};
+use crate::context::{Context, PerClient};
+use crate::path::name_of;
+use crate::session::{Connection, Fault, Link, Refusal, Write};
+use crate::util::random;
+
+const WAIT: Duration = Duration::from_secs(1);
+
+const CROWD: usize = 1000;
+
+/// The cleanups of one client. Each holds a receiver.
+#[derive(Debug)]
+pub(crate) struct Cleanups(watch::Sender<()>);
+
+impl PerClient for Cleanups {
+    fn for_client(_: &Context) -> Cleanups {
+        Cleanups(watch::Sender::new(()))
+    }
+}
+
+impl Cleanups {
+    /// Waits for the cleanups of a client that is being closed.
+    pub(crate) async fn finish(&self) {
+        let _bounded = timeout(WAIT, self.0.closed()).await;
+    }
+}
+
+/// Does step 3: runs a cleanup in the background.
+pub(crate) fn spawn_cleanup(
+    context: &Context,
+    cleanup: impl Future<Output = ()> + Send + 'static,
+) -> Option<JoinHandle<()>> {
+    let running = context.shared::<Cleanups>().0.subscribe();
+    context.spawn(async move {
+        let _running = running;
+        cleanup.await;
+    })
+}
+
+/// Does steps 3 and 4 below a node with so many children.
+pub(crate) async fn clean_up(
+    context: &Context,
+    children: usize,
+    cleanup: impl Future<Output = ()> + Send + 'static,
+) {
+    if let Some(task) = spawn_cleanup(context, cleanup).filter(|_| children > CROWD) {
+        let _bounded = timeout(WAIT, task).await;
+    }
+}
+
+/// Returns the number of children of a node that one transaction handles. Two writes for each fit in half of the largest request.
+pub(crate) fn page_size(node: &str) -> usize {
+    (256 * 1024 / (node.len() + 128)).min(500)
+}
+
+/// Returns the names of a node's children of one kind, in random order, so that clients that clean up at the same time do not collide.
+pub(crate) async fn shuffled_children(
+    link: &Link,
+    node: &str,
+    is_wanted: fn(&str) -> bool,
+) -> Result<Vec<String>, Fault> {
+    let mut names = match link.children(node).await {
+        Err(Fault::Refused(Refusal::NoNode)) => Vec::new(),
+        names => names?,
+    };
+    names.retain(|name| is_wanted(name));
+    random::shuffle(&mut names);
+    Ok(names)
+}
+
+/// Deletes the expired records beside `own`, whose last change tells the time.
+pub(super) async fn delete_records_beside(link: Arc<Connection>, own: Arc<str>) {
+    if let (Some((node, _)), Ok(youngest)) = (own.rsplit_once('/'), link.get(&own).await) {
+        delete_old_records(&link, node, youngest.mtime.saturating_mul(1000)).await;
+    }
+}
+
+/// Does steps 1 and 2 for records, at the time `now` of the leader in microseconds. A delete that fails is left to the next client.
+pub(super) async fn delete_old_records(link: &Link, node: &str, now: i64) {
+    let Ok(names) = shuffled_children(link, node, is_record).await else { return };
+    for names in names.chunks(page_size(node)) {
+        let paths: Vec<_> = names.iter().map(|name| format!("{node}/{name}")).collect();
+        let paths: Vec<_> = paths.iter().map(String::as_str).collect();
+        let Ok(found) = link.get_all(&paths).await else { return };
+        let mut deletes = Vec::new();
+        for (path, record) in paths.into_iter().zip(found) {
+            if let Ok(record) = record
+                && record_expiry(name_of(path), &record).is_some_and(|expiry| expiry < now)
+            {
+                deletes.push(Write::Delete { path, version: Some(record.version) });
+            }
+        }
+        match delete_each(link, &deletes).await {
+            Ok(0) => return,
+            Ok(records) => tracing::debug!(node, records, "deleted records of clients that are gone"),
+            Err(fault) => return tracing::debug!(node, ?fault, "could not delete records"),
+        }
+    }
+}
+
+/// Makes the deletes in one transaction, or one by one if another client has changed one of the nodes. Returns how many were applied.
+pub(crate) async fn delete_each(link: &Link, deletes: &[Write<'_>]) -> Result<usize, Fault> {
+    match apply(link, deletes).await? {
+        0 => {
+            let each: Vec<_> = deletes.chunks(1).map(|delete| apply(link, delete)).collect();
+            join_all(each).await.into_iter().sum()
+        }
+        all => Ok(all),
+    }
+}
+
+async fn apply(link: &Link, deletes: &[Write<'_>]) -> Result<usize, Fault> {
+    match link.multi(deletes).await.map_err(|fault| fault.fault) {
+        Ok(_) => Ok(deletes.len()),
+        Err(Fault::Refused(Refusal::NoNode | Refusal::BadVersion | Refusal::NotEmpty)) => Ok(0),
+        Err(fault) => Err(fault),
+    }
+}
