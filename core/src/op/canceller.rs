@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll};
 
-use futures_util::task::AtomicWaker;
+use tokio::sync::Notify;
 
 use crate::error::Result;
 use crate::runtime::ProcessBound;
@@ -26,14 +25,17 @@ pub struct Canceller {
 #[derive(Debug, Default)]
 pub(super) struct Cancel {
     asked: AtomicBool,
-    task: AtomicWaker,
+    /// Wakes the task of each operation that was started with this canceller.
+    tasks: Notify,
 }
 
 impl Cancel {
-    pub(super) fn poll_asked(&self, cx: &mut Context<'_>) -> Poll<()> {
-        // Register first: a request that arrives between the two lines wakes the task again.
-        self.task.register(cx.waker());
-        if self.asked.load(Ordering::Acquire) { Poll::Ready(()) } else { Poll::Pending }
+    pub(super) async fn asked(&self) {
+        // Made before the look at the flag, so that it notices a request in between.
+        let woken = self.tasks.notified();
+        if !self.asked.load(Ordering::Acquire) {
+            woken.await;
+        }
     }
 }
 
@@ -44,7 +46,7 @@ impl Default for Canceller {
 }
 
 impl Canceller {
-    /// Returns a canceller for [`Op::on_done_unless`](crate::Op::on_done_unless).
+    /// Returns a canceller for [`Op::on_done_unless`](crate::Op::on_done_unless). Several operations may share it.
     ///
     /// # Examples
     /// ```
@@ -86,7 +88,7 @@ impl Canceller {
         // No task may be woken in a child of fork(), where no thread runs it.
         if let Ok(cancel) = self.cancel.get() {
             cancel.asked.store(true, Ordering::Release);
-            cancel.task.wake();
+            cancel.tasks.notify_waiters();
         }
     }
 }

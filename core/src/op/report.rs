@@ -2,7 +2,6 @@
 
 use std::future::poll_fn;
 use std::panic::AssertUnwindSafe;
-use std::task::Poll;
 
 use futures_util::FutureExt;
 
@@ -27,12 +26,16 @@ pub(super) fn report<T: Send + 'static>(
     };
     let cancel = canceller.shared();
     let _detached = runtime.spawn(async move {
-        let cancelled = || Error::new(ErrorCode::Cancelled, "cancelled by the caller");
-        let working = poll_fn(|cx| match cancel.get().map(|cancel| cancel.poll_asked(cx)) {
-            Ok(Poll::Pending) => op.poll_outcome(cx),
-            Ok(Poll::Ready(())) => Poll::Ready(Outcome::failed(cancelled())),
-            Err(forked) => Poll::Ready(Outcome::failed(forked)),
-        });
+        let working = async {
+            match cancel.get() {
+                Ok(cancel) => tokio::select! {
+                    biased;
+                    () = cancel.asked() => Outcome::failed(Error::new(ErrorCode::Cancelled, "cancelled by the caller")),
+                    outcome = poll_fn(|cx| op.poll_outcome(cx)) => outcome,
+                },
+                Err(forked) => Outcome::failed(forked),
+            }
+        };
         let outcome = AssertUnwindSafe(working).catch_unwind().await;
         drop(op);
         done(outcome.unwrap_or_else(|_| Outcome::failed(lost_task())));

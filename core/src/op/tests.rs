@@ -58,6 +58,23 @@ fn dropping_an_operation_drops_its_recipe() {
 }
 
 #[test]
+fn a_canceller_cancels_all_operations_that_share_it() {
+    let (canceller, (sender, events)) = (Canceller::new(), mpsc::channel());
+    for _ in 0..2 {
+        let (started, done) = (sender.clone(), sender.clone());
+        let op = Op::<()>::new(&runtime(), |_| async move {
+            started.send(None).unwrap();
+            std::future::pending().await
+        });
+        op.on_done_unless(&canceller, move |outcome| done.send(Some(outcome.unwrap_err().code())).unwrap());
+    }
+    let next_two = || [(); 2].map(|()| events.recv_timeout(Duration::from_secs(20)).unwrap());
+    assert_eq!(next_two(), [None; 2]);
+    canceller.cancel();
+    assert_eq!(next_two(), [Some(ErrorCode::Cancelled); 2]);
+}
+
+#[test]
 fn cancelling_calls_back_once() {
     let (sender, receiver) = mpsc::channel();
     let op = Op::<()>::new(&runtime(), |_| std::future::pending());
