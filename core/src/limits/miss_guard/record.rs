@@ -7,6 +7,9 @@ use crate::error::Result;
 use crate::format::{Format, Spelling};
 use crate::session::Moment;
 
+/// The longest hold, in microseconds. A record whose hold has an end more uncertain than that is damaged, and no lookup waits for it.
+const MAX_UNCERTAINTY: u64 = 24 * 3600 * 1_000_000;
+
 /// The misses of one key since it was last found or forgotten. All times are microseconds since 1970 by the leader's clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Record {
@@ -65,6 +68,7 @@ impl Record {
             // too long.
             Some(hold) if now.latest < hold.from => KeyState::Open,
             Some(hold) if now.latest < hold.until.earliest => KeyState::Absent,
+            Some(hold) if hold.until.latest.abs_diff(hold.until.earliest) > MAX_UNCERTAINTY => KeyState::Open,
             Some(hold) if now.earliest < hold.until.latest => {
                 let wait = hold.until.latest.saturating_sub(now.earliest);
                 KeyState::Soon(Duration::from_micros(wait as u64))
