@@ -53,6 +53,8 @@ mod locks;
 mod objects;
 mod once;
 mod op;
+#[cfg(any(test, fuzzing))]
+pub mod parsers;
 mod path;
 #[allow(clippy::disallowed_methods, reason = "the one place for threads and tasks")]
 mod runtime;

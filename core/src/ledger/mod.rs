@@ -29,6 +29,8 @@ mod node;
 mod outcome;
 mod pending;
 mod pin;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod property;
 mod read;
 mod record;
 mod writer;

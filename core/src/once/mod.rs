@@ -13,6 +13,8 @@ mod begin;
 mod history;
 mod key;
 mod nodes;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod property;
 mod record;
 mod record_node;
 mod recurrence;

@@ -7,6 +7,7 @@ mod support;
 
 mod access;
 mod acquire_options;
+mod any_bytes;
 mod arguments;
 mod connect;
 mod containers;

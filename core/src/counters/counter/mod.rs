@@ -5,6 +5,8 @@ mod change;
 mod delete;
 mod format;
 mod options;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod property;
 mod repair;
 mod saturating;
 mod unique_numbers;

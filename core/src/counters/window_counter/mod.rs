@@ -5,6 +5,8 @@
 
 mod bytes;
 mod events;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod property;
 
 use std::sync::Arc;
 use std::time::Duration;

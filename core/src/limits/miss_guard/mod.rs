@@ -42,6 +42,8 @@ mod local_lookups;
 mod nested;
 mod offline;
 mod options;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod property;
 mod record;
 mod search;
 mod tombstones;

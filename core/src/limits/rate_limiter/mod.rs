@@ -27,6 +27,8 @@
 
 mod decision;
 mod local;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod property;
 mod shared;
 
 use std::sync::{Arc, OnceLock};

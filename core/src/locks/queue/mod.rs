@@ -40,6 +40,8 @@ pub(crate) mod node_name;
 mod order;
 mod own_node;
 pub(crate) mod position;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod property;
 mod queued;
 mod successor;
 mod watches;

@@ -1,0 +1,32 @@
+//! The property that the bytes of all ledgers share; see `parsers/`.
+
+use super::Model;
+use crate::error::{ErrorCode, Result};
+use crate::session::Moment;
+
+/// A time in the year 2026.
+pub(crate) const NOW: Moment = Moment { earliest: 1_790_000_000_000_000, latest: 1_790_000_000_002_000 };
+
+/// Decodes a node, and applies the changes at times that also go back. Every state on the way must be read as it is written.
+pub(crate) fn check<M: Model>(model: &M, data: &[u8], changes: &[M::Change]) -> Result<()> {
+    let decoded = model.decode("/a", data)?;
+    for later in [0, 3_600_000_000, -3_600_000_000] {
+        let mut state = decoded.clone();
+        let now = Moment { earliest: NOW.earliest + later, latest: NOW.latest + later };
+        for change in changes {
+            decodes_alike(model, &state, data.len());
+            if let Err(error) = model.apply(&mut state, change, now) {
+                assert_ne!(error.code(), ErrorCode::Internal, "{error}");
+            }
+        }
+        decodes_alike(model, &state, data.len());
+    }
+    Ok(())
+}
+
+fn decodes_alike<M: Model>(model: &M, state: &M::State, first_length: usize) {
+    let bytes = model.encode(state);
+    assert!(bytes.len() < 4 * first_length + 1000, "{first_length} bytes have become {}", bytes.len());
+    let again = model.decode("/a", &bytes).unwrap_or_else(|_| panic!("cannot read {}", bytes.escape_ascii()));
+    assert_eq!((model.encode(&again), model.expiry(&again)), (bytes, model.expiry(state)));
+}

@@ -1,0 +1,61 @@
+//! The property of the bytes of a job's record and of its history; see `parsers/`.
+
+use std::sync::LazyLock;
+
+use super::history::History;
+use super::record::Record;
+use super::recurrence::Recurrence;
+use super::schedule::Schedule;
+use crate::error::Result;
+
+const NOW: i64 = 1_790_000_000_000;
+const DAY: i64 = 86_400_000;
+
+pub(crate) fn samples() -> Vec<Vec<u8>> {
+    [
+        "once 1 done 1789990000123 1789990000000 86400000 web-1:4711",
+        "once 1 running 5 -7 0 ü",
+        "runs 1 1789990000123 500 - Europe/Berlin 30 2 * * MON-FRI",
+        "runs 1 - - 7 -",
+    ]
+    .map(Vec::from)
+    .into()
+}
+
+pub(crate) fn check(data: &[u8]) -> Result<()> {
+    check_record(data).or_else(|_| check_history(data))
+}
+
+fn check_record(data: &[u8]) -> Result<()> {
+    let Some(record) = Record::decode("/a", data)? else { return Ok(()) };
+    static DAILY: LazyLock<Schedule> = LazyLock::new(|| Schedule::decode("UTC 0 2 * * *").expect("valid"));
+    let daily = DAILY.clone();
+    for recurrence in
+        [Recurrence::Never, Recurrence::Every(1), Recurrence::Every(DAY), Recurrence::Schedule(daily)]
+    {
+        use_record(&recurrence, &record);
+    }
+    assert_eq!(Record::decode("/a", &record.encode()).expect("read again").as_ref(), Some(&record));
+    let _turn = record.into_done();
+    Ok(())
+}
+
+fn check_history(data: &[u8]) -> Result<()> {
+    let history = History::decode("/a", data)?;
+    assert_eq!(History::decode("/a", &history.encode()).expect("read again"), history);
+    if let Some(Ok(schedule)) = history.schedule.as_deref().map(Schedule::decode) {
+        assert_eq!(Schedule::decode(&schedule.encode()).expect("read again").encode(), schedule.encode());
+        let recurrence = Recurrence::Schedule(schedule);
+        use_record(&recurrence, &recurrence.run(None, NOW - DAY, NOW - DAY, "a"));
+    }
+    Ok(())
+}
+
+/// Decides as a client does that finds this record. The record of its own run must be readable.
+fn use_record(recurrence: &Recurrence, last: &Record) {
+    let _next = recurrence.next(last);
+    if recurrence.is_due(last, NOW, NOW + 1) {
+        let run = recurrence.run(Some(last), NOW, NOW + 1, "a");
+        assert_eq!(Record::decode("/a", &run.encode()).expect("read again"), Some(run));
+    }
+}
