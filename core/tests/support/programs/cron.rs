@@ -40,7 +40,8 @@ pub(crate) fn main(arguments: &[String]) -> Outcome {
         if fate == "fails" {
             break;
         }
-        match run.succeed().wait() {
+        // Without a timeout, a lost reply on a busy machine could leave the outcome unknown after the short session timeout.
+        match run.succeed().timeout(Duration::from_secs(60)).wait() {
             Ok(()) => {
                 println!("succeeded");
                 break;
