@@ -340,3 +340,33 @@ async fn set_watch(tenant: &dyn Tenant) -> Option<Result<Watch, WatchEvent>> {
         }
     }
 }
+
+/// For `tests/threads`, which has no server.
+#[cfg(threads)]
+impl Session {
+    /// Returns a session that has just lost its connection.
+    pub(crate) fn unlinked(timeout: Duration) -> Arc<Session> {
+        let lease = Arc::new(super::Lease::new(timeout, BootInstant::now()));
+        lease.extend(BootInstant::now());
+        Arc::new(Session {
+            id: 1,
+            lease,
+            ephemerals: Arc::default(),
+            link_state: tokio::sync::watch::Sender::new(super::LinkState::Unlinked),
+            lease_keeper: LeaseKeeper::default(),
+            lost_nodes: Default::default(),
+            late_creates: Default::default(),
+            first_link: 0,
+            listings: Default::default(),
+            setting_watches: tokio::sync::Semaphore::new(1),
+        })
+    }
+
+    pub(crate) fn lease(&self) -> &super::Lease {
+        &self.lease
+    }
+
+    pub(crate) fn expire(&self) {
+        self.abandon();
+    }
+}

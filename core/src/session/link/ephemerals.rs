@@ -39,6 +39,7 @@ type Key = u64;
 
 /// The ephemeral nodes of one session. Its links share it.
 #[derive(Debug)]
+#[cfg_attr(threads, derive(Default))]
 pub(crate) struct Ephemerals {
     max_bytes: usize,
     /// The bytes that the transaction has for each node beside its path: the length, and the chroot.
