@@ -1,9 +1,9 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c libzkcoord python wheel node releases plain contention
+suites := house rust rustdoc c libzkcoord python wheel node releases plain contention threads
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall bench bench-quick bench-counts matrix faults clean
+.PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall bench bench-quick bench-counts matrix faults fuzz clean
 
 ##@ Start here
 help:         ## List the targets
@@ -41,6 +41,7 @@ node:         ## Test the Node package
 releases:     ## Check that programs of earlier releases still compile and run, and that formats keep their versions
 plain:        ## Test the crate as a plain dependency, without the patch and beside smol
 contention:   ## Let programs of four languages contend, be killed and elect leaders
+threads:      ## Run the threads of the core in many orders, under shuttle
 $(suites): setup
 	@.ci/$@.sh
 
@@ -62,6 +63,8 @@ matrix: setup ## Test against ZooKeeper 3.5, 3.6, 3.8 and 3.9 (VERSIONS="3.5.9 3
 	@.ci/matrix.sh $(VERSIONS)
 faults: setup ## Kill, pause and partition real servers under zkcoord, kazoo and Curator, and check the histories (MINUTES=30 SEED=)
 	@.ci/campaign.sh --minutes $(or $(MINUTES),30) $(if $(SEED),--seed $(SEED))
+fuzz: setup   ## Run each fuzz target of the parsers (MINUTES=5, TARGETS="path job" for some of them)
+	@.ci/fuzz.sh $(or $(MINUTES),5) $(TARGETS)
 clean:        ## Remove everything that was built
 	cargo clean
 	rm -rf .build dist

@@ -26,11 +26,17 @@ python_files() { files '*.py' '*.pyi'; }
 c_files() { files '*.c' '*.h' '*.cpp' '*.hpp' ':!include/zkcoord.h' ':!ffi/preamble.h'; }
 shell_files() { files '*.sh' .ci/run; }
 
+# The two other workspaces need builds of their own for clippy, so their suites run it, in the full tier.
+format_rust() {
+    cargo fmt --all "$@" &&
+        files 'tests/fuzz/*.rs' 'tests/threads/*.rs' | xargs rustfmt --edition 2024 "$@"
+}
+
 check_rust() {
-    cargo fmt --all --check &&
+    format_rust --check &&
         workspace clippy --lib --bins --examples --tests --quiet -- -D warnings
 }
-fix_rust() { cargo fmt --all; }
+fix_rust() { format_rust; }
 
 check_python() {
     python_files | xargs ruff check --quiet --config $settings &&
