@@ -89,3 +89,14 @@ scenario('an aborted report goes on in the background', async ({ client }) => {
     assert.equal((await job.begin({ timeout: TIMEOUT })).why, 'done')
   }
 })
+
+scenario('a damaged record gives a value or BAD_DATA', async ({ client, observer, chroot }) => {
+  const own = await client()
+  for (const [job, record] of Object.entries({ odd: 'once 1 done 70000000000000000 0 0 a\0b', bad: 'once 1 \xff\0' })) {
+    await observer.create(`${chroot}/${job}`)
+    await observer.create(`${chroot}/${job}/record`, Buffer.from(record, 'latin1'))
+  }
+  await using turn = await own.once('/odd').begin()
+  assert.deepEqual([turn.by, turn.since!.getUTCFullYear()], ['a\0b', 9000])
+  await assert.rejects(own.once('/bad').begin(), { name: 'BadDataError', message: /\/bad/ })
+})

@@ -148,3 +148,13 @@ async def _async() -> None: ...
 def test_invalid_arguments_are_named(client: Client, ask: Callable[[Client], object], message: str) -> None:
     with pytest.raises(zkcoord.InvalidArgument, match=re.escape(message)):
         ask(client)
+
+
+def test_a_damaged_record_gives_a_value_or_bad_data(sandbox: Sandbox, client: Client) -> None:
+    for job, record in {"/odd": b"once 1 done 70000000000000000 0 0 a\0b", "/bad": b"once 1 \xff\0"}.items():
+        sandbox.observer.create(sandbox.root + job)
+        sandbox.observer.create(sandbox.root + job + "/record", record)
+    with client.once("/odd") as turn:
+        assert (turn.by, f"{turn.since:%Y}") == ("a\0b", "9000")
+    with pytest.raises(zkcoord.BadData, match="/bad"):
+        client.once("/bad").run(_fail)

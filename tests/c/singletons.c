@@ -117,6 +117,19 @@ static void a_job_with_a_schedule_tells_its_status(void) {
     zkcoord_once_options_free(options);
 }
 
+static void a_damaged_record_gives_a_value_or_bad_data(void) {
+    CHECK(observe("create", "/damaged", "") == 0);
+    CHECK(observe("create", "/damaged/key=odd", "") == 0 && observe("create", "/damaged/key=bad", "") == 0);
+    CHECK(observe("create", "/damaged/key=odd/record", "once 1 done 70000000000000000 0 0 a") == 0);
+    CHECK(observe("create", "/damaged/key=bad/record", "once 1 done 9223372036854775807 0 0 a") == 0);
+    zkcoord_once *odd = new_job(one, "/damaged", "odd", "success"), *bad = new_job(one, "/damaged", "bad", "success");
+    zkcoord_turn *turn = NULL;
+    EXPECT(BAD_DATA, zkcoord_once_begin(bad, TIMEOUT_MS, &turn, &err));
+    CHECK(strcmp(ask(odd), "done") == 0);
+    zkcoord_once_free(bad);
+    zkcoord_once_free(odd);
+}
+
 static void bad_options_of_a_job(void) {
     static const int64_t periods[] = {0, INT64_MAX};
     zkcoord_once_options *options = zkcoord_once_options_new();
@@ -239,6 +252,7 @@ int main(void) {
     RUN(a_job_runs_once_for_each_key);
     RUN(a_failed_run_is_repeated_unless_its_start_counts);
     RUN(a_job_with_a_schedule_tells_its_status);
+    RUN(a_damaged_record_gives_a_value_or_bad_data);
     RUN(bad_options_of_a_job);
     RUN(the_next_candidate_leads_when_the_leader_resigns);
     RUN(an_election_with_an_owner_does_not_wait_for_itself);
