@@ -12,3 +12,4 @@ mod far_limiter;
 mod max_hold;
 mod once;
 mod rate_limiter;
+mod short_lived;

@@ -3,6 +3,8 @@
 //!
 //! | command | answer |
 //! | --- | --- |
+//! | `both PATH STRIPED` | `ok N`, after 1 was added to both counters: the value of the plain one |
+//! | `close` | `ok`, when the client is closed |
 //! | `log PATH THREADS FILE` | none: each thread adds 1 again and again, and appends a byte to `FILE` after each |
 //! | `race PATH THREADS GOAL` | `ok N...`: how often each thread added 1 until its result was `GOAL` or more |
 
@@ -21,13 +23,25 @@ pub(crate) fn main(arguments: &[String]) -> Outcome {
     for line in std::io::stdin().lock().lines() {
         let line = line?;
         let words: Vec<_> = line.split(' ').collect();
-        if let ["log", path, threads, file] = words[..] {
-            log(&client.counter(path), threads.parse()?, file)?;
+        match words[..] {
+            ["both", path, striped] => {
+                let striped = client.striped_counter(striped);
+                striped.add(1)?;
+                striped.flush().wait()?;
+                println!("ok {}", client.counter(path).add(1).wait()?);
+            }
+            ["close"] => {
+                client.close().wait()?;
+                println!("ok");
+            }
+            ["log", path, threads, file] => log(&client.counter(path), threads.parse()?, file)?,
+            ["race", path, threads, goal] => {
+                let counts = race(&client.counter(path), threads.parse()?, goal.parse()?);
+                let counts: Vec<_> = counts.iter().map(usize::to_string).collect();
+                println!("ok {}", counts.join(" "));
+            }
+            _ => return Err(line.into()),
         }
-        let ["race", path, threads, goal] = words[..] else { return Err(line.into()) };
-        let counts = race(&client.counter(path), threads.parse()?, goal.parse()?);
-        let counts: Vec<_> = counts.iter().map(usize::to_string).collect();
-        println!("ok {}", counts.join(" "));
     }
     Ok(())
 }
