@@ -38,10 +38,11 @@ impl Adder {
         })
     }
 
-    /// Merges the stripes whose owners are gone at the time `now`, as `ledger/cleanup.rs` describes.
-    pub(super) async fn merge_others(self: Arc<Self>, link: Arc<Connection>, now: i64) {
+    /// Merges the stripes beside `own` whose owners are gone at the time `now`, as `ledger/cleanup.rs` describes.
+    pub(super) async fn merge_others(self: Arc<Self>, link: Arc<Connection>, own: String, now: i64) {
         let _merging = self.merging.lock().await;
-        let Ok(names) = shuffled_children(&link, self.path(), is_stripe).await else { return };
+        let Ok(mut names) = shuffled_children(&link, self.path(), is_stripe).await else { return };
+        names.retain(|name| *name != own);
         for names in names.chunks(page_size(self.path())) {
             if let None | Some(0) = self.merge(&link, names, now).await {
                 return;
