@@ -225,6 +225,8 @@ export declare class OnceRun {
   guard(): Guard
   /** Core's `OnceRun::succeed`. */
   succeed(timeout?: number | undefined | null): Pending<void>
+  /** Core's `OnceRun::withdraw`. */
+  withdraw(timeout?: number | undefined | null): Pending<void>
 }
 
 /** A limit of permits in any interval of a given length. */

@@ -2182,6 +2182,24 @@ zkcoord_status zkcoord_turn_succeed_async(const zkcoord_turn *turn,
                                           zkcoord_error **err);
 
 /**
+ * Gives the turn up because the job could not be started, and releases the lock. The run neither counts, even from its
+ * start, nor has it failed. Blocks and fails as zkcoord_turn_succeed() does.
+ */
+ZKCOORD_API zkcoord_status zkcoord_turn_withdraw(const zkcoord_turn *turn, int64_t timeout_ms, zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_turn_withdraw().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_turn_withdraw_async(const zkcoord_turn *turn,
+                                           int64_t timeout_ms,
+                                           zkcoord_done_fn done,
+                                           void *user_data,
+                                           zkcoord_destroy_fn destroy,
+                                           zkcoord_op **op,
+                                           zkcoord_error **err);
+
+/**
  * Takes ownership of the turn and frees it. NULL is allowed.
  */
 ZKCOORD_API void zkcoord_turn_free(zkcoord_turn *turn);

@@ -182,7 +182,7 @@ export class Turn {
   /** @internal */
   constructor(native: OnceRun | OtherRun) {
     bindToThread(this)
-    bindMethods(this, ['succeed'])
+    bindMethods(this, ['succeed', 'withdraw'])
     const other = 'why' in native ? native : undefined
     this.#run = 'why' in native ? undefined : native
     this.guard = this.#run && new Guard(this.#run.guard())
@@ -201,12 +201,27 @@ export class Turn {
    *   {@link NotAuthorizedError}, {@link QuotaExceededError}, {@link ClosedError}; the signal's reason
    */
   async succeed(options?: CallOptions): Promise<void> {
+    await this.#end('succeed', options)
+  }
+
+  /**
+   * Gives the turn up because the job could not be started, and releases the lock. The run neither counts, even with `on: 'start'`,
+   * nor has it failed.
+   *
+   * @param options - as for {@link Turn.succeed}
+   * @throws the errors of {@link Turn.succeed}
+   */
+  async withdraw(options?: CallOptions): Promise<void> {
+    await this.#end('withdraw', options)
+  }
+
+  async #end(report: 'succeed' | 'withdraw', options: CallOptions | undefined): Promise<void> {
     const { timeout, signal } = callbackOptions(options)
     const run = this.#run
     if (!run || !this.guard) {
       throw argumentError(`the job is not this client's to run: it is ${this.why}, by ${this.by}`)
     }
-    const pending = run.succeed(timeout)
+    const pending = run[report](timeout)
     this.#isReported = true
     this.guard.unwatch()
     await settleOrLeave(pending, signal)

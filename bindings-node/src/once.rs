@@ -129,4 +129,10 @@ impl OnceRun {
     pub fn succeed(&self, timeout: Option<f64>) -> Pending {
         Pending::new(self.0.succeed(), timeout, |()| ())
     }
+
+    /// Core's `OnceRun::withdraw`.
+    #[napi(catch_unwind, ts_return_type = "Pending<void>")]
+    pub fn withdraw(&self, timeout: Option<f64>) -> Pending {
+        Pending::new(self.0.withdraw(), timeout, |()| ())
+    }
 }

@@ -58,6 +58,7 @@ scenario('a run that throws is made up for, unless it counts from its start', as
   await assert.rejects(job.run(fail), (error) => error === broken)
   assert.equal(await job.run(() => 1), 1)
   const started = own.once('/jobs', { key: 'b', on: 'start' })
+  await (await started.begin()).withdraw()
   await assert.rejects(started.run(fail), (error) => error === broken)
   assert.equal(await started.run(() => 1), null)
 })

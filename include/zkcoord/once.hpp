@@ -139,6 +139,17 @@ public:
         return start<void>(std::forward<Done>(done), zkcoord_turn_succeed_async, timeout);
     }
 
+    /**
+     * Gives the turn up because the job could not be started, and releases its lock. The run neither counts, even with
+     * Counted::start, nor has it failed. Throws what succeed() throws.
+     */
+    void withdraw(Timeout timeout = {}) { call(zkcoord_turn_withdraw, timeout); }
+
+    /** Starts withdraw(). */
+    template <class Done> auto withdraw_async(Timeout timeout, Done &&done) {
+        return start<void>(std::forward<Done>(done), zkcoord_turn_withdraw_async, timeout);
+    }
+
 private:
     friend struct detail::Factory;
     explicit Turn(zkcoord_turn *turn)

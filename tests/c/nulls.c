@@ -497,6 +497,7 @@ static void null_for_a_job(void) {
     CHECK(zkcoord_turn_guard(NULL) == NULL && zkcoord_turn_why(NULL) == NULL);
     CHECK(zkcoord_turn_by(NULL) == NULL && zkcoord_turn_since(NULL) == 0);
     REFUSED("turn", zkcoord_turn_succeed, NULL, 1000);
+    REFUSED("turn", zkcoord_turn_withdraw, NULL, 1000);
     zkcoord_turn_free(NULL);
 }
 

@@ -82,6 +82,9 @@ static void a_failed_run_is_repeated_unless_its_start_counts(void) {
     seen = (record){0};
     COMPLETES(OK, zkcoord_once_forget_async(fails, TIMEOUT_MS, CALLBACK(on_done, seen)), seen);
     CHECK(strcmp(ask(fails), "") == 0);
+    OK(zkcoord_once_begin(starts, TIMEOUT_MS, &turn, &err));
+    OK(zkcoord_turn_withdraw(turn, TIMEOUT_MS, &err));
+    zkcoord_turn_free(turn);
     CHECK(strcmp(ask(starts), "") == 0 && strcmp(ask(starts), "done") == 0);
     zkcoord_once_free(starts);
     zkcoord_once_free(standby);

@@ -219,6 +219,8 @@ static void a_job_runs_once_unless_it_throws() {
     CHECK(throws(Status::invalid_argument, [&] { again.succeed(); }));
     mine.forget_async({}, use_future).get();
     auto starts = client.once("/job", OnceOptions().key("a").counted(zkcoord::Counted::start));
+    starts.begin().withdraw();
+    starts.begin().withdraw_async({}, use_future).get();
     CHECK(starts.begin() && !starts.begin());
     auto leap = other.once("/leap", OnceOptions().schedule("0 9 29 2 *").tz("Asia/Tokyo"));
     const auto never = leap.status();

@@ -78,9 +78,9 @@ def test_a_command_that_was_told_to_end_has_not_succeeded(
 
 
 def test_a_command_that_cannot_be_started_has_not_started(sandbox: Sandbox, tmp_path: Path) -> None:
-    (script := tmp_path / "job").write_text("#!/no/such/interpreter\n")
+    (script := tmp_path / "job").write_bytes(b"\x7fELF\0")  # only its start shows that it is damaged
     script.chmod(0o755)
-    assert run(sandbox, *JOB, "--on", "start", "--", str(script)).code in (126, 127)
+    assert run(sandbox, *JOB, "--on", "start", "--", str(script)).code == 126
     assert run(sandbox, *JOB, "--on", "start", "--", "true").code == 0
 
 

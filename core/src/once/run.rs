@@ -121,9 +121,23 @@ impl OnceRun {
         self.end(End::Succeeded)
     }
 
-    /// Records that the job has not been started after all, so that the run neither counts nor has failed. For the command line, whose
-    /// command may not be executable. Otherwise as [`succeed`](OnceRun::succeed).
-    #[doc(hidden)]
+    /// Gives the turn up because the job could not be started, and releases the mutex. The run neither counts, even
+    /// [from its start](super::Counted::Start), nor has it failed.
+    ///
+    /// # Errors
+    /// As for [`succeed`](OnceRun::succeed). After `LOCK_LOST` the run has failed.
+    ///
+    /// # Cancel safety
+    /// Not safe: a cancelled report may or may not be made.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(run: zkcoord::OnceRun) -> zkcoord::Result<()> {
+    /// if !std::path::Path::new("newsletter.html").exists() {
+    ///     run.withdraw().await?;
+    /// }
+    /// # Ok(()) }
+    /// ```
     pub fn withdraw(&self) -> Op<()> {
         self.end(End::Withdrawn)
     }
@@ -132,7 +146,10 @@ impl OnceRun {
         Op::attempt(|| {
             let taken = self.report.get()?.lock().take();
             let report = taken.ok_or_else(|| {
-                Error::new(ErrorCode::InvalidArgument, "run: its success was reported before")
+                Error::new(
+                    ErrorCode::InvalidArgument,
+                    "run: its success was reported before, or it was withdrawn",
+                )
             })?;
             // After a reported loss the lock's node may exist for a moment, so the server would accept the record.
             let (guard, held) = (self.guard.clone(), self.guard.check());

@@ -92,7 +92,7 @@ exported! {
     fn zkcoord_turn_succeed(turn: Option<&zkcoord_turn>, timeout_ms: i64) {
         // First, because the report can be made only once.
         callback::check_may_wait()?;
-        succeed(turn, timeout_ms)?.wait()?;
+        end(turn, OnceRun::succeed, timeout_ms)?.wait()?;
     }
 }
 
@@ -103,7 +103,28 @@ exported! {
         turn: Option<&zkcoord_turn>,
         timeout_ms: i64
     ) {
-        succeed(turn, timeout_ms)?
+        end(turn, OnceRun::succeed, timeout_ms)?
+    }
+}
+
+exported! {
+    /// Gives the turn up because the job could not be started, and releases the lock. The run neither counts, even from its
+    /// start, nor has it failed. Blocks and fails as zkcoord_turn_succeed() does.
+    fn zkcoord_turn_withdraw(turn: Option<&zkcoord_turn>, timeout_ms: i64) {
+        // First, because the report can be made only once.
+        callback::check_may_wait()?;
+        end(turn, OnceRun::withdraw, timeout_ms)?.wait()?;
+    }
+}
+
+exported! {
+    /// The asynchronous form of zkcoord_turn_withdraw().
+    async fn zkcoord_turn_withdraw_async(
+        done: zkcoord_done_fn,
+        turn: Option<&zkcoord_turn>,
+        timeout_ms: i64
+    ) {
+        end(turn, OnceRun::withdraw, timeout_ms)?
     }
 }
 
@@ -113,9 +134,13 @@ pub extern "C" fn zkcoord_turn_free(turn: Option<Box<zkcoord_turn>>) {
     free(turn);
 }
 
-fn succeed(turn: Option<&zkcoord_turn>, timeout_ms: i64) -> Result<Op<()>, Error> {
+fn end(
+    turn: Option<&zkcoord_turn>,
+    report: fn(&OnceRun) -> Op<()>,
+    timeout_ms: i64,
+) -> Result<Op<()>, Error> {
     match &given("turn", turn)?.0 {
-        Answer::Run(run) => timed(run.succeed(), timeout_ms).checked(),
+        Answer::Run(run) => timed(report(run), timeout_ms).checked(),
         Answer::NoTurn { .. } => {
             Err(Error::new(ErrorCode::InvalidArgument, "turn: another client runs the job, or has run it"))
         }
