@@ -15,7 +15,7 @@ public final class CuratorClient {
     private static final int SESSION_MS = 10_000;
     private static final int CHECK_MS = 100;
     private static final long TICK_NS = 500_000_000;
-    private static final int TICKS_PER_COUNTER = 10;
+    private static final int TICKS_PER_COUNTER = 7;
     private static final BoundedExponentialBackoffRetry RETRY = new BoundedExponentialBackoffRetry(10, 1000, 9);
 
     private final CuratorFramework client;
@@ -68,7 +68,7 @@ public final class CuratorClient {
         long counter = tick / TICKS_PER_COUNTER;
         long digit = number * TICKS_PER_COUNTER + tick % TICKS_PER_COUNTER;
         record("adding", counter, digit, System.nanoTime());
-        var result = new DistributedAtomicLong(client, root + "/" + counter, RETRY).add(1L << 2 * digit);
+        var result = new DistributedAtomicLong(client, root + "/" + counter, RETRY).add(1L << 3 * digit);
         if (result.succeeded()) {
             record("added", counter, digit, result.postValue(), System.nanoTime());
         } else {

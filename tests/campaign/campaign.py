@@ -10,11 +10,12 @@ import time
 from collections import Counter
 from contextlib import ExitStack
 from pathlib import Path
+from statistics import mode
 
 from checker import Kind, Violation, check_counter, check_locks, check_progress
 from cluster import HERE, LIBRARIES, LOCKS, SERVERS, SITES, Cluster
 from faults import FAULTS, Step, Target, schedule
-from history import History
+from history import History, Observation
 from zkcoord_testkit import Kit
 
 # The seconds between two rounds, from the moment at which all servers serve again.
@@ -112,11 +113,18 @@ def main() -> int:
         for library, found in violations.items():
             history = cluster.history(library)
             found += check_locks(history, cluster.pauses)
+            disagreements = 0
             for name, counter in history.counters.items():
-                found += check_counter(name, counter, cluster.final_value(library, name))
+                values, now = cluster.final_values(library, name), time.monotonic_ns()
+                found += check_counter(name, counter, Observation(mode(values), now, now))
+                if len(set(values)) > 1:
+                    disagreements += 1
+                    print(f"the servers disagree on /{library}/{name}: {values}")
             lines = [f"{violation.kind.value}: {violation.detail}\n" for violation in found]
             (folder / f"{library}.violations").write_text("".join(lines))
-            columns[library] = figures(history, found)
+            columns[library] = figures(history, found) | {
+                "counters on which the servers disagree": disagreements
+            }
 
     print(f"\n{faults.total()} faults:", ", ".join(f"{name} {faults[name]}" for name in FAULTS), end="\n\n")
     print_table(columns)

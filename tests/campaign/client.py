@@ -21,7 +21,7 @@ SESSION_S = 10
 CHECK_S = 0.1
 # Each client adds once and reads once in each tick, and all move to a new counter after so many ticks.
 TICK_NS = 500_000_000
-TICKS_PER_COUNTER = 10
+TICKS_PER_COUNTER = 7
 
 # A lock that was granted: its token, and a function that returns whether the client still believes that it holds it.
 Grant = tuple[int, Callable[[], bool]]
@@ -144,7 +144,7 @@ def keep_adding(library: Zkcoord | Kazoo, root: str, client: int) -> None:
         digit = client * TICKS_PER_COUNTER + place
         record("adding", counter, digit, time.monotonic_ns())
         try:
-            value = library.add(f"{root}/{counter}", 4**digit)
+            value = library.add(f"{root}/{counter}", 8**digit)
             record("added", counter, digit, value, time.monotonic_ns())
         except NotApplied:
             record("failed", counter, digit)

@@ -5,11 +5,10 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 from checker import Pause
-from history import History, Observation
+from history import History
 from zkcoord_testkit import Kit, Proxy
 
 HERE = Path(__file__).resolve().parent
@@ -79,6 +78,7 @@ class Cluster:
             Site(site, [kit.proxy(self.servers.host(server)) for server in SERVERS], folder, seed)
             for site in SITES
         ]
+        self._observers = [kit.observer(self.servers.host(server)) for server in SERVERS]
         self.pauses: list[Pause] = []
         # The sequence numbers of the peers serve as tokens, and grow only as long as their parent stays.
         for library in LIBRARIES[1:]:
@@ -91,8 +91,8 @@ class Cluster:
             history.read(site.number, site.file(library, "history").read_text())
         return history
 
-    def final_value(self, library: str, counter: str) -> Observation:
-        """Reads a counter with the kit's own client."""
-        data, _ = self.servers.observer.data(f"/{library}/{counter}") or (b"", None)
-        now = time.monotonic_ns()
-        return Observation(int(data or b"0") if library == "kazoo" else int.from_bytes(data), now, now)
+    def final_values(self, library: str, counter: str) -> list[int]:
+        """Reads a counter from each server, with the kit's own client."""
+        nodes = [observer.data(f"/{library}/{counter}") for observer in self._observers]
+        contents = [node[0] if node else b"" for node in nodes]
+        return [int(data or b"0") if library == "kazoo" else int.from_bytes(data) for data in contents]

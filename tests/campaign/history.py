@@ -19,7 +19,7 @@ class Hold:
 
 @dataclass
 class Add:
-    """An add of ``4 ** digit``. No other add to its counter has that digit."""
+    """An add of ``8 ** digit``. No other add to its counter has that digit."""
 
     client: int
     digit: int
@@ -38,11 +38,11 @@ class Observation:
 
     def times(self, digit: int) -> int:
         """Returns how often the value contains the add with this digit."""
-        return self.value >> 2 * digit & 3
+        return self.value >> 3 * digit & 7
 
     def digits(self) -> frozenset[int]:
         """Returns the digits of the adds that the value contains."""
-        return frozenset(digit for digit in range(32) if self.times(digit))
+        return frozenset(digit for digit in range(22) if self.times(digit))
 
 
 @dataclass

@@ -30,30 +30,30 @@ def test_locks(first: str, second: str, pauses: list[Pause], expected: list[Kind
     assert [violation.kind for violation in check_locks(history(first, second), pauses)] == expected
 
 
-# The first client adds 1, which has the digit 0, and the second adds 4, which has the digit 1.
+# The first client adds 1, which has the digit 0, and the second adds 8, which has the digit 1.
 ADDED = "adding c 0 10, added c 0 1 20"
 
 
 @pytest.mark.parametrize(
     ("first", "second", "final", "expected"),
     [
-        (ADDED, "read c 0 15 25, adding c 1 30, added c 1 5 40, read c 5 41 42", 5, set()),
-        ("adding c 0 10, added c 0 5 20", "adding c 1 15, added c 1 4 40", 5, set()),
+        (ADDED, "read c 0 15 25, adding c 1 30, added c 1 9 40, read c 9 41 42", 9, set()),
+        ("adding c 0 10, added c 0 9 20", "adding c 1 15, added c 1 8 40", 9, set()),
         # An add without an answer may count at any later time, or never.
         ("adding c 0 10", "read c 0 20 30, read c 1 40 50", 1, set()),
         ("adding c 0 10", "adding c 1 10, failed c 1", 0, set()),
-        ("adding c 0 10, added c 0 6 20", "adding c 1 11, added c 1 5 15", 6, {Kind.COUNTED_TWICE}),
-        ("adding c 0 10", "read c 0 1 2", 2, {Kind.COUNTED_TWICE}),
+        ("adding c 0 10, added c 0 10 20", "adding c 1 11, added c 1 9 15", 10, {Kind.COUNTED_TWICE}),
+        ("adding c 0 10", "read c 0 1 2", 4, {Kind.COUNTED_TWICE}),
         (ADDED, "read c 0 1 2", 0, {Kind.LOST, Kind.NOT_LINEARIZABLE}),
         ("adding c 0 10, failed c 0", "read c 0 1 2", 1, {Kind.FAILED_COUNTED}),
         # Older than an add, older than a read, ahead of its time, and invented.
         (ADDED, "read c 0 21 22", 1, {Kind.NOT_LINEARIZABLE}),
         ("adding c 0 10", "read c 1 11 12, read c 0 13 14", 1, {Kind.NOT_LINEARIZABLE}),
         (ADDED, "read c 1 1 9", 1, {Kind.NOT_LINEARIZABLE}),
-        (ADDED, "read c 1 21 22", 5, {Kind.NOT_LINEARIZABLE}),
+        (ADDED, "read c 1 21 22", 9, {Kind.NOT_LINEARIZABLE}),
         # Both adds claim to be the first, both the second, and one is missing from its own result.
-        (ADDED, "adding c 1 10, added c 1 4 21", 5, {Kind.NOT_LINEARIZABLE}),
-        ("adding c 0 10, added c 0 5 20", "adding c 1 10, added c 1 5 21", 5, {Kind.NOT_LINEARIZABLE}),
+        (ADDED, "adding c 1 10, added c 1 8 21", 9, {Kind.NOT_LINEARIZABLE}),
+        ("adding c 0 10, added c 0 9 20", "adding c 1 10, added c 1 9 21", 9, {Kind.NOT_LINEARIZABLE}),
         ("adding c 0 10, added c 0 0 20", "read c 0 1 2", 1, {Kind.NOT_LINEARIZABLE}),
     ],
 )
@@ -64,7 +64,7 @@ def test_counters(first: str, second: str, final: int, expected: set[Kind]) -> N
 
 def test_progress_needs_an_add_of_each_client_and_a_grant_of_each_lock() -> None:
     both = history(f"{ADDED}, held a 1 10 20", "adding c 1 10, failed c 1, held b 1 4 20")
-    details = [violation.detail for violation in check_progress(both, 5, [0, 1], ["a", "b"])]
+    details = [violation.detail for violation in check_progress(both, 9, [0, 1], ["a", "b"])]
     assert details == ["client 1 adds nothing", "nobody gets b"]
 
 
