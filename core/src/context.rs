@@ -172,7 +172,13 @@ impl Context {
 
     /// Returns the current session. Waits for one, or with [`Retry::Never`] fails unless the client is connected.
     pub(crate) async fn session(&self, retry: Retry) -> Result<Arc<Session>> {
-        if retry.is_never() { self.connected_now() } else { self.supervisor.session().await }
+        if !retry.is_never() {
+            return self.supervisor.session().await;
+        }
+        if let Some(first) = self.supervisor.first_session() {
+            first.await;
+        }
+        self.connected_now()
     }
 
     /// Returns the current session if it is connected right now.

@@ -59,6 +59,7 @@ def test_empty_hosts_are_refused(sandbox: Sandbox) -> None:
         ["--auth", "digest", "user:s3cret", "inspect", "/lock"],
         ["inspect", "/lock", "--auth", "digest", "user:s3cret"],
         ["inspect", "/lock", "--auth", "@s3cret"],
+        ["inspect", "/lock", "--tls-key-password", "my", "s3cret"],
         ["inspect", "/lock", "--tls-key-password", "@s3cret"],
         ["inspect", "/lock", "--tls-cert", __file__, "--tls-key", "s3cret", "--tls-key-password", __file__],
     ],

@@ -166,9 +166,16 @@ async fn run_try_acquire(
 /// `CONNECTION_LOST` if the future must wait and there is no connection any more, and those of `future`.
 pub(crate) async fn try_once<T>(
     context: &Context,
-    deadline: Deadline,
+    mut deadline: Deadline,
     future: impl Future<Output = Result<T>>,
 ) -> Result<Option<T>> {
+    if let Some(first) = context.supervisor().first_session() {
+        if !matches!(deadline, Deadline::At(_)) {
+            deadline =
+                Deadline::At(Instant::now() + context.options().session_timeout / TRIES_PER_SESSION_TIMEOUT);
+        }
+        deadline.run(first).await;
+    }
     tokio::select! {
         // The future first, because it may need no connection, or know its outcome already.
         biased;

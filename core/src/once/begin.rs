@@ -98,7 +98,7 @@ impl Call {
     async fn ask(&mut self) -> Result<Turn> {
         let (deadline, context) = (self.deadline, self.nodes.context.clone());
         if deadline.is_once() {
-            context.connected_now()?;
+            context.session(deadline.retry()).await?;
         }
         match bounded(deadline, &context).answer(self.read_on_time(bounded(deadline, &context))).await {
             Ok(Reading::Done(record)) => return Ok(record.into_done()),

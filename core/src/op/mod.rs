@@ -112,6 +112,20 @@ impl<T: Send + 'static> Op<T> {
         Op::starting_with_options(runtime, move |deadline, _| start(deadline))
     }
 
+    /// Returns an operation as [`starting`](Op::starting) does, which first waits for `event`, if there is one, until its deadline.
+    pub(crate) fn starting_after(
+        runtime: &Runtime,
+        event: Option<impl Future<Output = ()> + Send + 'static>,
+        start: impl FnOnce(Deadline) -> Result<Answer<T>> + Send + 'static,
+    ) -> Op<T> {
+        let Some(event) = event else { return Op::starting(runtime, start) };
+        Op::new(runtime, move |deadline| async move {
+            deadline.run(event).await;
+            let answer = start(deadline)?;
+            answer.await.unwrap_or_else(|_| Err(lost_task()))
+        })
+    }
+
     /// Returns an operation as [`starting`](Op::starting) does, whose `start` also gets the options of an acquire.
     pub(crate) fn starting_with_options(
         runtime: &Runtime,

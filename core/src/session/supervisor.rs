@@ -2,8 +2,10 @@
 
 use std::future::pending;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
@@ -18,6 +20,9 @@ use crate::util::time::Instant;
 
 /// The time that a close waits for a connection, if there is none, and then until the close request is sent.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Calls that do not wait for a connection do wait for the first one, until the session timeout divided by this has passed.
+const START_PATIENCE: u32 = 4;
 
 /// The state of a client's connection and session.
 ///
@@ -84,6 +89,8 @@ pub(crate) struct Supervisor {
     /// The time since which there is no connection. `None` while there is one, and when the client is closed.
     disconnected: watch::Sender<Option<Instant>>,
     closing: watch::Sender<bool>,
+    /// True until the first session is open.
+    is_starting: AtomicBool,
 }
 
 impl Supervisor {
@@ -99,6 +106,7 @@ impl Supervisor {
             state: watch::Sender::new(State::Suspended),
             disconnected: watch::Sender::new(None),
             closing: watch::Sender::new(false),
+            is_starting: AtomicBool::new(true),
             connector: Connector::new(options),
         };
         let limit = supervisor.options().connect_timeout;
@@ -135,6 +143,18 @@ impl Supervisor {
             let why = diagnose(self.options()).await;
             tracing::warn!(why, "could not connect yet; trying again");
         }
+    }
+
+    /// Returns the wait for the first session, or `None` if there has been one. Without it, the first calls of a client that did not wait
+    /// would take a healthy start for an outage. It ends at a fixed time after the start, so in an outage only the first callers wait.
+    pub(crate) fn first_session(self: &Arc<Supervisor>) -> Option<BoxFuture<'static, ()>> {
+        let supervisor = self.is_starting.load(Ordering::Acquire).then(|| self.clone())?;
+        Some(Box::pin(async move {
+            tokio::select! {
+                _open_or_closed = supervisor.session() => {}
+                () = supervisor.disconnected_for(supervisor.options().session_timeout / START_PATIENCE) => {}
+            }
+        }))
     }
 
     /// Returns the current session, connected or not. Waits while a new one is being opened.
@@ -239,6 +259,7 @@ impl Supervisor {
         tracing::info!(session = %hexadecimal(session.id()), "connected, with a new session");
         self.slot.send_replace(Slot::Open(session.clone()));
         self.set_state(State::Connected);
+        self.is_starting.store(false, Ordering::Release);
         session
     }
 

@@ -199,3 +199,21 @@ fn a_client_that_does_not_wait_starts_during_an_outage() {
     assert_eq!(client.counter("/counter").add(1).timeout(TIMEOUT).wait().unwrap(), 1);
     assert!(sandbox.children("/new").contains(&"counter".to_owned()));
 }
+
+#[test]
+fn the_first_calls_of_a_client_that_does_not_wait_take_a_slow_start_for_no_outage() {
+    let (sandbox, proxy) = (Sandbox::new(), Proxy::start(&shared().host(0)).unwrap());
+    proxy.refuse(true);
+    let builder = Client::builder(format!("{}{}", proxy.address(), sandbox.root)).wait(false);
+    let client = builder.session_timeout(Duration::from_secs(60)).connect().wait().unwrap();
+    let limiter = client.rate_limiter("/limit", 1, TIMEOUT).on_unreachable(OnUnreachable::Deny);
+    let (mut permit, mut lock) = (limiter.try_acquire(1), client.mutex("/lock").try_acquire());
+    let mut seat = client.semaphore("/seats", 2).try_acquire(1);
+    let mut turn = client.once("/job").key("a").begin().timeout(Duration::ZERO);
+    let moment = Duration::from_millis(10);
+    assert!(permit.wait_for(moment).is_none() && lock.wait_for(moment).is_none());
+    assert!(seat.wait_for(moment).is_none() && turn.wait_for(moment).is_none());
+    proxy.refuse(false);
+    assert!(permit.wait().unwrap() && lock.wait().unwrap().is_some() && seat.wait().unwrap().is_some());
+    drop(turn.wait().unwrap());
+}

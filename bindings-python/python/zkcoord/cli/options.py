@@ -187,6 +187,8 @@ def parse(parser: Parser, arguments: Sequence[str] | None) -> argparse.Namespace
         if unknown[0].startswith("-"):
             # Its value was taken for the next argument, so the others are not to blame.
             parsed.parser.error(f"there is no option {unknown[0].partition('=')[0]}{advice}")
+        if parsed.auth or parsed.tls_key_password:
+            parsed.parser.error(f"too many arguments; quote a password that has blanks{advice}")
         parsed.parser.error(f"unrecognized arguments: {' '.join(unknown)}{advice}")
     if command is not None and not parsed.takes_command:
         parsed.parser.error(f"unexpected arguments: -- {' '.join(command)}")

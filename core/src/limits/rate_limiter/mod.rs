@@ -445,7 +445,7 @@ impl RateLimiter {
                 return Err(Error::invalid_argument("permits", permits, "must be at least 1"));
             }
             let runtime = context.runtime().clone();
-            Ok(Op::starting(&runtime, move |deadline| {
+            Ok(Op::starting_after(&runtime, context.supervisor().first_session(), move |deadline| {
                 context.runtime().process().check()?;
                 enter(driver, context, deadline)
             }))
