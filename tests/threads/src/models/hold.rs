@@ -38,7 +38,7 @@ pub(super) fn a_node_is_released_or_lost_and_each_guard_hears_which() {
     let joining = beside(&node, |node| node.join().is_some_and(listen_and_release));
     let losing = any_of(&[true, false]).then(|| beside(&node, |node| node.give_up(Loss::NodeDeleted)));
     let is_deleted = listen_and_release(first) | joining.join();
-    losing.map(thread::JoinHandle::join);
+    losing.into_iter().for_each(thread::JoinHandle::join);
     assert_eq!(
         node.state(),
         if is_deleted { HoldState::Released } else { HoldState::Lost(Loss::NodeDeleted) }
