@@ -42,6 +42,8 @@ export declare class Client {
   access(path: string, timeout?: number | undefined | null): Pending<Access>
   /** Core's `Client::inspect_queues`. */
   inspectQueues(path: string, timeout?: number | undefined | null): Pending<NamedQueue[]>
+  /** Core's `Client::sweep`. The result is JSON. */
+  sweep(path: string, options: SweepOptions, timeout?: number | undefined | null): Pending<string>
   /** Core's `Client::inspect_all`. */
   inspectAll(path: string, recursive: boolean, timeout?: number | undefined | null): Pending<ObjectInfo[]>
   /** Core's `Client::counter`; fails at once if an argument is invalid. */
@@ -605,6 +607,18 @@ export interface Range {
   first: bigint
   /** The largest number. */
   last: bigint
+}
+
+/** Core's `SweepOptions`. */
+export interface SweepOptions {
+  /** Core's `SweepOptions::dry_run`. */
+  dryRun: boolean
+  /** Core's `SweepOptions::once_older_than`, in milliseconds. */
+  onceOlderThan?: number
+  /** Core's `SweepOptions::empty_directories`. */
+  emptyDirectories: boolean
+  /** The listener for core's `SweepOptions::on_progress`, which gets the report as JSON. */
+  onProgress?: number
 }
 
 /** Core's `Tls`. */

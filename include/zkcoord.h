@@ -771,6 +771,170 @@ ZKCOORD_API const char *zkcoord_objects_detail(const zkcoord_objects *objects, s
  */
 ZKCOORD_API void zkcoord_objects_free(zkcoord_objects *objects);
 
+/* Deleting what counts no more ------------------------------------------------------------------------------------- */
+
+/**
+ * The counts of what zkcoord_client_sweep() has deleted, or would in a dry run. It does not change. Its numbers are false or 0
+ * for NULL.
+ */
+typedef struct zkcoord_sweep_report zkcoord_sweep_report;
+
+/**
+ * Options for zkcoord_client_sweep(). Must not be set by two threads at the same time, nor while they are in use.
+ */
+typedef struct zkcoord_sweep_options zkcoord_sweep_options;
+
+/**
+ * Called when zkcoord_client_sweep_async() has completed. The callee owns the report, which is NULL after a failure.
+ */
+typedef void (*zkcoord_sweep_report_fn)(zkcoord_status status,
+                                        zkcoord_sweep_report *report,
+                                        const zkcoord_error *error,
+                                        void *user_data);
+
+/**
+ * Called with the counts of a sweep so far. The report is valid during the call.
+ */
+typedef void (*zkcoord_sweep_progress_fn)(const zkcoord_sweep_report *report, void *user_data);
+
+/**
+ * Deletes what counts no more at `path` and below it, and never a value that does: idle rate limiters and window
+ * counters, expired keys of miss guards, and the records and stripes of clients that are gone. It is safe while clients
+ * use the path. `path` may be "/", and `options` NULL. Blocks until it has examined all nodes; what was deleted before a
+ * timeout stays deleted. Returns a new report; free it with zkcoord_sweep_report_free().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_client_sweep(const zkcoord_client *client,
+                                    const char *path,
+                                    const zkcoord_sweep_options *options,
+                                    int64_t timeout_ms,
+                                    zkcoord_sweep_report **out,
+                                    zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_client_sweep().
+ * `done` receives the new report.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_client_sweep_async(const zkcoord_client *client,
+                                          const char *path,
+                                          const zkcoord_sweep_options *options,
+                                          int64_t timeout_ms,
+                                          zkcoord_sweep_report_fn done,
+                                          void *user_data,
+                                          zkcoord_destroy_fn destroy,
+                                          zkcoord_op **op,
+                                          zkcoord_error **err);
+
+/**
+ * Returns new options with the default values; free them with zkcoord_sweep_options_free().
+ */
+ZKCOORD_API zkcoord_sweep_options *zkcoord_sweep_options_new(void);
+
+/**
+ * Sets whether the sweep only counts what it would delete. Default: false.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_sweep_options_set_dry_run(zkcoord_sweep_options *options,
+                                                 bool dry_run,
+                                                 zkcoord_error **err);
+
+/**
+ * Also deletes the keys of jobs that do not run, and whose record has not been written for so many milliseconds. The job
+ * of such a key runs again if a client asks for it. Default: all keys are kept.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `age_ms` is negative.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_sweep_options_set_once_older_than(zkcoord_sweep_options *options,
+                                                         int64_t age_ms,
+                                                         zkcoord_error **err);
+
+/**
+ * Sets whether the sweep also deletes the nodes that have no data, and no children any more, such as the directories of
+ * free locks. The servers do not tell which program has created them. Default: false.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_sweep_options_set_empty_directories(zkcoord_sweep_options *options,
+                                                           bool on,
+                                                           zkcoord_error **err);
+
+/**
+ * Sets a callback for the counts so far. `fn` is called at most five times a second, perhaps also when the sweep has
+ * ended. See "Callbacks" above for `destroy`, which is called when the options are freed and no call uses them any more.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_sweep_options_set_on_progress(zkcoord_sweep_options *options,
+                                                     zkcoord_sweep_progress_fn fn,
+                                                     void *user_data,
+                                                     zkcoord_destroy_fn destroy,
+                                                     zkcoord_error **err);
+
+/**
+ * Takes ownership of the options and frees them. NULL is allowed. Calls that were started with them are not affected.
+ */
+ZKCOORD_API void zkcoord_sweep_options_free(zkcoord_sweep_options *options);
+
+/**
+ * Returns whether it was a dry run, in which nothing was really deleted.
+ */
+ZKCOORD_API bool zkcoord_sweep_report_dry_run(const zkcoord_sweep_report *report);
+
+/**
+ * Returns the number of nodes that were read.
+ */
+ZKCOORD_API size_t zkcoord_sweep_report_examined(const zkcoord_sweep_report *report);
+
+/**
+ * Returns the sum of the counts by kind.
+ */
+ZKCOORD_API size_t zkcoord_sweep_report_deleted(const zkcoord_sweep_report *report);
+
+/**
+ * Returns the number of rate limiters of which no permit counted any more.
+ */
+ZKCOORD_API size_t zkcoord_sweep_report_rate_limiters(const zkcoord_sweep_report *report);
+
+/**
+ * Returns the number of window counters of which no event counted any more.
+ */
+ZKCOORD_API size_t zkcoord_sweep_report_window_counters(const zkcoord_sweep_report *report);
+
+/**
+ * Returns the number of keys of miss guards that were neither held absent nor in use.
+ */
+ZKCOORD_API size_t zkcoord_sweep_report_miss_keys(const zkcoord_sweep_report *report);
+
+/**
+ * Returns the number of keys of jobs.
+ */
+ZKCOORD_API size_t zkcoord_sweep_report_once_keys(const zkcoord_sweep_report *report);
+
+/**
+ * Returns the number of records that clients which are gone have left.
+ */
+ZKCOORD_API size_t zkcoord_sweep_report_records(const zkcoord_sweep_report *report);
+
+/**
+ * Returns the number of stripes that were merged into their striped counters.
+ */
+ZKCOORD_API size_t zkcoord_sweep_report_stripes(const zkcoord_sweep_report *report);
+
+/**
+ * Returns the number of empty directories.
+ */
+ZKCOORD_API size_t zkcoord_sweep_report_directories(const zkcoord_sweep_report *report);
+
+/**
+ * Returns the number of nodes that were left out because the servers refused to read, list or delete them.
+ */
+ZKCOORD_API size_t zkcoord_sweep_report_refused(const zkcoord_sweep_report *report);
+
+/**
+ * Takes ownership of the report and frees it. NULL is allowed.
+ */
+ZKCOORD_API void zkcoord_sweep_report_free(zkcoord_sweep_report *report);
+
 /* Statistics about the durations of waits and holds ---------------------------------------------------------------- */
 
 /**

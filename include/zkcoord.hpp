@@ -51,6 +51,7 @@
 #include "zkcoord/locks.hpp"
 #include "zkcoord/objects.hpp"
 #include "zkcoord/once.hpp"
+#include "zkcoord/sweep.hpp"
 
 namespace zkcoord {
 
@@ -299,6 +300,23 @@ public:
     auto inspect_all_async(const std::string &path, Depth depth, Timeout timeout, Done &&done) const {
         return start<std::vector<ObjectInfo>>(std::forward<Done>(done), zkcoord_client_inspect_all_async,
                                               detail::text("path", path), depth == Depth::all, timeout);
+    }
+
+    /**
+     * Deletes what counts no more at `path` and below it, and never a value that does: idle rate limiters and window counters,
+     * expired keys of miss guards, and the records and stripes of clients that are gone. It is safe while clients use the path,
+     * which may be "/". A timeout does not undo the deletes before it.
+     */
+    SweepReport sweep(const std::string &path, const SweepOptions &options = SweepOptions(),
+                      Timeout timeout = {}) const {
+        return result<SweepReport>(zkcoord_client_sweep, detail::text("path", path), options.capi(), timeout);
+    }
+
+    /** Starts sweep(). */
+    template <class Done>
+    auto sweep_async(const std::string &path, const SweepOptions &options, Timeout timeout, Done &&done) const {
+        return start<SweepReport>(std::forward<Done>(done), zkcoord_client_sweep_async, detail::text("path", path),
+                                  options.capi(), timeout);
     }
 
     /**

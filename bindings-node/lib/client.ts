@@ -23,6 +23,7 @@ import { ReentrantMutex, type ReentrantMutexOptions } from './reentrant_mutex.js
 import { RwLock, type RwLockOptions } from './rw_lock.js'
 import { Semaphore, type SemaphoreOptions } from './semaphore.js'
 import { StripedCounter, type StripedCounterOptions } from './striped_counter.js'
+import { type SweepOptions, type SweepReport, sweep } from './sweep.js'
 import { bindToThread } from './thread.js'
 import { bindMethods } from './unbound.js'
 import { WindowCounter, type WindowCounterOptions } from './window_counter.js'
@@ -329,6 +330,26 @@ export class Client {
     const checked = [check.text('path', path), check.boolean('recursive', options?.recursive ?? false)] as const
     const found = await call(given, (timeout) => this.#native.inspectAll(...checked, timeout))
     return found.map(toObjectInfo)
+  }
+
+  /**
+   * Deletes what counts no more at a path and below it, and never a value that does: idle rate limiters and window counters, expired
+   * keys of miss guards, and the records and stripes of clients that are gone. It is safe while clients use the path. A timeout or an
+   * abort does not undo the deletes before it.
+   *
+   * @param path - any path below the client's chroot, also `/`
+   * @param options - `dryRun`, `onceOlderThan`, `emptyDirectories`, `onProgress`; `timeout` in milliseconds, and `signal`
+   * @throws {@link AcquireTimeoutError}, {@link NotAuthorizedError}, {@link ConnectionLostError}, {@link ClosedError},
+   *   {@link InvalidArgumentError}; the signal's reason
+   *
+   * @example
+   * ```ts
+   * const { deleted, examined } = await client.sweep('/limits')
+   * console.log(`deleted ${deleted} of ${examined}`)
+   * ```
+   */
+  async sweep(path: string, options?: SweepOptions): Promise<SweepReport> {
+    return await sweep(this.#native, path, options)
   }
 
   /**

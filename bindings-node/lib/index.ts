@@ -98,6 +98,7 @@ export type { RwLock, RwLockOptions } from './rw_lock.js'
 export type { Semaphore, SemaphoreOptions } from './semaphore.js'
 export type { HoldStats, WaitStats } from './stats.js'
 export type { StripedCounter, StripedCounterOptions } from './striped_counter.js'
+export type { SweepOptions, SweepReport } from './sweep.js'
 export type { TlsOptions } from './tls.js'
 export type { WindowCounter, WindowCounterOptions } from './window_counter.js'
 

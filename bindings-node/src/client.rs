@@ -21,6 +21,7 @@ use crate::reentrant_mutex::ReentrantMutex;
 use crate::rw_lock::RwLock;
 use crate::semaphore::Semaphore;
 use crate::striped_counter::StripedCounter;
+use crate::sweep::{self, SweepOptions};
 use crate::window_counter::WindowCounter;
 
 /// Options of `connect`, with all defaults filled in. Times are in milliseconds.
@@ -218,6 +219,18 @@ impl Client {
         Pending::new(self.0.inspect_queues(path), timeout, move |queues| {
             queues.into_iter().map(named).collect::<Vec<_>>()
         })
+    }
+
+    /// Core's `Client::sweep`. The result is JSON.
+    #[napi(catch_unwind, ts_return_type = "Pending<string>")]
+    pub fn sweep(
+        &self,
+        env: &Env,
+        path: String,
+        options: SweepOptions,
+        timeout: Option<f64>,
+    ) -> napi::Result<Pending> {
+        Ok(Pending::new(self.0.sweep(path, options.into_core(env)?), timeout, sweep::to_json))
     }
 
     /// Core's `Client::inspect_all`.

@@ -21,6 +21,7 @@ use crate::recipe::Recipe;
 use crate::reentrant_mutex::ReentrantMutex;
 use crate::semaphore::Semaphore;
 use crate::striped_counter::StripedCounter;
+use crate::sweep;
 use crate::window_counter::WindowCounter;
 
 /// A connection with its own session.
@@ -130,6 +131,10 @@ impl Client {
 
     fn access(&self, path: &str, timeout: Option<f64>) -> Op {
         Op::new(self.core.access(path), timeout, access)
+    }
+
+    fn sweep(&self, path: &str, options: sweep::Options, timeout: Option<f64>) -> Op {
+        Op::new(self.core.sweep(path, sweep::options(options)), timeout, sweep::report)
     }
 
     fn inspect_all(&self, path: &str, recursive: bool, timeout: Option<f64>) -> Op {

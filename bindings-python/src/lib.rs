@@ -24,6 +24,7 @@ mod semaphore;
 mod shutdown;
 mod stats;
 mod striped_counter;
+mod sweep;
 mod window_counter;
 
 use pyo3::prelude::*;

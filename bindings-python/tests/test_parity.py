@@ -88,7 +88,18 @@ def test_the_objects_are_the_same() -> None:
         for name in zkcoord.__all__
         if isinstance(getattr(zkcoord, name), type)
         and getattr(zkcoord, name).__module__ not in ("zkcoord.errors", "zkcoord.stats")
-    } - {"Access", "Contender", "Decision", "JobStatus", "NoTurn", "ObjectInfo", "Queue", "Tls", "Versioned"}
+    } - {
+        "Access",
+        "Contender",
+        "Decision",
+        "JobStatus",
+        "NoTurn",
+        "ObjectInfo",
+        "Queue",
+        "SweepReport",
+        "Tls",
+        "Versioned",
+    }
     assert set(CLASSES) == shared
 
 

@@ -69,6 +69,7 @@ CALLS = """{
     "Client.access": lambda: client.access("/held"),
     "Client.inspect_all": lambda: client.inspect_all("/"),
     "Client.request_revoke": lambda: client.request_revoke(guard.node),
+    "Client.sweep": lambda: client.sweep("/"),
     "Counter.add": counter.add,
     "Counter.compare_and_set": lambda: counter.compare_and_set(0, 1),
     "Counter.decrement": counter.decrement,

@@ -74,7 +74,7 @@ pub use locks::{
     Contender, Guard, Library, LossHandler, MultiMutex, Mutex, Queue, ReentrantMutex, RwLock, Scheme,
     Semaphore, thread_owner, unique_owner,
 };
-pub use objects::{Depth, ObjectInfo, ObjectKind};
+pub use objects::{Depth, ObjectInfo, ObjectKind, SweepOptions, SweepReport};
 pub use once::{Counted, JobStatus, Once, OnceRun, Turn};
 pub use op::{AcquireOptions, Canceller, Op, Outcome};
 pub use runtime::{Subscription, callback, log};

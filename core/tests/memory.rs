@@ -1,4 +1,4 @@
-//! The memory of a thousand waiters, held locks or keys of one process. This is a program of its own, so that nothing else allocates,
+//! The memory of a thousand waiters, held locks, keys or limiters. This is a program of its own, so that nothing else allocates,
 //! and so that no other test sets watches on its server.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot set up has failed")]
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 use support::{Sandbox, TIMEOUT, all_at_once};
-use zkcoord::{Client, Guard, Lookup, Result};
+use zkcoord::{Client, Depth, Guard, Lookup, Result, SweepOptions};
 use zkcoord_testkit::{eventually, shared};
 
 const WAITERS: usize = 1000;
@@ -44,13 +44,18 @@ fn resident() -> usize {
     line.split_whitespace().nth(1).unwrap().parse::<usize>().unwrap() * 1024
 }
 
-/// The number of watches on the server.
-fn watches() -> usize {
+/// Returns the server's answer to a four-letter word.
+fn ask_server(word: &[u8; 4]) -> String {
     let mut server = TcpStream::connect(shared().host(0)).unwrap();
-    server.write_all(b"wchs").unwrap();
+    server.write_all(word).unwrap();
     let mut answer = String::new();
     server.read_to_string(&mut answer).unwrap();
-    answer.rsplit(':').next().unwrap().trim().parse().unwrap()
+    answer
+}
+
+/// The number of watches on the server.
+fn watches() -> usize {
+    ask_server(b"wchs").rsplit(':').next().unwrap().trim().parse().unwrap()
 }
 
 #[test]
@@ -145,4 +150,85 @@ fn a_flood_of_new_keys_fills_neither_the_server_nor_the_client() {
     assert!(eventually(TIMEOUT, || heap() < 75), "{} bytes for each key", heap());
     let is_absent = |number| support::misses::is_absent(&guard, format!("7-{number}"));
     assert!((0..AT_ONCE).rev().any(is_absent), "the last misses count");
+}
+
+/// The requests that the server got, the processor time of this process in ticks, and the most bytes that it had on the heap.
+#[derive(Clone, Copy, Debug)]
+struct Cost {
+    requests: usize,
+    ticks: usize,
+    heap: usize,
+}
+
+fn requests() -> usize {
+    ask_server(b"srvr").lines().find_map(|line| line.strip_prefix("Received: ")).unwrap().parse().unwrap()
+}
+
+fn cost_of(work: impl FnOnce() + Send) -> Cost {
+    let ticks = || {
+        let stat = std::fs::read_to_string("/proc/self/stat").unwrap();
+        let times = stat.rsplit(") ").next().unwrap().split(' ').skip(11).take(2);
+        times.map(|time| time.parse::<usize>().unwrap()).sum::<usize>()
+    };
+    let (before, region, mut heap) = ((requests(), ticks()), Region::new(MEMORY), 0);
+    std::thread::scope(|scope| {
+        let working = scope.spawn(work);
+        while !working.is_finished() {
+            heap = heap.max(kept(&region));
+            std::thread::sleep(Duration::from_millis(5));
+        }
+    });
+    Cost { requests: requests() - before.0, ticks: ticks() - before.1, heap: heap as usize }
+}
+
+/// Returns the costs of using, listing and sweeping so many rate limiters.
+fn costs_of_limiters(users: usize) -> [Cost; 3] {
+    const LONG: Duration = Duration::from_secs(3600);
+    let sandbox = Sandbox::new();
+    let (client, tool) = (sandbox.client(), sandbox.client());
+    // Without the permission to delete them, the client leaves its limiters behind as one that has ended does.
+    sandbox.observer.set_permissions(&sandbox.root, 0x17).unwrap();
+    let using = cost_of(|| {
+        for first in (0..users).step_by(500) {
+            let limiter = |user| client.rate_limiter(format!("/user-{user}"), 1, Duration::from_secs(1));
+            all_at_once((first..first + 500).map(|user| limiter(user).acquire(1)).collect());
+        }
+    });
+    let is_idle = |user| sandbox.children(&format!("/user-{user}")).is_empty();
+    assert!(eventually(LONG, || (users - 500..users).rev().all(is_idle)));
+    // It goes on with its attempts to delete them.
+    assert!(eventually(LONG, || {
+        let before = requests();
+        std::thread::sleep(Duration::from_secs(3));
+        requests() - before < 10
+    }));
+    client.close().wait().unwrap();
+    sandbox.observer.set_permissions(&sandbox.root, 0x1f).unwrap();
+    let live = tool.rate_limiter("/live", 1, LONG);
+    assert!(live.try_acquire(1).wait().unwrap());
+    let before = sandbox.observer.data(&sandbox.path("/live")).unwrap().unwrap().0;
+
+    let listing = cost_of(|| assert_eq!(tool.inspect_all("/", Depth::All).wait().unwrap().len(), users + 1));
+    let sweeping =
+        cost_of(|| assert_eq!(tool.sweep("/", SweepOptions::new()).wait().unwrap().deleted, users));
+    assert_eq!(sandbox.children(""), ["live"]);
+    assert_eq!(sandbox.observer.data(&sandbox.path("/live")).unwrap().unwrap().0, before);
+    assert!(!live.try_acquire(1).wait().unwrap());
+    eprintln!("{users} limiters: use {using:?}, inspect_all {listing:?}, sweep {sweeping:?}");
+    [using, listing, sweeping]
+}
+
+#[test]
+#[ignore = "long"]
+fn ten_times_the_limiters_cost_about_ten_times_as_much() {
+    let _alone = ALONE.lock();
+    let (few, many) = (costs_of_limiters(10_000), costs_of_limiters(100_000));
+    for (few, many) in few.into_iter().zip(many) {
+        eprintln!("{} times the processor time", many.ticks / few.ticks.max(1));
+        assert!(many.heap <= 12 * few.heap, "{few:?} {many:?}");
+    }
+    // While they are used, the client also deletes the records of those that have become idle.
+    for (few, many) in few.into_iter().zip(many).skip(1) {
+        assert!(many.requests <= 12 * few.requests, "{few:?} {many:?}");
+    }
 }

@@ -26,6 +26,8 @@ pub mod client;
 
 pub mod objects;
 
+pub mod sweep;
+
 pub mod stats;
 
 pub mod owner;

@@ -66,6 +66,7 @@ static inline void on_versioned(zkcoord_status status, int64_t value, int32_t ve
 DEFINE_ON_OBJECT(on_guard, zkcoord_guard)
 DEFINE_ON_OBJECT(on_queue, zkcoord_queue)
 DEFINE_ON_OBJECT(on_objects, zkcoord_objects)
+DEFINE_ON_OBJECT(on_sweep_report, zkcoord_sweep_report)
 DEFINE_ON_OBJECT(on_client, zkcoord_client)
 DEFINE_ON_OBJECT(on_turn, zkcoord_load_turn)
 DEFINE_ON_OBJECT(on_decision, zkcoord_decision)

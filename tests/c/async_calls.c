@@ -54,6 +54,10 @@ static void calls_of_a_mutex(void) {
     CHECK(zkcoord_objects_count(seen.object) >= 1);
     zkcoord_objects_free(seen.object);
     seen = (record){0};
+    COMPLETES(OK, zkcoord_client_sweep_async(other, "/", NULL, TIMEOUT_MS, CALLBACK(on_sweep_report, seen)), seen);
+    CHECK(zkcoord_sweep_report_examined(seen.object) >= 1 && !zkcoord_sweep_report_dry_run(seen.object));
+    zkcoord_sweep_report_free(seen.object);
+    seen = (record){0};
     COMPLETES(
         OK, zkcoord_client_request_revoke_async(other, zkcoord_guard_node(guard), TIMEOUT_MS, CALLBACK(on_bool, seen)),
         seen);

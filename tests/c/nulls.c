@@ -89,6 +89,30 @@ static void null_for_options(void) {
     zkcoord_mutex_options_free(NULL);
 }
 
+static void on_progress(const zkcoord_sweep_report *report, void *user_data) { (void)report, (void)user_data; }
+
+static void null_for_a_sweep(void) {
+    zkcoord_sweep_options *given = zkcoord_sweep_options_new();
+    zkcoord_sweep_report *report = NULL;
+    REFUSED("client", zkcoord_client_sweep, NULL, "/", given, 1000, &report);
+    REFUSED("path", zkcoord_client_sweep, client, NULL, given, 1000, &report);
+    REFUSED("out", zkcoord_client_sweep, client, "/", given, 1000, NULL);
+    REFUSED("options", zkcoord_sweep_options_set_dry_run, NULL, true);
+    REFUSED("options", zkcoord_sweep_options_set_once_older_than, NULL, 1000);
+    REFUSED("options", zkcoord_sweep_options_set_empty_directories, NULL, true);
+    REFUSED("options", zkcoord_sweep_options_set_on_progress, NULL, on_progress, NULL, NULL);
+    REFUSED("fn", zkcoord_sweep_options_set_on_progress, given, NULL, NULL, NULL);
+    zkcoord_sweep_options_free(given);
+    zkcoord_sweep_options_free(NULL);
+    CHECK(!zkcoord_sweep_report_dry_run(NULL));
+    CHECK(zkcoord_sweep_report_examined(NULL) == 0 && zkcoord_sweep_report_deleted(NULL) == 0);
+    CHECK(zkcoord_sweep_report_rate_limiters(NULL) == 0 && zkcoord_sweep_report_window_counters(NULL) == 0);
+    CHECK(zkcoord_sweep_report_miss_keys(NULL) == 0 && zkcoord_sweep_report_once_keys(NULL) == 0);
+    CHECK(zkcoord_sweep_report_records(NULL) == 0 && zkcoord_sweep_report_stripes(NULL) == 0);
+    CHECK(zkcoord_sweep_report_directories(NULL) == 0 && zkcoord_sweep_report_refused(NULL) == 0);
+    zkcoord_sweep_report_free(NULL);
+}
+
 static void null_for_the_options_of_an_acquire(void) {
     zkcoord_acquire_options *none = NULL, *given = zkcoord_acquire_options_new();
     zkcoord_guard *held = NULL;
@@ -568,6 +592,7 @@ int main(void) {
     OK(zkcoord_counter_watch_new(counter, &watch, &err));
     RUN(null_for_a_client);
     RUN(null_for_options);
+    RUN(null_for_a_sweep);
     RUN(null_for_the_options_of_an_acquire);
     RUN(null_for_a_mutex);
     RUN(null_for_a_reentrant_mutex);

@@ -56,6 +56,8 @@ static void null_for_a_client(void) {
     REFUSED("node", zkcoord_client_request_revoke_async, on_bool, client, NULL, 1000);
     OBJECT_AND_DONE("client", client, zkcoord_client_inspect_all_async, on_objects, "/", true, 1000);
     REFUSED("path", zkcoord_client_inspect_all_async, on_objects, client, NULL, true, 1000);
+    OBJECT_AND_DONE("client", client, zkcoord_client_sweep_async, on_sweep_report, "/", NULL, 1000);
+    REFUSED("path", zkcoord_client_sweep_async, on_sweep_report, client, NULL, NULL, 1000);
     OBJECT_AND_DONE("client", client, zkcoord_client_close_async, on_done, 1000);
 }
 

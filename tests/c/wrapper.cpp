@@ -395,6 +395,19 @@ static void all_objects_below_a_path_are_listed() {
     CHECK(client.inspect_all_async("/all", zkcoord::Depth::all, 30s, zkcoord::use_future).get().size() == 2);
 }
 
+static void the_options_of_a_sweep_arrive() {
+    auto client = Client::connect(hosts);
+    CHECK(client.once("/swept", zkcoord::OnceOptions().key("a")).run([](zkcoord::Guard &) {}));
+    const auto is_called = std::make_shared<std::atomic<bool>>(false);
+    zkcoord::SweepOptions options;
+    options.dry_run(true).once_older_than(0ms).empty_directories(false);
+    options.on_progress([is_called](const zkcoord::SweepReport &report) { *is_called = report.examined > 0; });
+    EVENTUALLY(client.sweep("/swept", options, 30s).once_keys == 1 && *is_called);
+    CHECK(client.sweep("/swept").deleted == 0);
+    const auto report = client.sweep_async("/swept", options.dry_run(false), 30s, zkcoord::use_future).get();
+    CHECK(!report.dry_run && report.deleted == 1 && report.once_keys == 1 && report.refused == 0);
+}
+
 static void waits_are_counted_in_the_statistics() {
     auto client = Client::connect(hosts);
     auto mutex = client.mutex("/waits");
@@ -464,6 +477,7 @@ int main() {
     RUN(a_revoke_request_reaches_the_holder);
     RUN(a_queue_is_inspected);
     RUN(all_objects_below_a_path_are_listed);
+    RUN(the_options_of_a_sweep_arrive);
     RUN(waits_are_counted_in_the_statistics);
     RUN(a_release_does_not_call_on_lost);
     RUN(calls_in_a_child_are_refused);

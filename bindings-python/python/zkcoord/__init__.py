@@ -63,6 +63,7 @@ from zkcoord.rw_lock import RwLock
 from zkcoord.semaphore import Semaphore
 from zkcoord.stats import HoldStats, WaitStats
 from zkcoord.striped_counter import StripedCounter
+from zkcoord.sweep_report import SweepReport
 from zkcoord.tls import Tls
 from zkcoord.unique_numbers import UniqueNumbers
 from zkcoord.versioned import Versioned
@@ -114,6 +115,7 @@ __all__ = [
     "SessionExpired",
     "State",
     "StripedCounter",
+    "SweepReport",
     "Tls",
     "Turn",
     "UniqueNumbers",

@@ -69,6 +69,10 @@ _WaitStats: TypeAlias = tuple[
 _Access: TypeAlias = tuple[str, int, str | None, str | None, str | None, str | None]
 # Path, kind, holder, since, waiters, detail.
 _Object: TypeAlias = tuple[str, ObjectKind, str | None, datetime | None, int, str]
+# Whether it is a dry run, and the counts in the order of the fields of SweepReport.
+_SweepReport: TypeAlias = tuple[bool, list[int]]
+# dry_run, once_older_than, empty_directories, on_progress.
+_SweepOptions: TypeAlias = tuple[bool, float | None, bool, Callable[[_SweepReport], object] | None]
 
 @final
 class Op(Generic[_T]):
@@ -99,6 +103,7 @@ class Client:
     def request_revoke(self, node: str, timeout: float | None) -> Op[bool]: ...
     def access(self, path: str, timeout: float | None) -> Op[_Access]: ...
     def inspect_all(self, path: str, recursive: bool, timeout: float | None) -> Op[list[_Object]]: ...
+    def sweep(self, path: str, options: _SweepOptions, timeout: float | None) -> Op[_SweepReport]: ...
     def counter(
         self,
         path: str,

@@ -24,6 +24,7 @@ from zkcoord.reentrant_mutex import ReentrantMutex
 from zkcoord.rw_lock import RwLock
 from zkcoord.semaphore import Semaphore
 from zkcoord.striped_counter import StripedCounter
+from zkcoord.sweep_report import SweepReport
 from zkcoord.tls import Tls
 from zkcoord.window_counter import WindowCounter
 
@@ -181,6 +182,42 @@ class Client(
                 print(found.kind, found.path, found.holder, found.waiters)
         """
         return self._inspect_all(path, recursive, timeout).wait()
+
+    def sweep(
+        self,
+        path: str,
+        *,
+        dry_run: bool = False,
+        once_older_than: float | None = None,
+        empty_directories: bool = False,
+        on_progress: Callable[[SweepReport], object] | None = None,
+        timeout: float | None = None,
+    ) -> SweepReport:
+        """Deletes what counts no more at ``path`` and below it, and never a value that does.
+
+        These are idle rate limiters and window counters, expired keys of miss guards, and the records and stripes of
+        clients that are gone. It is safe while clients use the path. The leader's clock decides what has expired.
+
+        Args:
+            path: Any path below the chroot, also ``"/"``.
+            dry_run: ``True``: only counts what would be deleted.
+            once_older_than: Also deletes the keys of jobs whose record has not been written for so many seconds. The
+                job of such a key runs again if a client asks for it. ``None``: all keys are kept.
+            empty_directories: ``True``: also deletes the nodes that have no data, and no children any more, such as the
+                directories of free locks. The servers do not tell which program has created them.
+            on_progress: Called with the counts so far, at most five times a second, on zkcoord's thread for callbacks.
+            timeout: The seconds that the whole sweep may take. ``None``: no limit; 0: try once.
+
+        Raises:
+            AcquireTimeout: The timeout has passed. The deletes until then are not undone.
+            NotAuthorized: This client may not read ``path``, or may not create the child that tells the leader's time.
+
+        Example::
+
+            report = client.sweep("/limits")
+            print("deleted", report.deleted, "of", report.examined)
+        """
+        return self._sweep(path, (dry_run, once_older_than, empty_directories), on_progress, timeout).wait()
 
     def close(self) -> None:
         """Writes the pending additions of striped counters, and ends the session, which releases all its locks.

@@ -32,7 +32,7 @@ use crate::locks::queue::inspect::{self, Queue};
 use crate::locks::reentrant_mutex::ReentrantMutex;
 use crate::locks::rw_lock::RwLock;
 use crate::locks::semaphore::Semaphore;
-use crate::objects::{self, Depth, ObjectInfo};
+use crate::objects::{self, Depth, ObjectInfo, SweepOptions, SweepReport};
 use crate::once::Once;
 use crate::op::Op;
 use crate::path::ZnodePath;
@@ -278,6 +278,39 @@ impl Client {
             };
             Ok(Op::new(&context.runtime().clone(), move |deadline| async move {
                 deadline.answer(objects::inspect_all(&context, path.as_ref(), depth, deadline.retry())).await
+            }))
+        })
+    }
+
+    /// Deletes what counts no more at `path` and below it, and never a value that does. `path` may be `/`.
+    ///
+    /// These are idle rate limiters and window counters, expired keys of miss guards, and the records and stripes of clients that are
+    /// gone. The options add old keys of jobs and empty directories. It is safe while clients use the path, and beside other sweeps.
+    /// The leader's clock decides what has expired.
+    ///
+    /// # Errors
+    /// `TIMEOUT`, or with a timeout of 0 `CONNECTION_LOST`: what was deleted until then stays deleted. `NOT_AUTHORIZED` or `QUOTA` if the
+    /// servers refuse to read `path`, or the child that tells the leader's time; other refusals are only
+    /// [counted](SweepReport::refused). `INVALID_ARGUMENT`, `CLOSED`, `FORKED`.
+    ///
+    /// # Cancel safety
+    /// Safe: the deletes that are under way are finished in the background, and the rest is left to the next sweep.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// let report = client.sweep("/limits", zkcoord::SweepOptions::new()).await?;
+    /// println!("deleted {} of {}", report.deleted, report.examined);
+    /// # Ok(()) }
+    /// ```
+    pub fn sweep(&self, path: impl AsRef<str>, options: SweepOptions) -> Op<SweepReport> {
+        Op::attempt(|| {
+            let (context, path) = (self.context.get()?.clone(), path.as_ref().to_owned());
+            if path != "/" {
+                ZnodePath::parse("path", &path)?;
+            }
+            Ok(Op::new(&context.runtime().clone(), move |deadline| async move {
+                objects::sweep(&context, &path, &options, deadline).await
             }))
         })
     }

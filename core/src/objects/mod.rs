@@ -5,8 +5,11 @@
 //!    wait. So this takes one round trip for each level. Of a queue, only the first holder is read, because the names tell the rest.
 //! 3. Go on until no level is left, or, if only the children of the path are listed, until everything is read that belongs to them.
 //! 4. Identify the nodes, from the top down (`identify.rs`).
+//!
+//! `sweep/` deletes the objects that count no more.
 
 mod identify;
+mod sweep;
 mod tree;
 
 use std::time::SystemTime;
@@ -20,6 +23,9 @@ use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::runtime::compute;
 use crate::session::Fault;
+
+pub(crate) use sweep::sweep;
+pub use sweep::{SweepOptions, SweepReport};
 
 /// The depth to which [`Client::inspect_all`](crate::Client::inspect_all) looks.
 ///

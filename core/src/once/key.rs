@@ -30,6 +30,11 @@ pub(super) fn directory(job: &ZnodePath, key: &str) -> Result<ZnodePath> {
     named(format!("key#{}", hash.concat()))
 }
 
+/// Returns whether the directory of a key may have this name.
+pub(crate) fn is_key(name: &str) -> bool {
+    name.strip_prefix("key").is_some_and(|rest| rest.starts_with(['=', '%', '#']))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

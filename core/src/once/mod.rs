@@ -34,6 +34,7 @@ use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
 
 use begin::Call;
+pub(crate) use key::is_key;
 use nodes::Nodes;
 pub(crate) use nodes::{HISTORY, LOCK, RECORD};
 pub(crate) use record::{Progress, Record};

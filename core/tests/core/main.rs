@@ -48,6 +48,7 @@ mod server_versions;
 mod stats;
 mod stored;
 mod striped_counter;
+mod sweep;
 #[cfg(feature = "tls")]
 mod tls;
 #[cfg(feature = "tls")]

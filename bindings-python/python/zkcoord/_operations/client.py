@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import sys
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
-from zkcoord import _arguments, _zkcoord
+from zkcoord import _arguments, _work, _zkcoord
 from zkcoord._operations import PublicObject, log, public_name
 from zkcoord._operations.listeners import Subscriptions
 from zkcoord.access import Access, access
 from zkcoord.errors import ForkedError, InvalidArgument
 from zkcoord.literals import State
 from zkcoord.object_info import ObjectInfo, objects
+from zkcoord.sweep_report import SweepReport, sweep_report
 from zkcoord.tls import Tls, native
 
 
@@ -124,6 +125,26 @@ class ClientOperations(PublicObject):
     ) -> _zkcoord.Op[list[ObjectInfo]]:
         checked = _arguments.text("path", path), _arguments.boolean("recursive", recursive)
         return self._native.inspect_all(*checked, _arguments.timeout(timeout)).then(objects)
+
+    def _sweep(
+        self,
+        path: str,
+        options: tuple[bool, float | None, bool],
+        on_progress: Callable[[SweepReport], object] | None,
+        timeout: float | None,
+        deliver: Callable[[Callable[..., None]], Callable[..., None]] = lambda call: call,
+    ) -> _zkcoord.Op[SweepReport]:
+        """``deliver`` returns what the callback thread calls in place of ``on_progress``."""
+        dry_run, once_older_than, empty_directories = options
+        call = None if on_progress is None else deliver(_work.callback("on_progress", on_progress))
+        checked: _zkcoord._SweepOptions = (
+            _arguments.boolean("dry_run", dry_run),
+            _arguments.optional(_arguments.seconds, "once_older_than", once_older_than),
+            _arguments.boolean("empty_directories", empty_directories),
+            None if call is None else lambda report: call(sweep_report(report)),
+        )
+        operation = self._native.sweep(_arguments.text("path", path), checked, _arguments.timeout(timeout))
+        return operation.then(sweep_report)
 
     def _close(self, timeout: float | None = None) -> _zkcoord.Op[None]:
         operation = self._native.close(timeout)

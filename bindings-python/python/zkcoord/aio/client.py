@@ -27,6 +27,7 @@ from zkcoord.aio.striped_counter import StripedCounter
 from zkcoord.aio.window_counter import WindowCounter
 from zkcoord.literals import Acl, State
 from zkcoord.object_info import ObjectInfo
+from zkcoord.sweep_report import SweepReport
 from zkcoord.tls import Tls
 
 
@@ -103,6 +104,20 @@ class Client(
     ) -> list[ObjectInfo]:
         """Lists the objects at ``path`` and below it. As :meth:`zkcoord.Client.inspect_all`."""
         return await result_of(self._inspect_all(path, recursive, timeout))
+
+    async def sweep(
+        self,
+        path: str,
+        *,
+        dry_run: bool = False,
+        once_older_than: float | None = None,
+        empty_directories: bool = False,
+        on_progress: Callable[[SweepReport], object] | None = None,
+        timeout: float | None = None,
+    ) -> SweepReport:
+        """Deletes what counts no more. As :meth:`zkcoord.Client.sweep`, but the event loop calls ``on_progress``."""
+        options = dry_run, once_older_than, empty_directories
+        return await result_of(self._sweep(path, options, on_progress, timeout, in_loop))
 
     async def close(self) -> None:
         """Writes the pending additions of striped counters, and ends the session, which releases all its locks.

@@ -24,6 +24,7 @@ from zkcoord.cli import (
     once,
     options,
     streams,
+    sweep,
 )
 from zkcoord.cli.interruption import Interrupted, interruptible
 from zkcoord.cli.program import CannotRun
@@ -38,6 +39,7 @@ examples:
   zkcoord elect /leader -- ./scheduler               keep it running on one host
   zkcoord inspect /locks/report                      list the holder and the waiters of a lock
   zkcoord ls -r /                                    list all locks, counters and other objects
+  zkcoord sweep /limits                              delete idle limiters and the like
   zkcoord counter /counters/runs add                 add 1, and print the new value
   zkcoord doctor /locks/report                       look for problems
   zkcoord dev                                        run a throwaway ZooKeeper to try all this
@@ -54,7 +56,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     streams.repair()
     parser = options.parser(_DESCRIPTION, _EPILOG)
     commands = parser.add_subparsers(metavar="COMMAND", required=True)
-    for command in (lock, once, elect, inspect, ls, counter, doctor, dev):
+    for command in (lock, once, elect, inspect, ls, sweep, counter, doctor, dev):
         command.add_to(commands)
     completions.add_to(commands, parser)
     manual.add_to(commands, parser)

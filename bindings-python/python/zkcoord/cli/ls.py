@@ -36,7 +36,8 @@ def add_to(commands: options.Commands) -> None:
     parser.add_argument(
         "-r", "--recursive", action="store_true", help="everything below PATH, not only its children"
     )
-    options.add_timeout(parser, default=10.0)
+    # One call reads all nodes, and there may be hundreds of thousands.
+    options.add_timeout(parser, default=60.0)
 
 
 def run(given: argparse.Namespace, out: Console) -> int:

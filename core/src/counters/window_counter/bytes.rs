@@ -15,6 +15,7 @@ use std::time::Duration;
 use super::events::{Events, Window};
 use crate::error::shown;
 use crate::format::{Format, Spelling};
+use crate::ledger::Model;
 
 pub(super) const FORMAT: Format = Format { name: "zkw", version: 1, spelling: Spelling::Byte };
 
@@ -59,6 +60,12 @@ pub(super) fn read(data: &[u8]) -> Option<(Window, Events)> {
 pub(crate) fn describe(data: &[u8]) -> Option<String> {
     let Some((window, _)) = read(data) else { return FORMAT.describe_newer(data) };
     Some(format!("events of {}", shown(Duration::from_micros(window.micros))))
+}
+
+/// Returns the time from which on a node with these bytes counts no more, if they are those of a window counter.
+pub(crate) fn expiry(data: &[u8]) -> Option<i64> {
+    let (window, events) = read(data)?;
+    window.expiry(&events)
 }
 
 /// Appends a number in groups of 7 bits, the lowest first. The high bit is set in all groups but the last.

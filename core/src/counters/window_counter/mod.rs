@@ -18,7 +18,7 @@ use crate::op::Op;
 use crate::op::{Deadline, Retry};
 use crate::path::ZnodePath;
 
-pub(crate) use bytes::describe;
+pub(crate) use bytes::{describe, expiry};
 use events::Change;
 pub(crate) use events::Window;
 

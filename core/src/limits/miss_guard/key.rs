@@ -17,7 +17,7 @@ use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::Moment;
 use crate::session::parents::{ParentsError, make_parents};
-use crate::session::{Connection, Fault, MultiFault, NodeMode, Refusal, Write, time_probe};
+use crate::session::{Connection, Entry, Fault, MultiFault, NodeMode, Refusal, Write, time_probe};
 use crate::util::time::{BootInstant, Instant};
 use crate::util::uuids;
 
@@ -240,6 +240,13 @@ impl Key {
 /// Returns whether a key's node may have this name.
 pub(crate) fn is_key(name: &str) -> bool {
     name.len() == 2 * NAME_BYTES && name.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+}
+
+/// Returns the time from which on a node without children counts no more, if it is that of a key with misses. Without a tombstone only
+/// a hold counts.
+pub(crate) fn key_expiry(name: &str, entry: &Entry) -> Option<i64> {
+    let record = Record::decode("", &entry.data).ok().filter(|_| is_key(name))?;
+    record.expiry(entry.mtime.saturating_mul(1000))
 }
 
 /// Returns the name of a key's node, which is the same for all clients.

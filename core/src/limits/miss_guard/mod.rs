@@ -62,7 +62,7 @@ use crate::path::ZnodePath;
 
 use idle_keys::IdleKeys;
 use key::Key;
-pub(crate) use key::is_key;
+pub(crate) use key::{is_key, key_expiry};
 use local_lookups::LocalLookups;
 use options::{LoadOptions, Rules};
 pub(crate) use record::has_misses;

@@ -77,6 +77,14 @@ impl Record {
         }
     }
 
+    /// Returns the time from which on the key is not held absent, if a client may have written the record at the time `written`.
+    pub(super) fn expiry(&self, written: i64) -> Option<i64> {
+        const DAY: u64 = 24 * 3600 * 1_000_000;
+        // The version has only one byte, so other bytes may decode too.
+        let last = *self.misses.last().filter(|last| last.abs_diff(written) < DAY)?;
+        Some(self.hold.map_or(last, |hold| hold.until.latest))
+    }
+
     /// Encodes the record. Without misses it is empty. Otherwise it consists of a version of one byte, the three times of the hold
     /// (0 without a hold), and the times of the misses. Each time has 8 bytes, big-endian.
     pub(super) fn encode(&self) -> Vec<u8> {

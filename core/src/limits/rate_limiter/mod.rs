@@ -48,8 +48,8 @@ use crate::util::time::Instant;
 
 pub use decision::Decision;
 use local::{Caller, Driver, Drivers, timed_out};
-pub(crate) use shared::describe;
 use shared::{Limit, LimitChange, WaitLimit};
+pub(crate) use shared::{describe, expiry};
 
 const NOT_CONNECTED: &str =
     "timed out acquiring permits: not connected to a server at the deadline, and none were acquired";

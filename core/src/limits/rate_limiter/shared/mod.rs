@@ -9,6 +9,6 @@ mod window;
 
 pub(crate) use configuration::{KNOWN_FOR, Offer};
 pub(crate) use limit::{Limit, LimitChange, MAX_PERMITS};
-pub(crate) use node::{LimiterNode, describe};
+pub(crate) use node::{LimiterNode, describe, expiry};
 pub(crate) use request::{Demand, Request, Reservation, Slot, Usage, WaitLimit, micros};
 pub(crate) use reservations::Reservations;

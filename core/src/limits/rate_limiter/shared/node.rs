@@ -106,6 +106,11 @@ impl Model for LimiterNode {
     }
 }
 
+/// Returns the time from which on a node with these bytes counts no more, if they are those of a rate limiter that expires.
+pub(crate) fn expiry(data: &[u8]) -> Option<i64> {
+    LimiterNode.expiry(&LimiterNode.read(data)?)
+}
+
 /// Describes the limit in force of a node with these bytes, if they are those of a rate limiter.
 pub(crate) fn describe(data: &[u8]) -> Option<String> {
     let Some(reservations) = LimiterNode.read(data) else { return FORMAT.describe_newer(data) };

@@ -1,0 +1,309 @@
+//! Deletes what counts no more at and below a path, while clients go on using it.
+//!
+//! 1. `sync`, and read the node at the path.
+//! 2. List the children of the nodes that were read, and read them in pages of [`PAGE`] nodes, depth first. So the memory holds one page
+//!    and one list of names for each level.
+//!    Stripes are not read here: those of clients that are gone are merged into their counter (`counters/stripes.rs`).
+//! 3. When all children of a page are done, find the nodes in it that count no more (`node.rs`), by the earliest time that the
+//!    leader's clock can show.
+//! 4. Delete them, each on condition that it is the node that was read, unchanged and without other children (`delete.rs`).
+//!
+//! A dry run leaves out step 4. A node that changes meanwhile is left to the next sweep, and so is one that the ACL protects.
+
+mod delete;
+mod node;
+mod options;
+mod report;
+mod requests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join;
+
+use crate::context::Context;
+use crate::counters::stripes::{is_stripe, merge_stripes};
+use crate::error::{Error, ErrorCode, Result};
+use crate::locks::queue::inspect::GROUP;
+use crate::op::Deadline;
+use crate::runtime::callback;
+use crate::session::{Connection, Fault, Refusal, Session, time_probe};
+use crate::util::time::{BootInstant, Instant};
+
+use node::{Garbage, Node};
+pub use options::SweepOptions;
+use report::Kind;
+pub use report::SweepReport;
+
+/// The number of nodes that are read, and deleted, at the same time.
+const PAGE: usize = 480;
+
+/// The shortest time between two reports of the progress.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Sweeps the node at `root` and all below it.
+pub(crate) async fn sweep(
+    context: &Context,
+    root: &str,
+    options: &SweepOptions,
+    deadline: Deadline,
+) -> Result<SweepReport> {
+    let report = SweepReport { dry_run: options.dry_run, ..SweepReport::default() };
+    let mut sweep = Sweep { context, root, options, deadline, report, reported: None };
+    let outcome = deadline.run(sweep.run()).await;
+    outcome.unwrap_or_else(|| Err(sweep.ended_early(ErrorCode::Timeout, "timed out")))?;
+    Ok(sweep.report)
+}
+
+struct Sweep<'a> {
+    context: &'a Context,
+    root: &'a str,
+    options: &'a SweepOptions,
+    deadline: Deadline,
+    report: SweepReport,
+    /// The time of the last report of the progress.
+    reported: Option<Instant>,
+}
+
+/// Nodes of one level whose children are not done yet.
+#[derive(Default)]
+struct Page {
+    /// Each with the index of its parent in the page above.
+    nodes: Vec<(usize, Node)>,
+    /// The number of nodes whose children have been listed.
+    listed: usize,
+    /// The children that have not been read: the index of the parent, and the name.
+    unread: Vec<(usize, String)>,
+}
+
+impl Sweep<'_> {
+    async fn run(&mut self) -> Result<()> {
+        let root = self.root;
+        let read = |_, link: Arc<Connection>, _| async move {
+            match join(link.sync(root), link.get(root)).await {
+                (Ok(()), Ok(entry)) => Ok(Some(Node::new(root.to_owned(), &entry))),
+                (Ok(()), Err(Fault::Refused(Refusal::NoNode))) => Ok(None),
+                (Err(fault), _) | (_, Err(fault)) => Err(fault),
+            }
+        };
+        let Some(root) = self.request(read).await? else { return Ok(()) };
+        self.report.examined += 1;
+        // No recursion, because a tree may be thousands of levels deep.
+        let mut pages = vec![Page { nodes: vec![(0, root)], ..Page::default() }];
+        while let Some(mut page) = pages.pop() {
+            if !page.unread.is_empty() {
+                let below = self.read_children(&mut page).await?;
+                pages.extend([page, below]);
+            } else if page.listed < page.nodes.len() {
+                self.list_children(&mut page).await?;
+                pages.push(page);
+            } else {
+                self.finish(page, pages.last_mut()).await?;
+                self.report_progress();
+            }
+        }
+        Ok(())
+    }
+
+    /// Lists the children of the next nodes of a page: of one, or of as many as fill a page.
+    async fn list_children(&mut self, page: &mut Page) -> Result<()> {
+        let (mut parents, mut children) = (Vec::new(), 0);
+        for (index, (_, node)) in page.nodes.iter().enumerate().skip(page.listed) {
+            children += node.children;
+            if children > PAGE && !parents.is_empty() {
+                break;
+            }
+            parents.extend((node.children > 0).then_some(index));
+            page.listed = index + 1;
+        }
+        if parents.is_empty() {
+            return Ok(());
+        }
+        let paths = &Vec::from_iter(parents.iter().map(|index| page.nodes[*index].1.path.as_str()));
+        let list = |_, link: Arc<Connection>, _| async move { requests::list(&link, paths).await };
+        let listed = self.request(list).await?;
+        for (index, names) in parents.into_iter().zip(listed) {
+            let node = &mut page.nodes[index].1;
+            match names {
+                Ok(mut names) => {
+                    node.children = names.len();
+                    names.retain(|name| !is_stripe(name));
+                    if names.len() < node.children {
+                        self.report.examined += node.children - names.len();
+                        self.merge_stripes(&node.path).await?;
+                    }
+                    page.unread.extend(names.into_iter().map(|name| (index, name)));
+                }
+                Err(refusal) => self.note_refusal(&node.path, &refusal),
+            }
+        }
+        Ok(())
+    }
+
+    async fn merge_stripes(&mut self, path: &str) -> Result<()> {
+        let (now, dry_run) = (self.now(path).await?, self.options.dry_run);
+        let merge = |_, link: Arc<Connection>, _| async move {
+            requests::answered(merge_stripes(&link, path, now, dry_run).await)
+        };
+        match self.request(merge).await? {
+            Ok(merged) => self.report.count(Kind::Stripe, merged),
+            Err(refusal) => self.note_refusal(path, &refusal),
+        }
+        Ok(())
+    }
+
+    /// Reads the next page of children.
+    async fn read_children(&mut self, page: &mut Page) -> Result<Page> {
+        let names = page.unread.split_off(page.unread.len().saturating_sub(PAGE));
+        let paths = Vec::from_iter(names.iter().map(|(parent, name)| page.nodes[*parent].1.child(name)));
+        let paths = &Vec::from_iter(paths.iter().map(String::as_str));
+        let read = |_, link: Arc<Connection>, is_repeated| async move {
+            // The response to a group may have been too long.
+            let group = if is_repeated { 1 } else { GROUP };
+            requests::read(&link, paths, group, |path, entry| Node::new(path.to_owned(), entry)).await
+        };
+        let mut nodes = Vec::with_capacity(names.len());
+        for (((parent, _), path), node) in names.iter().zip(paths).zip(self.request(read).await?) {
+            match node {
+                Ok(node) => nodes.push((*parent, node)),
+                Err(Refusal::NoNode) => page.nodes[*parent].1.children -= 1,
+                Err(refusal) => self.note_refusal(path, &refusal),
+            }
+        }
+        self.report.examined += nodes.len();
+        Ok(Page { nodes, ..Page::default() })
+    }
+
+    /// Does steps 3 and 4, and tells the page above what is left.
+    async fn finish(&mut self, page: Page, mut above: Option<&mut Page>) -> Result<()> {
+        let (mut parents, mut garbage) = (Vec::new(), Vec::new());
+        for (parent, node) in page.nodes {
+            let expired = match node.expiry(self.options, above.is_none()) {
+                Some((kind, None)) => Some(kind),
+                Some((kind, Some(expiry))) => (expiry <= self.now(&node.path).await?).then_some(kind),
+                None => None,
+            };
+            match (expired, &mut above) {
+                (Some(kind), _) => {
+                    parents.push(parent);
+                    garbage.push(node.into_garbage(kind));
+                }
+                (None, Some(above)) => above.nodes[parent].1.note_remaining(node),
+                (None, None) => {}
+            }
+        }
+        let garbage: Arc<[Garbage]> = garbage.into();
+        for ((parent, node), outcome) in parents.into_iter().zip(&*garbage).zip(self.delete(&garbage).await?)
+        {
+            match &outcome {
+                Ok(()) => {
+                    tracing::debug!(path = node.path, dry_run = self.options.dry_run, "swept");
+                    self.report.count(node.kind, 1);
+                }
+                Err(refusal) => self.note_refusal(&node.path, refusal),
+            }
+            if let (Ok(()) | Err(Refusal::NoNode), Some(above)) = (outcome, &mut above) {
+                above.nodes[parent].1.children -= 1;
+            }
+        }
+        Ok(())
+    }
+
+    /// Does step 4, and returns the outcome for each node.
+    async fn delete(&self, garbage: &Arc<[Garbage]>) -> Result<Vec<Result<(), Refusal>>> {
+        if self.options.dry_run || garbage.is_empty() {
+            return Ok(vec![Ok(()); garbage.len()]);
+        }
+        let context = self.context;
+        self.request(|session, link, is_repeated| async move {
+            let mut outcomes = delete::delete(context, session, link, garbage.clone()).await?;
+            if is_repeated {
+                // The request whose response was lost has deleted them.
+                outcomes.iter_mut().filter(|it| **it == Err(Refusal::NoNode)).for_each(|it| *it = Ok(()));
+            }
+            Ok(outcomes)
+        })
+        .await
+    }
+
+    /// Returns the earliest time that the leader's clock can show, in microseconds since 1970. If that is not known, a transaction that
+    /// leaves no node asks for it: below the root of the sweep, or else below `node`.
+    async fn now(&self, node: &str) -> Result<i64> {
+        let (context, root) = (self.context, self.root.trim_end_matches('/'));
+        let probe = |_, link: Arc<Connection>, _| async move {
+            let mut outcome = Ok(());
+            for parent in [root, node] {
+                let (child, sent) = (format!("{parent}/_zkcoord-time"), BootInstant::now());
+                match link.multi(&time_probe(&child)).await.map_err(|fault| fault.fault) {
+                    Ok(written) => {
+                        context.clock().note(&link, &written, sent);
+                        return Ok(true);
+                    }
+                    Err(Fault::Refused(Refusal::NoNode)) => return Ok(false),
+                    Err(refused @ Fault::Refused(_)) => outcome = Err(refused),
+                    Err(fault) => return Err(fault),
+                }
+            }
+            outcome.map(|()| false)
+        };
+        loop {
+            if let Some(now) = context.server_time_now() {
+                return Ok(now.earliest);
+            }
+            if !self.request(probe).await? {
+                // The node is gone, so the time does not matter.
+                return Ok(i64::MIN);
+            }
+        }
+    }
+
+    /// Sends requests over one connection after another, until they are answered. `send` is told whether it has been called before.
+    async fn request<T, F>(&self, send: impl Fn(Arc<Session>, Arc<Connection>, bool) -> F) -> Result<T>
+    where
+        F: Future<Output = Result<T, Fault>>,
+    {
+        let mut is_repeated = false;
+        loop {
+            let session = self.context.session(self.deadline.retry()).await?;
+            let Ok(link) = session.link().await else { continue };
+            match send(session.clone(), link.clone(), is_repeated).await {
+                Ok(answer) => return Ok(answer),
+                Err(Fault::Unknown) if self.deadline.is_once() => {
+                    return Err(self.ended_early(ErrorCode::ConnectionLost, "lost the connection"));
+                }
+                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
+                Err(Fault::Gone) => {}
+                Err(fault) => return Err(fault.into_error(&format!("sweeping {}", self.root))),
+            }
+            is_repeated = true;
+        }
+    }
+
+    /// Counts a refusal, unless it only shows that another client was faster.
+    fn note_refusal(&mut self, path: &str, refusal: &Refusal) {
+        use Refusal::{BadVersion, NoNode, NodeExists, NotEmpty};
+        if !matches!(refusal, NoNode | NodeExists | NotEmpty | BadVersion) {
+            if self.report.refused == 0 {
+                let error = refusal.clone().into_error(&format!("sweeping {path}"));
+                tracing::warn!(%error, "the sweep leaves out a node; further ones are only counted");
+            }
+            self.report.refused += 1;
+        }
+    }
+
+    fn report_progress(&mut self) {
+        let is_due = self.reported.is_none_or(|reported| reported.elapsed() >= PROGRESS_INTERVAL);
+        if let Some(on_progress) = self.options.on_progress.clone().filter(|_| is_due) {
+            self.reported = Some(Instant::now());
+            let report = self.report;
+            callback::dispatch(move || on_progress(report));
+        }
+    }
+
+    fn ended_early(&self, code: ErrorCode, event: &str) -> Error {
+        let SweepReport { examined, deleted, dry_run, .. } = self.report;
+        let deleted = if dry_run { String::new() } else { format!(" and deleted at least {deleted}") };
+        let done = format!("after it had examined {examined} nodes{deleted}");
+        Error::new(code, format!("the sweep of {} {event} {done}; it is safe to sweep again", self.root))
+    }
+}

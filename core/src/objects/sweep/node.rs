@@ -1,0 +1,131 @@
+//! Decides whether a node counts no more: step 3. Only bytes that a recipe of this release has written show that.
+//!
+//! An empty node shows nothing. Servers do not tell a container, such as the directory of a lock, from a persistent node that another
+//! program needs. So it is deleted only if the caller asks for that.
+
+use super::SweepOptions;
+use super::report::Kind;
+use crate::counters::window_counter;
+use crate::ledger::{self, KEPT};
+use crate::limits::{miss_guard, rate_limiter};
+use crate::once::{self, Record};
+use crate::path::name_of;
+use crate::session::Entry;
+
+/// The path of a node, and its version.
+type Versioned = (String, i32);
+
+/// A node that was read. Its data is not kept, because it may be large.
+#[derive(Debug)]
+pub(super) struct Node {
+    pub(super) path: String,
+    czxid: i64,
+    version: i32,
+    content: Content,
+    /// The number of its children that are left.
+    pub(super) children: usize,
+    /// The children that can only be deleted together with it.
+    parts: Vec<Versioned>,
+}
+
+/// The meaning of a node's data. Times are microseconds since 1970, by the leader's clock.
+#[derive(Clone, Copy, Debug)]
+enum Content {
+    /// It counts until this time.
+    Expires(Kind, i64),
+    Empty {
+        had_children: bool,
+    },
+    /// The record of a job, which was written at this time.
+    Run(i64),
+    /// The key of a job, whose record was written at this time.
+    OnceKey(i64),
+    /// It counts for ever, or belongs to a session or to another program.
+    Other,
+}
+
+/// A node that counts no more.
+#[derive(Debug)]
+pub(super) struct Garbage {
+    pub(super) kind: Kind,
+    pub(super) path: String,
+    pub(super) czxid: i64,
+    pub(super) version: i32,
+    pub(super) parts: Vec<Versioned>,
+}
+
+impl Content {
+    fn read(name: &str, entry: &Entry) -> Content {
+        let data = &entry.data[..];
+        // A delete that is conditional on version -1 would be unconditional.
+        if entry.owner != 0 || entry.version == -1 {
+            return Content::Other;
+        }
+        if data.is_empty() {
+            return Content::Empty { had_children: entry.children.created() > 0 };
+        }
+        if name == once::RECORD && Record::decode("", data).is_ok() {
+            return Content::Run(entry.mtime.saturating_mul(1000));
+        }
+        let of = |kind, expiry: Option<i64>| expiry.map(|expiry| Content::Expires(kind, expiry));
+        of(Kind::Record, ledger::record_expiry(name, entry))
+            .or_else(|| of(Kind::MissKey, miss_guard::key_expiry(name, entry)))
+            .or_else(|| of(Kind::WindowCounter, window_counter::expiry(data)))
+            .or_else(|| of(Kind::RateLimiter, rate_limiter::expiry(data)))
+            .unwrap_or(Content::Other)
+    }
+}
+
+impl Node {
+    pub(super) fn new(path: String, entry: &Entry) -> Node {
+        let content = Content::read(name_of(&path), entry);
+        let Entry { czxid, version, children, .. } = *entry;
+        Node { path, czxid, version, content, children: children.count, parts: Vec::new() }
+    }
+
+    pub(super) fn child(&self, name: &str) -> String {
+        format!("{}/{name}", self.path.trim_end_matches('/'))
+    }
+
+    /// Notes a child that is not deleted by itself.
+    pub(super) fn note_remaining(&mut self, child: Node) {
+        use Content::{Empty, Expires, OnceKey, Run};
+        let is_key = once::is_key(name_of(&self.path));
+        let is_part = match (self.content, name_of(&child.path), child.content) {
+            _ if child.children > 0 => false,
+            (Expires(Kind::RateLimiter | Kind::WindowCounter, _), KEPT, Empty { .. }) => true,
+            (Empty { .. }, once::RECORD, Run(written)) if is_key => {
+                self.content = OnceKey(written);
+                true
+            }
+            (Empty { .. } | OnceKey(_), once::LOCK, Empty { .. }) => is_key,
+            (Empty { .. } | OnceKey(_), once::HISTORY, _) => is_key,
+            _ => false,
+        };
+        self.parts.extend(is_part.then_some((child.path, child.version)));
+    }
+
+    /// Returns the kind of a node that can be deleted, and from which time on, if that depends on the time. To be called when its
+    /// children are done.
+    pub(super) fn expiry(&self, options: &SweepOptions, is_root: bool) -> Option<(Kind, Option<i64>)> {
+        match self.content {
+            _ if self.children > self.parts.len() => None,
+            Content::Expires(kind, expiry) => Some((kind, Some(expiry))),
+            Content::OnceKey(written) => {
+                let age = i64::try_from(options.once_older_than?.as_micros()).ok()?;
+                Some((Kind::OnceKey, Some(written.saturating_add(age))))
+            }
+            Content::Empty { had_children } => {
+                let is_directory =
+                    had_children && self.children == 0 && !self.path.starts_with("/zookeeper/");
+                (is_directory && options.empty_directories && !is_root).then_some((Kind::Directory, None))
+            }
+            Content::Run(_) | Content::Other => None,
+        }
+    }
+
+    pub(super) fn into_garbage(self, kind: Kind) -> Garbage {
+        let Node { path, czxid, version, parts, .. } = self;
+        Garbage { kind, path, czxid, version, parts }
+    }
+}

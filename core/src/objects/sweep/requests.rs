@@ -1,0 +1,61 @@
+//! Requests for a page of nodes. Each returns an outcome for each node, and fails as a whole only if the connection or the session ends.
+
+use futures_util::future::join_all;
+
+use crate::session::{Entry, Fault, Link, Refusal, Write};
+
+/// The number of nodes whose writes share a transaction.
+const TRANSACTION: usize = 120;
+
+type Outcomes<T> = Result<Vec<Result<T, Refusal>>, Fault>;
+
+/// Lists the children of the nodes.
+pub(super) async fn list(link: &Link, paths: &[&str]) -> Outcomes<Vec<String>> {
+    link.children_of_all(paths).await.into_iter().map(answered).collect()
+}
+
+/// Reads the nodes, `group` in a request, and keeps of each only what `keep` returns.
+pub(super) async fn read<T>(
+    link: &Link,
+    paths: &[&str],
+    group: usize,
+    keep: fn(&str, &Entry) -> T,
+) -> Outcomes<T> {
+    let mut groups = Vec::new();
+    for paths in paths.chunks(group) {
+        groups.push(async move {
+            let entries = link.get_all(paths).await?.into_iter().zip(paths);
+            entries.map(|(entry, path)| answered(entry.map(|entry| keep(path, &entry)))).collect()
+        });
+    }
+    concatenated(join_all(groups).await)
+}
+
+/// Applies the writes for each node together or not at all. There may be none for a node.
+pub(super) async fn write(link: &Link, writes: &[Vec<Write<'_>>]) -> Outcomes<()> {
+    concatenated(join_all(writes.chunks(TRANSACTION).map(|writes| write_together(link, writes))).await)
+}
+
+/// Writes in one transaction, or, if that is refused, in one for each node.
+async fn write_together(link: &Link, writes: &[Vec<Write<'_>>]) -> Outcomes<()> {
+    match transaction(link, &writes.concat()).await? {
+        Ok(()) => Ok(vec![Ok(()); writes.len()]),
+        Err(_) => join_all(writes.iter().map(|writes| transaction(link, writes))).await.into_iter().collect(),
+    }
+}
+
+async fn transaction(link: &Link, writes: &[Write<'_>]) -> Result<Result<(), Refusal>, Fault> {
+    answered(link.multi(writes).await.map(drop).map_err(|fault| fault.fault))
+}
+
+/// Separates a refusal from the end of the connection or the session.
+pub(super) fn answered<T>(outcome: Result<T, Fault>) -> Result<Result<T, Refusal>, Fault> {
+    match outcome {
+        Err(Fault::Refused(refusal)) => Ok(Err(refusal)),
+        outcome => outcome.map(Ok),
+    }
+}
+
+fn concatenated<T>(groups: Vec<Outcomes<T>>) -> Outcomes<T> {
+    Ok(groups.into_iter().collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
+}
