@@ -152,7 +152,7 @@ fn a_node_with_any_bytes_does_not_end_the_listing() {
         sandbox.observer.create(&sandbox.path(&format!("/odd-{number}")), data).unwrap();
     }
     sandbox.observer.create_all(&sandbox.path("/job")).unwrap();
-    let record = format!("once 1 done {} 0 0 web-1", i64::MAX);
+    let record = format!("once 1 done {} 0 0 web-1", 1i64 << 55);
     sandbox.observer.create(&sandbox.path("/job/record"), record.as_bytes()).unwrap();
     let all = client.inspect_all("/", Depth::All).timeout(TIMEOUT).wait().unwrap();
     assert_eq!((all[0].path.as_str(), all[0].since), ("/job", None), "Python has no such date");
