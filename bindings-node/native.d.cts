@@ -245,6 +245,8 @@ export declare class RateLimiter {
   refund(permits: number, timeout?: number | undefined | null): Pending<void>
   /** Core's `RateLimiter::update`. */
   update(permits?: number | undefined | null, per?: number | undefined | null, burst?: number | undefined | null, timeout?: number | undefined | null): Pending<void>
+  /** Core's `RateLimiter::reset`. */
+  reset(timeout?: number | undefined | null): Pending<void>
   /** Core's `RateLimiter::stats`. */
   stats(): WaitStats
 }
@@ -334,6 +336,8 @@ export declare class WindowCounter {
   add(n: bigint, timeout?: number | undefined | null): Pending<bigint>
   /** Core's `WindowCounter::count`. */
   count(timeout?: number | undefined | null): Pending<bigint>
+  /** Core's `WindowCounter::reset`. */
+  reset(timeout?: number | undefined | null): Pending<void>
 }
 
 /** Core's `Access`. */

@@ -3515,7 +3515,7 @@ zkcoord_status zkcoord_window_counter_new(const zkcoord_client *client,
  * INT64_MAX stands for that and more. With 0 it only counts. Blocks until the server has answered: one round trip
  * if no other client writes, and one more if this client has to learn the time first.
  *
- * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `n` is negative, and if the node was created with another window
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `n` is negative, and if the node counts events with another window
  * or number of buckets. Otherwise as zkcoord_counter_add().
  */
 ZKCOORD_API
@@ -3544,7 +3544,7 @@ zkcoord_status zkcoord_window_counter_add_async(const zkcoord_window_counter *co
  * Blocks for the server's answer: one round trip, and two more if this client has to learn the time first. For
  * that it writes a node of its own below the counter's node, and needs the permission to do so.
  *
- * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if the node was created with another window or number of buckets,
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if the node counts events with another window or number of buckets,
  * with ZKCOORD_STATUS_BAD_DATA if it has another format, and with ZKCOORD_STATUS_NOT_AUTHORIZED if the server
  * refuses.
  */
@@ -3562,6 +3562,27 @@ ZKCOORD_API
 zkcoord_status zkcoord_window_counter_count_async(const zkcoord_window_counter *counter,
                                                   int64_t timeout_ms,
                                                   zkcoord_int64_fn done,
+                                                  void *user_data,
+                                                  zkcoord_destroy_fn destroy,
+                                                  zkcoord_op **op,
+                                                  zkcoord_error **err);
+
+/**
+ * Forgets all events, also those that were recorded with another window or number of buckets. Blocks and fails as
+ * zkcoord_window_counter_add() does.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_window_counter_reset(const zkcoord_window_counter *counter,
+                                            int64_t timeout_ms,
+                                            zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_window_counter_reset().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_window_counter_reset_async(const zkcoord_window_counter *counter,
+                                                  int64_t timeout_ms,
+                                                  zkcoord_done_fn done,
                                                   void *user_data,
                                                   zkcoord_destroy_fn destroy,
                                                   zkcoord_op **op,
@@ -3917,6 +3938,29 @@ zkcoord_status zkcoord_rate_limiter_update_async(const zkcoord_rate_limiter *lim
                                                  zkcoord_destroy_fn destroy,
                                                  zkcoord_op **op,
                                                  zkcoord_error **err);
+
+/**
+ * Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays as it is.
+ *
+ * Fails with ZKCOORD_STATUS_TIMEOUT if nothing was sent in time, and with ZKCOORD_STATUS_INDETERMINATE if it was sent and
+ * not answered: the limiter may be reset.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_rate_limiter_reset(const zkcoord_rate_limiter *limiter,
+                                          int64_t timeout_ms,
+                                          zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_rate_limiter_reset().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_rate_limiter_reset_async(const zkcoord_rate_limiter *limiter,
+                                                int64_t timeout_ms,
+                                                zkcoord_done_fn done,
+                                                void *user_data,
+                                                zkcoord_destroy_fn destroy,
+                                                zkcoord_op **op,
+                                                zkcoord_error **err);
 
 /**
  * Returns new statistics: how long the calls of zkcoord_rate_limiter_acquire() with this limiter took so far. Free

@@ -179,6 +179,15 @@ export class RateLimiter {
     await call(checked, (timeout) => this.#native.update(...values, timeout))
   }
 
+  /**
+   * Forgets the permits that all clients have used or reserved, so that a whole burst is available. The limit stays.
+   *
+   * @param options - `timeout` in milliseconds, and `signal`
+   */
+  async reset(options?: CallOptions): Promise<void> {
+    await call(callOptions(options), (timeout) => this.#native.reset(timeout))
+  }
+
   /** Returns statistics of the waits in `acquire`. Costs no round trip. */
   stats(): WaitStats {
     return new WaitStats(this.#native.stats())

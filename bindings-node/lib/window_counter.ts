@@ -46,7 +46,7 @@ export class WindowCounter {
    * @param n - the number of events, 0 or more; with 0 it only counts
    * @param options - `timeout` in milliseconds, and `signal`
    * @returns the number of events in the window, including these
-   * @throws {@link InvalidArgumentError}, also if the node was made with another window or number of buckets;
+   * @throws {@link InvalidArgumentError}, also if the node counts events with another window or number of buckets;
    *   {@link CounterOverflowError} if the count would exceed 64 bits; {@link BadDataError}: nothing is written.
    *   {@link AcquireTimeoutError}: not recorded. {@link IndeterminateError}, {@link NotAuthorizedError},
    *   {@link QuotaExceededError}, {@link ClosedError}; the signal's reason
@@ -72,5 +72,14 @@ export class WindowCounter {
    */
   async count(options?: CallOptions): Promise<bigint> {
     return await call(callOptions(options), (timeout) => this.#native.count(timeout))
+  }
+
+  /**
+   * Forgets all events, also those that were recorded with another window or number of buckets.
+   *
+   * @param options - `timeout` in milliseconds, and `signal`
+   */
+  async reset(options?: CallOptions): Promise<void> {
+    await call(callOptions(options), (timeout) => this.#native.reset(timeout))
   }
 }

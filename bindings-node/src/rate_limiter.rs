@@ -84,6 +84,12 @@ impl RateLimiter {
         Pending::new(update, timeout, |()| ())
     }
 
+    /// Core's `RateLimiter::reset`.
+    #[napi(catch_unwind, ts_return_type = "Pending<void>")]
+    pub fn reset(&self, timeout: Option<f64>) -> Pending {
+        Pending::new(self.0.reset(), timeout, |()| ())
+    }
+
     /// Core's `RateLimiter::stats`.
     #[napi]
     pub fn stats(&self) -> WaitStats {

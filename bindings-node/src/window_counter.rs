@@ -22,4 +22,10 @@ impl WindowCounter {
     pub fn count(&self, timeout: Option<f64>) -> Pending {
         Pending::new(self.0.count(), timeout, |count| count)
     }
+
+    /// Core's `WindowCounter::reset`.
+    #[napi(catch_unwind, ts_return_type = "Pending<void>")]
+    pub fn reset(&self, timeout: Option<f64>) -> Pending {
+        Pending::new(self.0.reset(), timeout, |()| ())
+    }
 }

@@ -53,6 +53,8 @@ scenario('a decision tells what is left and when to come back', async ({ client 
   assert.ok(!refused.allowed && refused.remaining === 1 && refused.retryAfter > 3_500_000)
   await limiter.refund()
   assert.equal(await limiter.tryAcquire({ permits: 2 }), true)
+  await limiter.reset()
+  assert.equal(await limiter.tryAcquire({ permits: 3 }), true)
 })
 
 scenario('the newest limit applies until it is updated', async ({ client }) => {

@@ -11,6 +11,8 @@ scenario('the count includes the events of all clients', async ({ client }) => {
   assert.equal(await counter!.add(), 1n)
   assert.equal(await other!.add(41n, { timeout: TIMEOUT }), 42n)
   assert.equal(await counter!.count({ timeout: TIMEOUT }), 42n)
+  await other!.reset({ timeout: TIMEOUT })
+  assert.equal(await counter!.count(), 0n)
 })
 
 scenario('events are forgotten when the window is over', async ({ client }) => {

@@ -39,6 +39,10 @@ impl RateLimiter {
         Op::new(self.core.update(permits, per.map(seconds), burst), timeout, none)
     }
 
+    fn reset(&self, timeout: Option<f64>) -> Op {
+        Op::new(self.core.reset(), timeout, none)
+    }
+
     fn stats(&self, py: Python<'_>) -> PyResult<StatsTuple> {
         self.core.stats_tuple(py)
     }

@@ -2,7 +2,7 @@
 
 use pyo3::prelude::*;
 
-use crate::op::Op;
+use crate::op::{Op, none};
 
 /// A window counter at a path.
 #[pyclass(frozen)]
@@ -18,5 +18,9 @@ impl WindowCounter {
 
     fn count(&self, timeout: Option<f64>) -> Op {
         Op::new(self.core.count(), timeout, |count| count)
+    }
+
+    fn reset(&self, timeout: Option<f64>) -> Op {
+        Op::new(self.core.reset(), timeout, none)
     }
 }

@@ -55,6 +55,8 @@ def test_a_decision_tells_what_is_left_and_when_to_come_back(client: Client) -> 
     assert 3500 < refused.retry_after < 3700
     limiter.refund()
     assert limiter.try_acquire(2) is True
+    limiter.reset()
+    assert limiter.try_acquire(3) is True
 
 
 def test_the_newest_limit_applies_until_it_is_updated(sandbox: Sandbox, client: Client) -> None:

@@ -12,6 +12,8 @@ def test_events_of_all_clients_count_together(sandbox: Sandbox, client: Client) 
     assert other.add(5, timeout=20) == 6
     assert failures.add(0) == 6
     assert failures.count(timeout=20) == 6
+    other.reset(timeout=20)
+    assert failures.count() == 0
 
 
 def test_events_do_not_count_after_the_window(client: Client) -> None:

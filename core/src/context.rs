@@ -36,6 +36,9 @@ type Slot = Arc<dyn Any + Send + Sync>;
 /// Work to be done before the session of a client is closed.
 type CloseHook = Box<dyn Fn() -> Pin<Box<dyn Future<Output = Result<()>> + Send>> + Send + Sync>;
 
+/// Work to be done before that of the [`CloseHook`]s.
+type FirstHook = Box<dyn FnOnce() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>;
+
 /// The state that a client and everything made from it share.
 pub(crate) struct Context {
     runtime: Runtime,
@@ -50,6 +53,7 @@ pub(crate) struct Context {
     slots: ArcSwap<Vec<(TypeId, Slot)>>,
     /// Taken when the close begins.
     close_hooks: Mutex<Option<Vec<CloseHook>>>,
+    first_hooks: Mutex<Vec<FirstHook>>,
 }
 
 impl Context {
@@ -63,6 +67,7 @@ impl Context {
             handles: Mutex::default(),
             slots: ArcSwap::default(),
             close_hooks: Mutex::new(Some(Vec::new())),
+            first_hooks: Mutex::default(),
         }
     }
 
@@ -116,8 +121,19 @@ impl Context {
         }
     }
 
-    /// Does the work registered with [`before_close`](Context::before_close), once. Returns the first error.
+    /// Registers the end of tasks that keep the context in use. A close waits for it before it does the work of
+    /// [`before_close`](Context::before_close), which deletes the dedupe records that their last writes need.
+    pub(crate) fn first_at_close<F>(&self, hook: impl FnOnce() -> F + Send + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.first_hooks.lock().push(Box::new(move || Box::pin(hook())));
+    }
+
+    /// Does the work registered for the close, once. Returns the first error.
     pub(crate) async fn run_close_hooks(&self) -> Result<()> {
+        let first = std::mem::take(&mut *self.first_hooks.lock());
+        join_all(first.into_iter().map(|hook| hook())).await;
         let hooks = self.close_hooks.lock().take().unwrap_or_default();
         let outcomes = join_all(hooks.iter().map(|hook| hook())).await;
         outcomes.into_iter().collect()

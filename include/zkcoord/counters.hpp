@@ -419,7 +419,7 @@ private:
  * Counts the events of the latest seconds, called the window, by the clock of the ensemble's leader. An event counts for at
  * least the window, from the call of its add, and at most one of the window's buckets and some round trips longer.
  *
- * Calls throw Status::invalid_argument if the node was created with another window or other buckets.
+ * Calls throw Status::invalid_argument if the node counts events with another window or other buckets.
  */
 class WindowCounter : public detail::AsyncHandle<zkcoord_window_counter, zkcoord_window_counter_free> {
 public:
@@ -433,6 +433,9 @@ public:
         return result<std::int64_t>(zkcoord_window_counter_count, timeout);
     }
 
+    /** Forgets all events, also those that were recorded with another window or other buckets. */
+    void reset(Timeout timeout = {}) { call(zkcoord_window_counter_reset, timeout); }
+
     /** Starts add(). */
     template <class Done> auto add_async(std::int64_t n, Timeout timeout, Done &&done) {
         return start<std::int64_t>(std::forward<Done>(done), zkcoord_window_counter_add_async, n, timeout);
@@ -441,6 +444,11 @@ public:
     /** Starts count(). */
     template <class Done> auto count_async(Timeout timeout, Done &&done) const {
         return start<std::int64_t>(std::forward<Done>(done), zkcoord_window_counter_count_async, timeout);
+    }
+
+    /** Starts reset(). */
+    template <class Done> auto reset_async(Timeout timeout, Done &&done) {
+        return start<void>(std::forward<Done>(done), zkcoord_window_counter_reset_async, timeout);
     }
 
 private:

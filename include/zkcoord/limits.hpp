@@ -125,6 +125,9 @@ public:
         call(zkcoord_rate_limiter_update, given("permits", permits), given("per", per), given("burst", burst), timeout);
     }
 
+    /** Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays as it is. */
+    void reset(Timeout timeout = {}) { call(zkcoord_rate_limiter_reset, timeout); }
+
     /** Starts acquire(). */
     template <class Done> auto acquire_async(std::int64_t permits, Timeout timeout, Done &&done) {
         return start<void>(std::forward<Done>(done), zkcoord_rate_limiter_acquire_async, permits, timeout);
@@ -153,6 +156,11 @@ public:
     /** Starts refund(). */
     template <class Done> auto refund_async(std::int64_t permits, Timeout timeout, Done &&done) {
         return start<void>(std::forward<Done>(done), zkcoord_rate_limiter_refund_async, permits, timeout);
+    }
+
+    /** Starts reset(). */
+    template <class Done> auto reset_async(Timeout timeout, Done &&done) {
+        return start<void>(std::forward<Done>(done), zkcoord_rate_limiter_reset_async, timeout);
     }
 
     /** Starts update(). */

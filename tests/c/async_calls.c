@@ -275,6 +275,9 @@ static void calls_of_the_other_counters(void) {
     seen = (record){0};
     COMPLETES(OK, zkcoord_window_counter_count_async(counter, -1, CALLBACK(on_int64, seen)), seen);
     CHECK(seen.value == 3);
+    seen = (record){0};
+    COMPLETES(OK, zkcoord_window_counter_reset_async(counter, -1, CALLBACK(on_done, seen)), seen);
+    RETURNS(1, zkcoord_window_counter_add_async, 1, -1);
     zkcoord_window_counter_free(counter);
 }
 
@@ -301,6 +304,10 @@ static void calls_of_a_rate_limiter(void) {
     zkcoord_decision_free(seen.object);
     seen = (record){0};
     COMPLETES(OK, zkcoord_rate_limiter_update_async(limiter, 4, 0, 0, -1, CALLBACK(on_done, seen)), seen);
+    seen = (record){0};
+    COMPLETES(OK, zkcoord_rate_limiter_reset_async(limiter, -1, CALLBACK(on_done, seen)), seen);
+    seen = (record){0};
+    COMPLETES(OK, zkcoord_rate_limiter_acquire_async(limiter, 4, 0, CALLBACK(on_done, seen)), seen);
     zkcoord_rate_limiter_free(limiter);
 }
 

@@ -96,6 +96,9 @@ static void events_of_the_window_are_counted(void) {
     CHECK(count == 5);
     OK(zkcoord_window_counter_add(mine, 0, TIMEOUT_MS, &count, &err));
     CHECK(count == 5 && count_of(theirs) == 5);
+    OK(zkcoord_window_counter_reset(mine, TIMEOUT_MS, &err));
+    OK(zkcoord_window_counter_add(theirs, 5, TIMEOUT_MS, &count, &err));
+    CHECK(count == 5);
     EXPECT(INVALID_ARGUMENT, zkcoord_window_counter_add(mine, -1, TIMEOUT_MS, &count, &err));
     CHECK(count == 0 && message_has("n \"-1\""));
     OK(zkcoord_window_counter_add(mine, INT64_MAX, TIMEOUT_MS, &count, &err));

@@ -403,6 +403,7 @@ static void null_for_other_counters(void) {
     REFUSED("out", zkcoord_window_counter_add, window, 1, 1000, NULL);
     REFUSED("counter", zkcoord_window_counter_count, NULL, 1000, &number);
     REFUSED("out", zkcoord_window_counter_count, window, 1000, NULL);
+    REFUSED("counter", zkcoord_window_counter_reset, NULL, 1000);
     zkcoord_window_counter_free(window);
     zkcoord_window_counter_free(NULL);
 }
@@ -434,6 +435,7 @@ static void null_for_a_rate_limiter(void) {
     REFUSED("limiter", zkcoord_rate_limiter_peek, NULL, 1, 1000, &decision);
     REFUSED("out", zkcoord_rate_limiter_peek, limiter, 1, 1000, NULL);
     REFUSED("limiter", zkcoord_rate_limiter_refund, NULL, 1, 1000);
+    REFUSED("limiter", zkcoord_rate_limiter_reset, NULL, 1000);
     REFUSED("limiter", zkcoord_rate_limiter_update, NULL, 1, 1000, 1, 1000);
     CHECK(!zkcoord_decision_allowed(NULL) && zkcoord_decision_limit(NULL) == 0 && zkcoord_decision_per_ms(NULL) == 0);
     CHECK(zkcoord_decision_remaining(NULL) == 0 && zkcoord_decision_retry_after_ms(NULL) == 0);

@@ -118,6 +118,7 @@ static void null_for_counters(void) {
     OBJECT_AND_DONE("counter", striped, zkcoord_striped_counter_sum_then_reset_async, on_int64, 1000);
     OBJECT_AND_DONE("counter", window, zkcoord_window_counter_add_async, on_int64, 1, 1000);
     OBJECT_AND_DONE("counter", window, zkcoord_window_counter_count_async, on_int64, 1000);
+    OBJECT_AND_DONE("counter", window, zkcoord_window_counter_reset_async, on_done, 1000);
     int64_t value = 1;
     OK(zkcoord_counter_get(counter, TIMEOUT_MS, &value, &err));
     CHECK(value == 0);
@@ -131,6 +132,7 @@ static void null_for_limits(void) {
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_check_async, on_decision, 1, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_peek_async, on_decision, 1, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_refund_async, on_done, 1, 1000);
+    OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_reset_async, on_done, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_update_async, on_done, 1, 1000, 1, 1000);
     OBJECT_AND_DONE("guard", misses, zkcoord_miss_guard_begin_async, on_turn, key, 1, 1000);
     REFUSED("key", zkcoord_miss_guard_begin_async, on_turn, misses, NULL, 1, 1000);

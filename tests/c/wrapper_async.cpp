@@ -164,6 +164,8 @@ static void every_waiting_call_has_an_asynchronous_one() {
     CHECK(striped.sum_async({}, use_future).get() == 4);
     auto window = client.window_counter("/window");
     CHECK(window.add_async(2, {}, use_future).get() == 2 && window.count_async({}, use_future).get() == 2);
+    window.reset_async({}, use_future).get();
+    CHECK(window.count() == 0);
     auto limiter = client.rate_limiter("/limit", 2, 1h);
     limiter.acquire_async(1, {}, use_future).get();
     CHECK(limiter.try_acquire_async(1, use_future).get() && !limiter.try_acquire_async(1, use_future).get());
@@ -172,6 +174,8 @@ static void every_waiting_call_has_an_asynchronous_one() {
           limiter.check_async(1, {}, use_future).get().allowed());
     limiter.update_async(3, {}, {}, {}, use_future).get();
     CHECK(limiter.try_acquire_async(1, use_future).get());
+    limiter.reset_async({}, use_future).get();
+    CHECK(limiter.try_acquire(3));
     auto misses = client.miss_guard("/misses", zkcoord::MissGuardOptions().threshold(1));
     misses.begin_async("key", {}, use_future).get()->found_async({}, use_future).get();
     misses.begin_async("key", {}, use_future).get()->missed_async({}, use_future).get();

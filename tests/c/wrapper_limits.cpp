@@ -52,6 +52,8 @@ static void a_limiter_decides_refunds_and_changes() {
     CHECK(limiter.try_acquire(2) && !limiter.try_acquire());
     CHECK(throws(Status::invalid_argument, [&] { limiter.update(0); }));
     CHECK(throws(Status::invalid_argument, [&] { limiter.update({}, -1ms); }));
+    limiter.reset();
+    CHECK(limiter.try_acquire(5));
 }
 
 static void missing_keys_are_not_loaded_again() {

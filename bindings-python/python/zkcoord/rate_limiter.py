@@ -24,7 +24,7 @@ class RateLimiter(RateLimiterOperations):
 
     - :class:`~zkcoord.InvalidArgument`: more permits than can ever be used at once;
     - :class:`~zkcoord.AcquireTimeout`: the permits, or the answer of the servers, did not come in time; none were used;
-    - :class:`~zkcoord.Indeterminate`: a refund or an update was sent and not answered in time; it may apply;
+    - :class:`~zkcoord.Indeterminate`: a refund, update or reset was sent and not answered in time; it may apply;
     - :class:`~zkcoord.BadData`: the node does not hold a rate limiter; nothing is written;
     - :class:`~zkcoord.ConnectionLost`: there is no connection, and the call does not wait;
     - :class:`~zkcoord.NotAuthorized`, :class:`~zkcoord.QuotaExceeded`, :class:`~zkcoord.WouldDeadlock`,
@@ -99,7 +99,8 @@ class RateLimiter(RateLimiterOperations):
         """Changes the limit for all clients while they run. ``None`` leaves a value as it is.
 
         The limit then holds for all clients until the next update, whatever their programs give. An update without any
-        value ends that: the limit of the newest program applies again.
+        value ends that: the limit of the newest program applies again. The limit of this object plays no part: if the
+        limiter is not in use, the next program that asks for permits supplies the other values.
 
         Args:
             permits: How many permits are granted in any ``per`` seconds. May have a fraction.
@@ -112,3 +113,13 @@ class RateLimiter(RateLimiterOperations):
             limiter.update(permits=50)
         """
         self._update(permits, per, burst, timeout).wait()
+
+    def reset(self, timeout: float | None = None) -> None:
+        """Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays.
+
+        Example::
+
+            if password_is_right:
+                attempts.reset()
+        """
+        self._reset(timeout).wait()

@@ -12,12 +12,12 @@ class WindowCounter(WindowCounterOperations):
     round trips it no longer counts. The time is that of the servers' leader; the clocks of clients do not matter.
     Additions are exact, as those of a :class:`~zkcoord.Counter`. A missing node counts as no events.
 
-    Both methods take a ``timeout`` in seconds (``None``: no limit; 0: try once) and raise:
+    The methods take a ``timeout`` in seconds (``None``: no limit; 0: try once) and raise:
 
     - :class:`~zkcoord.AcquireTimeout`: it timed out; nothing was recorded, and nothing will be;
     - :class:`~zkcoord.Indeterminate`: it timed out after the events were sent, or somebody deleted the client's node
       below the counter; they may or may not have been recorded;
-    - :class:`~zkcoord.InvalidArgument`: an argument is invalid, or the node was created with another window or another
+    - :class:`~zkcoord.InvalidArgument`: an argument is invalid, or the node counts events with another window or
       number of buckets;
     - :class:`~zkcoord.BadData`: the node does not hold a window counter; nothing is written;
     - :class:`~zkcoord.CounterOverflow`: the count would exceed 64 bits; nothing is written;
@@ -39,3 +39,7 @@ class WindowCounter(WindowCounterOperations):
     def count(self, *, timeout: float | None = None) -> int:
         """Returns the number of events that count now. Usually one round trip."""
         return self._count(timeout).wait()
+
+    def reset(self, *, timeout: float | None = None) -> None:
+        """Forgets all events, also those that were recorded with another window or number of buckets."""
+        self._reset(timeout).wait()

@@ -65,6 +65,8 @@ async def test_events_within_the_window_count(client: aio.Client) -> None:
         await failures.add(-1)
     with pytest.raises(zkcoord.InvalidArgument, match="window"):
         await client.window_counter("/a/failures", window=61, buckets=6).add()
+    await failures.reset()
+    assert await failures.count() == 0
 
 
 async def test_a_limiter_grants_its_permits(client: aio.Client) -> None:
@@ -80,6 +82,8 @@ async def test_a_limiter_grants_its_permits(client: aio.Client) -> None:
     assert (await limiter.check()).remaining == 1
     await limiter.update(permits=6)
     assert (await limiter.peek()).remaining == 2
+    await limiter.reset()
+    assert (await limiter.peek()).remaining == 6
     assert repr(limiter) == "<zkcoord.aio.RateLimiter /limit permits=5 per=3600>"
 
 

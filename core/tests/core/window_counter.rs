@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::support::{SESSION, Sandbox, TIMEOUT, all_while_held, size};
 use zkcoord::{Acl, Client, ErrorCode, WindowCounter};
-use zkcoord_testkit::{Observer, Op, Proxy, ZooKeeper, shared};
+use zkcoord_testkit::{Observer, Op, Proxy, ZooKeeper, eventually, shared};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -80,6 +80,22 @@ fn nodes_of_others_are_left_unchanged() {
     sandbox.observer.create(&sandbox.path("/empty"), b"").unwrap();
     assert_eq!(client.window_counter("/empty", MINUTE, 30).count().wait().unwrap(), 0);
     assert_eq!(client.window_counter("/empty", MINUTE, 30).add(2).wait().unwrap(), 2);
+}
+
+#[test]
+fn another_window_takes_over_when_no_event_counts_or_after_a_reset() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    client.window_counter("/hits", Duration::from_millis(50), 5).add(3).wait().unwrap();
+    let longer = sandbox.client().window_counter("/hits", 60 * MINUTE, 60);
+    assert!(eventually(TIMEOUT, || longer.count().wait().is_ok_and(|count| count == 0)));
+    assert_eq!(longer.add(2).wait().unwrap(), 2);
+    let other = client.window_counter("/hits", MINUTE, 60);
+    assert_eq!(other.add(1).wait().unwrap_err().code(), ErrorCode::InvalidArgument);
+    other.reset().timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(other.add(1).wait().unwrap(), 1);
+    other.reset().timeout(TIMEOUT).wait().unwrap();
+    assert_eq!((other.count().wait().unwrap(), longer.add(1).wait().unwrap()), (0, 1));
 }
 
 /// One add, which the server stamped between these two times, in milliseconds.

@@ -5,9 +5,9 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::grants::{Grant, assert_limit, now, record};
-use crate::support::{Sandbox, TIMEOUT};
-use zkcoord::RateLimiter;
-use zkcoord_testkit::eventually;
+use crate::support::{IDLING_SESSION, Sandbox, TIMEOUT};
+use zkcoord::{Client, ErrorCode, RateLimiter};
+use zkcoord_testkit::{eventually, shared};
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3600);
@@ -44,6 +44,104 @@ fn the_limit_of_the_newest_client_applies_to_all() {
 }
 
 #[test]
+fn a_limit_that_is_lowered_and_raised_grants_what_was_left() {
+    let sandbox = Sandbox::new();
+    let deploy = |permits| sandbox.client().rate_limiter("/limit", permits, HOUR);
+    assert!(take(&deploy(100), 60) && !take(&deploy(10), 1));
+    let limiter = deploy(100);
+    assert!(take(&limiter, 10));
+    for permits in [Some(1.0), None] {
+        limiter.update(permits, None, None).timeout(TIMEOUT).wait().unwrap();
+    }
+    assert!(!take(&limiter, 31) && take(&limiter, 30));
+}
+
+#[test]
+fn a_client_can_change_its_limit_and_change_it_back() {
+    let client = Sandbox::new().client();
+    let check =
+        |permits| client.rate_limiter("/limit", permits, HOUR).check(1).timeout(TIMEOUT).wait().unwrap();
+    assert_eq!([5, 100, 5].map(|permits| check(permits).limit), [5, 100, 5]);
+    let kept = client.rate_limiter("/limit", 6, HOUR);
+    assert!(take(&kept, 1));
+    // A handle that asks for no permits brings no limit.
+    let tool = client.rate_limiter("/limit", 100, SECOND);
+    tool.update(None, None, None).timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(limit(&tool), 6);
+    assert!(take(&kept, 2) && !take(&kept, 1));
+}
+
+#[test]
+fn refunds_and_changes_work_after_a_limiter_was_idle() {
+    let sandbox = Sandbox::new();
+    let client =
+        Client::builder(format!("{}{}", shared().hosts(), sandbox.root)).session_timeout(IDLING_SESSION);
+    let client = client.connect().timeout(TIMEOUT).wait().unwrap();
+    let limiter = |permits| client.rate_limiter("/limit", permits, HOUR);
+    assert!(take(&limiter(5), 1) && take(&limiter(100), 4));
+    // The client drops its driver right after it has deleted its record. A later request is answered after that delete.
+    sandbox.await_children("/limit", 0);
+    client.counter("/later").add(1).timeout(TIMEOUT).wait().unwrap();
+    limiter(100).refund(3).timeout(TIMEOUT).wait().unwrap();
+    let decision = limiter(5).check(1).timeout(TIMEOUT).wait().unwrap();
+    assert_eq!((decision.allowed, decision.limit, decision.remaining), (true, 5, 2));
+}
+
+#[test]
+fn a_tool_that_updates_an_unused_limiter_leaves_the_rest_to_the_program() {
+    let sandbox = Sandbox::new();
+    let tool = sandbox.client().rate_limiter("/limit", 100, SECOND);
+    tool.update(Some(2.0), None, None).timeout(TIMEOUT).wait().unwrap();
+    let limiter = sandbox.client().rate_limiter("/limit", 5, HOUR);
+    let decision = limiter.check(2).timeout(TIMEOUT).wait().unwrap();
+    assert_eq!((decision.limit, decision.per, decision.remaining), (2, HOUR, 0));
+    let error = tool.update(Some(0.001), None, None).timeout(TIMEOUT).wait().unwrap_err();
+    assert!(error.message().contains("less than one permit in 31 days"), "{error}");
+    tool.update(None, None, None).timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(limit(&tool), 5);
+}
+
+#[test]
+fn a_reset_frees_all_permits_and_keeps_the_limit() {
+    let sandbox = Sandbox::new();
+    let limiter = sandbox.client().rate_limiter("/limit", 2, HOUR);
+    limiter.reset().timeout(TIMEOUT).wait().unwrap();
+    assert!(take(&limiter, 2));
+    let mut waiting = limiter.acquire(1);
+    assert!(waiting.wait_for(Duration::from_millis(100)).is_none());
+    limiter.reset().timeout(TIMEOUT).wait().unwrap();
+    waiting.wait_for(TIMEOUT).unwrap().unwrap();
+    assert!(take(&limiter, 1) && !take(&limiter, 1));
+    let tool = sandbox.client().rate_limiter("/limit", 100, SECOND);
+    tool.reset().timeout(TIMEOUT).wait().unwrap();
+    let decision = tool.peek(1).timeout(TIMEOUT).wait().unwrap();
+    assert_eq!((decision.limit, decision.remaining), (2, 2));
+}
+
+#[test]
+fn waiters_that_give_up_or_are_closed_leave_the_queue() {
+    let sandbox = Sandbox::new();
+    let first = sandbox.client().rate_limiter("/limit", 1, HOUR);
+    assert!(take(&first, 1));
+    // The number of hours after which a new caller would be served.
+    let hours = || first.peek(1).timeout(TIMEOUT).wait().unwrap().retry_after.as_secs_f64() / 3600.0;
+    let is_at = |expected: f64| eventually(TIMEOUT, || (hours() - expected).abs() < 0.5);
+    let clients: Vec<_> = (0..6).map(|_| sandbox.client()).collect();
+    let mut waiting: Vec<_> =
+        clients.iter().map(|client| client.rate_limiter("/limit", 1, HOUR).acquire(1)).collect();
+    assert!(waiting.iter_mut().all(|acquiring| acquiring.wait_for(Duration::from_millis(1)).is_none()));
+    assert!(is_at(7.0), "{}", hours());
+    waiting.truncate(3);
+    for (client, acquiring) in clients.iter().zip(waiting) {
+        client.close().wait().unwrap();
+        assert_eq!(acquiring.wait().unwrap_err().code(), ErrorCode::Closed);
+    }
+    assert!(is_at(1.0), "{}", hours());
+    clients.iter().for_each(|client| client.close().wait().unwrap());
+    assert_eq!(sandbox.children("/limit").len(), 1, "the closed clients leave no record");
+}
+
+#[test]
 fn an_update_applies_to_all_and_outlives_restarts() {
     let sandbox = Sandbox::new();
     let limiter = sandbox.client().rate_limiter("/limit", 5, HOUR);
@@ -57,7 +155,7 @@ fn an_update_applies_to_all_and_outlives_restarts() {
         [(Some(0.0), None, None), (None, Some(1000 * HOUR), None), (None, None, Some(0))]
     {
         let error = admin.update(permits, per, burst).wait().unwrap_err();
-        assert_eq!(error.code(), zkcoord::ErrorCode::InvalidArgument, "{error}");
+        assert_eq!(error.code(), ErrorCode::InvalidArgument, "{error}");
     }
 }
 
@@ -123,7 +221,7 @@ fn a_call_for_more_than_a_lowered_limit_is_told_of_the_change() {
         other.check(8).timeout(TIMEOUT).wait().unwrap_err(),
     ];
     for error in errors {
-        assert_eq!(error.code(), zkcoord::ErrorCode::InvalidArgument);
+        assert_eq!(error.code(), ErrorCode::InvalidArgument);
         assert!(error.message().contains("limit in force, 5;"), "{error}");
     }
     let error = limiter.check(11).wait().unwrap_err();

@@ -7,7 +7,7 @@ use zkcoord_core::WindowCounter;
 use crate::client::zkcoord_client;
 use crate::exported::exported;
 use crate::number::number;
-use crate::op::zkcoord_int64_fn;
+use crate::op::{zkcoord_done_fn, zkcoord_int64_fn};
 use crate::pointer::{free, given, handle};
 use crate::text::text;
 use crate::time::{duration, timed};
@@ -52,7 +52,7 @@ exported! {
     /// INT64_MAX stands for that and more. With 0 it only counts. Blocks until the server has answered: one round trip
     /// if no other client writes, and one more if this client has to learn the time first.
     ///
-    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `n` is negative, and if the node was created with another window
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `n` is negative, and if the node counts events with another window
     /// or number of buckets. Otherwise as zkcoord_counter_add().
     fn zkcoord_window_counter_add(
         counter: Option<&zkcoord_window_counter>,
@@ -70,7 +70,7 @@ exported! {
     /// Blocks for the server's answer: one round trip, and two more if this client has to learn the time first. For
     /// that it writes a node of its own below the counter's node, and needs the permission to do so.
     ///
-    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if the node was created with another window or number of buckets,
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if the node counts events with another window or number of buckets,
     /// with ZKCOORD_STATUS_BAD_DATA if it has another format, and with ZKCOORD_STATUS_NOT_AUTHORIZED if the server
     /// refuses.
     fn zkcoord_window_counter_count(counter: Option<&zkcoord_window_counter>, timeout_ms: i64) -> i64 {
@@ -78,6 +78,15 @@ exported! {
     }
     /// `done` receives the number of events in the window.
     async fn zkcoord_window_counter_count_async(done: zkcoord_int64_fn);
+}
+
+exported! {
+    /// Forgets all events, also those that were recorded with another window or number of buckets. Blocks and fails as
+    /// zkcoord_window_counter_add() does.
+    fn zkcoord_window_counter_reset(counter: Option<&zkcoord_window_counter>, timeout_ms: i64) {
+        timed(given("counter", counter)?.0.reset(), timeout_ms)
+    }
+    async fn zkcoord_window_counter_reset_async(done: zkcoord_done_fn);
 }
 
 /// Takes ownership of the counter and frees it. NULL is allowed. Operations in progress continue.

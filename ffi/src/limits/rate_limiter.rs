@@ -156,6 +156,17 @@ exported! {
 }
 
 exported! {
+    /// Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays as it is.
+    ///
+    /// Fails with ZKCOORD_STATUS_TIMEOUT if nothing was sent in time, and with ZKCOORD_STATUS_INDETERMINATE if it was sent and
+    /// not answered: the limiter may be reset.
+    fn zkcoord_rate_limiter_reset(limiter: Option<&zkcoord_rate_limiter>, timeout_ms: i64) {
+        timed(given("limiter", limiter)?.0.reset(), timeout_ms)
+    }
+    async fn zkcoord_rate_limiter_reset_async(done: zkcoord_done_fn);
+}
+
+exported! {
     /// Returns new statistics: how long the calls of zkcoord_rate_limiter_acquire() with this limiter took so far. Free
     /// them with zkcoord_stats_free(). Sends no request.
     fn zkcoord_rate_limiter_stats(limiter: Option<&zkcoord_rate_limiter>) -> *mut zkcoord_stats {

@@ -36,3 +36,6 @@ class RateLimiterOperations(RecipeWithStats[_zkcoord.RateLimiter]):
             _arguments.optional(_arguments.count, "burst", burst),
             _arguments.timeout(timeout),
         )
+
+    def _reset(self, timeout: float | None) -> _zkcoord.Op[None]:
+        return self._native.reset(_arguments.timeout(timeout))

@@ -14,3 +14,6 @@ class WindowCounterOperations(Recipe[_zkcoord.WindowCounter]):
 
     def _count(self, timeout: float | None) -> _zkcoord.Op[int]:
         return self._native.count(_arguments.timeout(timeout))
+
+    def _reset(self, timeout: float | None) -> _zkcoord.Op[None]:
+        return self._native.reset(_arguments.timeout(timeout))

@@ -48,3 +48,7 @@ class RateLimiter(RateLimiterOperations):
     ) -> None:
         """Changes the limit for all clients while they run. As :meth:`zkcoord.RateLimiter.update`."""
         await result_of(self._update(permits, per, burst, timeout))
+
+    async def reset(self, timeout: float | None = None) -> None:
+        """Forgets the permits that all clients have used or reserved. As :meth:`zkcoord.RateLimiter.reset`."""
+        await result_of(self._reset(timeout))

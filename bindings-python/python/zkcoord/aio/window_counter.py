@@ -25,3 +25,7 @@ class WindowCounter(WindowCounterOperations):
     async def count(self, *, timeout: float | None = None) -> int:
         """Returns the number of events that count now."""
         return await result_of(self._count(timeout))
+
+    async def reset(self, *, timeout: float | None = None) -> None:
+        """Forgets all events, also those that were recorded with another window or number of buckets."""
+        await result_of(self._reset(timeout))

@@ -12,6 +12,9 @@
 //! No event lies in the future. One that seems to was recorded by a client that knew the time less exactly, or by the clock of an
 //! earlier leader. The next add moves it to the current bucket, so that an earlier leader's clock cannot make it count for
 //! longer than one window from then.
+//!
+//! A node with another window or other buckets is taken over when none of its events counts any more, or by a reset. Until then it is
+//! refused: its events cannot be counted in this window.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -56,9 +59,33 @@ impl Window {
     }
 
     /// Returns the number of events that count at this moment.
-    pub(super) fn count(&self, events: &Events, now: Moment) -> u64 {
+    fn count(&self, events: &Events, now: Moment) -> u64 {
         let first = self.first_counted(now);
         events.buckets.iter().filter(|(bucket, _)| *bucket >= first).map(|(_, count)| count).sum()
+    }
+
+    /// Returns the number of events in the node that count at this moment.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if there are any, and they belong to another window.
+    pub(super) fn count_own(&self, events: &Events, now: Moment) -> Result<u64> {
+        let Some((other, path)) = events.other.as_deref() else { return Ok(self.count(events, now)) };
+        if other.count(events, now) == 0 {
+            return Ok(0);
+        }
+        let (noun, theirs, ours) = (Window::NOUN, other.describe(), self.describe());
+        let problem = format!(
+            "{noun} {path} was created with {theirs}, not with {ours}; wait until its events have expired, or reset it"
+        );
+        Err(match other.micros == self.micros {
+            true => Error::invalid_argument("buckets", self.buckets, problem),
+            false => Error::invalid_argument("window", self.length(), problem),
+        })
+    }
+
+    /// Returns the window in whose buckets the events are.
+    fn of<'a>(&'a self, events: &'a Events) -> &'a Window {
+        events.other.as_deref().map_or(self, |(other, _)| other)
     }
 
     /// Returns the bucket of a time in microseconds since 1970.
@@ -87,6 +114,8 @@ impl Window {
 pub(crate) struct Events {
     pub(super) buckets: VecDeque<(u64, u64)>,
     pub(super) total: u64,
+    /// The window of the node and its path, if it is not the window of this client.
+    other: Option<Box<(Window, String)>>,
 }
 
 impl Events {
@@ -130,6 +159,7 @@ pub(crate) enum Change {
     Add(u64),
     /// Changes nothing, and returns the count.
     Count,
+    Reset,
 }
 
 impl Model for Window {
@@ -146,7 +176,7 @@ impl Model for Window {
     }
 
     fn encode(&self, events: &Events) -> Vec<u8> {
-        bytes::write(self, events)
+        bytes::write(self.of(events), events)
     }
 
     fn decode(&self, path: &str, data: &[u8]) -> Result<Events> {
@@ -158,30 +188,28 @@ impl Model for Window {
             let node = format!("{} {path}", Window::NOUN);
             return Err(bytes::FORMAT.refuse(&node, data, "these are not the bytes of a window counter"));
         };
-        if made_with != *self {
-            let (theirs, ours) = (made_with.describe(), self.describe());
-            let problem = format!("{} {path} was created with {theirs}, not with {ours}", Window::NOUN);
-            return Err(match made_with.micros == self.micros {
-                true => Error::invalid_argument("buckets", self.buckets, problem),
-                false => Error::invalid_argument("window", self.length(), problem),
-            });
-        }
-        Ok(events)
+        Ok(Events { other: (made_with != *self).then(|| Box::new((made_with, path.to_owned()))), ..events })
     }
 
     fn expiry(&self, events: &Events) -> Option<i64> {
+        let Window { micros, buckets } = *self.of(events);
         let last = events.buckets.back().map_or(0, |(bucket, _)| *bucket);
         // At the beginning of this bucket, and later, the last one does not count any more.
-        let bucket = u128::from(last) + u128::from(self.buckets) + 1;
-        let begin = (bucket * u128::from(self.micros)).div_ceil(self.buckets.into());
+        let bucket = u128::from(last) + u128::from(buckets) + 1;
+        let begin = (bucket * u128::from(micros)).div_ceil(buckets.into());
         Some(i64::try_from(begin).unwrap_or(i64::MAX))
     }
 
     fn apply(&self, events: &mut Events, change: &Change, now: Moment) -> Result<(u64, bool)> {
         let n = match change {
             Change::Add(n) if *n > 0 => *n,
-            _ => return Ok((self.count(events, now), false)),
+            Change::Add(_) | Change::Count => return Ok((self.count_own(events, now)?, false)),
+            Change::Reset => return Ok((0, !std::mem::take(events).is_empty())),
         };
+        if events.other.is_some() {
+            self.count_own(events, now)?;
+            *events = Events::default();
+        }
         // Removing buckets that no longer count does not change any result, so it is not written by itself.
         events.remove_before(self.first_counted(now));
         let Some(after) = events.total.checked_add(n) else {
@@ -327,14 +355,25 @@ mod tests {
     }
 
     #[test]
-    fn another_window_is_refused_and_the_message_names_both() {
-        let data = window(1_000_000, 10).encode(&Events::default());
+    fn another_window_is_refused_until_the_events_have_expired_or_are_reset() {
+        let (first, mut events) = (window(1_000_000, 10), Events::default());
+        add(&first, &mut events, 3, at(10 * SECOND));
+        let (data, gone) = (first.encode(&events), 11_100_000);
         for other in [window(2_000_000, 10), window(1_000_000, 20)] {
-            let error = other.decode("/w", &data).unwrap_err();
-            assert_eq!(error.code(), ErrorCode::InvalidArgument);
-            for part in ["/w", "1s in 10 buckets", &other.describe()] {
-                assert!(error.message().contains(part), "{error}");
+            let mut events = other.decode("/w", &data).unwrap();
+            for change in [Change::Add(1), Change::Count] {
+                let error = other.apply(&mut events, &change, at(gone - 1)).unwrap_err();
+                assert_eq!(error.code(), ErrorCode::InvalidArgument);
+                for part in ["/w", "1s in 10 buckets", &other.describe()] {
+                    assert!(error.message().contains(part), "{error}");
+                }
             }
+            assert_eq!((other.encode(&events), other.expiry(&events)), (data.clone(), Some(gone)));
+            let mut reset = events.clone();
+            assert_eq!(other.apply(&mut reset, &Change::Reset, at(gone - 1)).unwrap(), (0, true));
+            assert_eq!(add(&other, &mut reset, 1, at(gone - 1)), 1);
+            assert_eq!(add(&other, &mut events, 1, at(gone)), 1);
+            assert_eq!(bytes::read(&other.encode(&events)), Some((other, events)));
         }
     }
 

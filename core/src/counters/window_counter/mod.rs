@@ -15,7 +15,7 @@ use crate::context::{Context, SharedContext};
 use crate::error::{Error, Result};
 use crate::ledger::{Ledger, Ledgers};
 use crate::op::Op;
-use crate::op::{Deadline, Retry};
+use crate::op::{Deadline, Retry, spawned};
 use crate::path::ZnodePath;
 
 pub(crate) use bytes::{describe, expiry};
@@ -40,7 +40,8 @@ pub(crate) use events::Window;
 /// write.
 ///
 /// The node holds at most *B + 1* numbers, usually of 3 bytes each, and every add writes all of them: 60 buckets are cheap,
-/// 10,000 are not. Everyone who shares the path must give the same window and buckets, which are stored in the node.
+/// 10,000 are not. Everyone who shares the path must give the same window and buckets, which are stored in the node. Others are
+/// accepted when no event counts any more, or after a [`reset`](WindowCounter::reset).
 ///
 /// # Examples
 /// ```no_run
@@ -94,7 +95,7 @@ impl WindowCounter {
     /// if it has to learn the time first, which is after each connect and if it has not written for a minute.
     ///
     /// # Errors
-    /// - `INVALID_ARGUMENT` if an argument is invalid, or if the node was created with another window or other buckets.
+    /// - `INVALID_ARGUMENT` if an argument is invalid, or if events count in the node with another window or other buckets.
     /// - `BAD_DATA` if the node holds something else than a window counter, `OVERFLOW` if the count would not fit in 64 bits.
     ///   Nothing is written.
     /// - `TIMEOUT` if the deadline passes before the events are recorded. They are not recorded later either.
@@ -156,6 +157,33 @@ impl WindowCounter {
         })
     }
 
+    /// Forgets all events, also those that were recorded with another window or other buckets. Costs as much as an add.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if an argument is invalid; `BAD_DATA`, `TIMEOUT` and `INDETERMINATE` as for [`add`](WindowCounter::add);
+    /// `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
+    ///
+    /// # Cancel safety
+    /// Not safe: the events may or may not be forgotten.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(failures: zkcoord::WindowCounter) -> zkcoord::Result<()> {
+    /// failures.reset().await?; // the user has logged in
+    /// # Ok(()) }
+    /// ```
+    pub fn reset(&self) -> Op<()> {
+        Op::attempt(|| {
+            let (context, ledger, _) = self.parts()?;
+            let runtime = context.runtime().clone();
+            Ok(Op::starting(&runtime, move |deadline| {
+                let answer = ledger.request(&context, deadline, Change::Reset, |caller| caller)?;
+                let dropped = |_| Err(Error::internal("a reset was dropped unanswered"));
+                Ok(spawned(context.runtime(), async move { answer.await.unwrap_or_else(dropped).map(drop) }))
+            }))
+        })
+    }
+
     fn parts(&self) -> Result<(Arc<Context>, Arc<Ledger<Window>>, Window)> {
         let context = self.context.get()?;
         let (path, window) = self.node.as_ref().map_err(Clone::clone)?;
@@ -175,7 +203,7 @@ async fn count(
     }
     let session = context.session(retry).await?;
     if let Some(now) = context.server_time(&session) {
-        return Ok(window.count(&events, now));
+        return window.count_own(&events, now);
     }
     // The ledger learns the time before it evaluates any request.
     let answer = ledger.request(context, Deadline::Never, Change::Count, |caller| caller)?;

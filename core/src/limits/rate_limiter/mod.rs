@@ -1,11 +1,12 @@
 //! A rate limiter: a number of permits in any period of a given length, for all clients together.
 //!
 //! 1. The node records, for the permits reserved last, until when each may be used, in the leader's time (`shared/reservations.rs`). It
-//!    records as many as may be used in one window, and drops those that are a window old.
+//!    drops those that are a window old.
 //! 2. A client reserves permits for itself in one conditional write of the node (`ledger/`). Each may be used from the first
 //!    moment on at which no window gets too many (`shared/window.rs` proves it), until a fiftieth of the window after that. This
 //!    interval is a *slot*. If all permits of a window are taken, the moment lies in the future: the queue of the waiters of all
-//!    clients is in the node.
+//!    clients is in the node. A caller whose moment is more than about a window away gets a *place*, which only moves the end of
+//!    the queue. Its client claims a slot for it when the moment comes near.
 //! 3. From the first permit on that a caller has to wait for, permits are spread: the next one may be used a period divided by
 //!    its permits later. That ends when a window has passed without a queue. So an idle limiter grants a burst, and a queue is
 //!    served evenly.
@@ -19,8 +20,8 @@
 //!    Where many clients compete, one whose callers are in a loop reserves its share of the permits that became free since its last
 //!    turn. So the clients write rarely enough for those that are further away.
 //! 7. With its next write a client reports the use of its permits. Unused ones become free again. A client that misses slots, or
-//!    has slow servers, asks for longer ones, and reports that they were used earlier. Permits that a client held when it died
-//!    stay counted until the end of their slots.
+//!    has slow servers, asks for longer ones, and reports that they were used earlier. The slots and places of callers that have
+//!    gone are returned, at the latest when the client is closed. Those of a client that died stay counted until their end.
 //! 8. While the last known state of the node shows that nothing becomes free in time, callers are refused without a request.
 //! 9. The limit is in the node, and `shared/configuration.rs` describes how it changes. If the leader's clock goes back, because another
 //!    server leads, the client that notices it moves all moments in the node back by the difference.
@@ -48,7 +49,7 @@ use crate::util::time::Instant;
 
 pub use decision::Decision;
 use local::{Caller, Driver, Drivers, timed_out};
-use shared::{Limit, LimitChange, WaitLimit};
+use shared::{Command, Limit, LimitChange, WaitLimit};
 pub(crate) use shared::{describe, expiry};
 
 const NOT_CONNECTED: &str =
@@ -80,8 +81,8 @@ const NOT_CONNECTED: &str =
 ///
 /// **Changes.** The limit is stored in the node. If clients give different ones, that of the client which connected last applies to
 /// all, so a new version of a program brings its limit with it while old processes still run. These log a warning, and
-/// [`Decision::limit`] tells the limit in force. [`update`](RateLimiter::update) sets another one for all clients, whatever their
-/// programs give.
+/// [`Decision::limit`] tells the limit in force. A client that asks for permits through a new handle with another limit counts as
+/// connected at that moment. [`update`](RateLimiter::update) sets a limit for all clients, whatever their programs give.
 ///
 /// # Examples
 /// ```no_run
@@ -101,6 +102,8 @@ pub struct RateLimiter {
     on_unreachable: OnUnreachable,
     /// Set by the first call. It keeps what this client knows of the limiter.
     driver: OnceLock<Arc<Driver>>,
+    /// Set by the first call for permits, which makes the limit of this handle that of the client.
+    offered: OnceLock<()>,
     waits: Arc<Recorder>,
 }
 
@@ -113,7 +116,8 @@ impl RateLimiter {
     ) -> RateLimiter {
         let parts = path.and_then(|path| Ok((path, Limit::new(permits, per)?)));
         let on_unreachable = OnUnreachable::default();
-        RateLimiter { context, parts, on_unreachable, driver: OnceLock::new(), waits: Arc::default() }
+        let (driver, offered) = (OnceLock::new(), OnceLock::new());
+        RateLimiter { context, parts, on_unreachable, driver, offered, waits: Arc::default() }
     }
 
     /// Sets the permits of a period as a number that may have a fraction: 0.5 per second is one permit in two seconds. Sets the
@@ -129,7 +133,7 @@ impl RateLimiter {
     #[must_use]
     pub fn permits(mut self, permits: f64) -> RateLimiter {
         self.parts = self.parts.and_then(|(path, limit)| Ok((path, limit.with_permits(permits)?)));
-        self.driver = OnceLock::new();
+        self.offered = OnceLock::new();
         self
     }
 
@@ -157,7 +161,7 @@ impl RateLimiter {
     #[must_use]
     pub fn burst(mut self, burst: u64) -> RateLimiter {
         self.parts = self.parts.and_then(|(path, limit)| Ok((path, limit.with_burst(burst)?)));
-        self.driver = OnceLock::new();
+        self.offered = OnceLock::new();
         self
     }
 
@@ -272,14 +276,14 @@ impl RateLimiter {
     /// ```
     pub fn peek(&self, permits: u64) -> Op<Decision> {
         let (choice, undecided) = (self.on_unreachable, self.undecided());
-        self.start(permits, move |driver, context, deadline| {
-            choice.apply(&context, peek(driver, &context, permits, deadline, choice), undecided)
+        self.start(permits, move |driver, context, deadline, limit| {
+            choice.apply(&context, peek(driver, &context, permits, deadline, choice, limit), undecided)
         })
     }
 
     /// Returns permits that were acquired through this client and are not needed, so that others can use them at once.
     ///
-    /// It has no effect on permits that are free again anyway, because their period is over, and on those of other clients.
+    /// It has no effect on permits that are free again anyway, because their period is over or by a reset, nor on those of other clients.
     /// Callers that wait in other processes keep their times. The latest permits are returned first; those that were granted without a
     /// server, by [`on_unreachable`](RateLimiter::on_unreachable), were never taken there, so no others become free for them.
     ///
@@ -300,7 +304,7 @@ impl RateLimiter {
     /// # Ok(()) }
     /// ```
     pub fn refund(&self, permits: u64) -> Op<()> {
-        self.start(permits, move |driver, context, deadline| {
+        self.start(permits, move |driver, context, deadline, _| {
             context.check_open()?;
             let runtime = context.runtime().clone();
             Ok(spawned(&runtime, async move { driver.refund(&context, deadline, permits).await }))
@@ -312,14 +316,16 @@ impl RateLimiter {
     ///
     /// The limit then holds for all clients until the next update, whatever their programs give and whenever they connect. So its node
     /// stays when nobody uses the limiter. An update without any value ends that: the limit of the newest program applies again.
+    /// The limit of this handle plays no part. If the limiter is not in use, the next program that asks for permits supplies the other
+    /// values.
     ///
     /// The others learn of it with their next request, and within ten seconds if callers wait. Permits used within the last period
     /// count, and at no time are more granted than the larger of both limits allows.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if a value is out of range; `TIMEOUT` if nothing was sent before the deadline, so that nothing changes;
-    /// `INDETERMINATE` if it was sent and not answered; `CONNECTION_LOST` if the timeout is 0 and there is no connection;
-    /// `BAD_DATA`, `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
+    /// `INVALID_ARGUMENT` if the values are no valid limit together with the others; `TIMEOUT` if nothing was sent before the deadline,
+    /// so that nothing changes; `INDETERMINATE` if it was sent and not answered; `CONNECTION_LOST` if the timeout is 0 and there is no
+    /// connection; `BAD_DATA`, `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
     /// The limit may be changed or not.
@@ -331,12 +337,29 @@ impl RateLimiter {
     /// # Ok(()) }
     /// ```
     pub fn update(&self, permits: Option<f64>, per: Option<Duration>, burst: Option<u64>) -> Op<()> {
-        let change = LimitChange::new(permits, per, burst);
-        self.start(1, move |driver, context, deadline| {
-            context.check_open()?;
-            let (runtime, change) = (context.runtime().clone(), change?);
-            Ok(spawned(&runtime, async move { driver.update(&context, deadline, change).await }))
-        })
+        self.execute(LimitChange::new(permits, per, burst).map(Command::Update))
+    }
+
+    /// Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays as it is.
+    ///
+    /// The others learn of it within a second when they ask, and within ten seconds if callers wait. For up to three seconds they may
+    /// still use permits that they had reserved, in addition to the new ones.
+    ///
+    /// # Errors
+    /// `TIMEOUT` if nothing was sent before the deadline, so that nothing changes; `INDETERMINATE` if it was sent and not answered;
+    /// `CONNECTION_LOST` if the timeout is 0 and there is no connection; `BAD_DATA`, `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
+    ///
+    /// # Cancel safety
+    /// The limiter may be reset or not.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(attempts: zkcoord::RateLimiter) -> zkcoord::Result<()> {
+    /// attempts.reset().await?; // the user has logged in
+    /// # Ok(()) }
+    /// ```
+    pub fn reset(&self) -> Op<()> {
+        self.execute(Ok(Command::Reset))
     }
 
     /// Waits until `permits` may be used, all at once.
@@ -408,6 +431,14 @@ impl RateLimiter {
         self.waits.stats()
     }
 
+    fn execute(&self, command: Result<Command>) -> Op<()> {
+        self.start(1, move |driver, context, deadline, limit| {
+            context.check_open()?;
+            let (runtime, command) = (context.runtime().clone(), command?);
+            Ok(spawned(&runtime, async move { driver.execute(&context, deadline, command, limit).await }))
+        })
+    }
+
     /// Returns the function that makes a decision without a server.
     fn undecided(&self) -> impl FnOnce(bool) -> Result<Decision> + Send + 'static {
         let parts = self.parts.clone();
@@ -422,7 +453,10 @@ impl RateLimiter {
         enter: impl FnOnce(Arc<Driver>, Arc<Context>, Deadline) -> Result<Answer<T>> + Send + 'static,
     ) -> Op<T> {
         let choice = self.on_unreachable;
-        self.start(permits, move |driver, context, deadline| {
+        if let Ok((_, driver, limit)) = self.driver() {
+            self.offered.get_or_init(|| driver.offer(limit));
+        }
+        self.start(permits, move |driver, context, deadline, _| {
             let answer = enter(driver.clone(), context.clone(), deadline);
             choice.apply(&context, answer, move |allowed| {
                 if allowed {
@@ -437,27 +471,27 @@ impl RateLimiter {
     fn start<T: Send + 'static>(
         &self,
         permits: u64,
-        enter: impl FnOnce(Arc<Driver>, Arc<Context>, Deadline) -> Result<Answer<T>> + Send + 'static,
+        enter: impl FnOnce(Arc<Driver>, Arc<Context>, Deadline, Limit) -> Result<Answer<T>> + Send + 'static,
     ) -> Op<T> {
         Op::attempt(|| {
-            let (context, driver) = self.driver()?;
+            let (context, driver, limit) = self.driver()?;
+            let (context, driver) = (context.clone(), driver.clone());
             if permits == 0 {
                 return Err(Error::invalid_argument("permits", permits, "must be at least 1"));
             }
             let runtime = context.runtime().clone();
             Ok(Op::starting_after(&runtime, context.supervisor().first_session(), move |deadline| {
                 context.runtime().process().check()?;
-                enter(driver, context, deadline)
+                enter(driver, context, deadline, limit)
             }))
         })
     }
 
-    fn driver(&self) -> Result<(Arc<Context>, Arc<Driver>)> {
+    fn driver(&self) -> Result<(&Arc<Context>, &Arc<Driver>, Limit)> {
         let context = self.context.get()?;
         let (path, limit) = self.parts.as_ref().map_err(Clone::clone)?;
         let driver = self.driver.get_or_init(|| context.shared::<Drivers>().driver(path, *limit));
-        driver.offer(*limit);
-        Ok((context.clone(), driver.clone()))
+        Ok((context, driver, *limit))
     }
 }
 
@@ -467,13 +501,14 @@ fn peek(
     permits: u64,
     deadline: Deadline,
     choice: OnUnreachable,
+    limit: Limit,
 ) -> Result<Answer<Decision>> {
     context.check_open()?;
     if let Some(decision) = driver.peek(context, permits)? {
         return Ok(answered(Ok(decision)));
     }
     context.connected_now()?;
-    let seen = tried(context.clone(), deadline, choice, driver.read(context)?);
+    let seen = tried(context.clone(), deadline, choice, driver.read(context, limit)?);
     let given = context.clone();
     Ok(then(context, seen, move |seen| Ok(driver.peek_at(&given, permits, seen?))))
 }

@@ -2,24 +2,25 @@
 
 use std::time::Duration;
 
-use super::shared::{Demand, Limit, LimitChange, LimiterNode, Offer, Request, WaitLimit, describe};
+use super::shared::{Command, Demand, Limit, LimitChange, LimiterNode, Offer, Request, WaitLimit, describe};
 use crate::error::Result;
 use crate::ledger::Model;
 use crate::ledger::property::{self, NOW};
 use crate::util::time::BootInstant;
 
-/// Returns the requests of an old client, of a new one with another limit, and of updates.
-fn requests() -> [Request; 5] {
+/// Returns the requests of an old client, of a new one with another limit, of updates, and of a reset.
+fn requests() -> [Request; 6] {
     let limit =
         Limit::new(10, Duration::from_secs(1)).and_then(|limit| limit.with_burst(3)).expect("a valid limit");
     let other = Limit::new(2, Duration::from_secs(60)).expect("a valid limit");
-    let read = |limit, made, update| Request::read(Offer { limit, made, update });
+    let request = |command, limit, made| Request::new(command, Offer { limit, made });
     let take = |limit, made| {
         let demands = (0..4).map(|ticket| Demand { ticket, permits: 2, wait_limit: WaitLimit::Endless });
-        Request { demands: demands.collect(), quota: 6, ..read(limit, made, None) }
+        Request { demands: demands.collect(), quota: 6, ..request(Command::Reserve, limit, made) }
     };
     let update = |permits, per| {
-        read(limit, BootInstant::BOOT, Some(LimitChange::new(permits, per, None).expect("a valid change")))
+        let change = LimitChange::new(permits, per, None).expect("a valid change");
+        request(Command::Update(change), limit, BootInstant::BOOT)
     };
     [
         take(limit, BootInstant::BOOT),
@@ -27,6 +28,7 @@ fn requests() -> [Request; 5] {
         update(Some(2.5), None),
         update(None, Some(Duration::from_secs(7))),
         update(None, None),
+        request(Command::Reset, limit, BootInstant::BOOT),
     ]
 }
 

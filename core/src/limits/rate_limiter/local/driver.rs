@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 
 use super::caller::{Caller, Verdict};
-use super::scheduler::{Now, Scheduler, Step, Wake};
+use super::scheduler::{IdleState, Now, Scheduler, Step, Wake};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::Ledger;
 use crate::limits::rate_limiter::decision::Decision;
 use crate::limits::rate_limiter::shared::{
-    Limit, LimitChange, LimiterNode, Offer, Request, Reservation, WaitLimit,
+    Command, Limit, LimiterNode, Offer, Request, Reservation, WaitLimit,
 };
 use crate::op::{Answer, Deadline};
 use crate::path::ZnodePath;
@@ -25,45 +25,48 @@ use crate::util::time::{BootInstant, Instant};
 /// The longest time after which the driver notices that all waiters have gone, and the client with them.
 const MAX_SLEEP: Duration = Duration::from_secs(1);
 
-/// The number of limits that a program gave to its handles of one limiter that are remembered.
-const MAX_OFFERED: usize = 8;
-
 #[derive(Debug)]
 pub(crate) struct Driver {
     path: ZnodePath,
     ledger: Arc<Ledger<LimiterNode>>,
     scheduler: Mutex<Scheduler>,
-    /// The limits that handles of this client brought, the latest last. A program may still use a handle with an earlier one.
-    offered: Mutex<Vec<Limit>>,
-    /// Notified when a caller starts to wait.
+    /// Notified when there may be something to do.
     wake: Notify,
+    /// Dropped when the task ends, while the client is being closed.
+    stopped: Mutex<Option<oneshot::Sender<()>>>,
 }
 
 impl Driver {
-    pub(crate) fn new(path: &ZnodePath, ledger: Arc<Ledger<LimiterNode>>, offer: Offer) -> Driver {
-        Driver {
-            path: path.clone(),
-            ledger,
-            scheduler: Mutex::new(Scheduler::new(offer)),
-            offered: Mutex::new(vec![offer.limit]),
-            wake: Notify::new(),
-        }
+    pub(super) fn new(path: &ZnodePath, ledger: Arc<Ledger<LimiterNode>>, scheduler: Scheduler) -> Driver {
+        let (scheduler, stopped) = (Mutex::new(scheduler), Mutex::default());
+        Driver { path: path.clone(), ledger, scheduler, wake: Notify::new(), stopped }
     }
 
     /// Returns whether the limiter was not used for a while.
-    pub(crate) fn is_idle(&self) -> bool {
+    pub(super) fn is_idle(&self) -> bool {
         self.ledger.is_idle()
     }
 
-    /// Takes the limit of a handle into account. One that this client did not have before is the newest.
+    /// Returns what to keep when this driver is dropped, if anything.
+    pub(super) fn idle_state(&self) -> Option<IdleState> {
+        self.scheduler.lock().idle_state(Instant::now())
+    }
+
+    /// Makes the limit of a handle that of this client.
     pub(crate) fn offer(&self, limit: Limit) {
-        let mut offered = self.offered.lock();
-        if !offered.contains(&limit) {
-            offered.push(limit);
-            let excess = offered.len().saturating_sub(MAX_OFFERED);
-            offered.drain(..excess);
-            self.scheduler.lock().set_offer(Offer { limit, made: BootInstant::now(), update: None });
-        }
+        self.scheduler.lock().set_offer(limit, BootInstant::now());
+    }
+
+    /// Fails the waiters, and returns their permits to the node. The result ends when that is done.
+    pub(super) fn begin_close(&self) -> Option<oneshot::Receiver<()>> {
+        let mut scheduler = self.scheduler.lock();
+        let verdicts = scheduler.begin_close()?;
+        let (sender, stopped) = oneshot::channel();
+        *self.stopped.lock() = Some(sender);
+        drop(scheduler);
+        answer(verdicts);
+        self.wake.notify_one();
+        Some(stopped)
     }
 
     /// Takes in a call for permits. Returns whether the caller has to wait for its answer.
@@ -110,8 +113,7 @@ impl Driver {
         let mut pending = None;
         let mut closing = pin!(context.closing());
         loop {
-            let Step { verdicts, request, wake_after, is_idle } =
-                self.scheduler.lock().step(now(&context), self.ledger.clients());
+            let Step { verdicts, request, wake_after, is_idle } = self.step(&context);
             answer(verdicts);
             if let Some(request) = request {
                 match self.ledger.request(&context, Deadline::Never, request, |caller| caller) {
@@ -142,6 +144,15 @@ impl Driver {
         }
     }
 
+    fn step(&self, context: &Context) -> Step {
+        let mut scheduler = self.scheduler.lock();
+        let step = scheduler.step(now(context), self.ledger.clients());
+        if step.is_idle {
+            *self.stopped.lock() = None;
+        }
+        step
+    }
+
     /// Returns whether `permits` would be granted now, if that is known without a request.
     pub(crate) fn peek(&self, context: &Context, permits: u64) -> Result<Option<Decision>> {
         let (now, scheduler) = (now(context), self.scheduler.lock());
@@ -151,12 +162,12 @@ impl Driver {
     }
 
     /// Takes in the answer to a [`read`](Driver::read), and returns whether `permits` would be granted now.
-    pub(crate) fn peek_at(&self, context: &Context, permits: u64, mut seen: Reservation) -> Decision {
+    pub(crate) fn peek_at(&self, context: &Context, permits: u64, seen: Reservation) -> Decision {
         let now = now(context);
-        if let Some(reservations) = seen.without_offer.take() {
-            // The limit of this client is not in force before it acquires permits, so it learns nothing for its own callers.
-            let mut other = Scheduler::new(self.scheduler.lock().offer());
-            other.learn(reservations, seen.decided, &mut Vec::new());
+        if let Some(limit) = seen.reservations.limit().filter(|_| seen.is_assumed) {
+            // The limit of this handle is not in force before it acquires permits, so the client learns nothing for other callers.
+            let mut other = Scheduler::new(Offer { limit, made: context.created() });
+            other.learn(seen.reservations, seen.decided, &mut Vec::new());
             let allowed = other.peek(permits, now, true).unwrap_or(false);
             return other.decision(permits, allowed, now);
         }
@@ -172,21 +183,21 @@ impl Driver {
         self.scheduler.lock().decision(permits, allowed, now)
     }
 
-    /// Requests the state of the node.
-    pub(crate) fn read(&self, context: &Arc<Context>) -> Result<Answer<Reservation>> {
-        let offer = self.scheduler.lock().offer();
-        self.ledger.request(context, Deadline::Never, Request::read(offer), |caller| caller)
+    /// Requests the state of the node. `limit` is assumed if it has none.
+    pub(crate) fn read(&self, context: &Arc<Context>, limit: Limit) -> Result<Answer<Reservation>> {
+        let request = Request::new(Command::Report, Offer { limit, made: context.created() });
+        self.ledger.request(context, Deadline::Never, request, |caller| caller)
     }
 
-    /// Changes the limit in force.
-    pub(crate) async fn update(
+    /// Updates or resets the limiter, for a handle with this limit.
+    pub(crate) async fn execute(
         &self,
         context: &Arc<Context>,
         deadline: Deadline,
-        change: LimitChange,
+        command: Command,
+        limit: Limit,
     ) -> Result<()> {
-        let offer = Offer { update: Some(change), ..self.scheduler.lock().offer() };
-        self.change(context, deadline, Request::read(offer)).await
+        self.change(context, deadline, Request::new(command, Offer { limit, made: context.created() })).await
     }
 
     /// Notes that a caller was granted permits without a server.
@@ -223,12 +234,14 @@ impl Driver {
     fn reconsider(&self, context: &Context, seen: Reservation) {
         self.take_in(seen);
         let now = now(context);
-        if self.scheduler.lock().reconsider(now) {
-            self.wake.notify_one();
-        }
+        self.scheduler.lock().reconsider(now);
+        self.wake.notify_one();
     }
 
-    fn take_in(&self, Reservation { reservations, decided, .. }: Reservation) {
+    fn take_in(&self, Reservation { reservations, decided, is_assumed, .. }: Reservation) {
+        if is_assumed {
+            return self.scheduler.lock().forget_node();
+        }
         let mut verdicts = Vec::new();
         self.learn(|scheduler| scheduler.learn(reservations, decided, &mut verdicts));
         answer(verdicts);
@@ -239,11 +252,12 @@ impl Driver {
         let mut scheduler = self.scheduler.lock();
         let before = scheduler.limit();
         let learnt = learn(&mut scheduler);
-        let (limit, own) = (scheduler.limit(), scheduler.offer().limit);
+        let (limit, offer) = (scheduler.limit(), scheduler.offer());
         drop(scheduler);
-        if limit != before && limit == own {
+        let Some(Offer { limit: own, .. }) = offer.filter(|_| !limit.is_same(&before)) else { return learnt };
+        if limit.is_same(&own) {
             tracing::info!(node = self.path.as_str(), %limit, "the limit of this client is in force again");
-        } else if limit != before {
+        } else {
             let path = self.path.as_str();
             tracing::warn!(node = path, %limit, %own, "a newer client or an update has set another limit");
         }
@@ -252,6 +266,7 @@ impl Driver {
 
     fn fail_all(&self, error: &Error) {
         let verdicts = self.scheduler.lock().close(error);
+        *self.stopped.lock() = None;
         answer(verdicts);
     }
 }

@@ -3,44 +3,89 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 
 use super::driver::Driver;
+use super::scheduler::{IdleState, Scheduler};
 use crate::context::{Context, PerClient};
 use crate::ledger::{Ledgers, when_idle};
 use crate::limits::rate_limiter::shared::{Limit, LimiterNode, Offer};
 use crate::path::ZnodePath;
-use crate::util::time::BootInstant;
+use crate::util::time::{BootInstant, Instant};
 
-type ByPath = BTreeMap<ZnodePath, Arc<Driver>>;
+/// Fewer limiters than this are only tidied from time to time.
+const MIN_TIDIED: usize = 1024;
 
-/// The limiters of one client. Idle ones without a handle are forgotten.
+/// The limiters of one client.
 #[derive(Debug)]
 pub(crate) struct Drivers {
     ledgers: Arc<Ledgers<LimiterNode>>,
     /// The time at which the client was made.
     made: BootInstant,
-    by_path: Arc<Mutex<ByPath>>,
+    known: Arc<Mutex<Known>>,
+}
+
+#[derive(Debug, Default)]
+struct Known {
+    drivers: BTreeMap<ZnodePath, Arc<Driver>>,
+    idle: BTreeMap<ZnodePath, IdleState>,
+    /// The number of limiters after the last tidying.
+    tidied: usize,
+}
+
+impl Known {
+    /// Drops the idle drivers without a handle, and forgets their limiters when no permit counts any more.
+    fn tidy(&mut self) {
+        let now = Instant::now();
+        self.idle.retain(|_, state| state.until > now);
+        self.drivers.retain(|path, driver| {
+            let is_used = Arc::strong_count(driver) > 1 || !driver.is_idle();
+            if !is_used {
+                self.idle.extend(driver.idle_state().map(|state| (path.clone(), state)));
+            }
+            is_used
+        });
+        self.tidied = self.len();
+    }
+
+    fn len(&self) -> usize {
+        self.drivers.len() + self.idle.len()
+    }
 }
 
 impl PerClient for Drivers {
     fn for_client(context: &Context) -> Drivers {
-        let (ledgers, by_path) = (context.shared(), Arc::<Mutex<ByPath>>::default());
-        let all = by_path.clone();
-        when_idle(context, move || {
-            all.lock().retain(|_, driver| Arc::strong_count(driver) > 1 || !driver.is_idle());
+        let (ledgers, known) = (context.shared(), Arc::<Mutex<Known>>::default());
+        let (tidied, closed) = (known.clone(), known.clone());
+        when_idle(context, move || tidied.lock().tidy());
+        let (supervisor, patience) = (context.supervisor().clone(), context.options().session_timeout / 2);
+        context.first_at_close(move || {
+            let is_connected = supervisor.session_now().is_some_and(|session| session.linked_now().is_some());
+            let drivers: Vec<_> = closed.lock().drivers.values().filter(|_| is_connected).cloned().collect();
+            let stopped = join_all(drivers.iter().filter_map(|driver| driver.begin_close()));
+            // Permits that cannot be returned are lost, like those of a client that dies.
+            async move { drop(tokio::time::timeout(patience, stopped).await) }
         });
-        Drivers { ledgers, made: context.created(), by_path }
+        Drivers { ledgers, made: context.created(), known }
     }
 }
 
 impl Drivers {
     /// Returns the driver of the limiter at `path`, for a handle with this limit.
     pub(crate) fn driver(&self, path: &ZnodePath, limit: Limit) -> Arc<Driver> {
-        let make = || {
-            let offer = Offer { limit, made: self.made, update: None };
-            Arc::new(Driver::new(path, self.ledgers.ledger(path, &LimiterNode), offer))
-        };
-        self.by_path.lock().entry(path.clone()).or_insert_with(make).clone()
+        let mut known = self.known.lock();
+        if let Some(driver) = known.drivers.get(path) {
+            return driver.clone();
+        }
+        // `when_idle` calls only while the client writes, and one that peeks or is refused does not.
+        if known.len() >= MIN_TIDIED.max(2 * known.tidied) {
+            known.tidy();
+        }
+        let new = || Scheduler::new(Offer { limit, made: self.made });
+        let scheduler = known.idle.remove(path).map_or_else(new, Scheduler::resumed);
+        let driver = Arc::new(Driver::new(path, self.ledgers.ledger(path, &LimiterNode), scheduler));
+        known.drivers.insert(path.clone(), driver.clone());
+        driver
     }
 }

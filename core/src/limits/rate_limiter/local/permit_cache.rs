@@ -2,23 +2,39 @@
 
 use std::collections::VecDeque;
 
-use crate::limits::rate_limiter::shared::{Slot, Usage};
+use crate::limits::rate_limiter::shared::{Limit, Reservations, Slot, Standing, Usage, micros};
 use crate::session::Moment;
 
 #[derive(Debug, Default)]
 pub(super) struct PermitCache {
-    /// In the order in which they begin.
+    /// In the order in which they begin. Places in the queue are among them.
     slots: VecDeque<Slot>,
     /// The use of permits that was not reported to the node yet. `until` is the moment of use here.
     unreported: Vec<Usage>,
-    /// The permits that were used last, as the node counts them: `until` is the moment until which it does. They may be refunded.
+    /// The used permits that may be refunded, as the node counts them: `until` is the moment until which it does.
     reported: VecDeque<Slot>,
 }
 
-/// The number of slots of used permits that are remembered.
+/// The number of slots of used permits that are remembered. Those of a window fit, because the earlier ones are merged.
 const MAX_REPORTED: usize = 256;
 
+/// The number of the latest slots of used permits that are not merged.
+const UNMERGED: usize = 16;
+
 impl PermitCache {
+    /// Returns a cache that knows these used permits: see [`used`](PermitCache::used).
+    pub(super) fn with_used(used: Vec<Slot>) -> PermitCache {
+        PermitCache { reported: used.into(), ..PermitCache::default() }
+    }
+
+    /// Returns the permits that may be refunded.
+    pub(super) fn used(&self) -> Vec<Slot> {
+        let unreported = self.unreported.iter().filter(|usage| usage.until.is_some()).map(|usage| usage.slot);
+        let mut used: Vec<_> = self.reported.iter().copied().chain(unreported).collect();
+        used.shrink_to_fit();
+        used
+    }
+
     pub(super) fn insert(&mut self, slot: Slot) {
         let later = self.slots.iter().rev().take_while(|other| other.from > slot.from).count();
         self.slots.insert(self.slots.len() - later, slot);
@@ -33,13 +49,14 @@ impl PermitCache {
         self.slots.front().map(|slot| slot.from)
     }
 
-    /// Returns the time until more permits may be used, or fewer, in microseconds.
+    /// Returns the time until a place is due, or more permits may be used, or fewer, in microseconds.
     pub(super) fn next_change(&self, now: Moment) -> Option<i64> {
         let change = |slot: &Slot| match slot.from.saturating_sub(now.earliest) {
             wait @ 1.. => wait,
             _ => slot.until.saturating_sub(now.latest).saturating_add(1),
         };
-        self.slots.iter().map(change).min()
+        let dues = self.slots.iter().filter_map(Slot::due).map(|due| due.saturating_sub(now.latest));
+        self.slots.iter().map(change).chain(dues.filter(|wait| *wait > 0)).min()
     }
 
     /// Returns the end of the last slot.
@@ -49,7 +66,7 @@ impl PermitCache {
 
     /// Takes `permits`, all or none, if they may certainly be used now. They count as used at the latest moment that may be now.
     pub(super) fn take(&mut self, permits: u64, now: Moment) -> bool {
-        let due = self.slots.iter().take_while(|slot| slot.from <= now.earliest);
+        let due = self.slots.iter().take_while(|slot| slot.from <= now.earliest && slot.due().is_none());
         if due.map(|slot| slot.permits).sum::<u64>() < permits {
             return false;
         }
@@ -60,7 +77,9 @@ impl PermitCache {
             let taken = missing.min(slot.permits);
             missing -= taken;
             slot.permits -= taken;
-            let (slot, is_empty) = (Slot { permits: taken, ..*slot }, slot.permits == 0);
+            let is_empty = slot.permits == 0;
+            // No change of the limit makes a used permit void.
+            let slot = Slot { permits: taken, standing: Standing::Certain, ..*slot };
             self.note_use(slot, Some(now.latest));
             if is_empty {
                 self.slots.pop_front();
@@ -90,24 +109,72 @@ impl PermitCache {
         }
     }
 
-    /// Returns whether there are unused permits to report.
-    pub(super) fn has_unused(&self) -> bool {
-        self.unreported.iter().any(|usage| usage.until.is_none())
+    /// Removes the last slots that begin after `moment`, as far as the others suffice for the demands, to be reported as unused.
+    pub(super) fn discard_surplus(&mut self, demands: impl Iterator<Item = u64> + Clone, moment: i64) {
+        while let Some(last) = self.slots.pop_back() {
+            if last.from <= moment || self.covered(demands.clone()) != usize::MAX {
+                return self.slots.push_back(last);
+            }
+            self.note_use(last, None);
+        }
+    }
+
+    /// Forgets the slots that the node does not know any more. Removes the places behind the end of its queue, to be reported as unused:
+    /// callers ahead of them have given up, so asking again gives earlier ones.
+    pub(super) fn compare_with(&mut self, node: &Reservations) {
+        self.slots.retain(|slot| slot.is_valid_in(node.epoch()));
+        let is_behind = |slot: &Slot| slot.due().is_some() && Some(slot.from) > node.paced_from;
+        while let Some(last) = self.slots.back().copied().filter(is_behind) {
+            self.slots.pop_back();
+            self.note_use(last, None);
+        }
+    }
+
+    /// Takes out the places that are to be claimed now. If there is one, those that are due a little later share its write.
+    pub(super) fn take_claims(&mut self, now: Moment, limit: &Limit) -> Vec<Slot> {
+        let is_due_at = |slot: &Slot, moment| slot.due().is_some_and(|due| due <= moment);
+        if !self.slots.iter().any(|slot| is_due_at(slot, now.latest)) {
+            return Vec::new();
+        }
+        let soon = now.latest.saturating_add(limit.reach() / 4);
+        let (claims, others): (VecDeque<_>, _) = self.slots.drain(..).partition(|slot| is_due_at(slot, soon));
+        self.slots = others;
+        claims.into()
+    }
+
+    /// Returns whether there are unused permits to report whose slots begin after `moment`.
+    pub(super) fn has_unused_after(&self, moment: i64) -> bool {
+        self.unreported.iter().any(|usage| usage.until.is_none() && usage.slot.from > moment)
     }
 
     /// Takes out what is to be reported to the node: permits that were not used, and those used so early that they need not be
-    /// counted until the end of their slot, but only for `grace` after their use.
-    pub(super) fn take_report(&mut self, grace: i64) -> Vec<Usage> {
-        let counted = |used: i64| used.saturating_add(grace);
+    /// counted until the end of their slot, but only for a slot of the usual length after their use.
+    pub(super) fn take_report(&mut self, limit: &Limit) -> Vec<Usage> {
+        let counted = |used: i64| used.saturating_add(micros(limit.slot_length()));
         let usages = std::mem::take(&mut self.unreported).into_iter();
         let usages: Vec<_> = usages.map(|usage| Usage { until: usage.until.map(counted), ..usage }).collect();
         for Usage { slot, until } in &usages {
             if let Some(until) = until {
-                self.reported.push_back(Slot { until: slot.until.min(*until), ..*slot });
+                self.remember(Slot { until: slot.until.min(*until), ..*slot }, limit);
             }
         }
-        self.reported.drain(..self.reported.len().saturating_sub(MAX_REPORTED));
         usages.into_iter().filter(|usage| usage.until.is_none_or(|until| until < usage.slot.until)).collect()
+    }
+
+    /// Notes used permits for a refund, and forgets those that count no more.
+    fn remember(&mut self, slot: Slot, limit: &Limit) {
+        let is_over = |first: &Slot| limit.rounded(first.until).saturating_add(limit.length()) < slot.from;
+        while self.reported.len() >= MAX_REPORTED || self.reported.front().is_some_and(is_over) {
+            self.reported.pop_front();
+        }
+        self.reported.push_back(slot);
+        let Some(index) = self.reported.len().checked_sub(UNMERGED + 2) else { return };
+        let [first, next] = [index, index + 1].map(|index| self.reported[index]);
+        if (first.epoch, limit.rounded(first.until)) == (next.epoch, limit.rounded(next.until)) {
+            // The window of a small burst counts them at different moments. Without a start it ignores their refund.
+            self.reported[index] = Slot { permits: first.permits + next.permits, start: 0, ..first };
+            self.reported.remove(index + 1);
+        }
     }
 
     /// Returns the report that none of the permits here will be used.
@@ -148,22 +215,16 @@ impl PermitCache {
         self.unreported.extend(used);
     }
 
-    /// Forgets the permits that count, or would count, after `moment`: the node does not know them any more.
-    pub(super) fn forget_after(&mut self, moment: i64) {
-        self.slots.retain(|slot| slot.until <= moment);
-        self.unreported.retain(|usage| usage.slot.until <= moment);
-        self.reported.retain(|slot| slot.until <= moment);
-    }
-
     /// Returns how many permits may certainly be used now.
     pub(super) fn usable(&self, now: Moment) -> u64 {
         let usable = self.slots.iter().filter(|slot| slot.from <= now.earliest && slot.until >= now.latest);
-        usable.map(|slot| slot.permits).sum()
+        usable.filter(|slot| slot.due().is_none()).map(|slot| slot.permits).sum()
     }
 
     fn note_use(&mut self, slot: Slot, used: Option<i64>) {
+        let kind = |slot: &Slot, used: Option<i64>| (slot.until, slot.standing, slot.epoch, used.is_some());
         match self.unreported.last_mut() {
-            Some(last) if last.slot.until == slot.until && last.until.is_some() == used.is_some() => {
+            Some(last) if kind(&last.slot, last.until) == kind(&slot, used) => {
                 last.slot.permits += slot.permits;
                 last.until = last.until.max(used);
             }
@@ -200,10 +261,12 @@ impl PermitCache {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     fn slot((from, until, permits): (i64, i64, u64)) -> Slot {
-        Slot { from, start: from, until, permits }
+        Slot { from, start: from, until, permits, ..Slot::default() }
     }
 
     fn permit_cache(slots: &[(i64, i64, u64)]) -> PermitCache {
@@ -238,18 +301,37 @@ mod tests {
 
     #[test]
     fn permits_used_early_or_not_at_all_are_reported() {
+        let limit = Limit::new(9, Duration::from_micros(2500)).unwrap();
+        assert_eq!(limit.slot_length(), Duration::from_micros(50));
         let mut permit_cache = permit_cache(&[(100, 150, 3), (200, 290, 4)]);
         assert!(permit_cache.take(1, at(110, 111)));
         permit_cache.expire(at(160, 160));
         assert!(permit_cache.take(1, at(210, 211)) && permit_cache.take(2, at(220, 221)));
         let reported: Vec<_> = permit_cache
-            .take_report(50)
+            .take_report(&limit)
             .iter()
             .map(|usage| (usage.slot.until, usage.slot.permits, usage.until))
             .collect();
         assert_eq!(reported, [(150, 2, None), (290, 3, Some(271))]);
         assert!(permit_cache.take(1, at(250, 251)));
-        assert_eq!(permit_cache.take_report(50), [], "counted until the end of its slot");
+        assert_eq!(permit_cache.take_report(&limit), [], "counted until the end of its slot");
+    }
+
+    #[test]
+    fn all_permits_that_count_can_be_refunded_and_no_others_are_remembered() {
+        const SECOND: i64 = 1_000_000;
+        let limit = Limit::new(10_000, Duration::from_secs(3600)).unwrap();
+        for (pause, remembered, refunded) in [(1, 220, 3600..3640), (3000, 2, 2..3)] {
+            let mut permit_cache = PermitCache::default();
+            for moment in (1..20_000).map(|number| number * pause * SECOND) {
+                permit_cache.insert(slot((moment, moment + SECOND, 1)));
+                assert!(permit_cache.take(1, at(moment, moment)));
+                permit_cache.take_report(&limit);
+            }
+            assert!(permit_cache.used().len() <= remembered, "{}", permit_cache.used().len());
+            let all: u64 = permit_cache.take_used(u64::MAX).iter().map(|usage| usage.slot.permits).sum();
+            assert!(refunded.contains(&all), "{all}");
+        }
     }
 
     #[test]

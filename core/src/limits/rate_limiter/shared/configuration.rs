@@ -1,26 +1,30 @@
 //! The limit in force, and how it changes while clients run.
 //!
-//! 1. Every client offers the limit that its program gave it. The offer of the client that was made last counts, by the leader's
-//!    clock: in a rolling deployment that is the new limit, whichever processes write next, and also after a rollback.
-//! 2. An update puts another limit in force, which holds for all clients until the next update. Until then offers are only
-//!    remembered. An update without values puts the offer that counts in force again. The offer of the client that updates does not
-//!    count, because its program may only be a tool.
-//! 3. Permits that were reserved before a change may be used for [`GRACE`] after it, and count until then. Clients that still wait
-//!    for later ones lose these and ask again, so that nobody waits for the time that an old limit has given them. A client learns
-//!    of a change in time because it uses no permit unless it has seen the node within [`KNOWN_FOR`].
+//! 1. A client that asks for permits offers the limit that its program gave it. The offer of the client that was made last counts, by
+//!    the leader's clock: in a rolling deployment that is the new limit, whichever processes write next, and also after a rollback.
+//! 2. An update changes some parts of the limit in force, which then holds for all clients. Offers are only remembered until an
+//!    update without values puts the offer that counts in force again.
+//! 3. A client that updates offers nothing, because its program may only be a tool. If there is no offer yet, the node records which
+//!    parts the update named, and the first offer supplies the others.
+//! 4. A change begins another [`Epoch`]. Permits that were reserved for more than [`GRACE`] after it are void, and their clients ask
+//!    again, so that nobody waits for the time that an old limit has given them. A client learns of a change in time because it uses
+//!    no permit unless it has seen the node within [`KNOWN_FOR`].
 
 use std::time::Duration;
 
-use super::limit::{Limit, LimitChange, MAX_SLOT_LENGTH};
-use super::request::micros;
+use super::limit::{Limit, LimitChange, Parts};
+use crate::error::Result;
 use crate::session::Moment;
 use crate::util::time::BootInstant;
 
 /// The time for which a client may use its permits without reading the node again.
 pub(crate) const KNOWN_FOR: Duration = Duration::from_secs(3);
 
-/// The time for which permits that were reserved before a change may be used after it: [`KNOWN_FOR`] and the length of a slot.
-pub(crate) const GRACE: Duration = KNOWN_FOR.saturating_add(MAX_SLOT_LENGTH);
+/// The length of the longest slot that a client may ask for.
+pub(crate) const LONGEST_SLOT: Duration = Duration::from_secs(4);
+
+/// The time after a change within which the slots of all permits end that clients use before they learn of it.
+pub(crate) const GRACE: Duration = KNOWN_FOR.saturating_add(LONGEST_SLOT);
 
 /// The limit that a client brings.
 #[derive(Clone, Copy, Debug)]
@@ -28,8 +32,33 @@ pub(crate) struct Offer {
     pub(crate) limit: Limit,
     /// The time at which the client was made, or got this limit in place of another one.
     pub(crate) made: BootInstant,
-    /// The change of the limit in force that the client asks for. One without values ends earlier ones.
-    pub(crate) update: Option<LimitChange>,
+}
+
+/// The time between two changes of the limit or resets. The number is the millisecond of the last change, in microseconds since 1970,
+/// plus the number of resets modulo 1000.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Epoch(pub(super) i64);
+
+impl Epoch {
+    /// Returns the first epoch of a node. Its count of resets is arbitrary, so that it differs from that of a deleted node.
+    fn first(now: Moment) -> Epoch {
+        Epoch(now.latest.rem_euclid(1000))
+    }
+
+    fn after_change(self, now: Moment) -> Epoch {
+        let millis = (now.latest / 1000).max(self.0 / 1000 + 1);
+        Epoch(millis.saturating_mul(1000).saturating_add(self.resets()))
+    }
+
+    /// Returns the epoch after a reset, with the time of the last change `back` earlier.
+    pub(super) fn after_reset(self, back: i64) -> Epoch {
+        let millis = self.0.saturating_sub(back).max(0) / 1000;
+        Epoch((millis * 1000).saturating_add((self.resets() + 1) % 1000))
+    }
+
+    pub(super) fn resets(self) -> i64 {
+        self.0 % 1000
+    }
 }
 
 /// The limits in the node. Moments are in microseconds since 1970 on the leader's clock.
@@ -38,55 +67,66 @@ pub(crate) struct Configuration {
     pub(crate) in_force: Limit,
     /// The limit in force was set by an update.
     pub(crate) is_updated: bool,
+    /// The parts that updates have named, while there is no offer. The other parts of both limits are placeholders then.
+    pub(crate) named: Option<Parts>,
     /// The offer that counts.
     pub(crate) offered: Limit,
     /// The time at which the client with that offer was made.
     pub(crate) made: i64,
-    /// The time of the last change of the limit in force.
-    pub(crate) changed: i64,
+    pub(crate) epoch: Epoch,
 }
 
 impl Configuration {
-    /// Returns the configuration after an offer, or after the update in it. `boot` is `now` on this machine's clock.
-    pub(crate) fn after(
-        before: Option<Configuration>,
-        offer: &Offer,
-        now: Moment,
-        boot: BootInstant,
-    ) -> Configuration {
-        let age = micros(offer.made.until(boot));
-        let (limit, made) = (offer.limit, now.earliest.saturating_sub(age).max(0));
-        let first = Configuration { in_force: limit, is_updated: false, offered: limit, made, changed: 0 };
-        let before = before.unwrap_or(first);
-        let after = match offer.update {
-            None => before.with_offer(limit, made),
-            Some(change) if change.is_empty() => {
-                Configuration { in_force: before.offered, is_updated: false, ..before }
-            }
-            Some(change) => {
-                Configuration { in_force: change.apply(before.in_force), is_updated: true, ..before }
-            }
-        };
-        let is_same = after.in_force == before.in_force;
-        Configuration { changed: if is_same { before.changed } else { now.latest.max(0) }, ..after }
+    fn new(limit: Limit, now: Moment) -> Configuration {
+        let epoch = Epoch::first(now);
+        Configuration { in_force: limit, is_updated: false, named: None, offered: limit, made: 0, epoch }
     }
 
-    fn with_offer(self, limit: Limit, made: i64) -> Configuration {
-        let (offered, made) = match limit == self.offered {
-            true => (limit, made.max(self.made)),
-            false if made > self.made => (limit, made),
-            false => (self.offered, self.made),
+    /// Returns the configuration after the offer of a client that was made at `made`.
+    pub(super) fn after_offer(before: Option<Self>, limit: Limit, made: i64, now: Moment) -> Configuration {
+        let before = before.unwrap_or_else(|| Configuration::new(limit, now));
+        let offered = if made > before.made || before.named.is_some() { limit } else { before.offered };
+        let in_force = match before.named {
+            // This fails only for a fraction of permits that makes the period too long.
+            Some(parts) => before.in_force.only(parts).apply(limit).unwrap_or(Limit::SLOWEST),
+            None if before.is_updated => before.in_force,
+            None => offered,
         };
         Configuration {
-            in_force: if self.is_updated { self.in_force } else { offered },
+            named: None,
             offered,
-            made,
-            ..self
+            made: made.max(before.made),
+            ..before.with_limit(in_force, now)
         }
     }
 
-    /// Returns the moment until which permits count that were reserved before the last change.
-    pub(crate) fn grace_end(&self) -> i64 {
-        self.changed.saturating_add(micros(GRACE))
+    /// Returns the configuration after an update, or `None` if nothing is left of it.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if the new parts and the others are no limit together.
+    pub(super) fn after_update(
+        before: Option<Self>,
+        change: LimitChange,
+        placeholder: Limit,
+        now: Moment,
+    ) -> Result<Option<Configuration>> {
+        let unoffered = || Configuration { named: Some(Parts::NONE), ..Configuration::new(placeholder, now) };
+        let before = before.unwrap_or_else(unoffered);
+        if change.parts() == Parts::NONE {
+            let ended = Configuration { is_updated: false, ..before.with_limit(before.offered, now) };
+            return Ok(before.named.is_none().then_some(ended));
+        }
+        let changed = before.with_limit(change.apply(before.in_force)?, now);
+        let named = before.named.map(|parts| parts.with(change.parts()));
+        Ok(Some(Configuration { is_updated: true, named, ..changed }))
+    }
+
+    fn with_limit(self, in_force: Limit, now: Moment) -> Configuration {
+        let is_same = in_force.is_same(&self.in_force);
+        Configuration {
+            in_force,
+            epoch: if is_same { self.epoch } else { self.epoch.after_change(now) },
+            ..self
+        }
     }
 }

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::window::Window;
-use crate::error::{ArgumentValue, Error, Result};
+use super::window::{Window, round_up};
+use crate::error::{ArgumentValue, Error, Result, shown};
 
 pub(crate) const MAX_PERMITS: u64 = 1_000_000;
 const MIN_PER: Duration = Duration::from_millis(1);
@@ -14,7 +14,11 @@ const MAX_PER: Duration = Duration::from_secs(31 * 24 * 3600);
 pub(crate) const SLOTS_PER_WINDOW: i64 = 50;
 
 /// The usual length of a slot of a limiter with a long window.
-pub(crate) const MAX_SLOT_LENGTH: Duration = Duration::from_secs(1);
+const MAX_SLOT_LENGTH: Duration = Duration::from_secs(1);
+
+/// The time for which permits are reserved ahead however short the window is, in microseconds. Busy clients stay within it, so they
+/// need no second write to claim a place.
+const MIN_REACH: i64 = 3_000_000;
 
 /// The longest time that permits which are spread may share, in microseconds. A timer is not more precise.
 const MAX_GRAIN: i64 = 5000;
@@ -36,6 +40,12 @@ pub(crate) struct Limit {
 }
 
 impl Limit {
+    /// One permit in the longest period.
+    pub(super) const SLOWEST: Limit = {
+        let per = MAX_PER.as_micros() as i64;
+        Limit { permits: 1, per, burst: 1, given_per: per, is_burst_given: false }
+    };
+
     pub(crate) fn new(permits: u64, per: Duration) -> Result<Limit> {
         check_count("permits", permits)?;
         if per < MIN_PER || per > MAX_PER {
@@ -54,7 +64,8 @@ impl Limit {
     /// Returns this limit with another period for the number of permits that was given.
     fn with_per(self, per: Duration) -> Result<Limit> {
         let longer = per.as_micros() * self.per as u128 / self.given_per as u128;
-        let limit = Limit::new(self.permits, Duration::from_micros(longer as u64))?;
+        let longer = Duration::from_micros(longer.try_into().unwrap_or(u64::MAX));
+        let limit = Limit::new(self.permits, longer)?;
         Ok(Limit { given_per: per.as_micros() as i64, ..limit })
     }
 
@@ -96,6 +107,21 @@ impl Limit {
         Ok(Limit { burst, is_burst_given: true, ..self })
     }
 
+    /// Returns whether both grant the same permits, however they were given.
+    pub(crate) fn is_same(&self, other: &Limit) -> bool {
+        (self.permits, self.per, self.burst) == (other.permits, other.per, other.burst)
+    }
+
+    /// Returns the change that sets these parts as they were given to this limit.
+    pub(super) fn only(&self, parts: Parts) -> LimitChange {
+        let permits = self.permits as f64 * self.given_per as f64 / self.per as f64;
+        LimitChange {
+            permits: parts.has(Parts::PERMITS).then_some(permits),
+            per: parts.has(Parts::PER).then_some(Duration::from_micros(self.given_per as u64)),
+            burst: parts.has(Parts::BURST).then_some(self.burst),
+        }
+    }
+
     /// Returns the window of the limit itself, and for a smaller burst also the window that spreads the permits.
     pub(crate) fn windows(&self) -> Vec<Window> {
         let of = |permits| Window::new(permits, self.length_of(permits));
@@ -118,6 +144,17 @@ impl Limit {
     /// Returns the length of the shortest window, in microseconds.
     pub(crate) fn shortest(&self) -> i64 {
         self.length_of(self.burst)
+    }
+
+    /// Returns how far ahead permits are reserved, in microseconds: a little more than a window, because the node has room for the
+    /// permits of two. Later callers get a place in the queue.
+    pub(crate) fn reach(&self) -> i64 {
+        (self.shortest() + self.shortest() / 8).max(MIN_REACH)
+    }
+
+    /// Returns the moment until which the node counts permits that may be used until `moment`.
+    pub(crate) fn rounded(&self, moment: i64) -> i64 {
+        round_up(moment, self.length())
     }
 
     /// Returns the number of permits in the window of the limit itself.
@@ -173,6 +210,26 @@ impl Limit {
     }
 }
 
+/// Some of the parts of a limit: permits, period and burst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Parts(pub(super) u8);
+
+impl Parts {
+    pub(super) const NONE: Parts = Parts(0);
+    const PERMITS: Parts = Parts(1);
+    const PER: Parts = Parts(2);
+    const BURST: Parts = Parts(4);
+    pub(super) const ALL: Parts = Parts(7);
+
+    pub(super) fn with(self, other: Parts) -> Parts {
+        Parts(self.0 | other.0)
+    }
+
+    fn has(self, part: Parts) -> bool {
+        self.0 & part.0 != 0
+    }
+}
+
 /// New values for some parts of a limit.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LimitChange {
@@ -183,37 +240,53 @@ pub(crate) struct LimitChange {
 }
 
 impl LimitChange {
+    /// # Errors
+    /// `INVALID_ARGUMENT` if no limit has these values, whatever its other parts are.
     pub(crate) fn new(
         permits: Option<f64>,
         per: Option<Duration>,
         burst: Option<u64>,
     ) -> Result<LimitChange> {
-        // Any valid values go together.
-        let second = Duration::from_secs(1);
-        permits.map_or(Ok((1, second)), |permits| Limit::whole(permits, second))?;
-        let limit = Limit::new(1, per.unwrap_or(second))?;
-        burst.map_or(Ok(limit), |burst| limit.with_burst(burst))?;
-        Ok(LimitChange { permits, per, burst })
+        let change = LimitChange { permits, per, burst };
+        // The shortest period goes with the most values.
+        change.apply(Limit::new(1, per.unwrap_or(MIN_PER))?).map(|_| change)
     }
 
-    /// Returns whether no value is given.
-    pub(crate) fn is_empty(self) -> bool {
-        self.permits.is_none() && self.per.is_none() && self.burst.is_none()
+    /// Returns the parts that have a new value.
+    pub(super) fn parts(self) -> Parts {
+        let given = [
+            self.permits.map(|_| Parts::PERMITS),
+            self.per.map(|_| Parts::PER),
+            self.burst.map(|_| Parts::BURST),
+        ];
+        given.into_iter().flatten().fold(Parts::NONE, Parts::with)
     }
 
     /// Returns the changed limit. A burst that was not given stays as large as the permits.
-    pub(crate) fn apply(self, limit: Limit) -> Limit {
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if a fraction of permits makes the period too long.
+    pub(super) fn apply(self, limit: Limit) -> Result<Limit> {
         let changed = match (self.permits, self.per) {
-            (None, None) => Ok(limit),
-            (None, Some(per)) => limit.with_per(per),
-            (Some(permits), None) => limit.with_permits(permits),
-            (Some(permits), Some(per)) => Limit::new(1, per).and_then(|limit| limit.with_permits(permits)),
+            (None, None) => limit,
+            (None, Some(per)) => limit.with_per(per)?,
+            (Some(permits), None) => limit.with_permits(permits)?,
+            (Some(permits), Some(per)) => Limit::new(1, per)?.with_permits(permits)?,
         };
-        // Only a number with a fraction is out of range, in a very long period.
-        let longest = MAX_PER.as_micros() as i64;
-        let changed = changed.unwrap_or(Limit { permits: 1, per: longest, given_per: longest, ..limit });
-        let given = self.burst.or(limit.is_burst_given.then_some(limit.burst));
-        Limit { burst: given.unwrap_or(changed.permits), is_burst_given: given.is_some(), ..changed }
+        let burst = self.burst.or(limit.is_burst_given.then_some(limit.burst));
+        burst.map_or(Ok(changed), |burst| changed.with_burst(burst))
+    }
+}
+
+/// The new values, for people.
+impl fmt::Display for LimitChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let values = [
+            self.permits.map(|permits| format!("permits {permits}")),
+            self.per.map(|per| format!("per {}", shown(per))),
+            self.burst.map(|burst| format!("burst {burst}")),
+        ];
+        f.write_str(&values.into_iter().flatten().collect::<Vec<_>>().join(", "))
     }
 }
 

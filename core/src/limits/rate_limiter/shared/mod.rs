@@ -5,10 +5,12 @@ mod limit;
 mod node;
 mod request;
 mod reservations;
+mod slot;
 mod window;
 
-pub(crate) use configuration::{KNOWN_FOR, Offer};
+pub(crate) use configuration::{KNOWN_FOR, LONGEST_SLOT, Offer};
 pub(crate) use limit::{Limit, LimitChange, MAX_PERMITS};
 pub(crate) use node::{LimiterNode, describe, expiry};
-pub(crate) use request::{Demand, Request, Reservation, Slot, Usage, WaitLimit, micros};
+pub(crate) use request::{Command, Demand, Request, Reservation, WaitLimit, micros};
 pub(crate) use reservations::Reservations;
+pub(crate) use slot::{Slot, Standing, Usage};

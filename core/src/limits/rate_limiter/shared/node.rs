@@ -1,13 +1,23 @@
 //! The bytes of a limiter's node.
+//!
+//! Clients of b1cbc7e may share the node, and refuse every text that they would not write themselves. So three facts are stored in
+//! digits that mean nothing to them:
+//!
+//! - `offered at N`, with a number from 1 to 7 after an update: there is no offer, and the number tells the parts that updates named.
+//!   They read an offer that is older than all others.
+//! - The last three digits of `changed at` count the resets ([`Epoch`]).
+//! - A window lists the latest permits, at most twice as many as it allows. The earlier ones matter again when the limit is raised or
+//!   later ones are returned. They count as one run with the latest of their moments, which comes first and is written as `M*0`: the
+//!   moment less their number. Rounding `M` up gives both. If `M` needs no rounding, the number is not known, and fills any window.
 
 use std::borrow::Cow;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::configuration::Configuration;
-use super::limit::Limit;
-use super::request::{Request, Reservation};
+use super::configuration::{Configuration, Epoch, GRACE};
+use super::limit::{Limit, MAX_PERMITS, Parts};
+use super::request::{Request, Reservation, micros};
 use super::reservations::Reservations;
 use super::window::{Run, Window};
 use crate::error::{Result, shown};
@@ -23,6 +33,9 @@ const FORMAT: Format = Format { name: "zkcoord rate limiter ", version: 1, spell
 /// Follows the time of the last change while the limit of an update is in force.
 const BY_UPDATE: &str = " by an update";
 
+/// Stands for a number of permits that is not known. It fills any window, also after refunds.
+const MANY: u64 = 4 * MAX_PERMITS;
+
 /// The node of a rate limiter. It contains its limit, so that clients with different limits share it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct LimiterNode;
@@ -30,9 +43,7 @@ pub(crate) struct LimiterNode;
 impl LimiterNode {
     /// Returns the state in these bytes, if a rate limiter of a known version wrote them.
     fn read(self, data: &[u8]) -> Option<Reservations> {
-        let text = with_offer(str::from_utf8(data).ok()?)?;
-        // Bytes that this client would write in another way were written by another program.
-        parse(&text).filter(|reservations| self.encode(reservations) == text.as_bytes())
+        parse(&with_offer(str::from_utf8(data).ok()?)?)
     }
 }
 
@@ -62,31 +73,11 @@ impl Model for LimiterNode {
 
     /// Writes a line with the limit in force, one with the limit that clients offered last, one with other moments, and one for each
     /// window: `at most 100 in 1000000 us: 1700000000000000*12 +5000*3`, the moments until which permits may be used, and how many.
-    /// The latest moment of the dropped ones comes first, as `*0`.
     fn encode(&self, reservations: &Reservations) -> Vec<u8> {
-        let Some(Configuration { in_force, is_updated, offered, made, changed }) = reservations.configuration
-        else {
-            return Vec::new();
-        };
-        let header = FORMAT.header();
-        let by = if is_updated { BY_UPDATE } else { "" };
-        let (written, paced_from) = (reservations.written, reservations.paced_from.unwrap_or(0));
-        let mut text = format!(
-            "{header}: {in_force}\noffered at {made}: {offered}\nchanged at {changed}{by}, written at {written}, paced from \
-             {paced_from}\n"
-        );
+        let Some(mut text) = head(reservations) else { return Vec::new() };
+        let soon = reservations.written.saturating_add(micros(GRACE));
         for window in &reservations.windows {
-            let mut before = None;
-            text.push_str(&heading(window));
-            let dropped = window.latest_dropped().map(|moment| Run { moment, permits: 0 });
-            for Run { moment, permits } in dropped.into_iter().chain(window.runs()) {
-                text.push_str(&match before {
-                    None => format!(" {moment}*{permits}"),
-                    Some(before) => format!(" {:+}*{permits}", moment - before),
-                });
-                before = Some(moment);
-            }
-            text.push('\n');
+            text.push_str(&line(window, &listed(window, soon)));
         }
         text.into_bytes()
     }
@@ -102,7 +93,7 @@ impl Model for LimiterNode {
         request: &Request,
         now: Moment,
     ) -> Result<(Reservation, bool)> {
-        Ok(reservations.apply(request, now, Instant::now(), BootInstant::now()))
+        reservations.apply(request, now, Instant::now(), BootInstant::now())
     }
 }
 
@@ -114,10 +105,13 @@ pub(crate) fn expiry(data: &[u8]) -> Option<i64> {
 /// Describes the limit in force of a node with these bytes, if they are those of a rate limiter.
 pub(crate) fn describe(data: &[u8]) -> Option<String> {
     let Some(reservations) = LimiterNode.read(data) else { return FORMAT.describe_newer(data) };
-    let limit = reservations.limit()?;
+    let Configuration { in_force: limit, is_updated, named, .. } = reservations.configuration?;
+    if let Some(parts) = named {
+        return Some(format!("not in use, {}{BY_UPDATE}", limit.only(parts)));
+    }
     let per = shown(Duration::from_micros(limit.per.unsigned_abs()));
     let burst = if limit.burst == limit.permits { String::new() } else { format!(", burst {}", limit.burst) };
-    Some(format!("{} per {per}{burst}", limit.permits))
+    Some(format!("{} per {per}{burst}{}", limit.permits, if is_updated { BY_UPDATE } else { "" }))
 }
 
 /// Returns the text of the limit in force, from the first line of a node.
@@ -136,6 +130,58 @@ fn with_offer(text: &str) -> Option<Cow<'_, str>> {
     Some(format!("{title}\noffered at 0: {limit}\nchanged at 0, written at 0, paced from 0\n{rest}").into())
 }
 
+/// Returns the lines in front of the windows.
+fn head(reservations: &Reservations) -> Option<String> {
+    let Configuration { in_force, is_updated, named, offered, made, epoch: Epoch(changed) } =
+        reservations.configuration?;
+    let header = FORMAT.header();
+    let made = named.map_or(made, |Parts(parts)| parts.into());
+    let by = if is_updated { BY_UPDATE } else { "" };
+    let (written, paced_from) = (reservations.written, reservations.paced_from.unwrap_or(0));
+    Some(format!(
+        "{header}: {in_force}\noffered at {made}: {offered}\nchanged at {changed}{by}, written at {written}, paced from \
+         {paced_from}\n"
+    ))
+}
+
+/// Returns the runs of a window as they are written.
+fn listed(window: &Window, soon: i64) -> Vec<Run> {
+    let (mut listed, mut room) = (Vec::new(), 2 * window.max());
+    let mut earlier: Option<Run> = None;
+    for Run { moment, permits } in window.runs().rev() {
+        let fitting = permits.min(room);
+        room -= fitting;
+        if fitting > 0 {
+            listed.push(Run { moment, permits: fitting });
+        }
+        if fitting < permits {
+            earlier.get_or_insert(Run { moment, permits: 0 }).permits += permits - fitting;
+        }
+    }
+    if let Some(Run { moment, permits }) = earlier {
+        let counted = moment - permits as i64;
+        // A distant run may hold used permits, so no change of the limit may make it void. It stays first if it fills the window.
+        let is_near = moment <= window.round_up(soon);
+        let is_known = is_near && permits < MANY / 2 && counted > 0 && window.round_up(counted) == moment;
+        listed.push(Run { moment: if is_known { counted } else { moment }, permits: 0 });
+    }
+    listed.reverse();
+    listed
+}
+
+fn line(window: &Window, runs: &[Run]) -> String {
+    let mut line = format!("at most {} in {} us:", window.max(), window.length());
+    let mut before = None;
+    for Run { moment, permits } in runs {
+        line.push_str(&match before {
+            None => format!(" {moment}*{permits}"),
+            Some(before) => format!(" {:+}*{permits}", moment - before),
+        });
+        before = Some(moment);
+    }
+    line + "\n"
+}
+
 fn parse(text: &str) -> Option<Reservations> {
     let mut lines = text.lines();
     let in_force = Limit::parse(limit_in(lines.next()?)?)?;
@@ -147,38 +193,50 @@ fn parse(text: &str) -> Option<Reservations> {
         None => (changed, false),
     };
     let moment = |text: &str| text.parse().ok().filter(|moment: &i64| *moment >= 0);
+    let named = made.parse().ok().filter(|parts| is_updated && (1..=Parts::ALL.0).contains(parts)).map(Parts);
     let configuration = Configuration {
         in_force,
         is_updated,
+        named,
         offered: Limit::parse(offered)?,
-        made: moment(made)?,
-        changed: moment(changed)?,
+        made: if named.is_some() { 0 } else { moment(made)? },
+        epoch: Epoch(moment(changed)?),
     };
-    let mut windows = in_force.windows();
-    for (window, line) in windows.iter_mut().zip(lines) {
-        read_runs(window, line)?;
-    }
-    Some(Reservations {
+    let mut reservations = Reservations {
         configuration: Some(configuration),
-        windows,
+        windows: in_force.windows(),
         paced_from: moment(paced_from).map(|from| (from > 0).then_some(from))?,
         written: moment(written)?,
-    })
-}
-
-fn heading(window: &Window) -> String {
-    format!("at most {} in {} us:", window.max(), window.length())
-}
-
-fn read_runs(window: &mut Window, line: &str) -> Option<()> {
-    let mut before = 0i64;
-    for run in line.strip_prefix(&heading(window))?.split_ascii_whitespace() {
-        let (moment, permits) = run.split_once('*')?;
-        before = before.checked_add(moment.parse().ok()?).filter(|moment| *moment >= 0)?;
-        match permits.parse().ok().filter(|permits| *permits <= 2 * window.max())? {
-            0 => window.note_dropped(before),
-            permits => window.add(permits, before),
-        }
+    };
+    // Bytes that this client would write in another way were written by another program.
+    let mut rest = text.strip_prefix(&head(&reservations)?)?;
+    for window in &mut reservations.windows {
+        let runs = read_runs(lines.next()?)?;
+        rest = rest.strip_prefix(&line(window, &runs))?;
+        fill(window, &runs)?;
     }
-    Some(())
+    rest.is_empty().then_some(reservations)
+}
+
+fn read_runs(line: &str) -> Option<Vec<Run>> {
+    let mut moment = 0i64;
+    let read = |run: &str| {
+        let (distance, permits) = run.split_once('*')?;
+        moment = moment.checked_add(distance.parse().ok()?).filter(|moment| *moment >= 0)?;
+        Some(Run { moment, permits: permits.parse::<u32>().ok()?.into() })
+    };
+    line.split_once(':')?.1.split_ascii_whitespace().map(read).collect()
+}
+
+/// Counts the runs in the window, if [`listed`] can have returned them.
+fn fill(window: &mut Window, mut runs: &[Run]) -> Option<()> {
+    if let [Run { moment, permits: 0 }, later @ ..] = runs {
+        let number = u64::try_from(window.round_up(*moment) - moment).ok().filter(|number| *number > 0);
+        window.add(number.unwrap_or(MANY), *moment);
+        runs = later;
+    }
+    let is_valid = runs.iter().all(|run| run.permits > 0 && window.round_up(run.moment) == run.moment)
+        && runs.is_sorted_by(|before, next| before.moment < next.moment)
+        && runs.iter().map(|run| run.permits).sum::<u64>() <= 2 * window.max();
+    is_valid.then(|| runs.iter().for_each(|run| window.add(run.permits, run.moment)))
 }

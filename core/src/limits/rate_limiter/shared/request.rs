@@ -3,52 +3,11 @@
 use std::time::Duration;
 
 use super::configuration::Offer;
+use super::limit::LimitChange;
 use super::reservations::Reservations;
+use super::slot::{Slot, Usage};
 use crate::session::Moment;
 use crate::util::time::Instant;
-
-/// The longest delay of an answer that slots allow for. A longer one is an outage.
-const MAX_DELAY: Duration = Duration::from_millis(250);
-
-/// The time that slots allow for timers and threads that run late, besides two round trips.
-const TIMER_SLACK: Duration = Duration::from_millis(4);
-
-/// Permits that one client may use between two moments, in microseconds since 1970 on the leader's clock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Slot {
-    /// The first moment at which they may be used.
-    pub(crate) from: i64,
-    /// The moment at which the length of the slot begins: `from`, or later if the permits were free at once and the time was
-    /// not known exactly.
-    pub(crate) start: i64,
-    /// The last moment at which they may be used.
-    pub(crate) until: i64,
-    pub(crate) permits: u64,
-}
-
-impl Slot {
-    /// Returns the length of the shortest slot that a client can use if its answers take `round_trip`.
-    pub(crate) fn shortest(round_trip: Duration) -> Duration {
-        round_trip.min(MAX_DELAY) * 2 + TIMER_SLACK
-    }
-
-    /// Returns a slot for permits that were granted without a server: the node has none of that time.
-    pub(crate) fn without_server(permits: u64) -> Slot {
-        Slot { from: 0, start: 0, until: 0, permits }
-    }
-
-    pub(crate) fn is_without_server(&self) -> bool {
-        self.until == 0
-    }
-}
-
-/// A client's report on permits of a slot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Usage {
-    pub(crate) slot: Slot,
-    /// The moment until which they need to be counted, or `None` if they were not used and will not be.
-    pub(crate) until: Option<i64>,
-}
 
 /// The time for which a caller is ready to wait for permits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,11 +44,27 @@ pub(crate) struct Demand {
     pub(crate) wait_limit: WaitLimit,
 }
 
+/// The purpose of a request.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Command {
+    /// Serves callers that ask for permits. Only this offers the client's limit.
+    Reserve,
+    /// Changes nothing but what the usages say.
+    Report,
+    /// Changes the limit in force. A change without values ends earlier ones.
+    Update(LimitChange),
+    /// Forgets all permits.
+    Reset,
+}
+
 /// All that a client reports and asks for in one write.
 #[derive(Debug)]
 pub(crate) struct Request {
+    pub(crate) command: Command,
     pub(crate) offer: Offer,
     pub(crate) usages: Vec<Usage>,
+    /// The places in the queue that are to become slots.
+    pub(crate) claims: Vec<Slot>,
     /// In the order in which the waiters are to be served.
     pub(crate) demands: Vec<Demand>,
     /// The number of permits that the demands may reserve for later than now.
@@ -112,10 +87,12 @@ pub(crate) struct Request {
 
 impl Request {
     /// Returns a request for no permits, whose answer tells the state of the node.
-    pub(crate) fn read(offer: Offer) -> Request {
+    pub(crate) fn new(command: Command, offer: Offer) -> Request {
         Request {
+            command,
             offer,
             usages: Vec::new(),
+            claims: Vec::new(),
             demands: Vec::new(),
             quota: 0,
             prefetch_now: 0,
@@ -127,11 +104,6 @@ impl Request {
             clients: 1,
         }
     }
-
-    /// Returns whether the request changes nothing.
-    pub(crate) fn is_read(&self) -> bool {
-        self.demands.is_empty() && self.usages.is_empty() && self.offer.update.is_none()
-    }
 }
 
 /// The answer to a [`Request`].
@@ -142,7 +114,7 @@ pub(crate) struct Reservation {
     pub(crate) refused: Vec<u64>,
     /// The state of the node after this.
     pub(crate) reservations: Reservations,
-    /// The state of the node before it, if the client only read and would put another limit in force with its first permits.
-    pub(crate) without_offer: Option<Reservations>,
+    /// The node has no offer, and `reservations` shows it as it would be with that of the request.
+    pub(crate) is_assumed: bool,
     pub(crate) decided: Instant,
 }

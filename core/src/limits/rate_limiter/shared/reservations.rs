@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use super::configuration::{Configuration, Offer};
+use super::configuration::{Configuration, Epoch, GRACE, Offer};
 use super::limit::{Limit, SLOTS_PER_WINDOW};
-use super::request::{Request, Reservation, Slot, Usage, micros};
+use super::request::{Command, Request, Reservation, micros};
+use super::slot::{Slot, Standing, Usage};
 use super::window::Window;
+use crate::error::Result;
 use crate::session::Moment;
 use crate::util::time::{BootInstant, Instant};
 
@@ -25,7 +27,7 @@ pub(crate) struct Reservations {
     /// The first is the limit itself. A second one spreads the permits.
     pub(crate) windows: Vec<Window>,
     /// The moment from which the next permit may be used while permits are spread: from the first one on that a caller had to wait
-    /// for, until a window passes without such callers.
+    /// for, until a window passes without such callers. It is the end of the queue, and all that the node knows of the places in it.
     pub(crate) paced_from: Option<i64>,
     /// The time of the last write.
     pub(crate) written: i64,
@@ -37,11 +39,19 @@ impl Reservations {
         self.configuration.map(|configuration| configuration.in_force)
     }
 
+    pub(crate) fn epoch(&self) -> Epoch {
+        self.configuration.map(|configuration| configuration.epoch).unwrap_or_default()
+    }
+
     /// Returns the moment from which `permits` may be used, `i64::MIN` if at any time. Reservations of other clients only make it
     /// later.
     pub(crate) fn free_from(&self, permits: u64) -> i64 {
-        let free_from = self.windows.iter().filter_map(|window| window.free_from(permits)).max();
-        free_from.max(self.paced_from).unwrap_or(i64::MIN)
+        self.room_from(permits).max(self.paced_from.unwrap_or(i64::MIN))
+    }
+
+    /// Returns the moment from which the windows have room for `permits`, regardless of the queue.
+    fn room_from(&self, permits: u64) -> i64 {
+        self.windows.iter().filter_map(|window| window.free_from(permits)).max().unwrap_or(i64::MIN)
     }
 
     /// Returns the moment from which callers may have used `permits`, one after the other.
@@ -71,30 +81,45 @@ impl Reservations {
         self.windows.first().map_or(0, |window| window.reserved_after(now.latest.saturating_add(slot)))
     }
 
-    /// Applies a request. Returns its answer, and whether there is anything to write. `instant` and `boot` are `now` on this machine's
-    /// clocks.
+    /// Applies a request. Returns its answer, and whether there is anything to write; otherwise the state stays as it is. `instant` and
+    /// `boot` are `now` on this machine's clocks.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if an update gives no valid limit.
     pub(crate) fn apply(
         &mut self,
         request: &Request,
         now: Moment,
         instant: Instant,
         boot: BootInstant,
-    ) -> (Reservation, bool) {
-        let mut changed = self.follow_clock(now);
-        let before = request.is_read().then(|| self.clone());
-        let (limit, is_new) = self.configure(&request.offer, now, boot);
-        self.prune(now.earliest);
-        let without_offer = before.filter(|before| is_new && before.configuration.is_some());
-        // A caller that only reads changes nothing. An update may set the limit that is in force already.
-        changed = ((changed || is_new) && !request.demands.is_empty()) || request.offer.update.is_some();
-        changed |= self.apply_usages(&request.usages, now);
-        let (slots, refused) = self.reserve(&limit, request, now, instant);
+    ) -> Result<(Reservation, bool)> {
+        let mut next = self.clone();
+        let has_moved = next.follow_clock(now);
+        let mut changed = match request.command {
+            Command::Reserve => next.offer(&request.offer, now, boot) || has_moved,
+            Command::Report => false,
+            Command::Update(change) => {
+                let updated =
+                    Configuration::after_update(next.configuration, change, request.offer.limit, now)?;
+                next.configure(updated, now);
+                next.configuration != self.configuration
+            }
+            Command::Reset => next.reset(),
+        };
+        next.prune(now.earliest);
+        changed |= next.apply_usages(&request.usages, now);
+        let reserved = next.limit().map(|limit| next.reserve(&limit, request, now, instant));
+        let (slots, refused) = reserved.unwrap_or_default();
         changed |= !slots.is_empty();
         if changed {
-            self.written = now.earliest.max(self.written);
+            next.written = if next.configuration.is_some() { now.earliest.max(next.written) } else { 0 };
+            self.clone_from(&next);
         }
-        let reservations = self.clone();
-        (Reservation { slots, refused, reservations, without_offer, decided: instant }, changed)
+        let is_assumed = next.configuration.is_none_or(|configuration| configuration.named.is_some());
+        if is_assumed {
+            next.offer(&request.offer, now, boot);
+        }
+        Ok((Reservation { slots, refused, reservations: next, is_assumed, decided: instant }, changed))
     }
 
     /// Moves everything back if the time has gone back, because another server leads whose clock is behind. Otherwise all would
@@ -109,28 +134,44 @@ impl Reservations {
         self.written -= back;
         if let Some(configuration) = &mut self.configuration {
             configuration.made = (configuration.made - back).max(0);
-            configuration.changed = (configuration.changed - back).max(0);
+            // The clients' slots have the old moments.
+            configuration.epoch = configuration.epoch.after_reset(back);
         }
         true
     }
 
-    /// Takes a client's limit into account. Returns the limit in force, and whether it is another one than before.
-    fn configure(&mut self, offer: &Offer, now: Moment, boot: BootInstant) -> (Limit, bool) {
+    /// Takes a client's limit into account. Returns whether it takes the place of another offer.
+    fn offer(&mut self, offer: &Offer, now: Moment, boot: BootInstant) -> bool {
+        let offered = |node: &Self| node.configuration.map(|known| (known.offered, known.named));
+        let before = offered(self);
+        let made = now.earliest.saturating_sub(micros(offer.made.until(boot))).max(0);
+        self.configure(Some(Configuration::after_offer(self.configuration, offer.limit, made, now)), now);
+        before.is_some() && offered(self) != before
+    }
+
+    /// Sets the configuration. Under another limit the used permits go on counting, and the queue begins again.
+    fn configure(&mut self, configuration: Option<Configuration>, now: Moment) {
         let before = self.limit();
-        let configuration = Configuration::after(self.configuration, offer, now, boot);
-        self.configuration = Some(configuration);
-        let limit = configuration.in_force;
-        if before == Some(limit) {
-            return (limit, false);
+        self.configuration = configuration;
+        if before.zip(self.limit()).is_some_and(|(before, limit)| before.is_same(&limit)) {
+            return;
         }
-        let counted = self.windows.first().cloned();
-        let resized = |window: Window| match &counted {
-            Some(counted) => counted.resized(window.max(), window.length(), configuration.grace_end(), 0),
+        let end = now.latest.saturating_add(micros(GRACE));
+        let resized = |window: Window| match self.windows.first() {
+            Some(counted) => counted.resized(window.max(), window.length(), end, 0),
             None => window,
         };
-        self.windows = limit.windows().into_iter().map(resized).collect();
+        self.windows = self.limit().iter().flat_map(Limit::windows).map(resized).collect();
         self.paced_from = None;
-        (limit, true)
+    }
+
+    /// Forgets all permits. Returns whether there were any.
+    fn reset(&mut self) -> bool {
+        let is_used = self.idle_from().is_some();
+        let Some(configuration) = self.configuration.as_mut().filter(|_| is_used) else { return false };
+        configuration.epoch = configuration.epoch.after_reset(0);
+        (self.windows, self.paced_from) = (configuration.in_force.windows(), None);
+        true
     }
 
     fn resize(&mut self, resized: impl Fn(&Window) -> Window) {
@@ -149,23 +190,29 @@ impl Reservations {
 
     /// Applies a client's report. Returns whether that changes anything.
     pub(crate) fn apply_usages(&mut self, usages: &[Usage], now: Moment) -> bool {
+        let (epoch, room_from) = (self.epoch(), self.room_from(1));
         let (mut changed, mut unused) = (false, 0);
-        for (index, window) in self.windows.iter_mut().enumerate() {
-            for Usage { slot, until } in usages {
+        for Usage { slot, until } in usages.iter().filter(|usage| usage.slot.is_valid_in(epoch)) {
+            if slot.due().is_some() {
+                unused += if self.paced_from.is_some() { slot.permits } else { 0 };
+                continue;
+            }
+            for (index, window) in self.windows.iter_mut().enumerate() {
                 if window.correct(slot.permits, counted_until(*slot, index, window), *until) {
                     changed = true;
                     unused += if index == 0 && until.is_none() { slot.permits } else { 0 };
                 }
             }
         }
-        if unused > 0 {
+        if let Some((end, limit)) = self.paced_from.zip(self.limit()).filter(|_| unused > 0) {
             // Returned permits that nobody waits for can be used at once. Otherwise the next ones come earlier, in their place.
-            let limit = self.limit().filter(|_| self.reserved_for_later(now) > 0);
-            let back = limit.map_or(i64::MAX, |limit| limit.pace(unused));
+            let earlier = end.saturating_sub(limit.pace(unused));
+            let has_places = earlier > room_from.max(now.latest.saturating_add(limit.reach()));
+            let is_awaited = has_places || self.reserved_for_later(now) > 0;
             self.paced_from =
-                self.paced_from.map(|next| next.min(next.saturating_sub(back).max(now.earliest)));
+                Some(end.min(if is_awaited { earlier.max(now.earliest) } else { now.earliest }));
         }
-        changed
+        changed || unused > 0
     }
 
     /// Reserves the permits that the request asks for, as early as possible. Returns their slots, and the tickets of the demands
@@ -183,6 +230,11 @@ impl Reservations {
         // is uncertain by at least a round trip, so that tells its distance.
         let uncertainty = Duration::from_micros(now.latest.abs_diff(now.earliest));
         let length = request.slot_length.max(micros(Slot::shortest(uncertainty)));
+        let epoch = self.epoch();
+        for place in request.claims.iter().filter(|place| place.is_valid_in(epoch)) {
+            let from = self.room_from(place.permits).max(place.from);
+            push(&mut slots, self.reserve_slot(limit, place.permits, from, now, length));
+        }
         for demand in &request.demands {
             // After a change of the limit a demand may be too large for ever.
             let from = if demand.permits > limit.burst { i64::MAX } else { self.free_from(demand.permits) };
@@ -196,7 +248,7 @@ impl Reservations {
                     None => return (slots, refused),
                 }
             }
-            push(&mut slots, self.reserve_slot(limit, demand.permits, from, now, length));
+            push(&mut slots, self.enqueue(limit, demand.permits, from, now, length));
         }
         let turn = turn(limit, request, self.free_from(1).saturating_sub(now.latest), instant);
         let mut prefetched = 0;
@@ -216,23 +268,36 @@ impl Reservations {
             if permits == 0 {
                 return (slots, refused);
             }
-            push(&mut slots, self.reserve_slot(limit, permits, from, now, length));
+            push(&mut slots, self.enqueue(limit, permits, from, now, length));
             prefetched += permits;
         }
     }
 
-    fn reserve_slot(&mut self, limit: &Limit, permits: u64, from: i64, now: Moment, length: i64) -> Slot {
-        let mut from = from;
+    /// Appends permits to the queue. Returns their slot, or only a place if that is too far ahead.
+    fn enqueue(&mut self, limit: &Limit, permits: u64, from: i64, now: Moment, length: i64) -> Slot {
         if self.paced_from.is_some() || from > now.latest {
             self.paced_from = Some(from.saturating_add(limit.pace(permits)));
         }
+        let due = from.saturating_sub(limit.reach());
+        if due <= now.latest {
+            return self.reserve_slot(limit, permits, from, now, length);
+        }
+        let (until, standing) = (from.saturating_add(length), Standing::Place { due });
+        Slot { from, start: from, until, permits, standing, epoch: self.epoch() }
+    }
+
+    fn reserve_slot(&mut self, limit: &Limit, permits: u64, mut from: i64, now: Moment, length: i64) -> Slot {
         if from > now.latest && limit.group() > 1 {
             // Those of a few milliseconds share a slot.
             let grain = limit.pace(limit.group()).max(1);
             from = from.saturating_add(grain - 1) / grain * grain;
         }
         let start = from.max(now.latest);
-        let slot = Slot { from: from.max(now.earliest), start, until: start.saturating_add(length), permits };
+        let until = start.saturating_add(length);
+        let is_distant = until > now.earliest.saturating_add(micros(GRACE));
+        let standing = if is_distant { Standing::Distant } else { Standing::Certain };
+        let slot =
+            Slot { from: from.max(now.earliest), start, until, permits, standing, epoch: self.epoch() };
         for (index, window) in self.windows.iter_mut().enumerate() {
             window.add(permits, counted_until(slot, index, window));
         }
@@ -268,10 +333,14 @@ fn counted_until(slot: Slot, index: usize, window: &Window) -> i64 {
 
 fn push(slots: &mut Vec<Slot>, slot: Slot) {
     match slots.last_mut() {
-        Some(last) if (last.from, last.until) == (slot.from, slot.until) => last.permits += slot.permits,
+        Some(last) if Slot { permits: slot.permits, start: slot.start, ..*last } == slot => {
+            last.permits += slot.permits
+        }
         _ => slots.push(slot),
     }
 }
 
+#[cfg(test)]
+mod change_tests;
 #[cfg(test)]
 mod tests;

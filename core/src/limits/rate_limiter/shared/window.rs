@@ -6,8 +6,7 @@ use std::collections::VecDeque;
 /// a few hundred runs at most.
 const PARTS: i64 = 200;
 
-/// The permits reserved last, each with the latest moment at which it may be used: as many as matter for the next one, and as many
-/// more, which matter again if later ones are returned.
+/// The permits that count, each with the latest moment at which it may be used.
 ///
 /// These are enough to keep the limit: a permit is reserved from the first moment on at which, of all reserved before, fewer than
 /// `max` may have been used within the last `length`. Suppose `max + 1` were used within one `length`, and take the one of them
@@ -18,12 +17,10 @@ const PARTS: i64 = 200;
 pub(crate) struct Window {
     max: u64,
     length: i64,
-    /// In ascending order, with at most twice `max` permits in all.
+    /// In ascending order.
     runs: VecDeque<Run>,
     /// The number of permits in `runs`.
     permits: u64,
-    /// The latest moment of the permits that were dropped because there are twice `max` later ones.
-    latest_dropped: Option<i64>,
 }
 
 /// Permits with the same moment, in microseconds since 1970.
@@ -35,26 +32,16 @@ pub(crate) struct Run {
 
 impl Window {
     pub(crate) fn new(max: u64, length: i64) -> Window {
-        Window { max, length, runs: VecDeque::new(), permits: 0, latest_dropped: None }
+        Window { max, length, runs: VecDeque::new(), permits: 0 }
     }
 
     /// Returns a window of another size with the permits that count until `end` at most, all of them `back` earlier.
     pub(crate) fn resized(&self, max: u64, length: i64, end: i64, back: i64) -> Window {
         let mut resized = Window::new(max, length);
-        for run in self.runs.iter().take_while(|run| run.moment <= self.round_up(end)) {
+        // The first run may stand for earlier permits too (`node.rs`), so it stays even if it is later.
+        let kept = self.runs.partition_point(|run| run.moment <= self.round_up(end)).max(1);
+        for run in self.runs.iter().take(kept) {
             resized.add(run.permits, run.moment.min(end).saturating_sub(back).max(0));
-        }
-        if let Some(dropped) = self.latest_dropped {
-            // Without the later ones, or in a larger window, the dropped permits matter again. Their number is not known, but
-            // this window has kept its limit.
-            let dropped = dropped.min(end).saturating_sub(back).max(0);
-            let most = self.max.saturating_mul((length / self.length + 1) as u64);
-            if resized.permits < max {
-                resized.add(most.min(max - resized.permits), dropped);
-            }
-            if resized.permits >= max {
-                resized.note_dropped(dropped);
-            }
         }
         resized
     }
@@ -68,17 +55,8 @@ impl Window {
         self.length
     }
 
-    pub(crate) fn runs(&self) -> impl Iterator<Item = Run> {
+    pub(crate) fn runs(&self) -> impl DoubleEndedIterator<Item = Run> {
         self.runs.iter().copied()
-    }
-
-    pub(crate) fn latest_dropped(&self) -> Option<i64> {
-        self.latest_dropped
-    }
-
-    /// Notes that permits with this moment were dropped.
-    pub(crate) fn note_dropped(&mut self, moment: i64) {
-        self.latest_dropped = self.latest_dropped.max(Some(moment));
     }
 
     /// Returns the moment from which `permits` more may be used, or `None` if they may be used at any time.
@@ -96,8 +74,7 @@ impl Window {
 
     /// Returns the moment from which on none of the permits matters any more.
     pub(crate) fn expiry(&self) -> i64 {
-        let last = self.runs.back().map(|run| run.moment).max(self.latest_dropped);
-        last.map_or(0, |moment| moment.saturating_add(self.length))
+        self.runs.back().map_or(0, |run| run.moment.saturating_add(self.length))
     }
 
     /// Returns how many permits may be used later than `moment`.
@@ -121,26 +98,13 @@ impl Window {
             _ => self.runs.insert(index, Run { moment, permits }),
         }
         self.permits += permits;
-        while let Some(excess) = self.permits.checked_sub(2 * self.max).filter(|excess| *excess > 0)
-            && let Some(first) = self.runs.front_mut()
-        {
-            let (moment, permits) = (first.moment, excess.min(first.permits));
-            first.permits -= permits;
-            self.permits -= permits;
-            if first.permits == 0 {
-                self.runs.pop_front();
-            }
-            self.note_dropped(moment);
-        }
     }
 
     /// Corrects the moment of permits that were counted until `moment`: they were not used after `earlier`, or not at all if it is
     /// `None`. Returns whether that changes anything.
     pub(crate) fn correct(&mut self, permits: u64, moment: i64, earlier: Option<i64>) -> bool {
         let moment = self.round_up(moment);
-        // Permits that were dropped matter again when later ones go: the corrected ones count until the latest dropped moment at
-        // least.
-        let earlier = earlier.map(|earlier| self.round_up(earlier)).max(self.latest_dropped);
+        let earlier = earlier.map(|earlier| self.round_up(earlier));
         let Ok(index) = self.runs.binary_search_by_key(&moment, |run| run.moment) else { return false };
         if earlier.is_some_and(|earlier| earlier >= moment) || self.runs[index].permits < permits {
             return false;
@@ -156,10 +120,8 @@ impl Window {
         true
     }
 
-    /// Returns the moment, rounded up to a multiple of a part of the window.
-    fn round_up(&self, moment: i64) -> i64 {
-        let part = (self.length / PARTS).max(1);
-        moment.saturating_add(part - 1) / part * part
+    pub(crate) fn round_up(&self, moment: i64) -> i64 {
+        round_up(moment, self.length)
     }
 
     /// Removes the permits that do not matter from `moment` on.
@@ -170,9 +132,13 @@ impl Window {
             self.permits -= first.permits;
             self.runs.pop_front();
         }
-        self.latest_dropped =
-            self.latest_dropped.filter(|dropped| dropped.saturating_add(self.length) > moment);
     }
+}
+
+/// Returns the moment, rounded up to a multiple of a part of a window of this length.
+pub(super) fn round_up(moment: i64, length: i64) -> i64 {
+    let part = (length / PARTS).max(1);
+    moment.saturating_add(part - 1) / part * part
 }
 
 #[cfg(test)]
@@ -197,7 +163,7 @@ mod tests {
         window.add(1, 1100);
         assert_eq!(window.free_from(1), Some(1100));
         window.add(3, 1200);
-        assert_eq!(runs(&window), [(100, 1), (200, 1), (1100, 1), (1200, 3)], "no more than may matter");
+        assert_eq!(runs(&window), [(100, 2), (200, 1), (1100, 1), (1200, 3)]);
         assert!(window.correct(3, 1200, None));
         window.prune(1099);
         assert_eq!(window.free_from(1), Some(1100));
@@ -231,19 +197,6 @@ mod tests {
                 && !window.correct(2, 200, None)
         );
         assert_eq!(window.permits, 3);
-        window.add(8, 300);
-        assert_eq!((runs(&window), window.latest_dropped), (vec![(150, 1), (200, 1), (300, 8)], Some(100)));
-        assert!(window.correct(2, 300, None) && window.correct(1, 300, Some(120)));
-        assert_eq!(
-            runs(&window),
-            [(100, 2), (120, 1), (150, 1), (200, 1), (300, 5)],
-            "other permits were dropped at 100 or before"
-        );
-        window.prune(1100);
-        assert_eq!(
-            (runs(&window), window.latest_dropped),
-            (vec![(120, 1), (150, 1), (200, 1), (300, 5)], None)
-        );
     }
 
     #[test]

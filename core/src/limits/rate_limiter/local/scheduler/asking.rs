@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{KNOWN_STATE_VALIDITY, Now, Scheduler, Waiter, horizon};
 use crate::limits::rate_limiter::local::caller::{Caller, Verdict};
-use crate::limits::rate_limiter::shared::{Demand, Request, WaitLimit, micros};
+use crate::limits::rate_limiter::shared::{Command, Demand, Request, WaitLimit, micros};
 use crate::util::time::Instant;
 
 /// The number of demands that go into one write at most.
@@ -21,6 +21,9 @@ const READ_AGAIN: Duration = Duration::from_secs(10);
 /// [`KNOWN_STATE_VALIDITY`] are together less than the time for which it may use them.
 const READ_AHEAD: Duration = Duration::from_millis(1500);
 
+/// The time for which permits that no caller waits for are kept for the next callers. Later ones are returned at once.
+const KEPT_AHEAD: Duration = Duration::from_secs(2);
+
 impl Scheduler {
     /// Returns what to ask the server for, if anything.
     pub(super) fn next_request(
@@ -29,6 +32,7 @@ impl Scheduler {
         clients: u32,
         verdicts: &mut Vec<(Caller, Verdict)>,
     ) -> Option<Request> {
+        let returns = self.return_surplus(now);
         let covered = self.covered().min(self.waiters.len());
         let demands = match self.may_demand(covered, now) {
             true => self.demands(covered, verdicts),
@@ -43,9 +47,10 @@ impl Scheduler {
             held - self.waiters.iter().take(covered).map(|waiter| waiter.permits).sum::<u64>().min(held);
         // Without the leader's time no waiter can be served. The answer to any request tells it.
         let needs_time = now.leader.is_none() && !self.waiters.is_empty();
-        let reports_unused = self.waiters.is_empty() && self.permit_cache.has_unused();
         let prefetches = !demands.is_empty() || self.needs_prefetch(now, spare);
-        if !prefetches && !needs_time && !reports_unused && !self.must_read(now) {
+        let claims = now.leader.map(|leader| self.permit_cache.take_claims(leader, &self.limit));
+        let claims = claims.unwrap_or_default();
+        if !prefetches && !needs_time && !returns && claims.is_empty() && !self.must_read(now) {
             return None;
         }
         let first = demands.first().map_or(0, |demand| demand.permits);
@@ -58,8 +63,10 @@ impl Scheduler {
         let is_in_loop = demands.iter().any(|demand| demand.wait_limit != WaitLimit::None)
             && self.prefetch.is_in_loop(now.instant);
         Some(Request {
+            command: Command::Reserve,
             offer: self.offer,
-            usages: self.permit_cache.take_report(micros(self.limit.slot_length())),
+            usages: self.permit_cache.take_report(&self.limit),
+            claims,
             demands,
             quota,
             prefetch_now: prefetch_now.saturating_sub(spare),
@@ -70,6 +77,18 @@ impl Scheduler {
             slot_length: micros(self.slot_length),
             clients,
         })
+    }
+
+    /// Gives up the permits of callers that have gone. Returns whether unused permits are worth a request of their own.
+    fn return_surplus(&mut self, now: Now) -> bool {
+        // Callers also give up during an outage, when only an earlier time is known.
+        let leader = now.leader.or(self.clock.map(|(leader, _)| leader));
+        let far = leader.map_or(i64::MAX, |leader| leader.latest.saturating_add(micros(KEPT_AHEAD)));
+        match self.is_closing {
+            true => self.permit_cache.discard_all(),
+            false => self.permit_cache.discard_surplus(self.waiters.iter().map(|waiter| waiter.permits), far),
+        }
+        self.permit_cache.has_unused_after(if self.waiters.is_empty() { i64::MIN } else { far })
     }
 
     /// Returns whether a request would give something now to the first waiter that is not covered, unless other clients take it.
@@ -100,7 +119,8 @@ impl Scheduler {
 
     /// Returns whether more permits than the `spare` ones should be reserved for callers still to come, and can be.
     pub(super) fn needs_prefetch(&self, now: Now, spare: u64) -> bool {
-        let known = now.leader.zip(self.known_state(now.instant)).filter(|_| !self.asking);
+        let known =
+            now.leader.zip(self.known_state(now.instant)).filter(|_| !self.asking && !self.is_closing);
         let Some((leader, reservations)) = known else { return false };
         let is_short_of = |amount| spare * 2 < amount;
         if reservations.free_from(1) <= leader.latest {

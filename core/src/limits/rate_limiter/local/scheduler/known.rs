@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::{KNOWN_STATE_VALIDITY, Now, Scheduler, Waiter, new_prefetch};
+use super::{KNOWN_STATE_VALIDITY, Now, Scheduler, Waiter};
 use crate::limits::rate_limiter::decision::{Decision, MIN_RETRY};
 use crate::limits::rate_limiter::local::caller::{Caller, Verdict};
 use crate::limits::rate_limiter::local::permit_cache::PermitCache;
-use crate::limits::rate_limiter::shared::{KNOWN_FOR, Request, Reservations, Usage, micros};
+use crate::limits::rate_limiter::shared::{Command, KNOWN_FOR, Request, Reservations, Usage, micros};
 use crate::session::Moment;
 use crate::util::time::Instant;
 
@@ -19,13 +19,11 @@ impl Scheduler {
         decided: Instant,
         verdicts: &mut Vec<(Caller, Verdict)>,
     ) {
-        let changed = reservations.configuration.filter(|configuration| configuration.in_force != self.limit);
-        if let Some(configuration) = changed {
-            self.limit = configuration.in_force;
-            self.prefetch = new_prefetch(&self.limit);
-            self.slot_length = self.limit.slot_length();
-            self.permit_cache.forget_after(configuration.grace_end());
-        }
+        // The answers to the driver and to other calls may be taken in in any order.
+        let newer = self.last_known.take().filter(|(_, since)| *since > decided);
+        let (reservations, decided) = newer.unwrap_or((reservations, decided));
+        self.set_limit(reservations.limit().unwrap_or(self.limit));
+        self.permit_cache.compare_with(&reservations);
         let max = self.limit.burst;
         if self.waiters.iter().any(|waiter| waiter.permits > max) {
             let (failed, kept) = self.waiters.drain(..).partition(|waiter| waiter.permits > max);
@@ -37,6 +35,11 @@ impl Scheduler {
             verdicts.extend(VecDeque::into_iter(failed).map(fail));
         }
         self.last_known = Some((reservations, decided));
+    }
+
+    /// Forgets the state of the node.
+    pub(in crate::limits::rate_limiter) fn forget_node(&mut self) {
+        self.last_known = None;
     }
 
     /// Returns whether the permits here may be used. After a change of the limit they may be void, so the node must have been seen.
@@ -67,7 +70,7 @@ impl Scheduler {
     pub(in crate::limits::rate_limiter) fn refund(&mut self, permits: u64) -> Option<Request> {
         let usages = self.permit_cache.take_used(permits);
         let is_known = usages.iter().any(|usage| !usage.slot.is_without_server());
-        is_known.then(|| Request { usages, ..Request::read(self.offer) })
+        is_known.then(|| Request { usages, ..Request::new(Command::Report, self.offer) })
     }
 
     /// Notes that a caller was granted permits without a server.
@@ -80,8 +83,8 @@ impl Scheduler {
         self.permit_cache.put_back_used(usages);
     }
 
-    /// Lets the waiters ask again if the first of them would get its permits now. Returns whether they should.
-    pub(in crate::limits::rate_limiter) fn reconsider(&mut self, now: Now) -> bool {
+    /// Lets the waiters ask again if the first of them would get its permits now.
+    pub(in crate::limits::rate_limiter) fn reconsider(&mut self, now: Now) {
         let known = now.leader.zip(self.last_known.as_ref()).zip(self.waiters.front());
         let asks = known.is_some_and(|((leader, (reservations, _)), first)| {
             let mut reservations = reservations.clone();
@@ -91,7 +94,6 @@ impl Scheduler {
         if asks {
             self.permit_cache.discard_all();
         }
-        asks
     }
 
     /// Returns whether `permits` would be granted now. Returns `None` if only the node can tell; `is_current` means that it was

@@ -5,10 +5,11 @@
 //! 1. Drop the waiters that have gone away, and the permits whose slots are over.
 //! 2. Grant permits to the waiters in the order of arrival, as far as they may be used now.
 //! 3. Refuse the waiters that get none in time.
-//! 4. Unless a request is under way, ask for what the waiters lack, for permits in advance, or report unused permits
-//!    (`scheduler/asking.rs`).
+//! 4. Unless a request is under way, ask for what the waiters lack, for permits in advance, claim the places that are due, or
+//!    return unused permits (`scheduler/asking.rs`).
 
 mod asking;
+mod idle;
 mod known;
 
 use std::collections::VecDeque;
@@ -19,10 +20,12 @@ use super::permit_cache::PermitCache;
 use super::prefetch::Prefetch;
 use crate::error::{Error, ErrorCode, Result};
 use crate::limits::rate_limiter::shared::{
-    Limit, MAX_PERMITS, Offer, Request, Reservation, Reservations, Slot, WaitLimit, micros,
+    LONGEST_SLOT, Limit, MAX_PERMITS, Offer, Request, Reservation, Reservations, Slot, WaitLimit, micros,
 };
 use crate::session::Moment;
-use crate::util::time::Instant;
+use crate::util::time::{BootInstant, Instant};
+
+pub(super) use idle::IdleState;
 
 /// The time for which the last known state of the node is taken to show that nothing is free. It does so until another client
 /// returns permits or changes the limit, or the node is deleted.
@@ -72,6 +75,8 @@ pub(super) enum Wake {
 pub(super) struct Scheduler {
     /// The limit of this client, which need not be in force.
     offer: Offer,
+    /// A caller has asked for permits. Until then the limit in `offer` is a placeholder.
+    has_offered: bool,
     /// The limit in force, as far as it is known.
     limit: Limit,
     waiters: VecDeque<Waiter>,
@@ -90,6 +95,8 @@ pub(super) struct Scheduler {
     /// `true` while a request is under way.
     asking: bool,
     has_driver: bool,
+    /// The client is being closed, so all permits go back.
+    is_closing: bool,
     /// The leader's time when it was read last.
     clock: Option<(Moment, Instant)>,
 }
@@ -99,6 +106,7 @@ impl Scheduler {
         let limit = offer.limit;
         Scheduler {
             offer,
+            has_offered: false,
             prefetch: new_prefetch(&limit),
             limit,
             waiters: VecDeque::new(),
@@ -110,6 +118,7 @@ impl Scheduler {
             served: None,
             asking: false,
             has_driver: false,
+            is_closing: false,
             clock: None,
         }
     }
@@ -119,23 +128,43 @@ impl Scheduler {
         self.limit
     }
 
-    pub(super) fn offer(&self) -> Offer {
-        self.offer
+    /// Returns the offer of this client, if a caller has asked for permits.
+    pub(super) fn offer(&self) -> Option<Offer> {
+        self.has_offered.then_some(self.offer)
     }
 
     /// # Errors
-    /// `INVALID_ARGUMENT` if `permits` can never be used at once, as far as is known.
+    /// `INVALID_ARGUMENT` if `permits` can never be used at once, as far as is known; `CLOSED`.
     pub(super) fn check_permits(&self, permits: u64, instant: Instant) -> Result<()> {
+        if self.is_closing {
+            return Err(Error::closed());
+        }
         // An update may have made it larger, so the node decides unless it was seen just now.
         let max = if self.known_state(instant).is_some() { self.limit.burst } else { MAX_PERMITS };
         if permits > max { Err(self.too_many(permits, max)) } else { Ok(()) }
     }
 
-    /// Offers another limit from now on.
-    pub(super) fn set_offer(&mut self, offer: Offer) {
-        self.offer = offer;
+    /// Offers this limit from now on. If the client has offered another one, it counts as made `now`.
+    pub(super) fn set_offer(&mut self, limit: Limit, now: BootInstant) {
+        let before = self.offer().map(|offer| offer.limit);
+        if before == Some(limit) {
+            return;
+        }
+        if before.is_none() && self.last_known.is_none() {
+            self.set_limit(limit);
+        }
+        let is_other = before.is_some_and(|before| !before.is_same(&limit));
+        self.offer = Offer { limit, made: if is_other { now } else { self.offer.made } };
+        self.has_offered = true;
         // Only the node tells whether it is in force.
         self.last_known = None;
+    }
+
+    fn set_limit(&mut self, limit: Limit) {
+        if !limit.is_same(&self.limit) {
+            (self.prefetch, self.slot_length) = (new_prefetch(&limit), limit.slot_length());
+        }
+        self.limit = limit;
     }
 
     /// Returns the verdict on a call that begins now, if it need not wait for one.
@@ -227,9 +256,9 @@ impl Scheduler {
         match outcome {
             Ok(reservation) => {
                 let Reservation { slots, refused, reservations, decided, .. } = reservation;
-                self.learn(reservations, decided, &mut verdicts);
                 self.served = Some(decided).filter(|_| !slots.is_empty()).or(self.served);
                 slots.into_iter().for_each(|slot| self.permit_cache.insert(slot));
+                self.learn(reservations, decided, &mut verdicts);
                 self.refuse(|waiter| refused.binary_search(&waiter.ticket).is_ok(), &mut verdicts);
                 self.lookahead = (horizon(&self.limit) as f64 * (1.0 + random) / 2.0) as i64;
                 let needed = Slot::shortest(instant.saturating_duration_since(decided));
@@ -247,6 +276,13 @@ impl Scheduler {
         verdicts
     }
 
+    /// Fails all waiters, and returns all permits with the next request. Returns `None` if no driver runs: then there is neither.
+    pub(super) fn begin_close(&mut self) -> Option<Vec<(Caller, Verdict)>> {
+        self.is_closing = true;
+        let fail = |waiter: Waiter| (waiter.caller, Verdict::Failed(Error::closed()));
+        self.has_driver.then(|| self.waiters.drain(..).map(fail).collect())
+    }
+
     /// Fails all waiters, because the driver stops and no answer will come.
     pub(super) fn close(&mut self, error: &Error) -> Vec<(Caller, Verdict)> {
         (self.asking, self.has_driver) = (false, false);
@@ -257,7 +293,7 @@ impl Scheduler {
         let lost = self.permit_cache.expire(now);
         if lost > 0 {
             // This machine may be too slow. A longer slot costs little if its permits are used early, because that is reported.
-            let longest = Duration::from_micros(self.limit.length() as u64 / 8);
+            let longest = Duration::from_micros(self.limit.length() as u64 / 8).min(LONGEST_SLOT);
             self.slot_length = (self.slot_length * 2).min(longest).max(self.slot_length);
             self.prefetch.note_lost(lost, instant);
         }

@@ -4,7 +4,7 @@ use tokio::sync::oneshot;
 
 use super::*;
 use crate::error::Error;
-use crate::util::time::BootInstant;
+use crate::limits::rate_limiter::shared::Command;
 
 const MS: i64 = 1000;
 const START: i64 = 1_700_000_000_000 * MS;
@@ -23,8 +23,11 @@ struct Simulation {
 impl Simulation {
     /// Makes one with a limit of `permits` per second. At most those that become free in an eighth of a second are prefetched.
     fn new(permits: u64) -> Simulation {
-        let limit = Limit::new(permits, Duration::from_secs(1)).unwrap();
-        let offer = Offer { limit, made: boot_time(START), update: None };
+        Simulation::with(Limit::new(permits, Duration::from_secs(1)).unwrap())
+    }
+
+    fn with(limit: Limit) -> Simulation {
+        let offer = Offer { limit, made: boot_time(START) };
         Simulation {
             reservations: Reservations::default(),
             scheduler: Scheduler::new(offer),
@@ -61,13 +64,21 @@ impl Simulation {
             let Some(request) = step.request.take() else { return step };
             let Now { instant, leader } = self.now();
             let (reservation, changed) =
-                self.reservations.apply(&request, leader.unwrap(), instant, boot_time(self.now));
+                self.reservations.apply(&request, leader.unwrap(), instant, boot_time(self.now)).unwrap();
             self.writes += u32::from(changed);
             for (caller, verdict) in self.scheduler.handle_answer(Ok(reservation), instant, 0.5) {
                 caller.answer(verdict);
             }
         }
         panic!("request follows request: {:?}", self.scheduler);
+    }
+
+    /// Exchanges the scheduler for that of another client, and calls `act`.
+    fn as_client<T>(&mut self, other: &mut Scheduler, act: impl FnOnce(&mut Simulation) -> T) -> T {
+        std::mem::swap(&mut self.scheduler, other);
+        let outcome = act(self);
+        std::mem::swap(&mut self.scheduler, other);
+        outcome
     }
 
     fn run_at(&mut self, millis: i64) -> Step {
@@ -236,17 +247,15 @@ fn every_waiter_is_answered_and_no_window_has_too_many_permits() {
             assert!(step < 10_000, "seed {seed}: {waiting:?}");
             simulation.now += if rng.bool() { wake } else { rng.i64(0..100 * MS) };
             if rng.u8(0..10) == 0 {
-                let read = Request::read(simulation.scheduler.offer());
+                let read = Request::new(Command::Reserve, simulation.scheduler.offer);
                 let (prefetch_now, prefetch_later) = (2, 2);
                 let (horizon, slot_length) = (500 * MS, 20 * MS);
                 let other = Request { prefetch_now, prefetch_later, horizon, slot_length, ..read };
                 let leader = simulation.now().leader.unwrap();
-                simulation.reservations.apply(
-                    &other,
-                    leader,
-                    simulation.now().instant,
-                    boot_time(simulation.now),
-                );
+                simulation
+                    .reservations
+                    .apply(&other, leader, simulation.now().instant, boot_time(simulation.now))
+                    .unwrap();
             }
             simulation.run();
         }
@@ -302,4 +311,62 @@ fn an_error_fails_only_the_waiters_without_reserved_permits() {
     assert_eq!(failed.try_recv().unwrap().unwrap_err().code(), ErrorCode::BadData);
     simulation.run_at(1030);
     assert_eq!(granted(&mut covered[1]), Some(true));
+}
+
+/// Lets each of 30 clients wait for a permit of a limiter of one in 2 s. Returns the clients that were served, each with its second.
+fn serve_a_queue(gives_up: impl Fn(usize) -> bool) -> Vec<(usize, i64)> {
+    let mut simulation = Simulation::with(Limit::new(1, Duration::from_secs(2)).unwrap());
+    let mut clients: Vec<_> = (0..30).map(|_| Scheduler::new(simulation.scheduler.offer)).collect();
+    let wait = |client| Some(simulation.as_client(client, |own| own.call(1, WaitLimit::Endless)));
+    let mut answers: Vec<_> = clients.iter_mut().map(wait).collect();
+    let mut served = Vec::new();
+    for millis in (0..70_000).step_by(20) {
+        for (number, (client, answer)) in clients.iter_mut().zip(&mut answers).enumerate() {
+            answer.take_if(|_| gives_up(number));
+            simulation.as_client(client, |own| own.run_at(millis));
+            served.extend(answer.as_mut().and_then(granted).map(|_| (number, millis / 1000)));
+        }
+    }
+    served
+}
+
+#[test]
+fn clients_with_places_far_ahead_are_served_in_order_and_at_the_rate() {
+    let served = serve_a_queue(|_| false);
+    assert!(served.iter().map(|(number, _)| *number).eq(0..30) && served[29].1 <= 60, "{served:?}");
+}
+
+#[test]
+fn a_waiter_moves_up_when_those_ahead_have_given_up() {
+    // It reads the node again after ten seconds.
+    assert_eq!(serve_a_queue(|number| (1..29).contains(&number)), [(0, 0), (29, 10)]);
+}
+
+#[test]
+fn the_slot_of_a_waiter_that_gave_up_during_an_outage_is_returned() {
+    let mut simulation = Simulation::with(Limit::new(1, Duration::from_secs(60)).unwrap());
+    drop([(); 2].map(|()| simulation.call(1, WaitLimit::Endless)));
+    let step = simulation.scheduler.step(Now { leader: None, ..simulation.now() }, 1);
+    assert!(step.request.is_some_and(|request| request.usages.iter().any(|usage| usage.until.is_none())));
+}
+
+#[test]
+fn a_slot_is_void_after_a_limit_was_changed_and_changed_back() {
+    let limit = |permits| Limit::new(permits, Duration::from_secs(60)).unwrap();
+    let mut simulation = Simulation::with(limit(1));
+    let [_first, mut waiting] = [(); 2].map(|()| simulation.call(1, WaitLimit::Endless));
+    let mut other = Scheduler::new(simulation.scheduler.offer);
+    let mut overtaking = simulation.as_client(&mut other, |own| {
+        for (permits, millis) in [(2, 1), (1, 2)] {
+            own.now = START + millis * MS;
+            own.scheduler = Scheduler::new(Offer { limit: limit(permits), made: boot_time(own.now) });
+            own.call(2, WaitLimit::None);
+        }
+        own.call(1, WaitLimit::Endless)
+    });
+    for millis in (100..100_000).step_by(100) {
+        simulation.as_client(&mut other, |own| own.run_at(millis));
+        simulation.run();
+    }
+    assert_eq!((granted(&mut overtaking), granted(&mut waiting)), (Some(true), None));
 }

@@ -5,31 +5,29 @@ use std::sync::LazyLock;
 use super::*;
 use crate::error::ErrorCode;
 use crate::ledger::Model;
-use crate::limits::rate_limiter::shared::configuration::KNOWN_FOR;
-use crate::limits::rate_limiter::shared::limit::LimitChange;
 use crate::limits::rate_limiter::shared::node::LimiterNode;
 use crate::limits::rate_limiter::shared::request::{Demand, WaitLimit};
 
-const SECOND: i64 = 1_000_000;
+pub(super) const SECOND: i64 = 1_000_000;
 
 /// The time on this machine's clocks, which stand still.
-static NOW: LazyLock<Instant> = LazyLock::new(Instant::now);
+pub(super) static NOW: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-fn boot() -> BootInstant {
-    BootInstant::from_micros(1000 * SECOND)
+pub(super) fn boot() -> BootInstant {
+    BootInstant::from_micros(100_000_000 * SECOND)
 }
 
-fn limit(permits: u64, per_ms: u64, burst: u64) -> Limit {
+pub(super) fn limit(permits: u64, per_ms: u64, burst: u64) -> Limit {
     let limit = Limit::new(permits, Duration::from_millis(per_ms)).unwrap();
     if burst == permits { limit } else { limit.with_burst(burst).unwrap() }
 }
 
-fn at(moment: i64) -> Moment {
+pub(super) fn at(moment: i64) -> Moment {
     Moment { earliest: moment, latest: moment }
 }
 
-fn offer(limit: Limit) -> Offer {
-    Offer { limit, made: boot(), update: None }
+pub(super) fn offer(limit: Limit) -> Offer {
+    Offer { limit, made: boot() }
 }
 
 /// The node of a limiter, and a client that asks.
@@ -42,7 +40,7 @@ impl Node {
     fn new(permits: u64, per_ms: u64, burst: u64) -> Node {
         let limit = limit(permits, per_ms, burst);
         let mut reservations = Reservations::default();
-        reservations.configure(&offer(limit), at(0), boot());
+        reservations.offer(&offer(limit), at(0), boot());
         Node { limit, reservations }
     }
 
@@ -51,14 +49,14 @@ impl Node {
     }
 }
 
-fn request(demands: &[u64], slot_length: i64) -> Request {
+pub(super) fn request(demands: &[u64], slot_length: i64) -> Request {
     let demands = demands.iter().enumerate();
     let demand = |(ticket, permits): (usize, &u64)| Demand {
         ticket: ticket as u64,
         permits: *permits,
         wait_limit: WaitLimit::Endless,
     };
-    let read = Request::read(offer(limit(1, 1000, 1)));
+    let read = Request::new(Command::Reserve, offer(limit(1, 1000, 1)));
     Request { demands: demands.map(demand).collect(), quota: u64::MAX, slot_length, ..read }
 }
 
@@ -194,7 +192,8 @@ fn a_node_is_read_as_it_was_written() {
             node.reserve(&request(&[2, 1, 1], 20_000), at(1_700_000_000 * SECOND + moment * SECOND));
             let data = LimiterNode.encode(&node.reservations);
             let read = LimiterNode.decode("/limit", &data).unwrap();
-            assert_eq!(read, node.reservations, "{}", data.escape_ascii());
+            assert_eq!(LimiterNode.encode(&read), data, "{}", data.escape_ascii());
+            assert_eq!(read.free_from(2), node.reservations.free_from(2));
         }
     }
     let mut node = Node::new(100, 1000, 100);
@@ -245,20 +244,8 @@ fn no_window_ever_has_too_many_permits() {
         let mut rng = fastrand::Rng::with_seed(seed);
         let permits = rng.u64(1..30);
         let limit = limit(permits, rng.u64(1..2000), rng.u64(1..2 * permits));
-        let used = use_permits(&mut rng, &[limit]);
+        let used = use_permits(&mut rng, &limit);
         assert_limit(&used, limit.max_permits(), limit.length(), seed);
-    }
-}
-
-/// As above, while clients with another limit for the same period take over, or the limit is updated.
-#[test]
-fn no_window_has_more_permits_than_the_larger_limit_while_it_changes() {
-    for seed in 0..20 {
-        let mut rng = fastrand::Rng::with_seed(seed);
-        let per_ms = rng.u64(100..2000);
-        let limits = [(); 2].map(|()| rng.u64(1..40)).map(|permits| limit(permits, per_ms, permits));
-        let used = use_permits(&mut rng, &limits);
-        assert_limit(&used, limits[0].permits.max(limits[1].permits), limits[0].per, seed);
     }
 }
 
@@ -270,45 +257,36 @@ fn assert_limit(used: &[i64], max: u64, length: i64, seed: u64) {
     }
 }
 
-/// Lets clients with these limits use permits, one limit after the other, and returns the moments of use. They use permits that were
-/// reserved before a change for as long as they may.
-fn use_permits(rng: &mut fastrand::Rng, limits: &[Limit]) -> Vec<i64> {
+/// Lets clients use permits, and returns the moments of use.
+fn use_permits(rng: &mut fastrand::Rng, limit: &Limit) -> Vec<i64> {
     let mut reservations = Reservations::default();
     let (mut moment, mut used, mut usages) = (1_700_000_000 * SECOND, Vec::new(), Vec::new());
-    for (index, limit) in limits.iter().enumerate() {
-        for round in 0..200 {
-            moment += rng.i64(0..=limit.per / limit.permits as i64 * 3);
-            let uncertainty = rng.i64(0..20_000);
-            let now = Moment { earliest: moment - rng.i64(0..=uncertainty), latest: moment + uncertainty };
-            let demands: Vec<_> = (0..rng.usize(0..5)).map(|_| rng.u64(1..=limit.burst)).collect();
-            let mut asked = request(&demands, rng.i64(1..50_000));
-            asked.offer = offer(limits[0]);
-            if index > 0 && round == 0 {
-                asked.offer.update = LimitChange::new(Some(limit.permits as f64), None, None).ok();
-                // Those reserved for later than the others learn of the change are void.
-                let end = moment + micros(KNOWN_FOR);
-                used.retain(|at| *at <= end);
-                usages.retain(|(at, _): &(i64, Usage)| *at <= end);
-            }
-            asked.prefetch_now = rng.u64(0..5);
-            asked.prefetch_later = rng.u64(0..5);
-            asked.horizon = limit.length() / 8;
-            asked.in_loop_since = rng.bool().then(|| *NOW - Duration::from_millis(rng.u64(0..1000)));
-            let (reported, others): (Vec<_>, Vec<_>) =
-                usages.drain(..).partition(|(known, _)| *known <= moment && rng.bool());
-            usages = others;
-            asked.usages = reported.into_iter().map(|(_, usage)| usage).collect();
-            reservations = LimiterNode.decode("/limit", &LimiterNode.encode(&reservations)).unwrap();
-            let (reservation, _) = reservations.apply(&asked, now, *NOW, boot());
-            for slot in reservation.slots {
-                for _ in 0..slot.permits {
-                    // A permit cannot be used before it was granted.
-                    let is_used = rng.u8(0..4) > 0;
-                    let at = Some(rng.i64(slot.from.max(moment)..=slot.until)).filter(|_| is_used);
-                    used.extend(at);
-                    let usage = Usage { slot: Slot { permits: 1, ..slot }, until: at };
-                    usages.push((at.unwrap_or(slot.until + 1), usage));
-                }
+    let mut places: Vec<Slot> = Vec::new();
+    for _ in 0..200 {
+        moment += rng.i64(0..=limit.per / limit.permits as i64 * 3);
+        let uncertainty = rng.i64(0..20_000);
+        let now = Moment { earliest: moment - rng.i64(0..=uncertainty), latest: moment + uncertainty };
+        let demands: Vec<_> = (0..rng.usize(0..5)).map(|_| rng.u64(1..=limit.burst)).collect();
+        let mut asked = request(&demands, rng.i64(1..50_000));
+        asked.offer = offer(*limit);
+        asked.claims = places.extract_if(.., |_| rng.bool()).collect();
+        asked.prefetch_now = rng.u64(0..5);
+        asked.prefetch_later = rng.u64(0..5);
+        asked.horizon = limit.length() / 8;
+        asked.in_loop_since = rng.bool().then(|| *NOW - Duration::from_millis(rng.u64(0..1000)));
+        let reported = usages.extract_if(.., |(known, _): &mut (i64, Usage)| *known <= moment && rng.bool());
+        asked.usages = reported.map(|(_, usage)| usage).collect();
+        reservations = LimiterNode.decode("/limit", &LimiterNode.encode(&reservations)).unwrap();
+        let (Reservation { mut slots, .. }, _) = reservations.apply(&asked, now, *NOW, boot()).unwrap();
+        places.extend(slots.extract_if(.., |slot| slot.due().is_some()));
+        for slot in slots {
+            for _ in 0..slot.permits {
+                // A permit cannot be used before it was granted.
+                let is_used = rng.u8(0..4) > 0;
+                let at = Some(rng.i64(slot.from.max(moment)..=slot.until)).filter(|_| is_used);
+                used.extend(at);
+                let usage = Usage { slot: Slot { permits: 1, ..slot }, until: at };
+                usages.push((at.unwrap_or(slot.until + 1), usage));
             }
         }
     }
@@ -325,7 +303,7 @@ fn unused_permits_are_free_again_when_they_are_reported() {
     asked.usages = vec![unused];
     asked.offer = offer(node.limit);
     let now = at(10 * SECOND + 30_000);
-    let (reservation, changed) = node.reservations.apply(&asked, now, *NOW, boot());
+    let (reservation, changed) = node.reservations.apply(&asked, now, *NOW, boot()).unwrap();
     assert!(changed);
     assert_eq!(slots(&reservation.slots), [(10 * SECOND + 30_000, 10 * SECOND + 50_000, 4)]);
 }
@@ -375,7 +353,7 @@ fn a_leader_whose_clock_was_ahead_blocks_nobody() {
     let day = 86_400 * SECOND;
     let ask = |node: &mut Node, permits: u64, now: i64| {
         let asked = Request { offer: offer(node.limit), ..request(&[permits], 20_000) };
-        let outcome = node.reservations.apply(&asked, at(now), *NOW, boot());
+        let outcome = node.reservations.apply(&asked, at(now), *NOW, boot()).unwrap();
         node.reservations = LimiterNode.decode("/limit", &LimiterNode.encode(&node.reservations)).unwrap();
         outcome.0.slots[0].from
     };
@@ -387,42 +365,4 @@ fn a_leader_whose_clock_was_ahead_blocks_nobody() {
     let next = ask(&mut node, 1, now - day);
     assert!(next > now - day && next <= now - day + 2 * SECOND, "{}", next - now + day);
     assert_eq!(ask(&mut node, 2, now + day), now + day);
-}
-
-#[test]
-fn the_limit_of_the_newest_client_applies_unless_an_update_has_set_another() {
-    let now = at(1_700_000_000 * SECOND);
-    let limits = [100, 50, 70].map(|permits| limit(permits, 1000, permits));
-    let [old, new, third] = limits;
-    let mut reservations = Reservations::default();
-    let mut offered = |limit, age, update| {
-        let made = BootInstant::from_micros(boot().as_micros() - age * SECOND);
-        reservations = LimiterNode.decode("/limit", &LimiterNode.encode(&reservations)).unwrap();
-        let limit = reservations.configure(&Offer { limit, made, update }, now, boot()).0;
-        (limit, LimiterNode.expiry(&reservations).is_some())
-    };
-    assert_eq!(offered(old, 60, None), (old, true));
-    assert_eq!(offered(new, 10, None), (new, true));
-    assert_eq!(offered(old, 60, None), (new, true), "an old process");
-    assert_eq!(offered(old, 5, None), (old, true), "a rollback");
-    assert_eq!(offered(new, 10, None), (old, true));
-    let update = |permits| LimitChange::new(permits, None, None).ok();
-    let updated = limit(7, 1000, 7);
-    assert_eq!(offered(third, 3, update(Some(7.0))), (updated, false), "the node is kept");
-    assert_eq!(offered(old, 60, None), (updated, false));
-    assert_eq!(offered(new, 0, None), (updated, false), "a new program");
-    assert_eq!(offered(third, 4, update(None)), (new, true), "the update has ended");
-    assert_eq!(offered(third, 4, update(Some(50.0))), (new, false), "an update to the limit in force");
-}
-
-#[test]
-fn a_new_limit_frees_those_who_waited_for_a_slow_one() {
-    let mut node = Node::new(1, 3_600_000, 1);
-    let now = 1_700_000_000 * SECOND;
-    node.reserve(&request(&[1; 3], SECOND), at(now));
-    let update = LimitChange::new(Some(10.0), Some(Duration::from_secs(1)), None).unwrap();
-    let offer = Offer { update: Some(update), ..offer(node.limit) };
-    let asked = Request { offer, ..request(&[1], 20_000) };
-    let (reservation, _) = node.reservations.apply(&asked, at(now + SECOND), *NOW, boot());
-    assert!(reservation.slots[0].from <= now + SECOND, "{:?}", reservation.slots);
 }

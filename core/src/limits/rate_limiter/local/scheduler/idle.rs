@@ -1,0 +1,36 @@
+//! The little that a client keeps of an idle limiter while its permits count.
+
+use std::time::Duration;
+
+use super::Scheduler;
+use crate::limits::rate_limiter::local::permit_cache::PermitCache;
+use crate::limits::rate_limiter::shared::{Offer, Slot};
+use crate::util::time::Instant;
+
+/// The part of a scheduler that the outcome of later calls depends on.
+#[derive(Debug)]
+pub(in crate::limits::rate_limiter) struct IdleState {
+    /// Another limit takes the place of this one.
+    offer: Offer,
+    /// The permits that may be refunded.
+    used: Vec<Slot>,
+    /// The time from which on no permit counts.
+    pub(in crate::limits::rate_limiter) until: Instant,
+}
+
+impl Scheduler {
+    /// Returns what to keep when this scheduler is dropped at `instant`, if anything.
+    pub(in crate::limits::rate_limiter) fn idle_state(&self, instant: Instant) -> Option<IdleState> {
+        let offer = self.offer()?;
+        let (since, left) = match self.last_known.as_ref().zip(self.clock) {
+            Some(((node, _), (leader, at))) => (at, node.idle_from()?.saturating_sub(leader.latest)),
+            None => (instant, self.limit.length()),
+        };
+        let until = since.checked_add(Duration::from_micros(left.try_into().ok()?))?;
+        (until > instant).then(|| IdleState { offer, used: self.permit_cache.used(), until })
+    }
+
+    pub(in crate::limits::rate_limiter) fn resumed(IdleState { offer, used, .. }: IdleState) -> Scheduler {
+        Scheduler { has_offered: true, permit_cache: PermitCache::with_used(used), ..Scheduler::new(offer) }
+    }
+}

@@ -1,0 +1,319 @@
+//! Tests of the node's state while limits change, and while waiters give up.
+
+use super::tests::{NOW, SECOND, at, boot, limit, offer, request};
+use super::*;
+use crate::error::ErrorCode;
+use crate::ledger::Model;
+use crate::limits::rate_limiter::shared::configuration::{KNOWN_FOR, LONGEST_SLOT};
+use crate::limits::rate_limiter::shared::limit::LimitChange;
+use crate::limits::rate_limiter::shared::node::{LimiterNode, describe};
+use crate::limits::rate_limiter::shared::request::WaitLimit;
+
+const START: i64 = 1_700_000_000 * SECOND;
+const HOUR_MS: u64 = 3_600_000;
+const HOUR: i64 = 3600 * SECOND;
+
+/// A node that goes through its bytes before each request.
+struct Node {
+    reservations: Reservations,
+    now: i64,
+}
+
+impl Node {
+    fn new() -> Node {
+        Node { reservations: Reservations::default(), now: START }
+    }
+
+    fn try_send(&mut self, request: &Request) -> Result<Reservation> {
+        self.reservations = LimiterNode.decode("/limit", &LimiterNode.encode(&self.reservations)).unwrap();
+        self.now += 1;
+        Ok(self.reservations.apply(request, at(self.now), *NOW, boot())?.0)
+    }
+
+    fn send(&mut self, request: &Request) -> Reservation {
+        self.try_send(request).unwrap()
+    }
+
+    /// Returns the slots that a new client with this limit gets for so many callers.
+    fn ask(&mut self, limit: Limit, callers: usize, wait_limit: WaitLimit) -> Vec<Slot> {
+        let mut asked = Request { offer: offer(limit), ..request(&vec![1; callers], 20_000) };
+        asked.demands.iter_mut().for_each(|demand| demand.wait_limit = wait_limit);
+        self.send(&asked).slots
+    }
+
+    fn take(&mut self, limit: Limit, callers: usize) -> u64 {
+        self.ask(limit, callers, WaitLimit::None).iter().map(|slot| slot.permits).sum()
+    }
+
+    fn give_back(&mut self, slot: Slot) {
+        self.send(&Request { usages: vec![Usage { slot, until: None }], ..tool(Command::Report) });
+    }
+
+    fn update(&mut self, permits: Option<f64>, per: Option<Duration>, burst: Option<u64>) {
+        self.send(&tool(Command::Update(LimitChange::new(permits, per, burst).unwrap())));
+    }
+
+    fn described(&self) -> String {
+        describe(&LimiterNode.encode(&self.reservations)).unwrap_or_default()
+    }
+}
+
+/// Returns the request of a program whose own limit must play no part.
+fn tool(command: Command) -> Request {
+    Request::new(command, offer(limit(100, 1000, 100)))
+}
+
+fn hourly(permits: u64) -> Limit {
+    limit(permits, HOUR_MS, permits)
+}
+
+#[test]
+fn the_limit_of_the_newest_client_applies_unless_an_update_has_set_another() {
+    let mut node = Node::new();
+    let offered = |node: &mut Node, permits, age: i64| {
+        let made = BootInstant::from_micros(boot().as_micros() - age * SECOND);
+        node.send(&Request { offer: Offer { limit: hourly(permits), made }, ..request(&[1], 20_000) });
+        (node.reservations.limit().unwrap().permits, LimiterNode.expiry(&node.reservations).is_some())
+    };
+    assert_eq!(offered(&mut node, 100, 60), (100, true));
+    assert_eq!(offered(&mut node, 50, 10), (50, true));
+    assert_eq!(offered(&mut node, 100, 60), (50, true), "an old process");
+    assert_eq!(offered(&mut node, 100, 5), (100, true), "a rollback");
+    assert_eq!(offered(&mut node, 50, 10), (100, true));
+    node.update(Some(70.0), None, None);
+    assert_eq!(offered(&mut node, 100, 60), (70, false), "the node is kept");
+    assert_eq!(offered(&mut node, 50, 0), (70, false), "a new program");
+    node.update(None, None, None);
+    assert_eq!(node.described(), "50 per 3600s");
+    node.update(Some(50.0), None, None);
+    assert_eq!(node.described(), "50 per 3600s by an update");
+}
+
+#[test]
+fn a_limit_that_is_lowered_and_raised_has_exactly_the_permits_left_that_were_not_used() {
+    for used in [3, 30, 100] {
+        let mut node = Node::new();
+        assert_eq!(node.take(hourly(100), used), used as u64);
+        for low in [1, 3, 2] {
+            assert_eq!(node.take(hourly(low), 5), 0);
+            assert_eq!(node.take(hourly(100), 0), 0);
+        }
+        assert_eq!(node.take(hourly(100), 200), 100 - used as u64);
+    }
+}
+
+#[test]
+fn permits_whose_number_an_earlier_release_did_not_store_fill_a_raised_limit() {
+    let text = format!(
+        "zkcoord rate limiter 1: 1 permits per 3600000000 us, burst 1\nat most 1 in 3600000000 us: {}*0 +0*2\n",
+        hourly(1).rounded(START)
+    );
+    let mut node = Node { reservations: LimiterNode.decode("/limit", text.as_bytes()).unwrap(), now: START };
+    assert_eq!(node.take(hourly(100), 100), 0);
+    node.now += HOUR + 20 * SECOND;
+    assert_eq!(node.take(hourly(100), 100), 100);
+}
+
+#[test]
+fn a_burst_that_is_spelled_out_is_no_change() {
+    let mut node = Node::new();
+    let slots = node.ask(hourly(2), 4, WaitLimit::Endless);
+    let before = node.reservations.clone();
+    node.take(hourly(2).with_burst(2).unwrap(), 1);
+    assert_eq!(
+        (&node.reservations.windows, node.reservations.paced_from),
+        (&before.windows, before.paced_from)
+    );
+    assert!(slots.iter().all(|slot| slot.is_valid_in(node.reservations.epoch())));
+}
+
+#[test]
+fn a_new_limit_frees_those_who_waited_for_a_slow_one() {
+    let mut node = Node::new();
+    node.ask(hourly(1), 30, WaitLimit::Endless);
+    node.update(Some(10.0), None, None);
+    assert_eq!(node.take(hourly(1), 10), 9);
+}
+
+#[test]
+fn the_first_program_supplies_the_parts_that_updates_of_an_unused_limiter_did_not_name() {
+    let program = limit(5, 3000, 4);
+    let minute = Some(Duration::from_secs(60));
+    for (permits, per, burst, named, completed) in [
+        (Some(2.0), None, None, "permits 2", "2 per 3s, burst 4"),
+        (Some(100.0), None, None, "permits 100", "100 per 3s, burst 4"),
+        (Some(0.5), None, Some(1), "permits 0.5, burst 1", "1 per 6s"),
+        (None, minute, None, "per 60s", "5 per 60s, burst 4"),
+        (Some(9.0), minute, Some(9), "permits 9, per 60s, burst 9", "9 per 60s"),
+    ] {
+        let mut node = Node::new();
+        node.update(permits, per, None);
+        if burst.is_some() {
+            node.update(None, None, burst);
+        }
+        assert_eq!(node.described(), format!("not in use, {named} by an update"));
+        assert_eq!(node.take(program, 1), 1);
+        assert_eq!(node.described(), format!("{completed} by an update"));
+        node.update(None, None, None);
+        assert_eq!(node.described(), "5 per 3s, burst 4");
+    }
+    let mut node = Node::new();
+    node.update(Some(2.0), None, None);
+    node.update(None, None, None);
+    assert_eq!(node.reservations, Reservations::default());
+}
+
+#[test]
+fn an_update_takes_the_values_that_a_new_limiter_takes() {
+    let day = Duration::from_secs(86_400);
+    for permits in [0.0, 1e-7, 0.01, 2.5, 999_999.5, 1e6, 1e6 + 1.0, f64::NAN] {
+        for per in [Duration::from_millis(1), day, 31 * day] {
+            let expected = Limit::new(1, per).unwrap().with_permits(permits);
+            for given in [None, Some(per)] {
+                let mut node = Node::new();
+                node.take(Limit::new(1, per).unwrap(), 1);
+                let before = node.reservations.clone();
+                let change = LimitChange::new(Some(permits), given, None);
+                let updated = change.and_then(|change| node.try_send(&tool(Command::Update(change))));
+                match (updated, &expected) {
+                    (Ok(_), Ok(limit)) => assert_eq!(node.reservations.limit(), Some(*limit)),
+                    (Err(error), Err(_)) => {
+                        assert_eq!(error.code(), ErrorCode::InvalidArgument);
+                        assert!(error.message().starts_with("permits "), "{error}");
+                        assert_eq!(node.reservations, before);
+                    }
+                    (updated, _) => panic!("{permits} per {per:?}: {updated:?}, not {expected:?}"),
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn a_refund_of_permits_from_before_a_reset_frees_no_others() {
+    let mut node = Node::new();
+    let before = node.ask(hourly(5), 5, WaitLimit::None)[0];
+    node.send(&tool(Command::Reset));
+    assert_eq!(node.take(hourly(5), 9), 5);
+    node.give_back(before);
+    assert_eq!(node.take(hourly(5), 9), 0);
+}
+
+#[test]
+fn waiters_that_give_up_in_any_order_leave_nothing_behind() {
+    let limits = [limit(1, 2000, 1), hourly(1), hourly(7), limit(60, 600_000, 1), limit(2, 10_000, 6)];
+    for (seed, limit) in (0..50).zip(limits.into_iter().cycle()) {
+        let mut node = Node::new();
+        node.take(limit, 100);
+        let free_from = node.reservations.free_from(1);
+        let mut slots: Vec<_> = (0..30).flat_map(|_| node.ask(limit, 1, WaitLimit::Endless)).collect();
+        assert!(slots.is_sorted_by(|before, next| before.from < next.from), "{slots:?}");
+        fastrand::Rng::with_seed(seed).shuffle(&mut slots);
+        slots.into_iter().for_each(|slot| node.give_back(slot));
+        assert_eq!(node.reservations.free_from(1), free_from, "seed {seed}, {limit}");
+    }
+}
+
+/// A client in the test below. It keeps the rules of the scheduler, and does all else at random.
+struct Client {
+    limit: Limit,
+    made: i64,
+    /// The time at which it saw the node last.
+    seen: i64,
+    /// Each for one permit.
+    slots: Vec<Slot>,
+    /// The permits that it has used, with the moment of use.
+    used: Vec<(Slot, i64)>,
+}
+
+impl Client {
+    fn use_permits(&mut self, rng: &mut fastrand::Rng, now: i64) {
+        let may_use = |slot: &mut Slot| {
+            now - self.seen < micros(KNOWN_FOR)
+                && slot.due().is_none()
+                && (slot.from..=slot.until).contains(&now)
+        };
+        let used = self.slots.extract_if(.., may_use).filter(|_| rng.u8(..8) > 0);
+        self.used.extend(used.map(|slot| (Slot { standing: Standing::Certain, ..slot }, now)));
+    }
+
+    fn request(&mut self, rng: &mut fastrand::Rng, now: i64) -> Request {
+        let demands: Vec<_> = (0..rng.usize(..4)).map(|_| rng.u64(1..=self.limit.burst)).collect();
+        let slot_length = rng.i64(1..=micros(LONGEST_SLOT));
+        let mut asked = request(if self.slots.len() < 20 { &demands } else { &[] }, slot_length);
+        asked.offer = Offer {
+            limit: self.limit,
+            made: BootInstant::from_micros(boot().as_micros() - (now - self.made)),
+        };
+        asked.claims = self.slots.extract_if(.., |slot| slot.due().is_some_and(|due| due <= now)).collect();
+        let gives_up = rng.u8(..10) == 0;
+        let mut unused: Vec<_> = self.slots.extract_if(.., |slot| gives_up || slot.until < now).collect();
+        while rng.u8(..6) == 0
+            && let Some((refunded, _)) = self.used.pop()
+        {
+            unused.push(refunded);
+        }
+        asked.usages = unused.into_iter().map(|slot| Usage { slot, until: None }).collect();
+        asked
+    }
+}
+
+/// Clients come and go with limits for the same period, wait, give up and refund, while a tool updates and resets the limiter.
+#[test]
+fn no_window_has_more_permits_than_the_highest_limit_in_force_during_it() {
+    let mut all_used = 0;
+    for seed in 0..120 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let per_ms = [500, 5000, 60_000, HOUR_MS][seed as usize % 4];
+        let per = per_ms as i64 * 1000;
+        let any_limit = |rng: &mut fastrand::Rng| {
+            let permits = [1, 2, 3, 10, 30][rng.usize(..5)];
+            limit(permits, per_ms, if rng.u8(..4) == 0 { rng.u64(1..=permits) } else { permits })
+        };
+        let new = |limit| Client { limit, made: START, seen: 0, slots: Vec::new(), used: Vec::new() };
+        let mut clients: Vec<_> = (0..4).map(|_| new(any_limit(&mut rng))).collect();
+        let (mut node, mut limits, mut reset) = (Node::new(), Vec::new(), 0);
+        for _ in 0..400 {
+            // Often the time goes on to a slot, which it would otherwise miss.
+            let slots = clients.iter().flat_map(|client| &client.slots);
+            let next =
+                slots.map(|slot| slot.due().unwrap_or(slot.from)).filter(|next| *next > node.now).min();
+            node.now = next.filter(|_| rng.u8(..3) == 0).unwrap_or(node.now + rng.i64(0..per / 40));
+            clients.iter_mut().for_each(|client| client.use_permits(&mut rng, node.now));
+            let client = &mut clients[rng.usize(..4)];
+            match rng.u8(..40) {
+                0..=1 => (client.limit, client.made) = (any_limit(&mut rng), node.now),
+                2 => node.update(Some(any_limit(&mut rng).permits as f64), Some(client.limit.per()), None),
+                3..=4 => node.update(None, None, None),
+                5 if node.now < START + per => {
+                    node.send(&tool(Command::Reset));
+                    reset = node.now + micros(GRACE);
+                }
+                _ => {
+                    let Reservation { slots, reservations, .. } =
+                        node.send(&client.request(&mut rng, node.now));
+                    let single = |slot: Slot| (0..slot.permits).map(move |_| Slot { permits: 1, ..slot });
+                    client.slots.extend(slots.into_iter().flat_map(single));
+                    client.slots.retain(|slot| slot.is_valid_in(reservations.epoch()));
+                    client.seen = node.now;
+                    client.use_permits(&mut rng, node.now);
+                }
+            }
+            limits.push((node.now, node.reservations.limit().map_or(0, |limit| limit.max_permits())));
+        }
+        let used = clients.iter().flat_map(|client| &client.used).map(|(_, moment)| *moment);
+        let mut used: Vec<_> = used.filter(|moment| *moment > reset).collect();
+        used.sort_unstable();
+        all_used += used.len();
+        for (index, last) in used.iter().enumerate() {
+            let in_window = index + 1 - used.partition_point(|moment| *moment <= last - per);
+            // Permits that were reserved under a higher limit are used for a few seconds after it.
+            let first =
+                limits.partition_point(|(since, _)| *since < last - per - micros(GRACE)).saturating_sub(1);
+            let in_force = limits[first..].iter().take_while(|(since, _)| since <= last);
+            let highest = in_force.map(|(_, permits)| *permits).max().unwrap();
+            assert!(in_window as u64 <= highest, "seed {seed}: {in_window} instead of {highest}");
+        }
+    }
+    assert!(all_used > 2000, "{all_used}");
+}

@@ -1,0 +1,79 @@
+//! The permits that the node gives to a client, and the client's report on them.
+
+use std::time::Duration;
+
+use super::configuration::Epoch;
+
+/// The longest delay of an answer that slots allow for. A longer one is an outage.
+const MAX_DELAY: Duration = Duration::from_millis(250);
+
+/// The time that slots allow for timers and threads that run late, besides two round trips.
+const TIMER_SLACK: Duration = Duration::from_millis(4);
+
+/// Permits that one client may use between two moments, in microseconds since 1970 on the leader's clock.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Slot {
+    /// The first moment at which they may be used.
+    pub(crate) from: i64,
+    /// The moment at which the length of the slot begins: `from`, or later if the permits were free at once and the time was
+    /// not known exactly.
+    pub(crate) start: i64,
+    /// The last moment at which they may be used.
+    pub(crate) until: i64,
+    pub(crate) permits: u64,
+    pub(crate) standing: Standing,
+    /// The epoch in which the node gave them.
+    pub(crate) epoch: Epoch,
+}
+
+/// The way in which the node counts the permits of a slot.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Standing {
+    /// They count, also after a change of the limit.
+    #[default]
+    Certain,
+    /// They count, but are so far ahead that a change of the limit makes them void.
+    Distant,
+    /// They do not count and may not be used. The slot is a place in the queue, which the client claims at the moment `due`.
+    Place { due: i64 },
+}
+
+impl Slot {
+    /// Returns the length of the shortest slot that a client can use if its answers take `round_trip`.
+    pub(crate) fn shortest(round_trip: Duration) -> Duration {
+        round_trip.min(MAX_DELAY) * 2 + TIMER_SLACK
+    }
+
+    /// Returns a slot for permits that were granted without a server: the node has none of that time.
+    pub(crate) fn without_server(permits: u64) -> Slot {
+        Slot { permits, ..Slot::default() }
+    }
+
+    pub(crate) fn is_without_server(&self) -> bool {
+        self.until == 0
+    }
+
+    /// Returns the moment at which the slot is to be claimed, if it is only a place in the queue.
+    pub(crate) fn due(&self) -> Option<i64> {
+        match self.standing {
+            Standing::Place { due } => Some(due),
+            Standing::Certain | Standing::Distant => None,
+        }
+    }
+
+    /// Returns whether a node in this epoch still knows the slot.
+    pub(crate) fn is_valid_in(&self, epoch: Epoch) -> bool {
+        match self.standing {
+            Standing::Certain => self.epoch.resets() == epoch.resets(),
+            Standing::Distant | Standing::Place { .. } => self.epoch == epoch,
+        }
+    }
+}
+
+/// A client's report on permits of a slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Usage {
+    pub(crate) slot: Slot,
+    /// The moment until which they need to be counted, or `None` if they were not used and will not be.
+    pub(crate) until: Option<i64>,
+}
