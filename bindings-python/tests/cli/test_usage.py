@@ -9,7 +9,7 @@ from conftest import Sandbox
 from zkcoord.cli import main
 from zkcoord_command import call, environment, run
 
-COMMANDS = ("lock", "once", "elect", "inspect", "counter", "doctor")
+COMMANDS = ("lock", "once", "elect", "inspect", "counter", "limit", "doctor")
 
 
 @pytest.mark.parametrize(

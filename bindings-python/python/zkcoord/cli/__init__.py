@@ -18,6 +18,7 @@ from zkcoord.cli import (
     elect,
     exit_codes,
     inspect,
+    limit,
     lock,
     ls,
     manual,
@@ -41,6 +42,7 @@ examples:
   zkcoord ls -r /                                    list all locks, counters and other objects
   zkcoord sweep /limits                              delete idle limiters and the like
   zkcoord counter /counters/runs add                 add 1, and print the new value
+  zkcoord limit /limits/api set --permits 50         change a rate limit for all programs
   zkcoord doctor /locks/report                       look for problems
   zkcoord dev                                        run a throwaway ZooKeeper to try all this
 
@@ -56,7 +58,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     streams.repair()
     parser = options.parser(_DESCRIPTION, _EPILOG)
     commands = parser.add_subparsers(metavar="COMMAND", required=True)
-    for command in (lock, once, elect, inspect, ls, sweep, counter, doctor, dev):
+    for command in (lock, once, elect, inspect, ls, sweep, counter, limit, doctor, dev):
         command.add_to(commands)
     completions.add_to(commands, parser)
     manual.add_to(commands, parser)

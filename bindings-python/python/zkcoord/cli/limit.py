@@ -1,0 +1,97 @@
+"""The command ``zkcoord limit PATH``, which shows, changes and resets a rate limiter."""
+
+from __future__ import annotations
+
+import argparse
+import math
+
+from zkcoord.cli import exit_codes, options
+from zkcoord.cli.console import Console
+from zkcoord.client import Client
+from zkcoord.errors import BadData
+
+_DESCRIPTION = """\
+Prints the limit in force at PATH and the permits that are free, after the change if there is
+one. It uses no permit. A limit that is set here applies to all programs until it is unset.
+"""
+_EPILOG = """\
+examples:
+  zkcoord limit /limits/api                           print the limit and the free permits
+  zkcoord limit /limits/api set --permits 50          change the permits, and keep the period
+  zkcoord limit /limits/api set --permits 9 --per 1h
+  zkcoord limit /limits/api unset                     the limit of the programs applies again
+  zkcoord limit /limits/user-42 reset                 forget the used permits
+"""
+_NUMBERS: tuple[str, ...] = ("limit", "per", "remaining", "retry_after", "reset_after")
+
+
+def add_to(commands: options.Commands) -> None:
+    """Adds the command to the command line."""
+    parser = options.add_command(
+        commands,
+        "limit",
+        run,
+        summary="show, change or reset a rate limiter",
+        description=_DESCRIPTION,
+        epilog=_EPILOG,
+        path="the node of the rate limiter, like /limits/api",
+    )
+    parser.usage = (
+        "zkcoord limit [options] PATH [show | set [--permits N] [--per S] [--burst N] | unset | reset]"
+    )
+    add = parser.add_argument
+    add(
+        "action",
+        choices=("show", "set", "unset", "reset"),
+        nargs="?",
+        help="default: show, or set with a value",
+    )
+    add("--permits", metavar="N", type=_number, help="the permits of each period; may have a fraction")
+    add("--per", metavar="S", type=options.period, help="the period: seconds, or like 5m, 12h or 1d")
+    add("--burst", metavar="N", type=options.count, help="the permits that may be used at once")
+    options.add_timeout(parser, default=10.0)
+
+
+def run(given: argparse.Namespace, out: Console) -> int:
+    """Runs the command."""
+    has_values = (given.permits, given.per, given.burst) != (None, None, None)
+    action = given.action or ("set" if has_values else "show")
+    if action == "set" and not has_values:
+        given.parser.error("set: give --permits, --per or --burst")
+    if action != "set" and has_values:
+        given.parser.error(f"{action}: takes none of --permits, --per and --burst")
+    with options.connect(given) as client:
+        limiter = client.rate_limiter(given.path)
+        detail = _detail(client, given)
+        if action == "set" or (action == "unset" and detail):
+            limiter.update(given.permits, given.per, given.burst, timeout=given.timeout)
+            detail = _detail(client, given)
+        elif action == "reset" and detail:
+            limiter.reset(timeout=given.timeout)
+        text = detail = detail or "not in use"
+        numbers: dict[str, float | None] = dict.fromkeys(_NUMBERS)
+        # A limiter that no program uses has no limit, and a peek would tell the defaults of this handle.
+        if not detail.startswith("not in use"):
+            decision = limiter.peek(timeout=given.timeout)
+            numbers = {name: getattr(decision, name) for name in _NUMBERS}
+            wait = "" if decision.allowed else f", the next in {math.ceil(decision.retry_after)} s"
+            text = f"{detail}: {decision.remaining} free{wait}"
+    out.result({"path": given.path, **numbers, "detail": detail}, text)
+    return exit_codes.OK
+
+
+def _detail(client: Client, given: argparse.Namespace) -> str | None:
+    """Returns the limit as ``zkcoord ls`` shows it, or ``None`` if the node has none."""
+    for found in client.inspect_all(given.path, timeout=given.timeout):
+        if found.path == given.path and found.kind == "rate_limiter":
+            return found.detail
+        if found.path == given.path and found.kind != "directory":
+            raise BadData(f"{given.path} is no rate limiter: its kind is {found.kind}")
+    return None
+
+
+def _number(text: str) -> float:
+    try:
+        return float(text)
+    except ValueError:
+        raise argparse.ArgumentTypeError(f"must be a number: {text!r}") from None
