@@ -121,6 +121,7 @@ fn other_files_are_refused_with_their_cause() {
         (ca("base64-server.pem"), "base64 -d"),
         (ca("cut-server.pem"), "line 1 is damaged or cut off"),
         (ca("commented-server.pem"), "other text"),
+        (ca("commented-line.pem"), "other text"),
         (ca("client.key"), "swapped"),
         (cert("escaped-client.key"), "swapped"),
         (cert("request.pem"), "request"),

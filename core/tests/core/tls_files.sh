@@ -42,6 +42,7 @@ cat other.pem bom-server.pem >bundle-last.pem
     cat server.pem
 } >bundle-joined.pem
 cat other.pem commented-server.pem >bundle-commented.pem
+printf '# %s\n' "$(cat other.pem server.pem | tr '\n' ' ')" >commented-line.pem
 cat ca.pem client.pem >reversed.pem
 openssl x509 -in server.pem -text -out text.pem
 openssl x509 -in server.pem -addtrust serverAuth -setalias zk -out trusted.pem

@@ -11,6 +11,8 @@ use crate::error::Result;
 pub(super) struct Authorities {
     pub(super) roots: RootCertStore,
     pub(super) certificates: Vec<CertificateDer<'static>>,
+    /// The certificates that the file marks as not for servers. No other certificate of the file may vouch for them.
+    pub(super) rejected: Vec<CertificateDer<'static>>,
     pub(super) revocation_lists: Vec<CertificateRevocationListDer<'static>>,
     /// The certificates of the file that are not trusted, each with the reason. One of them must not make a system's bundle useless.
     pub(super) skipped: Vec<String>,
@@ -18,7 +20,7 @@ pub(super) struct Authorities {
 
 impl Authorities {
     pub(super) fn read(file: &File) -> Result<Authorities> {
-        let mut roots = RootCertStore::empty();
+        let (mut roots, mut rejected) = (RootCertStore::empty(), Vec::new());
         let (mut certificates, mut revocation_lists, mut skipped) = (Vec::new(), Vec::new(), Vec::new());
         for block in file.blocks() {
             let certificate = match block.label.as_str() {
@@ -28,7 +30,10 @@ impl Authorities {
                 "X509 CERTIFICATE" => block.der().map_err(|_| "is damaged"),
                 "TRUSTED CERTIFICATE" => match block.der().ok().and_then(der::split_trusted) {
                     Some((certificate, true)) => Ok(certificate),
-                    Some((_, false)) => Err("is a TRUSTED CERTIFICATE, but not for serverAuth"),
+                    Some((certificate, false)) => {
+                        rejected.push(certificate.to_vec().into());
+                        Err("is a TRUSTED CERTIFICATE, but not for serverAuth")
+                    }
                     None => Err("is damaged"),
                 },
                 "PKCS7" => Err("is a PKCS7 bundle, which `openssl pkcs7 -print_certs` converts"),
@@ -52,7 +57,7 @@ impl Authorities {
             (true, Some(why)) => {
                 Err(file.refuse(format!("holds no certificate of an authority that can be used: {why}")))
             }
-            (false, _) => Ok(Authorities { roots, certificates, revocation_lists, skipped }),
+            (false, _) => Ok(Authorities { roots, certificates, rejected, revocation_lists, skipped }),
         }
     }
 

@@ -226,5 +226,10 @@ fn verifier(
     // Nothing would look a trusted certificate up in the lists. And a diagnosis must fail where zookeeper-client's own verifier does.
     let may_be_shown = authorities.revocation_lists.is_empty() && TlsOptions::USES_CONFIG;
     let trusted = if may_be_shown { authorities.certificates.clone() } else { Vec::new() };
-    Ok(Verifier { standard, trusted, verify_hostname: tls.verifies_hostname() })
+    Ok(Verifier {
+        standard,
+        trusted,
+        rejected: authorities.rejected.clone(),
+        verify_hostname: tls.verifies_hostname(),
+    })
 }

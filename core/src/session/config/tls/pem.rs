@@ -51,8 +51,10 @@ pub(super) fn blocks(bytes: &[u8]) -> Vec<Block> {
         line += before.matches('\n').count();
         let prefix = before.rsplit(['\n', '\r']).next().unwrap_or_default();
         let prefix = prefix.trim_end_matches([' ', '\t', '"', '\'']);
-        let is_commented_out =
-            !(prefix.is_empty() || prefix.contains("-----END ") && prefix.ends_with(DASHES));
+        let continues_comment =
+            !before.contains('\n') && found.last().is_some_and(|last: &Block| last.is_commented_out);
+        let is_commented_out = continues_comment
+            || !(prefix.is_empty() || prefix.contains("-----END ") && prefix.ends_with(DASHES));
         let (label, rest) = piece.split_once(DASHES).unwrap_or_default();
         let body = rest.split_once(&format!("-----END {label}{DASHES}")).filter(|_| !is_commented_out);
         let (encryption, der) = body.map_or((None, None), |(body, _)| decode(body));

@@ -17,6 +17,7 @@ pub(super) struct Verifier {
     /// The certificates that a server may show although they are those of an authority. `openssl req -x509` makes such self-signed ones,
     /// and OpenSSL and Java accept them.
     pub(super) trusted: Vec<CertificateDer<'static>>,
+    pub(super) rejected: Vec<CertificateDer<'static>>,
     pub(super) verify_hostname: bool,
 }
 
@@ -35,9 +36,14 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         use CertificateError::{InvalidPurpose, NotValidForName, NotValidForNameContext};
+        if self.rejected.contains(end_entity) {
+            return Err(InvalidPurpose.into());
+        }
+        let intermediates: Vec<_> =
+            intermediates.iter().filter(|shown| !self.rejected.contains(shown)).cloned().collect();
         let verdict = match self.standard.verify_server_cert(
             end_entity,
-            intermediates,
+            &intermediates,
             server_name,
             ocsp_response,
             now,
@@ -114,7 +120,12 @@ mod tests {
             WebPkiServerVerifier::builder_with_provider(roots.into(), aws_lc_rs::default_provider().into());
         let standard = standard.build().unwrap();
         for verify_hostname in [true, false] {
-            let verifier = Verifier { standard: standard.clone(), trusted: trusted.clone(), verify_hostname };
+            let verifier = Verifier {
+                standard: standard.clone(),
+                trusted: trusted.clone(),
+                rejected: Vec::new(),
+                verify_hostname,
+            };
             let accepts = |certificate: &CertificateDer<'_>, host: &str, days: i64| {
                 let then = UnixTime::now().as_secs().saturating_add_signed(days * 86_400);
                 let then = UnixTime::since_unix_epoch(Duration::from_secs(then));
@@ -124,6 +135,12 @@ mod tests {
             assert_eq!(accepts(&server, "zk2", 1), !verify_hostname);
             assert!(!accepts(&server, "zk1", 3) && !accepts(&server, "zk1", -1));
             assert!(!accepts(&client, "zk1", 1) && !accepts(&stranger, "zk1", 1));
+            let rejecting = Verifier { rejected: vec![server.clone()], ..verifier };
+            assert!(
+                rejecting
+                    .verify_server_cert(&server, &[], &"zk1".try_into().unwrap(), &[], UnixTime::now())
+                    .is_err()
+            );
         }
     }
 }
