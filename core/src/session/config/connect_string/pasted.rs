@@ -9,7 +9,10 @@ use super::{Scheme, split_chroot, split_server};
 pub(super) fn tidy(hosts: &str) -> String {
     let line = without_line_end(without_setting(hosts.trim_start_matches(is_blank)));
     // In `"a,b/app"` only the first server is spoiled by its quote. The others lead to the root `/app"`.
-    let keeps_root = |inner: &&str| !matches!(split_chroot(inner), (listed, Some(_)) if listed.contains(','));
+    let keeps_root = |inner: &&str| {
+        let (listed, _) = split_chroot(inner);
+        listed.len() == inner.len() || !listed.contains(',')
+    };
     let line = unquoted(line.trim_end()).filter(keeps_root).unwrap_or(line);
     let (listed, chroot) = line.split_at(split_chroot(line).0.len());
     let listed = listed.replace("\\:", ":").replace('\u{ff1a}', ":");
@@ -171,6 +174,7 @@ mod tests {
             ("\"a:1", "quote"),
             ("a:1\"", "quote"),
             ("\"a:1,b:2/app\"", "quote"),
+            ("\"a:1,b:2/\"", "quote"),
             ("ZK_HOST=\"a:1,b:2/solr\"", "quote"),
             ("${ZK_HOSTS}", "not expanded"),
             ("a:$PORT", "not expanded"),
