@@ -173,7 +173,11 @@ impl Call {
         Ok(match record.progress {
             Progress::Done if is_due => Reading::Due,
             Progress::Done => Reading::Done(record),
-            Progress::Started if !is_due && !self.nodes.is_locked().await? => Reading::Done(record),
+            Progress::Started if !is_due && !self.nodes.is_locked().await? => {
+                // The run may have been withdrawn between the two reads.
+                let (again, _) = self.nodes.record(false).await?;
+                if again.as_ref() == Some(&record) { Reading::Done(record) } else { Reading::Due }
+            }
             Progress::Started | Progress::Running => Reading::Unfinished(record),
         })
     }
