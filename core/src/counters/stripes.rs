@@ -22,7 +22,7 @@ const MAX_ATTEMPTS: usize = 10;
 
 /// Returns whether a child of this name is a stripe.
 pub(crate) fn is_stripe(name: &str) -> bool {
-    name.strip_prefix(PREFIX).is_some_and(|uuid| Uuid::try_parse(uuid).is_ok())
+    name.strip_prefix(PREFIX).is_some_and(|uuid| uuid.len() == 32 && Uuid::try_parse(uuid).is_ok())
 }
 
 /// Returns the path of the child that keeps the stripe at `path` from being merged.

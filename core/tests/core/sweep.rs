@@ -135,6 +135,17 @@ fn the_stripes_of_clients_that_are_gone_are_merged() {
 }
 
 #[test]
+fn nodes_that_are_only_named_like_stripes_are_not_merged() {
+    let sandbox = Sandbox::new();
+    create(&sandbox, "/all/empty/stripe-550e8400e29b41d4a716446655440000", &70i64.to_be_bytes());
+    create(&sandbox, "/all/number", &1i64.to_be_bytes());
+    create(&sandbox, "/all/number/stripe-550e8400-e29b-41d4-a716-446655440000", &70i64.to_be_bytes());
+    let before = tree(&sandbox, "/all");
+    assert_eq!(sweep(&sandbox.client(), SweepOptions::new()).stripes, 0);
+    assert_eq!(tree(&sandbox, "/all"), before);
+}
+
+#[test]
 fn the_keys_of_jobs_are_deleted_only_from_the_age_that_is_given() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();

@@ -19,6 +19,8 @@ use super::report::Kind;
 use super::requests;
 use crate::context::{Context, PerClient};
 use crate::locks::queue::inspect::GROUP;
+use crate::once;
+use crate::path::name_of;
 use crate::session::{Connection, Fault, Link, NodeMode, Refusal, Session, Write};
 
 /// The name of the pin.
@@ -82,6 +84,18 @@ async fn pin_and_delete(
             found.and_then(|found| (found == (czxid, version)).then_some(()).ok_or(Refusal::BadVersion));
     }
 
+    // A job that is forgotten and runs again has another record with the same version.
+    let records =
+        pinned.iter().flat_map(|index| garbage[*index].parts.iter().map(move |part| (*index, part)));
+    let records: Vec<_> = records.filter(|(_, (path, ..))| name_of(path) == once::RECORD).collect();
+    let paths: Vec<_> = records.iter().map(|(_, (path, ..))| path.as_str()).collect();
+    let found = requests::read(link, &paths, GROUP, |_, entry| entry.czxid).await?;
+    for ((index, (.., czxid)), found) in records.into_iter().zip(found) {
+        if outcomes[index].is_ok() && found != Ok(*czxid) {
+            outcomes[index] = Err(Refusal::BadVersion);
+        }
+    }
+
     let unchanged: Vec<_> = (0..pins.len()).filter(|index| outcomes[*index].is_ok()).collect();
     let deletes: Vec<_> =
         unchanged.iter().map(|index| deletes(&garbage[*index], pins[*index].as_deref())).collect();
@@ -97,7 +111,8 @@ async fn pin_and_delete(
 
 /// Returns the writes of step 3.
 fn deletes<'a>(node: &'a Garbage, pin: Option<&'a str>) -> Vec<Write<'a>> {
-    let nodes = node.parts.iter().map(|(path, version)| (path, *version)).chain([(&node.path, node.version)]);
+    let nodes =
+        node.parts.iter().map(|(path, version, _)| (path, *version)).chain([(&node.path, node.version)]);
     let deletes = nodes.map(|(path, version)| Write::Delete { path, version: Some(version) });
     pin.map(unpin).into_iter().chain(deletes).collect()
 }

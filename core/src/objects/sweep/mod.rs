@@ -127,7 +127,8 @@ impl Sweep<'_> {
             match names {
                 Ok(mut names) => {
                     node.children = names.len();
-                    names.retain(|name| !is_stripe(name));
+                    // A striped counter holds a number before any of its stripes is written.
+                    names.retain(|name| node.is_empty() || !is_stripe(name));
                     if names.len() < node.children {
                         self.report.examined += node.children - names.len();
                         self.merge_stripes(&node.path).await?;

@@ -12,8 +12,8 @@ use crate::once::{self, Record};
 use crate::path::name_of;
 use crate::session::Entry;
 
-/// The path of a node, and its version.
-type Versioned = (String, i32);
+/// The path of a node, its version, and the transaction that created it.
+type Versioned = (String, i32, i64);
 
 /// A node that was read. Its data is not kept, because it may be large.
 #[derive(Debug)]
@@ -83,6 +83,10 @@ impl Node {
         Node { path, czxid, version, content, children: children.count, parts: Vec::new() }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        matches!(self.content, Content::Empty { .. })
+    }
+
     pub(super) fn child(&self, name: &str) -> String {
         format!("{}/{name}", self.path.trim_end_matches('/'))
     }
@@ -102,7 +106,7 @@ impl Node {
             (Empty { .. } | OnceKey(_), once::HISTORY, _) => is_key,
             _ => false,
         };
-        self.parts.extend(is_part.then_some((child.path, child.version)));
+        self.parts.extend(is_part.then_some((child.path, child.version, child.czxid)));
     }
 
     /// Returns the kind of a node that can be deleted, and from which time on, if that depends on the time. To be called when its
