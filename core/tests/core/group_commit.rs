@@ -57,8 +57,10 @@ fn prepare(sandbox: &Sandbox) {
     sandbox.observer.create_all(&sandbox.path("/locks")).unwrap();
     let directories: Vec<_> = (5..LOCKS - 5).map(|number| sandbox.path(&path(number))).collect();
     sandbox.observer.create_many(&directories, b"").unwrap();
+    // Persistent nodes, because the server may delete the empty directory of a lock at any time.
+    let guard = owner.mutex("/prepare").acquire().wait().unwrap();
     for number in LOCKS - 5..LOCKS {
-        drop(owner.mutex(path(number)).acquire().wait().unwrap());
+        guard.create(path(number), "").wait().unwrap();
     }
     owner.close().wait().unwrap();
 }
