@@ -10,7 +10,7 @@ pub(crate) struct OwnedTask(JoinHandle<()>);
 impl OwnedTask {
     /// Spawns it on the runtime that runs the caller.
     pub(crate) fn spawn(future: impl Future<Output = ()> + Send + 'static) -> OwnedTask {
-        OwnedTask(tokio::spawn(future))
+        OwnedTask(super::spawn(future))
     }
 
     pub(crate) fn abort_handle(&self) -> AbortHandle {

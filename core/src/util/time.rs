@@ -17,6 +17,12 @@ pub(crate) struct BootInstant {
 impl BootInstant {
     pub(crate) const BOOT: BootInstant = BootInstant { nanos: 0 };
 
+    #[cfg(simulation)]
+    pub(crate) fn now() -> BootInstant {
+        BootInstant::BOOT + zkcoord_world::Host::current().uptime()
+    }
+
+    #[cfg(not(simulation))]
     pub(crate) fn now() -> BootInstant {
         // On Linux `Instant` stops during suspend, so a laptop that wakes up would treat expired leases as valid.
         #[cfg(target_os = "linux")]

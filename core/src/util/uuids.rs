@@ -5,8 +5,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use uuid::Uuid;
 
 /// Returns a uuid from the system's random numbers. The thread's generator would repeat them in a child of fork().
+#[cfg(not(simulation))]
 pub(crate) fn random() -> Uuid {
     Uuid::new_v4()
+}
+
+#[cfg(simulation)]
+pub(crate) fn random() -> Uuid {
+    uuid::Builder::from_random_bytes(fastrand::u128(..).to_be_bytes()).into_uuid()
 }
 
 /// A source of uuids: the first is random, and the others count up from it. So there is no system call for each, and yet

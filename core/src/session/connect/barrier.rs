@@ -38,7 +38,7 @@ impl Barrier {
     /// # Errors
     /// If the fence was not committed, or the connection was lost.
     pub(super) async fn pass(&self, client: &Client, resumes: bool) -> Result<(), wire::Error> {
-        if wire::HAS_OUR_SOCKETS {
+        if wire::has_our_sockets() {
             return Ok(());
         }
         let fence = resumes.then(|| self.fences.fetch_add(1, Ordering::Relaxed) % RESERVED);

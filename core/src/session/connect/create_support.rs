@@ -88,7 +88,7 @@ impl CreateSupport {
         };
         if !is_plain {
             self.set(closed + 1);
-        } else if options.tls.is_none() && !wire::HAS_OUR_SOCKETS {
+        } else if options.tls.is_none() && !wire::has_our_sockets() {
             return ConnectFault::Unsupported(format!(
                 "{} close the connection at operations like create2, as ClickHouse Keeper does; \
                  use ZooKeeper 3.5 or later, or {}",

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::error::shown;
 use crate::session::config::{ClientOptions, Server};
-use crate::session::wire::Socket;
+use crate::session::wire::{Socket, open_socket};
 
 /// Longer than a handshake takes, and short enough not to delay the next attempt to connect.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -76,7 +76,7 @@ async fn probe(server: &Server, options: &ClientOptions) -> String {
 /// Returns the answer of one server to `srvr`, or what is wrong with it, as a text that continues its name.
 async fn status(server: &Server, options: &ClientOptions) -> Result<String, String> {
     let broke = |error| format!("broke the connection: {error}; {CLOSED_HINT}");
-    let socket = Socket::connect((server.host.as_str(), server.port)).await.map_err(|error| {
+    let socket = open_socket((server.host.as_str(), server.port)).await.map_err(|error| {
         match error.kind() {
             // The server accepted the connection and closed it before this task looked.
             ErrorKind::BrokenPipe | ErrorKind::ConnectionReset => broke(error),

@@ -1,13 +1,13 @@
 //! The seam between the core and the network: only this folder names the crate zookeeper-client, opens a socket or resolves a name.
 //!
 //! The exports below are all that the core knows of them. They take and return the types of `protocol/`, and decide nothing: no
-//! function here retries, waits for a time or draws a random number. So a module with the same exports can stand in for this one, such as
-//! a simulated ensemble. It has to keep these rules:
+//! function here retries, waits for a time or draws a random number. So a module with the same exports can stand in for this one, as
+//! `tests/simulation/seam/wire.rs` does. It has to keep these rules:
 //!
 //! - A request is sent at the first poll of its future, and the responses come in the order of the requests.
 //! - The session is closed when the last [`Client`] of a connection is dropped.
 //! - When the task of a connection is aborted, the connection ends, its requests fail, and its watches wake their tasks.
-//! - A [`Socket`] is opened with `connect((host, port))`, and then read and written with tokio's traits. Only TLS needs more of it.
+//! - A [`Socket`] is read and written with tokio's traits. Only TLS needs more of it.
 
 mod client;
 mod connect;
@@ -22,4 +22,8 @@ pub(super) use connect::{Settings, connect};
 pub(super) use error::{Error, ErrorKind};
 pub(super) use tls::TlsOptions;
 pub(super) use tokio::net::{TcpStream as Socket, lookup_host as resolve};
-pub(super) use transport::{ADD_THE_PATCH, HAS_OUR_SOCKETS, check_transport};
+pub(super) use transport::{ADD_THE_PATCH, check_transport, has_our_sockets};
+
+pub(super) async fn open_socket(address: (&str, u16)) -> std::io::Result<Socket> {
+    Socket::connect(address).await
+}

@@ -6,8 +6,13 @@ use std::sync::atomic::{AtomicU32, Ordering};
 /// The advice of an error about a feature that needs our transport.
 pub(crate) const ADD_THE_PATCH: &str = "add the [patch.crates-io] of zkcoord's README to your Cargo.toml";
 
-/// True if the sockets are ours, which give the requests of each connection other numbers, and can make the creates of a multi plain.
-pub(crate) const HAS_OUR_SOCKETS: bool = async_net::TcpStream::IS_ZKCOORD;
+/// Returns whether the sockets are ours, which give the requests of each connection other numbers, and can make the creates of a multi
+/// plain.
+pub(crate) fn has_our_sockets() -> bool {
+    HAS_OUR_SOCKETS
+}
+
+const HAS_OUR_SOCKETS: bool = async_net::TcpStream::IS_ZKCOORD;
 
 const HAS_OUR_TIMERS: bool = async_io::Timer::IS_ZKCOORD;
 
