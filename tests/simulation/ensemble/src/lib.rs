@@ -1,0 +1,223 @@
+//! A model of a ZooKeeper ensemble: a state machine on virtual time, without I/O.
+//!
+//! The caller hands it the messages of clients, lets its time [advance](Ensemble::advance), and [takes](Ensemble::take_output) what the
+//! servers send. It has what a client can observe of a real ensemble, above all in a fault:
+//!
+//! - A follower answers reads from its own tree, which lags behind the leader's, and goes on for a while after it has lost the leader.
+//! - A leader that was replaced answers reads, `sync` and handshakes until it notices, but commits nothing.
+//! - Only the leader expires sessions, at its ticks. Followers tell it every half tick which sessions they have heard from.
+//! - A paused server finds old requests and handshakes in its buffers when it continues.
+//!
+//! | file | content |
+//! | --- | --- |
+//! | `protocol.rs` | the messages of clients |
+//! | `tree.rs` | nodes, reads and transactions |
+//! | `server.rs` | connections, the order of responses, watches |
+//! | `leader.rs` | the expiry of sessions |
+//! | `replication.rs` | the way of a request through the leader |
+//! | `membership.rs` | faults of servers, and elections |
+
+mod leader;
+mod membership;
+mod protocol;
+mod replication;
+mod server;
+mod tree;
+
+use std::collections::{BTreeMap, VecDeque};
+
+use leader::Leader;
+pub use membership::Fault;
+pub use protocol::*;
+use replication::Message;
+use server::Server;
+use tree::Transaction;
+pub use tree::{Node, Tree};
+
+/// The settings of all servers.
+#[derive(Clone, Debug)]
+pub struct Config {
+    pub servers: usize,
+    pub tick: Millis,
+    /// The number of ticks for which leaders and followers do without each other.
+    pub sync_limit: u64,
+    /// The longest time that a message takes between two servers.
+    pub latency: Millis,
+    /// The time between two searches for empty containers.
+    pub container_interval: Millis,
+    /// The servers behave as 3.8.0 instead of 3.9: `exists` needs no permission, and the creates of a multi, except those of
+    /// containers, have the default instead of their stat (ZOOKEEPER-4026).
+    pub is_old: bool,
+    pub seed: u64,
+}
+
+impl Default for Config {
+    /// Returns ZooKeeper's sample configuration.
+    fn default() -> Config {
+        Config {
+            servers: 3,
+            tick: 2000,
+            sync_limit: 5,
+            latency: 2,
+            container_interval: 60_000,
+            is_old: false,
+            seed: 0,
+        }
+    }
+}
+
+#[derive(Debug)]
+pub struct Ensemble {
+    config: Config,
+    random: fastrand::Rng,
+    now: Millis,
+    peers: Vec<Peer>,
+    /// The latest epoch. Only its leader can commit.
+    epoch: u32,
+    /// The committed transactions, without the first `truncated`, which every server has applied.
+    log: VecDeque<Transaction>,
+    truncated: usize,
+    last_session: SessionId,
+    /// The timers, by their time and the order in which they were set.
+    timers: BTreeMap<(Millis, u64), Timer>,
+    timers_set: u64,
+    /// The messages that wait for a paused server or for the end of a partition.
+    held: Vec<Envelope>,
+}
+
+/// One server, with its place in the ensemble.
+#[derive(Debug, Default)]
+struct Peer {
+    server: Server,
+    role: Role,
+    /// Counts the changes of the role. Each ends the connections to the other servers, with the messages in them.
+    incarnation: u64,
+    is_paused: bool,
+    /// Servers on different sides cannot reach each other.
+    side: u8,
+    /// The time at which it leaves its role, unless it reaches its leader or its quorum before.
+    gives_up: Option<Millis>,
+    /// The delay of messages from and to the leader.
+    lag: Millis,
+    /// The times at which the last messages from and to the leader arrive.
+    last_arrival: [Millis; 2],
+    /// The share of requests that it throttles, in percent.
+    throttling: u8,
+    /// The difference between its wall clock and the true time.
+    clock_offset: i64,
+    /// The sessions that it has heard from since its last report, with their timeouts.
+    touched: BTreeMap<SessionId, Millis>,
+}
+
+#[derive(Debug, Default)]
+enum Role {
+    Down,
+    #[default]
+    Looking,
+    Following {
+        leader: usize,
+        epoch: u32,
+    },
+    Leading(u32, Leader),
+}
+
+#[derive(Debug)]
+enum Timer {
+    HalfTick,
+    Containers,
+    /// A leader may be able to commit.
+    Logged,
+    /// A server may have to change its role.
+    Roles,
+    Arrival(Envelope),
+}
+
+#[derive(Debug)]
+enum Envelope {
+    FromClient { server: usize, connection: ConnectionId, message: ToServer },
+    FromServer { from: usize, to: usize, follower: (usize, u64), message: Message },
+}
+
+/// The true time at which a run begins, in milliseconds since 1970: 2030-01-01.
+pub const START: i64 = 1_893_456_000_000;
+
+impl Ensemble {
+    /// Makes an ensemble that has elected its leader.
+    pub fn new(config: Config) -> Ensemble {
+        let mut ensemble = Ensemble {
+            random: fastrand::Rng::with_seed(config.seed),
+            now: 0,
+            peers: (0..config.servers).map(|_| Peer::default()).collect(),
+            epoch: 0,
+            log: VecDeque::new(),
+            truncated: 0,
+            last_session: 0,
+            timers: BTreeMap::new(),
+            timers_set: 0,
+            held: Vec::new(),
+            config,
+        };
+        ensemble.peers.iter_mut().for_each(|peer| peer.server.tree.is_old = ensemble.config.is_old);
+        ensemble.change_roles();
+        ensemble.set_timer(ensemble.config.tick / 2, Timer::HalfTick);
+        ensemble.set_timer(ensemble.config.container_interval, Timer::Containers);
+        ensemble
+    }
+
+    pub fn config(&self) -> &Config {
+        &self.config
+    }
+
+    /// Hands a server the message of a client.
+    pub fn receive(&mut self, server: usize, connection: ConnectionId, message: ToServer) {
+        self.deliver(Envelope::FromClient { server, connection, message });
+    }
+
+    /// Returns the time at which something happens next, unless a client or a fault comes first.
+    pub fn next_timer(&self) -> Millis {
+        self.timers.first_key_value().map_or(Millis::MAX, |((time, _), _)| *time)
+    }
+
+    /// Lets the time pass until `now`.
+    pub fn advance(&mut self, now: Millis) {
+        while let Some(next) = self.timers.first_entry().filter(|next| next.key().0 <= now) {
+            let ((time, _), timer) = next.remove_entry();
+            self.now = time;
+            match timer {
+                Timer::HalfTick => self.half_tick(),
+                Timer::Containers => self.delete_containers(),
+                Timer::Logged => self.commit(),
+                Timer::Roles => self.change_roles(),
+                Timer::Arrival(envelope) => self.deliver(envelope),
+            }
+        }
+        self.now = now;
+    }
+
+    /// Takes the messages that the servers have sent to their clients.
+    pub fn take_output(&mut self) -> Vec<(ConnectionId, ToClient)> {
+        self.peers.iter_mut().flat_map(|peer| peer.server.outbox.drain(..)).collect()
+    }
+
+    /// Returns the tree of the server that has applied most.
+    pub fn tree(&self) -> &Tree {
+        let newest = self.peers.iter().max_by_key(|peer| peer.server.applied);
+        &newest.expect("there is a server").server.tree
+    }
+
+    /// Returns the paths of all watches.
+    pub fn watches(&self) -> Vec<&str> {
+        let connections = self.peers.iter().flat_map(|peer| peer.server.connections.values());
+        connections.flat_map(|connection| &connection.watches).map(|(_, path)| path.as_str()).collect()
+    }
+
+    /// Returns the leader of the latest epoch, unless it has given up.
+    pub fn leader(&self) -> Option<usize> {
+        self.peers.iter().position(|peer| matches!(peer.role, Role::Leading(epoch, _) if epoch == self.epoch))
+    }
+
+    fn set_timer(&mut self, time: Millis, timer: Timer) {
+        self.timers_set += 1;
+        self.timers.insert((time, self.timers_set), timer);
+    }
+}

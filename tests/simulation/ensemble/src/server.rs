@@ -1,0 +1,162 @@
+//! The side of one server that its clients see: connections, the order of responses, and watches (`CommitProcessor`,
+//! `FinalRequestProcessor`).
+//!
+//! 1. A request waits behind the earlier ones of its session, also behind those of a connection that has ended.
+//! 2. A read at the head of that queue is answered from this server's tree, however old that is.
+//! 3. A write at the head is answered by the next commit of its session that has its number, whichever request that commit stems from.
+//! 4. The events of a transaction go out before its response.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use crate::protocol::{Code, ConnectionId, Read, Request, Response, SessionId, ToClient, User, WatchKind};
+use crate::tree::{Action, Transaction, Tree, Trigger};
+
+#[derive(Debug, Default)]
+pub(crate) struct Server {
+    pub(crate) tree: Tree,
+    /// The number of transactions that were applied.
+    pub(crate) applied: usize,
+    pub(crate) connections: BTreeMap<ConnectionId, Connection>,
+    queues: BTreeMap<SessionId, VecDeque<Queued>>,
+    pub(crate) outbox: Vec<(ConnectionId, ToClient)>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Connection {
+    pub(crate) session: SessionId,
+    pub(crate) timeout: u64,
+    pub(crate) user: Option<User>,
+    pub(crate) watches: BTreeSet<(WatchKind, String)>,
+}
+
+#[derive(Debug)]
+struct Queued {
+    connection: ConnectionId,
+    xid: i32,
+    waits_for: WaitsFor,
+}
+
+#[derive(Debug)]
+pub(crate) enum WaitsFor {
+    Commit,
+    /// The leader's answer to a `sync`.
+    Leader,
+    /// Only its turn.
+    Turn(Request),
+    /// Only its turn, at which it is refused.
+    Refusal(Code),
+}
+
+impl Server {
+    pub(crate) fn enqueue(&mut self, connection: ConnectionId, xid: i32, waits_for: WaitsFor) {
+        let session = self.connections[&connection].session;
+        self.queues.entry(session).or_default().push_back(Queued { connection, xid, waits_for });
+        self.answer_reads(session);
+    }
+
+    pub(crate) fn commit(&mut self, txn: &Transaction) {
+        let (result, events) = self.tree.apply(txn);
+        self.applied += 1;
+        for Trigger { path, event, only_reader } in events {
+            for (id, connection) in &mut self.connections {
+                let fired =
+                    event.fires().iter().filter(|kind| connection.watches.remove(&(**kind, path.clone())));
+                if fired.count() > 0 && only_reader.is_none_or(|reader| connection.user == Some(reader)) {
+                    self.outbox.push((*id, ToClient::Event { path: path.clone(), event }));
+                }
+            }
+        }
+        if let Action::OpenSession { .. } = txn.action {
+            self.connections_of(txn.session).into_iter().for_each(|connection| self.accept(connection));
+        }
+        let is_its_write = |head: &Queued| matches!(head.waits_for, WaitsFor::Commit) && head.xid == txn.xid;
+        if let Some(head) = self.pop_if(txn.session, is_its_write) {
+            self.respond(head.connection, head.xid, result);
+        }
+        if let Action::Request(Request::CloseSession) = txn.action {
+            self.close_connections_of(txn.session);
+        }
+        self.answer_reads(txn.session);
+    }
+
+    pub(crate) fn synced(&mut self, session: SessionId) {
+        if let Some(head) = self.pop_if(session, |head| matches!(head.waits_for, WaitsFor::Leader)) {
+            self.respond(head.connection, head.xid, Ok(Response::Done));
+        }
+        self.answer_reads(session);
+    }
+
+    /// Answers the handshake of a connection.
+    pub(crate) fn accept(&mut self, id: ConnectionId) {
+        if let Some(&Connection { session, timeout, .. }) = self.connections.get(&id) {
+            self.outbox.push((id, ToClient::Connected { session, timeout }));
+        }
+    }
+
+    pub(crate) fn close(&mut self, connection: ConnectionId) {
+        self.connections.remove(&connection);
+        self.outbox.push((connection, ToClient::Close));
+    }
+
+    pub(crate) fn close_connections_of(&mut self, session: SessionId) {
+        self.connections_of(session).into_iter().for_each(|connection| self.close(connection));
+    }
+
+    /// Ends all connections and forgets their requests, as a server does that has lost its leader.
+    pub(crate) fn stop_serving(&mut self) {
+        self.queues.clear();
+        std::mem::take(&mut self.connections).into_keys().for_each(|connection| self.close(connection));
+    }
+
+    fn connections_of(&self, session: SessionId) -> Vec<ConnectionId> {
+        self.connections.iter().filter(|(_, other)| other.session == session).map(|(id, _)| *id).collect()
+    }
+
+    fn pop_if(&mut self, session: SessionId, is_due: impl Fn(&Queued) -> bool) -> Option<Queued> {
+        let queue = self.queues.get_mut(&session)?;
+        let head = if is_due(queue.front()?) { queue.pop_front() } else { None };
+        if queue.is_empty() {
+            self.queues.remove(&session);
+        }
+        head
+    }
+
+    fn answer_reads(&mut self, session: SessionId) {
+        let is_local = |head: &Queued| matches!(head.waits_for, WaitsFor::Turn(_) | WaitsFor::Refusal(_));
+        while let Some(Queued { connection, xid, waits_for }) = self.pop_if(session, is_local) {
+            let result = match (waits_for, self.connections.get_mut(&connection)) {
+                (WaitsFor::Turn(request), Some(connection)) => answer(&self.tree, connection, request),
+                (WaitsFor::Refusal(code), _) => Err(code),
+                _ => continue,
+            };
+            self.respond(connection, xid, result);
+        }
+    }
+
+    fn respond(&mut self, connection: ConnectionId, xid: i32, result: Result<Response, Code>) {
+        match result {
+            _ if !self.connections.contains_key(&connection) => {}
+            Err(Code::SessionMoved) => self.close(connection),
+            result => self.outbox.push((connection, ToClient::Response { xid, result })),
+        }
+    }
+}
+
+fn answer(tree: &Tree, connection: &mut Connection, request: Request) -> Result<Response, Code> {
+    match request {
+        Request::Read { read, watch } => {
+            let result = tree.read(&read, connection.user);
+            if watch && matches!((&read, &result), (_, Ok(_)) | (Read::Exists(_), Err(Code::NoNode))) {
+                connection.watches.insert(read.watch());
+            }
+            result
+        }
+        Request::MultiRead(reads) => {
+            Ok(Response::MultiRead(reads.iter().map(|read| tree.read(read, connection.user)).collect()))
+        }
+        Request::RemoveWatch(kind, path) if !connection.watches.remove(&(kind, path.clone())) => {
+            Err(Code::NoWatcher)
+        }
+        _ => Ok(Response::Done),
+    }
+}
