@@ -59,7 +59,7 @@ pub struct Stat {
 }
 
 /// Reads one frame. Returns `None` if the other side has closed the connection.
-pub(crate) fn read_frame(stream: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
+pub fn read_frame(stream: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
     let mut length = [0; 4];
     match stream.read_exact(&mut length) {
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
@@ -75,7 +75,7 @@ pub(crate) fn read_frame(stream: &mut impl Read) -> io::Result<Option<Vec<u8>>> 
 }
 
 /// Writes one frame with a single write.
-pub(crate) fn write_frame(stream: &mut impl Write, frame: &[u8]) -> io::Result<()> {
+pub fn write_frame(stream: &mut impl Write, frame: &[u8]) -> io::Result<()> {
     let mut bytes = Vec::with_capacity(4 + frame.len());
     bytes.extend(u32::try_from(frame.len()).unwrap_or(u32::MAX).to_be_bytes());
     bytes.extend(frame);
@@ -84,38 +84,40 @@ pub(crate) fn write_frame(stream: &mut impl Write, frame: &[u8]) -> io::Result<(
 
 /// Appends values to a frame.
 #[derive(Default)]
-pub(crate) struct Encoder(pub(crate) Vec<u8>);
+pub struct Encoder(pub Vec<u8>);
 
+#[allow(missing_docs, reason = "each method has the name of its type")]
 impl Encoder {
-    pub(crate) fn int(mut self, value: i32) -> Self {
+    pub fn int(mut self, value: i32) -> Self {
         self.0.extend(value.to_be_bytes());
         self
     }
 
-    pub(crate) fn long(mut self, value: i64) -> Self {
+    pub fn long(mut self, value: i64) -> Self {
         self.0.extend(value.to_be_bytes());
         self
     }
 
-    pub(crate) fn flag(mut self, value: bool) -> Self {
+    pub fn flag(mut self, value: bool) -> Self {
         self.0.push(u8::from(value));
         self
     }
 
-    pub(crate) fn bytes(self, value: &[u8]) -> Self {
+    pub fn bytes(self, value: &[u8]) -> Self {
         let mut encoder = self.int(i32::try_from(value.len()).unwrap_or(i32::MAX));
         encoder.0.extend(value);
         encoder
     }
 
-    pub(crate) fn text(self, value: &str) -> Self {
+    pub fn text(self, value: &str) -> Self {
         self.bytes(value.as_bytes())
     }
 }
 
 /// Reads values from a frame. Its methods return `None` if the frame is too short.
-pub(crate) struct Decoder<'a>(pub(crate) &'a [u8]);
+pub struct Decoder<'a>(pub &'a [u8]);
 
+#[allow(missing_docs, reason = "each method has the name of its type")]
 impl<'a> Decoder<'a> {
     fn take<const N: usize>(&mut self) -> Option<[u8; N]> {
         let (head, rest) = self.0.split_first_chunk::<N>()?;
@@ -123,15 +125,19 @@ impl<'a> Decoder<'a> {
         Some(*head)
     }
 
-    pub(crate) fn int(&mut self) -> Option<i32> {
+    pub fn int(&mut self) -> Option<i32> {
         self.take().map(i32::from_be_bytes)
     }
 
-    pub(crate) fn long(&mut self) -> Option<i64> {
+    pub fn long(&mut self) -> Option<i64> {
         self.take().map(i64::from_be_bytes)
     }
 
-    pub(crate) fn bytes(&mut self) -> Option<&'a [u8]> {
+    pub fn flag(&mut self) -> Option<bool> {
+        self.take().map(|[byte]| byte != 0)
+    }
+
+    pub fn bytes(&mut self) -> Option<&'a [u8]> {
         // A null array has the length -1.
         let length = usize::try_from(self.int()?.max(0)).ok()?;
         let (head, rest) = self.0.split_at_checked(length)?;
@@ -139,16 +145,16 @@ impl<'a> Decoder<'a> {
         Some(head)
     }
 
-    pub(crate) fn text(&mut self) -> Option<String> {
+    pub fn text(&mut self) -> Option<String> {
         self.bytes().map(|bytes| String::from_utf8_lossy(bytes).into_owned())
     }
 
-    pub(crate) fn texts(&mut self) -> Option<Vec<String>> {
+    pub fn texts(&mut self) -> Option<Vec<String>> {
         let count = self.int()?;
         (0..count).map(|_| self.text()).collect()
     }
 
-    pub(crate) fn stat(&mut self) -> Option<Stat> {
+    pub fn stat(&mut self) -> Option<Stat> {
         Some(Stat {
             czxid: self.long()?,
             mzxid: self.long()?,
