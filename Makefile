@@ -1,9 +1,9 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c libzkcoord python wheel node releases plain contention threads
+suites := house rust rustdoc c libzkcoord python wheel node releases plain contention threads simulation
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall bench bench-quick bench-counts matrix faults fuzz clean
+.PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall bench bench-quick bench-counts matrix simulate faults fuzz clean
 
 ##@ Start here
 help:         ## List the targets
@@ -42,6 +42,7 @@ releases:     ## Check that programs of earlier releases still compile and run, 
 plain:        ## Test the crate as a plain dependency, without the patch and beside smol
 contention:   ## Let programs of four languages contend, be killed and elect leaders
 threads:      ## Run the threads of the core in many orders, under shuttle
+simulation:   ## Run the core under the faults of fixed seeds, on virtual time
 $(suites): setup
 	@.ci/$@.sh
 
@@ -61,6 +62,9 @@ bench-counts: setup ## Count the instructions and allocations of each operation
 	@.ci/bench.sh counts
 matrix: setup ## Test against ZooKeeper 3.5, 3.6, 3.8 and 3.9 (VERSIONS="3.5.9 3.9.4" for some of it)
 	@.ci/matrix.sh $(VERSIONS)
+simulate:     ## Search for faults on virtual time (MINUTES=30 WORKLOAD=), or print the history of one run (SEED= WORKLOAD= MESSAGES=yes)
+	@.ci/simulation.sh $(if $(WORKLOAD),--workload $(WORKLOAD)) $(if $(MESSAGES),--messages) \
+		$(if $(SEED),--seed $(SEED),--from $$(date +%s)000 --seconds $$((60 * $(or $(MINUTES),30))))
 faults: setup ## Kill, pause and partition real servers under zkcoord, kazoo and Curator, and check the histories (MINUTES=30 SEED=)
 	@.ci/campaign.sh --minutes $(or $(MINUTES),30) $(if $(SEED),--seed $(SEED))
 fuzz: setup   ## Run each fuzz target of the parsers (MINUTES=5, TARGETS="path job" for some of them)

@@ -26,10 +26,10 @@ python_files() { files '*.py' '*.pyi'; }
 c_files() { files '*.c' '*.h' '*.cpp' '*.hpp' ':!include/zkcoord.h' ':!ffi/preamble.h'; }
 shell_files() { files '*.sh' .ci/run; }
 
-# The two other workspaces need builds of their own for clippy, so their suites run it, in the full tier.
+# The other workspaces need builds of their own for clippy, so their suites run it, in the full tier.
 format_rust() {
     cargo fmt --all "$@" &&
-        files 'tests/fuzz/*.rs' 'tests/threads/*.rs' | xargs rustfmt --edition 2024 "$@"
+        files 'tests/fuzz/*.rs' 'tests/simulation/*.rs' 'tests/threads/*.rs' | xargs rustfmt --edition 2024 "$@"
 }
 
 check_rust() {

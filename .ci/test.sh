@@ -17,7 +17,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 # A suite is a script of this folder with its arguments. The longest come first.
 first=(rust libzkcoord releases)
 second=(python c node plain contention demo)
-without_servers=("plain build" lint rustdoc house)
+without_servers=("plain build" lint simulation rustdoc house)
 timed=("rust timed" "python timed")
 
 results=$logs/results
@@ -92,13 +92,13 @@ wait
 at_a_time 1 run_suite "${timed[@]}"
 suites=$((${#first[@]} + ${#second[@]} + ${#without_servers[@]} + ${#timed[@]}))
 if is_full; then
-    suites=$((suites + 5))
-    in_the_gaps wheel docs &
+    suites=$((suites + 8))
+    in_the_gaps wheel fuzz threads docs &
     # The matrix runs the short forms.
     (ZKCOORD_FULL='' side_by_side run_suite matrix)
     wait
-    # Both replace the packages of Python and Node, which the other suites use.
-    at_a_time 1 run_suite "node pack" guide
+    # The last two replace the packages of Python and Node, which the other suites use.
+    at_a_time 1 run_suite campaign "node pack" guide
 fi
 
 echo

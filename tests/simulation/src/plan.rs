@@ -1,0 +1,62 @@
+//! The settings of one run, drawn from its seed.
+
+use zkcoord_ensemble::{Config, Millis};
+use zkcoord_world::Setup;
+
+use crate::faults::Kind;
+use crate::random::{chance, one_of, up_to};
+
+#[derive(Clone, Debug)]
+pub struct Plan {
+    pub servers: Config,
+    pub setup: Setup,
+    pub session_timeout: Millis,
+    pub has_chroot: bool,
+    /// The clients authenticate, and keep others away from their nodes.
+    pub has_acl: bool,
+    pub hosts: usize,
+    pub tasks: usize,
+    /// The time for which the hosts work and faults happen.
+    pub duration: Millis,
+    /// The longest pause of a task between two steps.
+    pub pause: Millis,
+    /// The longest life of a program that ends by itself, as in a deploy.
+    pub lifetime: Option<Millis>,
+    /// A random subset, so that the frequent kinds do not drown the rare ones.
+    pub faults: Vec<Kind>,
+    /// The mean time between two faults.
+    pub fault_interval: Millis,
+}
+
+impl Plan {
+    pub fn random() -> Plan {
+        let tick = one_of(&[2000, 2000, 500]);
+        let share = one_of(&[0.0, 0.15, 0.15, 0.3, 0.3, 0.6]);
+        // The busier the tasks, the shorter the run, so that all runs cost about the same.
+        let (pause, duration) = one_of(&[(30, 6000), (1000, 30_000), (5000, 60_000), (60_000, 300_000)]);
+        let (hosts, tasks) = (fastrand::usize(1..=5), fastrand::usize(1..=4));
+        let pause = pause * (hosts * tasks).div_ceil(3) as Millis;
+        Plan {
+            servers: Config {
+                servers: one_of(&[3, 3, 5]),
+                tick,
+                sync_limit: one_of(&[2, 5, 5, 10]),
+                latency: up_to(8),
+                container_interval: one_of(&[60_000, 60_000, 1000]),
+                is_old: chance(0.5),
+                seed: fastrand::u64(..),
+            },
+            setup: Setup { is_patched: chance(0.75), latency: up_to(20) },
+            session_timeout: tick * one_of(&[2, 5, 5, 15]),
+            has_chroot: chance(0.3),
+            has_acl: chance(0.1),
+            hosts,
+            tasks,
+            duration,
+            pause,
+            lifetime: chance(0.4).then(|| duration / up_to(20)),
+            faults: Kind::ALL.into_iter().filter(|_| chance(share)).collect(),
+            fault_interval: duration / (2 + up_to(30)),
+        }
+    }
+}

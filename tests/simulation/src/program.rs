@@ -1,0 +1,79 @@
+//! The program of one host: it connects, lets its tasks take steps of the workload, and ends in one of the ways in which programs do.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use zkcoord::{Acl, Client};
+use zkcoord_ensemble::Millis;
+use zkcoord_world::{self as world, Host};
+
+use crate::caller::Caller;
+use crate::plan::Plan;
+use crate::random::{chance, up_to};
+use crate::workloads::Workload;
+
+/// The time by which a few timers in succession may be late.
+const TIMER_STEPS: Millis = 5;
+
+/// Connects the current host, however long that takes.
+pub async fn connect(plan: &Plan, workload: &dyn Workload) -> Caller {
+    let host = Host::current();
+    let servers: Vec<_> = (1..=plan.servers.servers).map(|port| format!("127.0.0.1:{port}")).collect();
+    let hosts = servers.join(",") + if plan.has_chroot { "/app" } else { "" };
+    let builder = Client::builder(hosts).identity(host.to_string());
+    let builder = builder.session_timeout(Duration::from_millis(plan.session_timeout));
+    let builder = if plan.has_acl { builder.auth("digest", "app:secret").acl(Acl::Creator) } else { builder };
+    loop {
+        match builder.clone().connect().await {
+            Ok(client) => {
+                return Caller {
+                    client,
+                    host,
+                    plan: plan.clone(),
+                    grace: workload.grace() + TIMER_STEPS,
+                    is_closing: Arc::default(),
+                };
+            }
+            Err(error) => world::note(format_args!("cannot connect: {error}")),
+        }
+        world::sleep(100).await;
+    }
+}
+
+/// Works until the time `end`. A program that ends with the run returns its client, which is still connected.
+pub async fn work(plan: Plan, workload: Arc<dyn Workload>, end: Millis) -> Option<Caller> {
+    let caller = connect(&plan, &*workload).await;
+    let tasks = (0..plan.tasks).map(|_| caller.host.spawn(take_steps(caller.clone(), workload.clone(), end)));
+    let tasks = join_all(tasks.collect::<Vec<_>>());
+    if end >= plan.duration {
+        tasks.await;
+        return Some(caller);
+    }
+    if chance(0.3) {
+        world::sleep(end.saturating_sub(world::now())).await;
+        world::note("closes its client while its tasks work");
+        caller.is_closing.store(true, Ordering::Relaxed);
+        drop(caller.client.close().await);
+    }
+    tasks.await;
+    world::note("ends");
+    if chance(0.7) {
+        drop(caller.client.close().await);
+    }
+    None
+}
+
+async fn take_steps(caller: Caller, workload: Arc<dyn Workload>, end: Millis) {
+    loop {
+        workload.step(&caller).await;
+        // Tasks that wake in the same millisecond share requests, which takes other paths through the core.
+        let (now, pause) = (world::now(), up_to(caller.plan.pause));
+        let next = if chance(0.3) { (now + pause).next_multiple_of(50) } else { now + pause };
+        if next >= end {
+            return;
+        }
+        world::sleep(next - now).await;
+    }
+}

@@ -1,0 +1,160 @@
+//! One run, which its seed decides.
+//!
+//! 1. Hosts work while faults happen. A host that ends or is killed is replaced.
+//! 2. The faults end. Every call must come back.
+//! 3. The clients stay connected and idle. They must leave no ephemeral node and no watch on the servers.
+//! 4. The clients are closed. They must leave no task.
+//! 5. A new host makes the last checks of the workload.
+
+use std::cell::RefCell;
+use std::sync::{Arc, Once};
+use std::time::Duration;
+use std::{panic, thread};
+
+use futures_util::future::{join, join_all};
+use parking_lot::Mutex;
+use tokio::runtime::{Builder, RngSeed};
+use tokio::time::timeout;
+use zkcoord_ensemble::{Ensemble, Millis};
+use zkcoord_world::{self as world, Detail, History, Host, Violation};
+
+use crate::caller::Caller;
+use crate::plan::Plan;
+use crate::random::{one_of, up_to};
+use crate::workloads::{Choice, Workload};
+use crate::{faults, program};
+
+/// The time after the work within which a run must end.
+const PATIENCE: Millis = 3_600_000;
+
+pub struct Report {
+    pub workload: &'static str,
+    pub history: History,
+    pub simulated: Millis,
+}
+
+thread_local! {
+    static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
+}
+
+/// Runs a seed with one of the workloads. It gets a new thread, so that no run leaves anything to the next.
+pub fn run(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
+    static HOOK: Once = Once::new();
+    // The core and tokio catch panics, so the hook has to report them.
+    HOOK.call_once(|| {
+        let print = panic::take_hook();
+        panic::set_hook(Box::new(move |info| {
+            PANIC.with_borrow_mut(|first| _ = first.get_or_insert(info.to_string()));
+            print(info);
+        }));
+    });
+    thread::scope(|scope| {
+        let thread = thread::Builder::new().name(format!("seed {seed}")).stack_size(16 << 20);
+        let thread = thread.spawn_scoped(scope, || run_here(seed, workloads, detail));
+        thread.expect("a thread starts").join().expect("the simulator does not panic")
+    })
+}
+
+fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
+    fastrand::seed(seed);
+    // Drawn apart from the rest, so that a seed keeps its run when workloads are added.
+    let (name, make) = one_of(workloads);
+    fastrand::seed(seed.rotate_left(32) ^ 0x5eed);
+    let plan = Plan::random();
+    let mut builder = Builder::new_current_thread();
+    let runtime = builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
+    runtime.build().expect("a runtime is made").block_on(async {
+        world::begin(plan.setup, Ensemble::new(plan.servers.clone()), detail);
+        world::note(format_args!("{name}: {plan:?}"));
+        let workload = make(&plan);
+        tokio::select! {
+            () = phases(&plan, workload) => {}
+            () = world::sleep(plan.duration + PATIENCE) => world::violation("progress", "a call has not come back"),
+            () = violated() => {}
+        }
+        let (simulated, mut history) = (world::now(), world::take_history());
+        history.violation = PANIC.take().map(|text| Violation { kind: "panic", text }).or(history.violation);
+        Report { workload: name, history, simulated }
+    })
+}
+
+async fn violated() {
+    while !world::has_violation() {
+        world::sleep(5000).await;
+    }
+}
+
+async fn phases(plan: &Plan, workload: Arc<dyn Workload>) {
+    let hosts = Arc::new(Mutex::new((0..plan.hosts).map(|_| Host::start()).collect::<Vec<_>>()));
+    let places = (0..plan.hosts).map(|place| keep_running(plan, &workload, &hosts, place));
+    let (callers, ()) = join(join_all(places), faults::inject(plan, &hosts)).await;
+    let callers: Vec<Caller> =
+        callers.into_iter().flatten().filter(|caller| caller.host.is_alive()).collect();
+
+    world::note("all calls are back, and the faults have ended");
+    // Servers find each other, the sessions of dead hosts expire, and locks stop lingering.
+    world::sleep(plan.servers.sync_limit * plan.servers.tick + 4 * plan.session_timeout + 10_000).await;
+    world::sleep(workload.settling_time()).await;
+    check_servers();
+
+    let hosts: Vec<Host> = callers.iter().map(|caller| caller.host).collect();
+    join_all(callers.into_iter().map(|caller| caller.host.spawn(close(caller)))).await;
+    // Periodic tasks notice the close at their next turn.
+    world::sleep(8 * plan.session_timeout).await;
+    if let Some(host) = hosts.iter().find(|host| host.tasks() > 0) {
+        world::violation("task left behind", format_args!("{host} has {} after its close", host.tasks()));
+    }
+
+    let plan = plan.clone();
+    let last = async move {
+        let caller = program::connect(&plan, &*workload).await;
+        workload.finish(&caller).await;
+        close(caller).await;
+    };
+    drop(Host::start().spawn(last).await);
+}
+
+/// Runs one program after another in a place of the fleet (step 1). Returns the last one's client.
+async fn keep_running(
+    plan: &Plan,
+    workload: &Arc<dyn Workload>,
+    hosts: &Mutex<Vec<Host>>,
+    place: usize,
+) -> Option<Caller> {
+    loop {
+        let host = hosts.lock()[place];
+        let end = plan.lifetime.map_or(plan.duration, |longest| {
+            plan.duration.min(world::now() + up_to(longest).max(longest / 20))
+        });
+        let mut work = host.spawn(program::work(plan.clone(), workload.clone(), end));
+        while host.is_alive() {
+            match timeout(Duration::from_millis(plan.fault_interval), &mut work).await {
+                Ok(Ok(Some(caller))) => return Some(caller),
+                Ok(_) => break,
+                Err(_still_works) => {}
+            }
+        }
+        world::sleep(up_to(plan.pause)).await;
+        if world::now() >= plan.duration {
+            return None;
+        }
+        hosts.lock()[place] = Host::start();
+    }
+}
+
+async fn close(caller: Caller) {
+    caller.expect("close", caller.client.close()).await;
+}
+
+/// Step 3.
+fn check_servers() {
+    let (node, watch) = world::ensemble(|ensemble| {
+        let node = ensemble.tree().nodes().iter().find(|(_, node)| node.stat.owner != 0);
+        (
+            node.map(|(path, node)| format!("{path} of {:?}", node.data)),
+            ensemble.watches().first().map(ToString::to_string),
+        )
+    });
+    node.inspect(|node| world::violation("node left behind", node));
+    watch.inspect(|watch| world::violation("watch left behind", watch));
+}

@@ -1,0 +1,217 @@
+//! Counters: all calls of all handles are linearizable, and an error says whether a change was applied.
+//!
+//! The hosts move on to a new counter, with a second one below it, when the history of one would be too long to check.
+
+use std::fmt::Debug;
+use std::ops::RangeInclusive;
+
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, join_all};
+use parking_lot::Mutex;
+use zkcoord::{Counter, CounterFormat, ErrorCode, Op};
+use zkcoord_world::{self as world, sleep};
+
+use super::Workload;
+use super::linearizability::{Action, Answer, Call, MAX_CALLS, unexplained};
+use super::span::{Moment, Span, change, value};
+use crate::caller::{Caller, Patience};
+use crate::random::{chance, one_of, up_to};
+
+/// The number of changes without an answer from which on a counter gets no more calls.
+const MAX_OPEN: usize = 8;
+
+pub struct Counters {
+    format: CounterFormat,
+    default: i64,
+    /// The number of counters in use at a time. The second is below the first.
+    depth: usize,
+    deletes: bool,
+    /// Some handles have `exactly_once(false)`.
+    without_records: bool,
+    calls_per_counter: usize,
+    histories: Mutex<Vec<Vec<Call>>>,
+}
+
+impl Counters {
+    pub fn new() -> Counters {
+        let format = one_of(&[CounterFormat::I64, CounterFormat::I32, CounterFormat::Text]);
+        let depth = one_of(&[1, 2]);
+        Counters {
+            format,
+            default: one_of(&[0, 0, 10, range(format).end() - 20, range(format).start() + 20]),
+            depth,
+            deletes: chance(0.5),
+            without_records: chance(0.25),
+            calls_per_counter: one_of(&[4, 20, 100]),
+            histories: Mutex::new(vec![Vec::new(); depth]),
+        }
+    }
+
+    fn counter(&self, caller: &Caller, number: usize) -> Counter {
+        let path = format!("/counters/{}{}", number / self.depth, "/below".repeat(number % self.depth));
+        caller.client.counter(path).format(self.format).default(self.default)
+    }
+
+    fn choose(&self) -> usize {
+        let mut histories = self.histories.lock();
+        let number = histories.len() - 1 - fastrand::usize(..self.depth);
+        let open = histories[number].iter().filter(|call| call.span.is_open()).count();
+        if histories[number].len() >= self.calls_per_counter || open >= MAX_OPEN {
+            histories.extend(vec![Vec::new(); self.depth]);
+        }
+        number
+    }
+}
+
+impl Workload for Counters {
+    fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        async move {
+            let number = self.choose();
+            let exactly_once = !(self.without_records && chance(0.5));
+            let mut counter = self.counter(caller, number).exactly_once(exactly_once);
+            let mut bounds = range(self.format);
+            if chance(0.25) {
+                bounds = self.default - fastrand::i64(0..15)..=self.default + fastrand::i64(0..15);
+                counter = counter.min(*bounds.start()).max(*bounds.end());
+            }
+            let handle = Handle { workload: self, caller, number, counter, bounds, exactly_once };
+            for _ in 0..one_of(&[1, 1, 3]) {
+                join_all((0..one_of(&[1, 1, 1, 3])).map(|_| handle.any_call())).await;
+            }
+        }
+        .boxed()
+    }
+
+    fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        async move {
+            // Time for the servers to delete containers, of which none may hold a value.
+            sleep(150_000).await;
+            let histories = std::mem::take(&mut *self.histories.lock());
+            for (number, mut calls) in histories.into_iter().enumerate() {
+                let (counter, began) = (self.counter(caller, number), Moment::now());
+                let answer = Some(Answer::Value(caller.expect("get", counter.get()).await));
+                let (span, bounds) = (Span::since(began), range(self.format));
+                calls.push(Call { what: "last get", action: Action::Get, bounds, span, answer });
+                if let Some(history) = unexplained(self.default, &calls) {
+                    let path = counter.path().unwrap_or_default();
+                    world::violation("counter not linearizable", format!("{path}: {history}"));
+                }
+            }
+        }
+        .boxed()
+    }
+}
+
+struct Handle<'a> {
+    workload: &'a Counters,
+    caller: &'a Caller,
+    number: usize,
+    counter: Counter,
+    bounds: RangeInclusive<i64>,
+    exactly_once: bool,
+}
+
+impl Handle<'_> {
+    async fn any_call(&self) {
+        let (counter, default) = (&self.counter, self.workload.default);
+        let (n, new) = (fastrand::i64(-9..=9), default + fastrand::i64(-20..=20));
+        let latest =
+            self.workload.histories.lock()[self.number].iter().rev().find_map(|call| match call.answer {
+                Some(Answer::Value(value)) => Some(value),
+                _ => None,
+            });
+        let done = |()| Answer::Done(true);
+        match fastrand::u32(..16) {
+            0 | 1 => self.read("get", Moment::now(), counter.get(), |value| value).await,
+            2 => self.read("versioned", Moment::now(), counter.versioned(), |read| read.value).await,
+            3 => self.read("get_stale", Moment::FIRST, counter.get_stale(), |value| value).await,
+            4 => {
+                let (began, watch) = (Moment::now(), counter.watch());
+                for _ in 0..2 {
+                    let next =
+                        self.caller.call_with("watch", watch.next(), Patience::Timeout(up_to(5000))).await;
+                    if let Some(value) = value(next, &[]) {
+                        self.record("watch", Action::Get, Span::since(began), Some(Answer::Value(value)));
+                    }
+                }
+            }
+            5 => self.change("set", Action::Set(new), counter.set(new), done).await,
+            6 => self.change("swap", Action::GetAndSet(new), counter.get_and_set(new), Answer::Value).await,
+            7 | 8 => {
+                let expected = latest.unwrap_or(default);
+                let op = counter.compare_and_set(expected, new);
+                self.change("compare_and_set", Action::CompareAndSet(expected, new), op, Answer::Done).await;
+            }
+            9 => self.change("add", Action::AddSaturating(n), counter.add_saturating(n), Answer::Value).await,
+            10 if n > 0 => {
+                let last = |numbers: RangeInclusive<i64>| Answer::Value(numbers.start() + (n - 1));
+                self.change("reserve", Action::Add(n), counter.reserve(n), last).await;
+            }
+            11 | 12 if self.workload.deletes => {
+                self.change("delete", Action::Set(default), counter.delete(), done).await;
+            }
+            _ => self.change("add", Action::Add(n), counter.add(n), Answer::Value).await,
+        }
+    }
+
+    async fn read<T: Debug + Send + 'static>(
+        &self,
+        what: &'static str,
+        began: Moment,
+        op: Op<T>,
+        of: impl FnOnce(T) -> i64,
+    ) {
+        if let Some(read) = value(self.caller.call(format!("{what} at {}", self.number), op).await, &[]) {
+            self.record(what, Action::Get, Span::since(began), Some(Answer::Value(of(read))));
+        }
+    }
+
+    async fn change<T: Debug + Send + 'static>(
+        &self,
+        what: &'static str,
+        action: Action,
+        op: Op<T>,
+        of: impl FnOnce(T) -> Answer,
+    ) {
+        let mut span = Span::begin();
+        let Some(index) = self.record(what, action, span, None) else { return };
+        let is_cause = || {
+            let calls = &self.workload.histories.lock()[self.number];
+            !self.exactly_once
+                || calls.iter().enumerate().any(|(other, call)| other != index && call.what == "delete")
+        };
+        let outcome =
+            change(self.caller, &format!("{what} {action:?} at {}", self.number), op, is_cause).await;
+        let answer = match outcome {
+            Some(Err(error)) if error.code() == ErrorCode::Overflow => {
+                span.ended = Moment::now();
+                Some(Answer::Overflow)
+            }
+            outcome => {
+                span.end(&outcome);
+                value(outcome, &[ErrorCode::Indeterminate]).map(of)
+            }
+        };
+        let call = &mut self.workload.histories.lock()[self.number][index];
+        (call.span, call.answer) = (span, answer);
+    }
+
+    /// Returns the index of the call, or `None` if the history is full.
+    fn record(
+        &self,
+        what: &'static str,
+        action: Action,
+        span: Span,
+        answer: Option<Answer>,
+    ) -> Option<usize> {
+        let calls = &mut self.workload.histories.lock()[self.number];
+        (calls.len() + 1 < MAX_CALLS).then(|| {
+            calls.push(Call { what, action, bounds: self.bounds.clone(), span, answer });
+            calls.len() - 1
+        })
+    }
+}
+
+fn range(format: CounterFormat) -> RangeInclusive<i64> {
+    if format == CounterFormat::I32 { i32::MIN.into()..=i32::MAX.into() } else { i64::MIN..=i64::MAX }
+}

@@ -1,0 +1,204 @@
+//! Miss guards: one caller loads a key at a time, and a key is absent only for misses that are recent and not forgotten.
+
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use zkcoord::{ErrorCode, LoadTurn, Lookup, MissGuard, OnUnreachable, SharedLookup};
+use zkcoord_world::{self as world, sleep};
+
+use super::Workload;
+use super::span::{Clocks, Moment, Span, millis, value};
+use crate::caller::Caller;
+use crate::plan::Plan;
+use crate::random::{chance, one_of};
+
+/// The time for which a leader that was replaced may answer with misses that were forgotten.
+const STALE: u64 = 1100;
+
+pub struct MissGuards {
+    clocks: Clocks,
+    threshold: u32,
+    window: u64,
+    hold: u64,
+    load_timeout: u64,
+    /// The chance that a load finds its key.
+    found: f64,
+    keys: Vec<Mutex<History>>,
+}
+
+#[derive(Default)]
+struct History {
+    /// For each miss, the time from the beginning of its load to the end of its report.
+    misses: Vec<Span>,
+    forgets: Vec<Span>,
+    /// For each load that found the key, the time from its beginning to the end of its report.
+    finds: Vec<Span>,
+    /// The beginning of the latest load that had its turn.
+    loading: Option<Moment>,
+}
+
+impl MissGuards {
+    pub fn new(plan: &Plan) -> MissGuards {
+        MissGuards {
+            clocks: Clocks::of(plan),
+            threshold: one_of(&[1, 2, 3]),
+            window: one_of(&[1000, 10_000, 60_000]),
+            hold: one_of(&[300, 5000, 30_000]),
+            load_timeout: one_of(&[200, 3000, 60_000]),
+            found: one_of(&[0.5, 0.2, 0.02]),
+            keys: (0..one_of(&[1, 2, 10])).map(|_| Mutex::default()).collect(),
+        }
+    }
+
+    fn guard(&self, caller: &Caller) -> MissGuard {
+        let guard = caller.client.miss_guard("/misses").threshold(self.threshold);
+        guard.window(millis(self.window)).hold(millis(self.hold))
+    }
+
+    async fn look_up(&self, caller: &Caller, key: usize) {
+        let choice =
+            one_of(&[OnUnreachable::Allow, OnUnreachable::Deny, OnUnreachable::Raise, OnUnreachable::Raise]);
+        let guard = self
+            .guard(caller)
+            .load_timeout(millis(self.load_timeout))
+            .share(chance(0.75))
+            .on_unreachable(choice);
+        let (what, began) = (format!("look up {key}, {choice:?}"), Moment::now());
+        let lookup = match chance(0.5) {
+            true => value(caller.call(&what, guard.begin_shared([key as u8])).await, &[]),
+            false => {
+                value(caller.call(&what, guard.begin([key as u8])).await, &[]).map(|lookup| match lookup {
+                    Lookup::Absent => SharedLookup::Absent,
+                    Lookup::Load(turn) => SharedLookup::Load(turn),
+                })
+            }
+        };
+        match (lookup, choice) {
+            (Some(SharedLookup::Load(turn)), _) => {
+                self.load(caller, key, turn, choice != OnUnreachable::Allow).await
+            }
+            (Some(SharedLookup::Absent), OnUnreachable::Raise) => self.check_absent(key, Span::since(began)),
+            (Some(SharedLookup::Loaded(value)), OnUnreachable::Raise) => {
+                let is_current = |&(of, loaded): &(usize, Moment)| {
+                    of == key && !self.keys[key].lock().was_forgotten(loaded, began)
+                };
+                if !value.downcast_ref().is_some_and(is_current) {
+                    world::violation(
+                        "old value shared",
+                        format!("key {key}, lookup of {}", Span::since(began)),
+                    );
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Loads a key. `is_exclusive` is false for a turn that may have been given without a server.
+    async fn load(&self, caller: &Caller, key: usize, turn: LoadTurn, is_exclusive: bool) {
+        let (history, mut span) = (&self.keys[key], Span::begin());
+        let is_exclusive = is_exclusive && turn.is_held();
+        if is_exclusive {
+            history.lock().loading = Some(span.began);
+        }
+        sleep(one_of(&[0, 10, 10, 150, 4000])).await;
+        if is_exclusive && turn.is_held() && history.lock().loading != Some(span.began) {
+            world::violation("two loads at once", format!("key {key}, load of {span}"));
+        }
+        if chance(0.12) {
+            return if chance(0.5) { turn.abandon() } else { drop(turn) };
+        }
+        let (is_found, waits) = (chance(self.found), chance(0.5));
+        let index = history.lock().misses.len();
+        match is_found {
+            true => turn.share(Arc::new((key, span.began))),
+            false => history.lock().misses.push(span),
+        }
+        let op = match (waits, is_found) {
+            (false, _) => turn.report(is_found),
+            (true, true) => turn.found(),
+            (true, false) => turn.missed(),
+        };
+        let outcome = caller.call(format!("report {key}, found: {is_found}"), op).await;
+        let reported = Moment::now();
+        // `report` returns within a second, and goes on in the background.
+        if value(outcome, &[ErrorCode::Indeterminate]).is_some() && waits {
+            span.ended = reported;
+            match is_found {
+                true => history.lock().finds.extend(is_exclusive.then_some(span)),
+                false => history.lock().misses[index] = span,
+            }
+        }
+    }
+
+    /// Checks that a miss explains the answer: one that the lookup waited for, or the last of enough within the window.
+    fn check_absent(&self, key: usize, lookup: Span) {
+        let history = self.keys[key].lock();
+        let explains = |miss: &Span| {
+            let is_found =
+                |find: &Span| miss.ended < find.began && find.ended.time + STALE < lookup.began.time;
+            let is_held = lookup.began.time < miss.began.time + self.hold + self.clocks.error(self.hold);
+            let in_window = |other: &&Span| {
+                miss.began.time < other.ended.time + self.window + self.clocks.error(self.window)
+            };
+            let is_enough = || history.misses.iter().filter(in_window).count() >= self.threshold as usize;
+            (lookup.began.time <= miss.ended.time + STALE || is_held && is_enough())
+                && !history.was_forgotten(miss.began, lookup.began)
+                && !history.finds.iter().any(is_found)
+        };
+        if !history.misses.iter().rev().any(explains) {
+            world::violation("absent without a miss", format!("key {key}, lookup of {lookup}"));
+        }
+    }
+}
+
+impl History {
+    fn was_forgotten(&self, load: Moment, lookup: Moment) -> bool {
+        self.forgets.iter().any(|forget| load < forget.began && forget.ended.time + STALE < lookup.time)
+    }
+}
+
+impl Workload for MissGuards {
+    fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        async move {
+            let (key, began) = (fastrand::usize(..self.keys.len()), Moment::now());
+            if chance(0.9) {
+                return self.look_up(caller, key).await;
+            }
+            let outcome = caller.call(format!("forget {key}"), self.guard(caller).forget([key as u8])).await;
+            if value(outcome, &[ErrorCode::Indeterminate]).is_some() {
+                self.keys[key].lock().forgets.push(Span::since(began));
+            }
+        }
+        .boxed()
+    }
+
+    fn settling_time(&self) -> u64 {
+        self.window + self.hold + self.clocks.error(self.window)
+    }
+
+    /// Without faults, a key that was forgotten is loaded `threshold` times, and then absent.
+    fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        async move {
+            let guard = self.guard(caller).window(millis(60_000)).hold(millis(30_000));
+            for key in 0..self.keys.len() as u8 {
+                caller.expect("forget", guard.forget([key])).await;
+                for misses in 0..=self.threshold {
+                    match (caller.expect("look up", guard.begin([key])).await, misses < self.threshold) {
+                        (Lookup::Load(turn), true) => caller.expect("missed", turn.missed()).await,
+                        (Lookup::Absent, false) => {}
+                        (_, loads) => world::violation(
+                            if loads { "absent without a miss" } else { "too many loads" },
+                            format!(
+                                "key {key} after {misses} misses, with a threshold of {}",
+                                self.threshold
+                            ),
+                        ),
+                    }
+                }
+            }
+        }
+        .boxed()
+    }
+}

@@ -1,0 +1,67 @@
+//! The calls of each recipe, with a specification that shares no code with the core.
+
+mod counter;
+mod digits;
+mod holders;
+mod linearizability;
+mod locks;
+mod miss_guard;
+mod once;
+mod permits;
+mod rate_limiter;
+mod span;
+mod striped_counter;
+mod unique_numbers;
+mod window_counter;
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use zkcoord_ensemble::Millis;
+
+use crate::caller::Caller;
+use crate::plan::Plan;
+
+pub trait Workload: Send + Sync {
+    /// Makes a few calls. Several tasks of several hosts take steps at the same time, and a host may be killed at any await.
+    fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()>;
+
+    /// Returns the time for which the recipe may keep ephemeral nodes after its last call.
+    fn settling_time(&self) -> Millis {
+        0
+    }
+
+    /// Returns the time that a call may take beyond its timeout (docs/guarantees.md).
+    fn grace(&self) -> Millis {
+        250
+    }
+
+    /// Makes the last checks, on a new host, after the faults have ended and all other clients are closed.
+    fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()>;
+}
+
+/// The name of a workload, and a function that draws its settings.
+pub type Choice = (&'static str, fn(&Plan) -> Arc<dyn Workload>);
+
+const ALL: &[Choice] = &[
+    ("mutex", |plan| Arc::new(locks::Locks::new(locks::Recipe::Mutex, plan))),
+    ("reentrant", |plan| Arc::new(locks::Locks::new(locks::Recipe::Reentrant, plan))),
+    ("rw-lock", |plan| Arc::new(locks::Locks::new(locks::Recipe::ReadWrite, plan))),
+    ("semaphore", |plan| Arc::new(locks::Locks::new(locks::Recipe::Semaphore, plan))),
+    ("multi-mutex", |plan| Arc::new(locks::Locks::new(locks::Recipe::Several, plan))),
+    ("election", |plan| Arc::new(locks::Locks::new(locks::Recipe::Election, plan))),
+    ("counter", |_| Arc::new(counter::Counters::new())),
+    ("unique-numbers", |_| Arc::new(unique_numbers::UniqueNumbers::default())),
+    ("striped-counter", |_| Arc::new(striped_counter::StripedCounters::new())),
+    ("window-counter", |plan| Arc::new(window_counter::WindowCounters::new(plan))),
+    ("rate-limiter", |plan| Arc::new(rate_limiter::RateLimiters::new(plan))),
+    ("miss-guard", |plan| Arc::new(miss_guard::MissGuards::new(plan))),
+    ("once", |plan| Arc::new(once::Jobs::new(plan))),
+];
+
+/// Returns the workload with a name, or all.
+pub fn named(name: Option<&str>) -> Result<Vec<Choice>, String> {
+    let found: Vec<_> = ALL.iter().filter(|(own, _)| name.is_none_or(|name| name == *own)).copied().collect();
+    let names = || ALL.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
+    if found.is_empty() { Err(format!("the workloads are {}", names())) } else { Ok(found) }
+}

@@ -1,0 +1,123 @@
+//! The surroundings of the core in a simulation: hosts, their clocks, the network and the ensemble.
+//!
+//! A run has one thread, and its world is that thread's. So the core reaches it as it would reach a system, without a handle.
+//!
+//! | file | content |
+//! | --- | --- |
+//! | `host.rs` | processes that can be paused and killed, and their clocks |
+//! | `network.rs` | connections that are slow, stall, and break |
+//! | `client.rs` | the client of one connection, in place of zookeeper-client |
+//! | `history.rs` | what has happened, and which promises were broken |
+
+pub mod client;
+mod history;
+mod host;
+pub mod network;
+
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
+use zkcoord_ensemble::{Ensemble, Millis};
+
+pub use history::{Detail, History, Violation, count, has_violation, note, order, violation};
+pub use host::Host;
+
+struct World {
+    start: Instant,
+    setup: Setup,
+    ensemble: Ensemble,
+    hosts: Vec<host::State>,
+    network: network::Network,
+    history: History,
+    /// The time at which [`drive`] looks next, and the means to make it look earlier.
+    next_look: Millis,
+    changed: Arc<Notify>,
+}
+
+/// The properties of a run that the core can observe.
+#[derive(Clone, Copy, Debug)]
+pub struct Setup {
+    /// The core is built with the patch of its transport, so that each connection numbers its requests differently.
+    pub is_patched: bool,
+    /// The longest time that a message takes between a host and a server, unless there is a fault.
+    pub latency: Millis,
+}
+
+thread_local! {
+    static WORLD: RefCell<Option<World>> = const { RefCell::new(None) };
+}
+
+fn with<T>(work: impl FnOnce(&mut World) -> T) -> T {
+    WORLD.with_borrow_mut(|world| work(world.as_mut().expect("the world of this thread has begun")))
+}
+
+/// Gives the current thread a world. It must run a tokio runtime whose clock is paused.
+pub fn begin(setup: Setup, ensemble: Ensemble, detail: Detail) {
+    let changed = Arc::new(Notify::new());
+    tokio::spawn(drive(changed.clone()));
+    let (hosts, network, history) = (Vec::new(), network::Network::default(), History::new(detail));
+    WORLD.set(Some(World {
+        start: Instant::now(),
+        setup,
+        ensemble,
+        hosts,
+        network,
+        history,
+        next_look: 0,
+        changed,
+    }));
+}
+
+/// Returns the history so far, and begins another one.
+pub fn take_history() -> History {
+    with(|world| std::mem::replace(&mut world.history, History::new(Detail::Nothing)))
+}
+
+/// Returns the true time since the beginning of the run.
+pub fn now() -> Millis {
+    with(|world| world.now())
+}
+
+pub fn setup() -> Setup {
+    with(|world| world.setup)
+}
+
+/// Lets a fault or a check reach the servers.
+pub fn ensemble<T>(work: impl FnOnce(&mut Ensemble) -> T) -> T {
+    with(|world| {
+        world.advance();
+        let result = work(&mut world.ensemble);
+        world.changed.notify_one();
+        result
+    })
+}
+
+pub async fn sleep(time: Millis) {
+    tokio::time::sleep(Duration::from_millis(time)).await;
+}
+
+/// Moves the messages and runs the servers.
+async fn drive(changed: Arc<Notify>) {
+    loop {
+        let next = with(|world| {
+            world.advance();
+            world.next_look = world.ensemble.next_timer().min(world.network.next_arrival());
+            world.start + Duration::from_millis(world.next_look)
+        });
+        let _either = timeout_at(next, changed.notified()).await;
+    }
+}
+
+impl World {
+    fn now(&self) -> Millis {
+        self.start.elapsed().as_millis() as Millis
+    }
+
+    fn advance(&mut self) {
+        self.ensemble.advance(self.now());
+        self.deliver();
+    }
+}

@@ -1,0 +1,186 @@
+//! The connections between hosts and servers. Like TCP, each direction keeps its order, and loses messages only at its end.
+
+use std::collections::BTreeMap;
+
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use zkcoord_ensemble::{ConnectionId, Millis, Request, ToClient, ToServer};
+
+use crate::{Detail, Host, World, with};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Direction {
+    ToServer,
+    ToClient,
+}
+
+/// The ways in which a connection breaks at a write.
+#[derive(Clone, Copy, Debug)]
+pub enum Break {
+    RequestLost,
+    ResponseLost,
+    /// The client sees the connection end, and the request arrives so much later.
+    RequestLate(Millis),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Network {
+    connections: Vec<Connection>,
+    /// The messages in flight, by their arrival and the order in which they were sent.
+    in_flight: BTreeMap<(Millis, u64), (ConnectionId, Message)>,
+    sent: u64,
+    /// The chance that a connection breaks at a write.
+    break_chance: f64,
+}
+
+#[derive(Debug)]
+struct Connection {
+    host: Host,
+    server: usize,
+    /// Removed when the client has seen the end.
+    inbox: Option<UnboundedSender<ToClient>>,
+    /// Nothing more is sent to the server.
+    is_closed: bool,
+    last_arrival: [Millis; 2],
+}
+
+#[derive(Debug)]
+enum Message {
+    ToServer(ToServer),
+    ToClient(ToClient),
+}
+
+/// The client's end of a connection, which is closed when this is dropped.
+#[derive(Debug)]
+pub(crate) struct Socket {
+    pub(crate) id: ConnectionId,
+    pub(crate) inbox: UnboundedReceiver<ToClient>,
+}
+
+impl Socket {
+    pub(crate) fn open(server: usize) -> Socket {
+        let (sender, inbox) = unbounded_channel();
+        let host = Host::current();
+        let connection =
+            Connection { host, server, inbox: Some(sender), is_closed: false, last_arrival: [0; 2] };
+        with(|world| {
+            world.network.connections.push(connection);
+            Socket { id: world.network.connections.len() - 1, inbox }
+        })
+    }
+
+    pub(crate) fn send(&self, message: ToServer) {
+        with(|world| world.send_to_server(self.id, message));
+    }
+}
+
+impl Drop for Socket {
+    fn drop(&mut self) {
+        with(|world| world.reset(self.id));
+    }
+}
+
+/// Holds back what is sent between a host and a server from now on, for a time.
+pub fn stall(host: Host, server: usize, direction: Direction, time: Millis) {
+    with(|world| {
+        let until = world.now() + time;
+        let stalled = &mut world.hosts[host.0].stalled[server][direction as usize];
+        *stalled = until.max(*stalled);
+    });
+}
+
+/// Resets the connections of a host.
+pub fn reset(host: Host) {
+    with(|world| world.close_connections_of(host));
+}
+
+/// Sets the chance that a connection breaks at a write.
+pub fn set_break_chance(chance: f64) {
+    with(|world| world.network.break_chance = chance);
+}
+
+impl Network {
+    pub(crate) fn next_arrival(&self) -> Millis {
+        self.in_flight.first_key_value().map_or(Millis::MAX, |((time, _), _)| *time)
+    }
+}
+
+impl World {
+    pub(crate) fn close_connections_of(&mut self, host: Host) {
+        for id in 0..self.network.connections.len() {
+            if self.network.connections[id].host == host {
+                self.reset(id);
+            }
+        }
+    }
+
+    /// Ends a connection for its client at once. Messages on their way to the server still arrive.
+    fn reset(&mut self, id: ConnectionId) {
+        self.send_to_server(id, ToServer::Close);
+        let connection = &mut self.network.connections[id];
+        (connection.inbox, connection.is_closed) = (None, true);
+    }
+
+    fn send_to_server(&mut self, id: ConnectionId, message: ToServer) {
+        let Connection { host, server, is_closed, .. } = self.network.connections[id];
+        if is_closed {
+            return;
+        } else if !matches!(message, ToServer::Request { request: Request::Ping, .. }) {
+            self.note(Detail::Messages, Some(host), format_args!("  -> server {server} #{id} {message:?}"));
+        }
+        let is_write = matches!(&message, ToServer::Request { request, .. } if request.is_write());
+        if !is_write || fastrand::f64() >= self.network.break_chance {
+            return self.send(id, Message::ToServer(message), 0);
+        }
+        let how = [Break::RequestLost, Break::ResponseLost, Break::RequestLate(fastrand::u64(..4000))]
+            [fastrand::usize(..3)];
+        self.note(Detail::Calls, Some(host), format_args!("FAULT the connection breaks: {how:?}"));
+        self.count("fault: connection breaks at a write");
+        match how {
+            Break::RequestLost => {}
+            Break::ResponseLost => self.send(id, Message::ToServer(message), 0),
+            Break::RequestLate(delay) => self.send(id, Message::ToServer(message), delay),
+        }
+        self.reset(id);
+    }
+
+    fn send(&mut self, id: ConnectionId, message: Message, delay: Millis) {
+        let direction =
+            if let Message::ToServer(_) = message { Direction::ToServer } else { Direction::ToClient };
+        let sent = self.now() + delay;
+        let connection = &mut self.network.connections[id];
+        let stalled = self.hosts[connection.host.0].stalled[connection.server][direction as usize];
+        let last = &mut connection.last_arrival[direction as usize];
+        *last = (*last).max(sent.max(stalled) + fastrand::u64(1..=self.setup.latency));
+        if *last < self.next_look {
+            self.changed.notify_one();
+        }
+        self.network.sent += 1;
+        self.network.in_flight.insert((*last, self.network.sent), (id, message));
+    }
+
+    /// Delivers the messages that have arrived, and sends those of the servers.
+    pub(crate) fn deliver(&mut self) {
+        let now = self.now();
+        while let Some(next) = self.network.in_flight.first_entry().filter(|next| next.key().0 <= now) {
+            let (id, message) = next.remove();
+            let Connection { host, server, .. } = self.network.connections[id];
+            match (message, self.network.connections[id].inbox.clone()) {
+                (Message::ToServer(message), _) => self.ensemble.receive(server, id, message),
+                (Message::ToClient(message), Some(inbox)) => {
+                    if !matches!(message, ToClient::Response { xid: crate::client::PING, .. }) {
+                        self.note(
+                            Detail::Messages,
+                            Some(host),
+                            format_args!("  <- server {server} #{id} {message:?}"),
+                        );
+                    }
+                    drop(inbox.send(message));
+                }
+                (Message::ToClient(_), None) => {}
+            }
+        }
+        for (id, message) in self.ensemble.take_output() {
+            self.send(id, Message::ToClient(message), 0);
+        }
+    }
+}
