@@ -19,7 +19,7 @@ fn parsers_keep_their_properties_for_damaged_input() {
         match accepted {
             Ok(accepted) if (rounds / 100..rounds - rounds / 100).contains(&accepted) => {}
             Ok(accepted) => {
-                failures.push(format!("{name} accepts {accepted} of {rounds}, which tests little"))
+                failures.push(format!("{name} accepts {accepted} of {rounds}, which tests little"));
             }
             Err(input) => failures.push(format!("{name} fails for \"{}\"", input.escape_ascii())),
         }

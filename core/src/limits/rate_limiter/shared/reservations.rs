@@ -334,7 +334,7 @@ fn counted_until(slot: Slot, index: usize, window: &Window) -> i64 {
 fn push(slots: &mut Vec<Slot>, slot: Slot) {
     match slots.last_mut() {
         Some(last) if Slot { permits: slot.permits, start: slot.start, ..*last } == slot => {
-            last.permits += slot.permits
+            last.permits += slot.permits;
         }
         _ => slots.push(slot),
     }
