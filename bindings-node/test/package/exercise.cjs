@@ -12,7 +12,10 @@ exports.exercise = async ({ connect, AcquireTimeoutError, ZkcoordError }) => {
   })
   await guard.release()
   const brief = await mutex.acquire({ maxHold: 50 })
+  // A listener does not keep the process alive.
+  const alive = setInterval(() => {}, 1_000)
   if (!brief.signal.aborted) await new Promise((resolve) => brief.signal.addEventListener('abort', resolve))
+  clearInterval(alive)
   const counter = client.counter(`/package/counter-${client.sessionId}`)
   assert.deepEqual(await Promise.all([counter.add(), counter.add(), counter.add()]).then((values) => values.sort()), [
     1n,
