@@ -99,6 +99,7 @@ CALLS = """{
     "Once.begin": lambda: job.begin(timeout=None),
     "Once.forget": job.forget,
     "Once.run": lambda: job.run(dict, timeout=None),
+    "Once.status": job.status,
     "RateLimiter.acquire": limiter.acquire,
     "RateLimiter.check": limiter.check,
     "RateLimiter.peek": limiter.peek,
@@ -115,6 +116,7 @@ CALLS = """{
     "StripedCounter.flush": striped.flush,
     "StripedCounter.sum": striped.sum,
     "StripedCounter.sum_then_reset": striped.sum_then_reset,
+    "Turn.withdraw": turn.withdraw,
     "UniqueNumbers.next": lambda: counter.block(3).next(),
     "WindowCounter.add": window.add,
     "WindowCounter.count": window.count,
@@ -126,6 +128,7 @@ CALLS = """{
 BLOCKING = """
 client = zkcoord.connect(hosts, session_timeout=60)
 guard, other = client.mutex("/held").acquire(), client.mutex("/other").acquire()
+turn = client.once("/turn").begin()
 {prepared}
 refunds.acquire()
 calls = {calls}
@@ -144,8 +147,9 @@ import asyncio
 from zkcoord import aio
 async def prepare():
     client = await aio.connect(hosts, session_timeout=60)
-    return client, await client.mutex("/held").acquire(), await client.mutex("/other").acquire()
-client, guard, other = asyncio.run(prepare())
+    turn = await client.once("/turn").begin()
+    return client, turn, await client.mutex("/held").acquire(), await client.mutex("/other").acquire()
+client, turn, guard, other = asyncio.run(prepare())
 {prepared}
 async def iterate():
     async for value in values:
