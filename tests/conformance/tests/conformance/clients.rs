@@ -190,7 +190,7 @@ impl<S: Servers> Clients<S> {
             }
             Response::Multi(Ok(members)) => members.iter_mut().for_each(|member| self.strip(member, stats)),
             Response::MultiRead(members) => {
-                members.iter_mut().flatten().for_each(|member| self.strip(member, stats))
+                members.iter_mut().flatten().for_each(|member| self.strip(member, stats));
             }
             _ => {}
         }
