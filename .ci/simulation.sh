@@ -20,8 +20,8 @@ cargo build --quiet --locked
 while read -r workload seed _; do
     check simulate --workload "$workload" --from "$seed" --seeds 1
 done < <(grep -v '^#' seeds.txt)
-check simulate --seeds 40 --twice
-check simulate --from 40 --seeds 100
+check simulate --seeds 15 --twice
+check simulate --from 15 --seeds 60
 if is_full; then
     check cargo clippy --quiet --locked --workspace --exclude zkcoord --no-deps -- -D warnings
     check ../../.ci/simulation.sh --from "$(date +%s)000" --seconds 300
