@@ -1,6 +1,6 @@
 //! Makes the calls of a workload, and checks what holds for every call.
 
-use std::fmt::{Debug, Display};
+use std::fmt::{self, Debug, Display};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -82,7 +82,7 @@ impl Caller {
         };
         match &outcome {
             None => world::note(format_args!("[{number}] dropped")),
-            Some(Ok(value)) => world::note(format_args!("[{number}] -> {value:?}")),
+            Some(Ok(value)) => world::note(format_args!("[{number}] -> {}", Brief(value))),
             Some(Err(error)) => world::note(format_args!("[{number}] -> {:?}: {error}", error.code())),
         }
         match outcome.as_ref().map(|outcome| outcome.as_ref().map_err(zkcoord::Error::code)) {
@@ -106,6 +106,19 @@ impl Caller {
                 world::violation("progress", format_args!("{what} after the end of all faults: {failed:?}"));
                 std::future::pending().await
             }
+        }
+    }
+}
+
+/// Shows a value without the core's inner state, which is long and has addresses that differ from run to run.
+struct Brief<T>(T);
+
+impl<T: Debug> Display for Brief<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = format!("{:?}", self.0);
+        match text.split_once("ProcessBound") {
+            Some((public, _)) => write!(f, "{public}.."),
+            None => f.write_str(&text),
         }
     }
 }
