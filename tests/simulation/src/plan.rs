@@ -29,6 +29,11 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Returns the chroot, or nothing.
+    pub fn root(&self) -> &'static str {
+        if self.has_chroot { "/app" } else { "" }
+    }
+
     pub fn random() -> Plan {
         let tick = one_of(&[2000, 2000, 500]);
         let share = one_of(&[0.0, 0.15, 0.15, 0.3, 0.3, 0.6]);

@@ -21,7 +21,7 @@ const TIMER_STEPS: Millis = 5;
 pub async fn connect(plan: &Plan, workload: &dyn Workload) -> Caller {
     let host = Host::current();
     let servers: Vec<_> = (1..=plan.servers.servers).map(|port| format!("127.0.0.1:{port}")).collect();
-    let hosts = servers.join(",") + if plan.has_chroot { "/app" } else { "" };
+    let hosts = servers.join(",") + plan.root();
     let builder = Client::builder(hosts).identity(host.to_string());
     let builder = builder.session_timeout(Duration::from_millis(plan.session_timeout));
     let builder = if plan.has_acl { builder.auth("digest", "app:secret").acl(Acl::Creator) } else { builder };

@@ -13,7 +13,7 @@ use zkcoord_world::{self as world, sleep};
 
 use super::Workload;
 use super::linearizability::{Action, Answer, Call, MAX_CALLS, unexplained};
-use super::span::{Moment, Span, change, value};
+use super::span::{Moment, Span, change, may_race_to_create, value};
 use crate::caller::{Caller, Patience};
 use crate::random::{chance, one_of, up_to};
 
@@ -47,9 +47,12 @@ impl Counters {
         }
     }
 
+    fn path(&self, number: usize) -> String {
+        format!("/counters/{}{}", number / self.depth, "/below".repeat(number % self.depth))
+    }
+
     fn counter(&self, caller: &Caller, number: usize) -> Counter {
-        let path = format!("/counters/{}{}", number / self.depth, "/below".repeat(number % self.depth));
-        caller.client.counter(path).format(self.format).default(self.default)
+        caller.client.counter(self.path(number)).format(self.format).default(self.default)
     }
 
     fn choose(&self) -> usize {
@@ -175,9 +178,11 @@ impl Handle<'_> {
     ) {
         let mut span = Span::begin();
         let Some(index) = self.record(what, action, span, None) else { return };
+        let may_race = may_race_to_create(self.caller, &self.workload.path(self.number));
         let is_cause = || {
             let calls = &self.workload.histories.lock()[self.number];
-            !self.exactly_once
+            may_race
+                || !self.exactly_once
                 || calls.iter().enumerate().any(|(other, call)| other != index && call.what == "delete")
         };
         let outcome =

@@ -107,7 +107,7 @@ impl Locks {
             local: one_of(&[0.0, 0.0, 0.3, 1.0]),
             deletes: if recipe == Recipe::Mutex && !plan.has_acl { one_of(&[0.0, 0.0, 0.1]) } else { 0.0 },
             longest_hold: one_of(&[plan.pause, plan.pause, 2 * plan.session_timeout]),
-            root: if plan.has_chroot { "/app" } else { "" },
+            root: plan.root(),
             holders: Arc::default(),
         }
     }

@@ -8,7 +8,7 @@ use zkcoord_world::{self as world, sleep};
 
 use super::Workload;
 use super::digits::{MAX_ADDS, amount, is_sum_of, times};
-use super::span::{Clocks, Moment, Span, change, millis, value};
+use super::span::{Clocks, Moment, Span, change, may_race_to_create, millis, value};
 use crate::caller::Caller;
 use crate::plan::Plan;
 use crate::random::{chance, one_of};
@@ -37,9 +37,12 @@ impl WindowCounters {
         }
     }
 
+    fn path(&self, number: usize) -> String {
+        format!("/windows/{}{}", number / self.depth, "/below".repeat(number % self.depth))
+    }
+
     fn counter(&self, caller: &Caller, number: usize) -> WindowCounter {
-        let path = format!("/windows/{}{}", number / self.depth, "/below".repeat(number % self.depth));
-        caller.client.window_counter(path, millis(self.window), self.buckets)
+        caller.client.window_counter(self.path(number), millis(self.window), self.buckets)
     }
 
     async fn add(&self, caller: &Caller, number: usize) {
@@ -52,11 +55,12 @@ impl WindowCounters {
             adds[number].push(span);
             adds[number].len() - 1
         };
+        let may_race = may_race_to_create(caller, &self.path(number));
         let outcome = change(
             caller,
             &format!("add {add} at {number}"),
             self.counter(caller, number).add(amount(add)),
-            || false,
+            || may_race,
         )
         .await;
         span.end(&outcome);
