@@ -14,7 +14,7 @@ const LOCKS: [(&str, Acquire); 7] = [
     ("/handoff", |client| client.mutex("/handoff").handoff(9).acquire()),
     ("/reentrant", |client| client.reentrant_mutex("/reentrant").owned_by(unique_owner()).acquire()),
     ("/write", |client| client.rw_lock("/write").write().acquire()),
-    ("/multi", |client| client.multi_mutex(["/first", "/multi"]).acquire()),
+    ("/first", |client| client.multi_mutex(["/first", "/multi"]).acquire()),
     ("/semaphore/locks", |client| client.semaphore("/semaphore", 1).acquire(1)),
     ("/leader", |client| client.election("/leader").campaign()),
 ];
