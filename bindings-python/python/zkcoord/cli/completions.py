@@ -54,14 +54,10 @@ esac"""
 
 def add_to(commands: options.Commands, program: options.Parser) -> None:
     """Adds the command to the command line, whose parser is ``program``."""
-    parser = commands.add_parser(
-        "completions",
-        help="print the completions for bash, zsh or fish",
-        description=_DESCRIPTION,
-        epilog=_EPILOG,
-        parents=[options.for_output()],
+    summary = "print the completions for bash, zsh or fish"
+    parser = options.add_local_command(
+        commands, "completions", partial(run, program), summary, _DESCRIPTION, _EPILOG
     )
-    parser.set_defaults(run=partial(run, program), parser=parser, takes_command=False)
     parser.add_argument("shell", choices=tuple(_SCRIPTS), help="the shell")
 
 

@@ -37,15 +37,8 @@ Or in Python:
 
 def add_to(commands: options.Commands) -> None:
     """Adds the command to the command line."""
-    # Not by options.add_command(): there is no path, and nothing to connect to.
-    parser = commands.add_parser(
-        "dev",
-        help="run a throwaway ZooKeeper on this machine",
-        description=_DESCRIPTION,
-        epilog=_EPILOG,
-        parents=[options.for_output()],
-    )
-    parser.set_defaults(run=run, parser=parser, takes_command=False)
+    summary = "run a throwaway ZooKeeper on this machine"
+    parser = options.add_local_command(commands, "dev", run, summary, _DESCRIPTION, _EPILOG)
     parser.add_argument(
         "--port", type=options.count, default=_PORT, help=f"the port to listen on; default: {_PORT}"
     )

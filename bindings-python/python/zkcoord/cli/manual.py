@@ -20,14 +20,8 @@ examples:
 
 def add_to(commands: options.Commands, program: options.Parser) -> None:
     """Adds the command to the command line, whose parser is ``program``."""
-    parser = commands.add_parser(
-        "manual",
-        help="print the manual page",
-        description=_DESCRIPTION,
-        epilog=_EPILOG,
-        parents=[options.for_output()],
-    )
-    parser.set_defaults(run=partial(run, program), parser=parser, takes_command=False)
+    summary = "print the manual page"
+    options.add_local_command(commands, "manual", partial(run, program), summary, _DESCRIPTION, _EPILOG)
 
 
 def run(program: options.Parser, _given: argparse.Namespace, out: Console) -> int:

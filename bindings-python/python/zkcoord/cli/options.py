@@ -85,6 +85,17 @@ def add_command(
     return made
 
 
+def add_local_command(
+    commands: Commands, name: str, run: Callable[..., int], summary: str, description: str, epilog: str
+) -> Parser:
+    """Adds a command that has no PATH and does not connect, as :func:`add_command` adds the others."""
+    made = commands.add_parser(
+        name, help=summary, description=description, epilog=epilog, parents=[_for_output()]
+    )
+    made.set_defaults(run=run, parser=made, takes_command=False)
+    return made
+
+
 def add_timeout(parser: Parser, *, default: float) -> None:
     """Adds the option for the time that each request may take."""
     parser.add_argument(
@@ -106,7 +117,7 @@ def add_scheme(parser: Parser) -> None:
     )
 
 
-def for_output() -> Parser:
+def _for_output() -> Parser:
     """Returns the options of all commands, also of those that do not connect."""
     # Without defaults: those of the place that is not used must not override the values of the other.
     made = Parser(add_help=False, argument_default=argparse.SUPPRESS)
@@ -116,7 +127,7 @@ def for_output() -> Parser:
 
 def _common() -> Parser:
     """Returns the shared options, which may be given before or after the name of the command."""
-    made = Parser(add_help=False, argument_default=argparse.SUPPRESS, parents=[for_output()])
+    made = Parser(add_help=False, argument_default=argparse.SUPPRESS, parents=[_for_output()])
     add = made.add_argument_group("connection").add_argument
     add("--hosts", help="the servers, like zk1:2181,zk2:2181/app; default: $ZKCOORD_HOSTS or localhost:2181")
     add(
