@@ -22,6 +22,7 @@ from zkcoord.cli import (
     lock,
     ls,
     manual,
+    metrics,
     once,
     options,
     streams,
@@ -43,6 +44,7 @@ examples:
   zkcoord sweep /limits                              delete idle limiters and the like
   zkcoord counter /counters/runs add                 add 1, and print the new value
   zkcoord limit /limits/api set --permits 50         change a rate limit for all programs
+  zkcoord metrics --port 9181 /locks /jobs           report them to Prometheus
   zkcoord doctor /locks/report                       look for problems
   zkcoord dev                                        run a throwaway ZooKeeper to try all this
 
@@ -58,7 +60,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     streams.repair()
     parser = options.parser(_DESCRIPTION, _EPILOG)
     commands = parser.add_subparsers(metavar="COMMAND", required=True)
-    for command in (lock, once, elect, inspect, ls, sweep, counter, limit, doctor, dev):
+    for command in (lock, once, elect, inspect, ls, sweep, counter, limit, metrics, doctor, dev):
         command.add_to(commands)
     completions.add_to(commands, parser)
     manual.add_to(commands, parser)

@@ -62,7 +62,7 @@ def _name(action: argparse.Action) -> str:
         "|".join(map(str, action.choices)) if action.choices else str(action.metavar or action.dest.upper())
     )
     if not action.option_strings:
-        return f"[{value}]" if action.nargs in ("?", "*") else value
+        return f"[{value}]" if action.nargs in ("?", "*") else value + "..." * (action.nargs == "+")
     return ", ".join(action.option_strings) + ("" if action.nargs == 0 else f" {value}")
 
 

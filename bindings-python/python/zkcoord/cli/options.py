@@ -71,17 +71,18 @@ def add_command(
     description: str,
     epilog: str,
     path: str,
+    paths: str | None = None,
     takes_command: bool = False,
 ) -> Parser:
     """Adds a command with the shared options and the argument PATH, which ``path`` describes.
 
-    ``run(options, console)`` runs the command and returns the exit code.
+    ``run(options, console)`` runs the command and returns the exit code. With ``paths="+"``, PATH is a list.
     """
     made = commands.add_parser(
         name, help=summary, description=description, epilog=epilog, parents=[_common()]
     )
     made.set_defaults(run=run, parser=made, takes_command=takes_command)
-    made.add_argument("path", metavar="PATH", help=path)
+    made.add_argument("path", metavar="PATH", nargs=paths, help=path)
     return made
 
 
@@ -270,7 +271,7 @@ def tls(options: argparse.Namespace) -> Tls | None:
     return Tls(ca=ca, cert=cert, key=key, key_password=secret, verify_hostname=not options.no_verify_hostname)
 
 
-def connect(options: argparse.Namespace, within: float | None = None) -> Client:
+def connect(options: argparse.Namespace, within: float | None = None, *, wait: bool = True) -> Client:
     """Connects according to the options, and within that many seconds if that is less than they allow.
 
     0 stands for a quarter of the session timeout, as for the answer to ``try_acquire``.
@@ -286,6 +287,7 @@ def connect(options: argparse.Namespace, within: float | None = None) -> Client:
         auth=_auth(options),
         tls=tls(options),
         acl=options.acl,
+        wait=wait,
     )
 
 
