@@ -1,6 +1,6 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c libzkcoord python wheel node releases plain contention threads simulation
+suites := house rust rustdoc c libzkcoord python wheel node releases plain contention prometheus threads simulation
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall bench bench-quick bench-counts matrix simulate faults fuzz clean
@@ -41,6 +41,7 @@ node:         ## Test the Node package
 releases:     ## Check that programs of earlier releases still compile and run, and that formats keep their versions
 plain:        ## Test the crate as a plain dependency, without the patch and beside smol
 contention:   ## Let programs of four languages contend, be killed and elect leaders
+prometheus:   ## Test the metrics, the alerts and the dashboard with a real Prometheus
 threads:      ## Run the threads of the core in many orders, under shuttle
 simulation:   ## Run the core under the faults of fixed seeds, on virtual time
 $(suites): setup

@@ -3,6 +3,7 @@
 # npm packages of bindings-node. The Makefile runs it before everything else; it is fast when nothing is missing.
 #
 #     .ci/setup.sh [PROGRAM]...     also installs these programs, from the Debian packages of the same names
+#     .ci/setup.sh --prometheus     also unpacks Debian's Prometheus into .build/prometheus
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -61,25 +62,43 @@ missing_packages() {
     python3 -c 'import venv, ensurepip' 2>/dev/null || echo python3-venv
 }
 
-install_packages() {
-    local packages=() root=()
-    mapfile -t packages < <(missing_packages "$@")
-    [ ${#packages[@]} -gt 0 ] || return 0
+# update_lists PACKAGE...: lets apt find the packages, and sets `root` to the words that run a command as root.
+update_lists() {
+    root=()
     if ! have apt-get; then
-        say "missing: ${packages[*]} (names of Debian packages). There is no apt-get here: install their equivalents by hand"
+        say "missing: $* (names of Debian packages). There is no apt-get here: install their equivalents by hand"
         return 1
     fi
     if [ "$(id -u)" != 0 ]; then
         have sudo || {
-            say "missing: ${packages[*]}. Install them as root: apt-get install --no-install-recommends ${packages[*]}"
+            say "missing: $*. Install them as root: apt-get install --no-install-recommends $*"
             return 1
         }
         root=(sudo)
     fi
-    say "installing Debian packages: ${packages[*]}"
+    say "installing Debian packages: $*"
     "${root[@]}" apt-get update -qq
+}
+
+install_packages() {
+    local packages=()
+    mapfile -t packages < <(missing_packages "$@")
+    [ ${#packages[@]} -gt 0 ] || return 0
+    update_lists "${packages[@]}"
     "${root[@]}" env DEBIAN_FRONTEND=noninteractive \
         apt-get install -y -qq -o Dpkg::Use-Pty=0 --no-install-recommends "${packages[@]}" </dev/null >&2
+}
+
+# Takes the programs out of the package, because an installation would start a service that listens on all addresses.
+unpack_prometheus() {
+    local folder=.build/prometheus packages=(prometheus) file
+    [ ! -x $folder/usr/bin/promtool ] && ! { have prometheus && have promtool; } || return 0
+    update_lists prometheus
+    # Later releases of Debian than 12 may have it in a package of its own.
+    [ -z "$(apt-cache search --names-only '^promtool$')" ] || packages+=(promtool)
+    mkdir -p $folder
+    (cd $folder && apt-get download -qq "${packages[@]}") >&2
+    for file in "$folder"/*.deb; do dpkg-deb --extract "$file" $folder && rm "$file"; done
 }
 
 # Installs the Python tools into their own environment, again whenever the requirements, python3 or the folder change.
@@ -106,6 +125,10 @@ install_node_tools() {
 }
 
 check_toolchains
+if [ "${1:-}" = --prometheus ]; then
+    unpack_prometheus
+    shift
+fi
 install_packages "$@"
 install_python_tools
 install_node_tools

@@ -1,0 +1,118 @@
+# promtool test rules alerts.test.yml. A series has one value a minute; `0x9` is ten zeros, and `_` is a missing value.
+rule_files: [alerts.yml]
+tests:
+  - name: a loss is reported for ten minutes, also one before the first scrape, and an old one not after a gap
+    interval: 1m
+    input_series:
+      - series: zkcoord_lock_losses_total{instance="a", kind="mutex", name="report", reason="lease_ended"}
+        values: 0x19 1x30
+      - series: zkcoord_lock_losses_total{instance="new", kind="once", name="mail", reason="max_hold"}
+        values: _x20 1x30
+      - series: zkcoord_lock_losses_total{instance="gap", kind="mutex", name="report", reason="lease_ended"}
+        values: 3 _x19 3x30
+      - series: zkcoord_lock_losses_total{instance="quiet", kind="mutex", name="report", reason="lease_ended"}
+        values: 0x50
+    alert_rule_test:
+      - { alertname: ZkcoordLockLost, eval_time: 19m }
+      - alertname: ZkcoordLockLost
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, kind: mutex, name: report, reason: lease_ended }
+            exp_annotations: { summary: 'a has lost the mutex "report": lease_ended' }
+          - exp_labels: { severity: warning, instance: new, kind: once, name: mail, reason: max_hold }
+            exp_annotations: { summary: 'new has lost the once "mail": max_hold' }
+      - { alertname: ZkcoordLockLost, eval_time: 31m }
+
+  - name: a holder is stuck only if it stays, others wait, and it is no leader
+    interval: 1m
+    input_series:
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="mutex", path="/stuck"}', values: 1000x20 2000x5 }
+      - { series: 'zkcoord_object_waiters{kind="mutex", path="/stuck"}', values: 2x25 }
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="mutex", path="/busy"}', values: 1000+1x25 }
+      - { series: 'zkcoord_object_waiters{kind="mutex", path="/busy"}', values: 500x25 }
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="mutex", path="/alone"}', values: 1000x25 }
+      - { series: 'zkcoord_object_waiters{kind="mutex", path="/alone"}', values: 0x25 }
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="election", path="/leader"}', values: 1000x25 }
+      - { series: 'zkcoord_object_waiters{kind="election", path="/leader"}', values: 2x25 }
+    alert_rule_test:
+      - { alertname: ZkcoordHolderStuck, eval_time: 14m }
+      - alertname: ZkcoordHolderStuck
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, kind: mutex, path: /stuck }
+            exp_annotations: { summary: "/stuck has had the same holder for 15 minutes; waiters: 2" }
+      - { alertname: ZkcoordHolderStuck, eval_time: 21m }
+
+  - name: no candidate leads, for longer than a change of the leader takes
+    interval: 1m
+    input_series:
+      - { series: 'zkcoord_election_leader{instance="a", name="billing"}', values: 1x4 0x15 }
+      - { series: 'zkcoord_election_leader{instance="b", name="billing"}', values: 0x5 1x3 0x10 }
+    alert_rule_test:
+      - { alertname: ZkcoordNoLeader, eval_time: 5m }
+      - { alertname: ZkcoordNoLeader, eval_time: 9m }
+      - alertname: ZkcoordNoLeader
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: critical, name: billing }
+            exp_annotations: { summary: The election "billing" has no leader }
+
+  - name: an election has disappeared, and not because the servers have
+    interval: 1m
+    input_series:
+      - { series: 'zkcoord_object_holders{instance="a", kind="election", path="/gone"}', values: 1x4 stale }
+      - { series: 'zkcoord_object_holders{instance="a", kind="election", path="/led"}', values: 1x10 }
+      - { series: 'zkcoord_object_holders{instance="a", kind="mutex", path="/free"}', values: 1x4 stale }
+      - { series: 'zkcoord_up{instance="a"}', values: 1x10 }
+      - { series: 'zkcoord_object_holders{instance="cut", kind="election", path="/led"}', values: 1x4 stale }
+      - { series: 'zkcoord_up{instance="cut"}', values: 1x4 0x5 }
+    alert_rule_test:
+      - { alertname: ZkcoordNoLeader, eval_time: 6m }
+      - alertname: ZkcoordNoLeader
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, kind: election, path: /gone }
+            exp_annotations: { summary: The election "/gone" has no leader }
+
+  - name: a job is overdue, and no other host repeats it soon
+    interval: 1m
+    input_series:
+      - { series: 'zkcoord_object_overdue{kind="once", path="/late"}', values: 0 1x10 }
+      - { series: 'zkcoord_object_overdue{kind="once", path="/repeated"}', values: 0 1 1 0x8 }
+    alert_rule_test:
+      - { alertname: ZkcoordJobOverdue, eval_time: 2m }
+      - alertname: ZkcoordJobOverdue
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: warning, kind: once, path: /late }
+            exp_annotations: { summary: The job /late is overdue }
+
+  - name: sequence numbers run out, also of a lock that is free at the moment
+    interval: 1m
+    input_series:
+      - { series: 'zkcoord_object_sequence_numbers_used{kind="mutex", path="/a"}', values: 1900000000 2040109465 stale }
+    alert_rule_test:
+      - { alertname: ZkcoordSequenceNumbersRunOut, eval_time: 0m }
+      - alertname: ZkcoordSequenceNumbersRunOut
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, kind: mutex, path: /a }
+            exp_annotations: { summary: /a has used 95% of its sequence numbers }
+
+  - name: the servers are unreachable for the exporter or a program, but not for one that has closed its client
+    interval: 1m
+    input_series:
+      - { series: 'zkcoord_up{instance="exporter"}', values: 1 0x5 }
+      - { series: 'zkcoord_session_state{instance="cut", state="suspended"}', values: 0 1 1 0x3 }
+      - { series: 'zkcoord_session_state{instance="cut", state="expired"}', values: 0 0 0 1x3 }
+      - { series: 'zkcoord_session_state{instance="ended", state="suspended"}', values: 0x6 }
+      - { series: 'zkcoord_session_state{instance="ended", state="closed"}', values: 1x6 }
+    alert_rule_test:
+      - { alertname: ZkcoordServersUnreachable, eval_time: 2m }
+      - alertname: ZkcoordServersUnreachable
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: exporter }
+            exp_annotations: { summary: exporter gets no response from ZooKeeper }
+          - exp_labels: { severity: critical, instance: cut }
+            exp_annotations: { summary: cut gets no response from ZooKeeper }

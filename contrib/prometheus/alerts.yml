@@ -1,0 +1,65 @@
+# Alert rules for the metrics of zkcoord's clients and of `zkcoord metrics`. docs/operations.md says for each alert what to do.
+groups:
+  - name: zkcoord
+    rules:
+      # increase() misses a loss before the first scrape of its series, so a new series above 0 counts too.
+      - alert: ZkcoordLockLost
+        expr: |
+          increase(zkcoord_lock_losses_total[10m]) > 0
+          or (zkcoord_lock_losses_total > 0 unless last_over_time(zkcoord_lock_losses_total[1d] offset 10m))
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has lost the {{ $labels.kind }} "{{ $labels.name }}": {{ $labels.reason }}'
+
+      # Not by the holder's age, which includes its wait: in a long queue, every holder is old.
+      - alert: ZkcoordHolderStuck
+        expr: |
+          zkcoord_object_waiters{kind=~"mutex|rw_lock|semaphore"} > 0
+          and zkcoord_object_holder_timestamp_seconds == zkcoord_object_holder_timestamp_seconds offset 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.path }} has had the same holder for 15 minutes; waiters: {{ $value }}"
+
+      # The first part needs the metrics of all candidates. The second needs only `zkcoord metrics`, to which an election without
+      # candidates is invisible, so it looks for one that was there within a day.
+      - alert: ZkcoordNoLeader
+        expr: |
+          sum by (name) (zkcoord_election_leader) == 0
+          or (
+            max_over_time(zkcoord_object_holders{kind="election"}[1d])
+            unless zkcoord_object_holders > 0
+            and on (job, instance) zkcoord_up == 1
+          )
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The election "{{ or $labels.path $labels.name }}" has no leader'
+
+      - alert: ZkcoordJobOverdue
+        expr: zkcoord_object_overdue == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The job {{ $labels.path }} is overdue"
+
+      # A lock has no series while it is free.
+      - alert: ZkcoordSequenceNumbersRunOut
+        expr: max_over_time(zkcoord_object_sequence_numbers_used[1h]) / 2147483647 > 0.9
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.path }} has used {{ $value | humanizePercentage }} of its sequence numbers"
+
+      - alert: ZkcoordServersUnreachable
+        expr: |
+          zkcoord_up == 0
+          or sum without (state) (zkcoord_session_state{state=~"suspended|expired"}) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} gets no response from ZooKeeper"
