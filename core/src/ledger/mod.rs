@@ -8,6 +8,7 @@
 //! | `batch.rs` | changes that share a write |
 //! | `writer.rs` | the algorithm: how a batch is written exactly once |
 //! | `outcome.rs` | the outcome of a write whose reply was lost |
+//! | `directory.rs` | the trace that a node leaves when it is deleted |
 //! | `dedupe.rs` | the dedupe record of one ledger |
 //! | `record.rs` | the dedupe records of a client: their names, and when they are deleted |
 //! | `pin.rs` | records that tie one transaction to the node that was read |
@@ -23,6 +24,7 @@ mod batch;
 mod batch_window;
 mod cleanup;
 mod dedupe;
+mod directory;
 mod expired;
 mod fairness;
 mod node;

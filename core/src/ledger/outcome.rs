@@ -8,7 +8,7 @@
 //! write was conditional on a version:
 //!
 //! - The node still has this version, in the same incarnation (`czxid`): nothing was written since. A node that was missing
-//!   and is missing counts as unchanged, too: if the write created it, its effect was deleted with it.
+//!   and is missing counts as unchanged, too.
 //! - The node has the next version, and its bytes are not those of the write: another client wrote that version.
 //! - The write would have created the node and the record, which was missing at step 4. Another client has created the node, because
 //!   none of its children was ever deleted, or because it still has its first bytes and they are not those of the write.
@@ -17,13 +17,16 @@
 //! A server that was paused may still have the write, and the session may return to it (`session/late_creates.rs`). So without a
 //! record, the node is written, with the state that it had, on the condition of the lost write.
 //!
+//! For a write that was to create the node, each proof also needs that the node was not deleted since (`directory.rs`).
+//!
 //! The node alone never proves that the write *was* applied, because another client may have written the same bytes. The
 //! outcome is then `INDETERMINATE`.
 
 use std::sync::Arc;
 
-use futures_util::future::{OptionFuture, join3};
+use futures_util::future::{OptionFuture, join, join3};
 
+use super::directory::Deletions;
 use super::node::{Memory, Node};
 use super::record::{Records, number_in};
 use super::writer::WriteOutcome;
@@ -47,6 +50,8 @@ pub(super) struct Sent<M: Model> {
     pub(super) dedupe: Option<Arc<str>>,
     /// The version of the dedupe record that the write was conditional on. `None` if the write created it.
     pub(super) dedupe_version: Option<i32>,
+    /// The directory before a write that was to create the node, if it could be read.
+    pub(super) deletions: Option<Deletions>,
 }
 
 /// The nodes as they are behind a write of step 4.
@@ -95,13 +100,17 @@ impl<M: Model> Ledger<M> {
             if let Some(path) = &sent.dedupe {
                 writes.extend(self.dedupe_writes(path, sent.dedupe_version, &content)?);
             }
-            let probe = match probe(&link, self.path.as_str(), sent.dedupe.as_deref(), &writes).await {
-                Ok(probe) => probe,
-                Err(Fault::Unknown) => {
+            let probe = probe(&link, self.path.as_str(), sent.dedupe.as_deref(), &writes);
+            let deletions =
+                OptionFuture::from(Self::may_be_erased(&sent.before).then(|| self.deletions(&link)));
+            let (probe, deletions) = join(probe, deletions).await;
+            let (probe, deletions) = match (probe, deletions.map(not_lost).transpose()) {
+                (Ok(probe), Ok(deletions)) => (probe, deletions),
+                (Err(Fault::Unknown), _) | (_, Err(Fault::Unknown)) => {
                     session.wait_reconnect(&link).await;
                     continue;
                 }
-                Err(_) => continue,
+                _ => continue,
             };
             let is_written = probe.written.is_ok() && !writes.is_empty();
             let verdict = match &probe.dedupe {
@@ -110,11 +119,12 @@ impl<M: Model> Ledger<M> {
                 None => Verdict::Missing,
             };
             let now = self.node(probe.node);
+            let may_be_deleted = deletions.is_some_and(|now| now.is_err() || now.ok() != sent.deletions);
             // The parent of a record that was to be created is missing. A write that was to create both may still come. It cannot come
             // if the record exists: an earlier attempt has created it.
             let record_exists = is_written || matches!(probe.dedupe, Some(Ok(_)));
             let may_come = sent.dedupe_version.is_none() && !record_exists;
-            if verdict == Verdict::Missing && may_come {
+            if verdict == Verdict::Missing && may_come && !may_be_deleted {
                 let was_absent = matches!(sent.before, Node::Absent);
                 let is_absent = was_absent && matches!(now, Ok(Ok(Node::Absent)));
                 match probe.written {
@@ -148,6 +158,9 @@ impl<M: Model> Ledger<M> {
             }
             return match (verdict, now) {
                 (Verdict::Applied, _) => Ok(WriteOutcome::Applied(sent.before.after(sent.state, &[]))),
+                _ if may_be_deleted => Err(self.indeterminate(
+                    "the reply to the write that was to create it was lost, and it may have been deleted since",
+                )),
                 (Verdict::NotApplied, Ok(now)) => Ok(WriteOutcome::NotApplied(Some(now?))),
                 (Verdict::NotApplied, Err(_)) => Ok(WriteOutcome::NotApplied(None)),
                 (verdict, Ok(Ok(now))) if self.proves_not_applied(&now, &sent, verdict, is_settled) => {

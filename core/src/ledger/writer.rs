@@ -321,6 +321,22 @@ impl<M: Model> Ledger<M> {
         let Ok(link) = session.link().await else {
             return Ok(WriteOutcome::NotApplied(Some(node)));
         };
+        let mut deletions = None;
+        if Self::may_be_erased(&node) {
+            match Box::pin(self.deletions(&link)).await {
+                Ok(read) => deletions = Some(read),
+                Err(Fault::Refused(Refusal::NoNode)) if self.path.parent().is_some() => {
+                    self.make_parents(&link).await?;
+                    return Ok(WriteOutcome::NotApplied(Some(node)));
+                }
+                // The write needs no permission to read the directory, unless its response is lost.
+                Err(Fault::Refused(_)) => {}
+                Err(Fault::Unknown | Fault::Gone) => {
+                    session.wait_reconnect(&link).await;
+                    return Ok(WriteOutcome::NotApplied(Some(node)));
+                }
+            }
+        }
         memory.number += 1;
         let data = self.model.encode(&state);
         let mut writes = self.node_writes(&node, &data)?;
@@ -346,7 +362,15 @@ impl<M: Model> Ledger<M> {
             }
             Err(MultiFault { fault: Fault::Unknown, .. }) => {
                 session.wait_reconnect(&link).await;
-                let sent = Sent { before: node, state, data, number: memory.number, dedupe, dedupe_version };
+                let sent = Sent {
+                    before: node,
+                    state,
+                    data,
+                    number: memory.number,
+                    dedupe,
+                    dedupe_version,
+                    deletions,
+                };
                 // Rare, and the future of a writer is allocated for each burst of requests.
                 Box::pin(self.resolve(context, sent, memory)).await
             }
@@ -402,10 +426,7 @@ impl<M: Model> Ledger<M> {
             // Somebody has deleted it.
             Refusal::NoNode if on_dedupe => self.give_up_dedupe(context, memory),
             // The node was believed to be absent, and its parent is absent too.
-            Refusal::NoNode if !on_dedupe => match make_parents(link, &self.path).await {
-                Ok(()) | Err(ParentsError::Fault(_)) => {}
-                Err(ParentsError::Refused(error)) => return Err(error),
-            },
+            Refusal::NoNode if !on_dedupe => self.make_parents(link).await?,
             Refusal::NodeExists | Refusal::BadVersion => {}
             refusal => return Err(self.write_error(refusal, on_dedupe)),
         }
@@ -414,6 +435,13 @@ impl<M: Model> Ledger<M> {
             _ => None,
         };
         Ok(WriteOutcome::NotApplied(node))
+    }
+
+    async fn make_parents(&self, link: &Link) -> Result<()> {
+        match make_parents(link, &self.path).await {
+            Ok(()) | Err(ParentsError::Fault(_)) => Ok(()),
+            Err(ParentsError::Refused(error)) => Err(error),
+        }
     }
 
     pub(super) fn write_error(&self, refusal: &Refusal, on_dedupe: bool) -> Error {

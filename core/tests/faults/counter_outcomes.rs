@@ -134,7 +134,7 @@ fn a_first_add_whose_dedupe_node_is_deleted_counts_once() {
 }
 
 #[test]
-fn a_first_add_that_was_not_applied_is_proven_so_by_the_number_of_deleted_children() {
+fn a_first_add_that_was_not_applied_is_proven_so_by_its_record() {
     let other = other();
     let case = Case::foreign(&other);
     assert_eq!(case.add(Lost::Request, |case| add_twice(&other, case)), Ok(4));
@@ -238,7 +238,24 @@ fn a_first_add_below_missing_directories_counts_once() {
         for lost in [Lost::Request, Lost::Reply] {
             let mut case = Case::new();
             case.counter = case.client.counter("/deep/down/c").exactly_once(exactly_once);
-            assert_eq!(case.add(lost, |_| {}), Ok(1), "{lost:?}, exactly once: {exactly_once}");
+            let expected = if !exactly_once && matches!(lost, Lost::Reply) { UNKNOWN } else { Ok(1) };
+            assert_eq!(case.add(lost, |_| {}), expected, "{lost:?}, exactly once: {exactly_once}");
+            assert_eq!(case.counter.get().timeout(TIMEOUT).wait().unwrap(), 1);
         }
+    }
+}
+
+#[test]
+fn a_first_add_is_not_repeated_after_a_delete() {
+    for exactly_once in [true, false] {
+        let mut case = Case::new();
+        case.counter = case.client.counter("/c").exactly_once(exactly_once);
+        let other = case.sandbox.client().counter("/c");
+        let outcome = case.add(Lost::Reply, |_| {
+            assert_eq!(other.get().timeout(TIMEOUT).wait().unwrap(), 1);
+            other.delete().timeout(TIMEOUT).wait().unwrap();
+        });
+        assert_eq!(outcome, UNKNOWN, "exactly once: {exactly_once}");
+        assert_eq!(other.get().timeout(TIMEOUT).wait().unwrap(), 0);
     }
 }

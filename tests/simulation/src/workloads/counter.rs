@@ -13,7 +13,7 @@ use zkcoord_world::{self as world, sleep};
 
 use super::Workload;
 use super::linearizability::{Action, Answer, Call, MAX_CALLS, unexplained};
-use super::span::{Moment, Span, change, may_race_to_create, value};
+use super::span::{Moment, Span, change, is_missing, may_race_to_create, value};
 use crate::caller::{Caller, Patience};
 use crate::random::{chance, one_of, up_to};
 
@@ -178,7 +178,11 @@ impl Handle<'_> {
     ) {
         let mut span = Span::begin();
         let Some(index) = self.record(what, action, span, None) else { return };
-        let may_race = may_race_to_create(self.caller, &self.workload.path(self.number));
+        let path = self.workload.path(self.number);
+        // Nodes beside the counter are deleted too: other counters, and the records of the counter above it.
+        let has_deletes_beside = self.workload.deletes || self.number % self.workload.depth > 0;
+        let may_race =
+            may_race_to_create(self.caller, &path) || has_deletes_beside && is_missing(self.caller, &path);
         let is_cause = || {
             let calls = &self.workload.histories.lock()[self.number];
             may_race

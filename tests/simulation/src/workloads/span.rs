@@ -87,8 +87,12 @@ pub fn value<T>(outcome: Option<Result<T>>, expected: &[ErrorCode]) -> Option<T>
 /// Returns whether a write that begins now may have to create the node, while other clients come and go. If its response is lost, its
 /// outcome can stay unknown (docs/guarantees.md).
 pub fn may_race_to_create(caller: &Caller, path: &str) -> bool {
+    caller.plan.lifetime.is_some() && is_missing(caller, path)
+}
+
+pub fn is_missing(caller: &Caller, path: &str) -> bool {
     let path = format!("{}{path}", caller.plan.root());
-    caller.plan.lifetime.is_some() && !world::ensemble(|ensemble| ensemble.tree().nodes().contains_key(&path))
+    !world::ensemble(|ensemble| ensemble.tree().nodes().contains_key(&path))
 }
 
 /// Makes a change that is applied exactly once. Before its deadline, it may be `INDETERMINATE` only if there `is_cause` for that.
