@@ -28,12 +28,15 @@ pub enum Kind {
     Throttle,
     /// The wall clocks of the servers differ by up to [`MAX_CLOCK_OFFSET`] from the true time.
     OffsetClock,
+    /// A host reaches one server alone, as when both are in a zone that is cut off.
+    IsolateHost,
 }
 
 pub const MAX_CLOCK_OFFSET: Millis = 2000;
 
 impl Kind {
-    pub const ALL: [Kind; 11] = [
+    /// The kinds that happen one by one, each at a random place.
+    pub const INDEPENDENT: [Kind; 11] = [
         Kind::KillHost,
         Kind::PauseHost,
         Kind::ResetConnections,
@@ -46,6 +49,17 @@ impl Kind {
         Kind::Throttle,
         Kind::OffsetClock,
     ];
+
+    /// The kinds that happen together, to one host and its server. Independent faults hardly ever meet like that.
+    pub const CORRELATED: [Kind; 7] = [
+        Kind::IsolateHost,
+        Kind::ResetConnections,
+        Kind::BreakAtWrites,
+        Kind::PauseServer,
+        Kind::PartitionServers,
+        Kind::LagFollower,
+        Kind::Throttle,
+    ];
 }
 
 /// Injects faults for the duration of the plan, and returns when the last one has ended.
@@ -55,19 +69,38 @@ pub async fn inject(plan: &Plan, hosts: &Arc<Mutex<Vec<Host>>>) {
         world::sleep(fastrand::u64(..=2 * plan.fault_interval)).await;
         if world::now() >= plan.duration {
             break;
+        } else if plan.has_correlated_faults {
+            let (host, span) = (one_of(&hosts.lock()), plan.session_timeout * one_of(&[1, 1, 3]));
+            let (server, servers) = (network::server_of(host), plan.servers.servers);
+            for &kind in plan.faults.iter().filter(|_| chance(0.8)) {
+                let delay = if chance(0.5) { 0 } else { fastrand::u64(..=span) };
+                // A server that lags matters most to a session that moves to it.
+                let server = server.filter(|_| kind != Kind::LagFollower);
+                active.spawn(async move {
+                    world::sleep(delay).await;
+                    fault(kind, host, server, servers, span - delay).await;
+                });
+            }
         } else if !plan.faults.is_empty() {
             // Often near the session timeout, where leases and sessions end.
             let longest = plan.session_timeout * 2;
             let time = if chance(0.5) { up_to(longest) } else { fastrand::u64(..=longest) };
-            active.spawn(fault(one_of(&plan.faults), one_of(&hosts.lock()), plan.servers.servers, time));
+            active.spawn(fault(
+                one_of(&plan.faults),
+                one_of(&hosts.lock()),
+                None,
+                plan.servers.servers,
+                time,
+            ));
         }
     }
     active.join_all().await;
 }
 
-async fn fault(kind: Kind, host: Host, servers: usize, time: Millis) {
+async fn fault(kind: Kind, host: Host, server: Option<usize>, servers: usize, time: Millis) {
     let leader = world::ensemble(|ensemble| ensemble.leader());
-    let server = leader.filter(|_| chance(0.4)).unwrap_or_else(|| fastrand::usize(..servers));
+    let server =
+        server.or_else(|| leader.filter(|_| chance(0.4))).unwrap_or_else(|| fastrand::usize(..servers));
     let announce = |event: &'static str, details: String| {
         world::count(event);
         world::note(format_args!("{event}: {details}, for {time} ms; the leader is {leader:?}"));
@@ -103,6 +136,13 @@ async fn fault(kind: Kind, host: Host, servers: usize, time: Millis) {
             );
             for server in cut_off {
                 directions.iter().for_each(|direction| network::stall(host, server, *direction, time));
+            }
+            world::sleep(time).await;
+        }
+        Kind::IsolateHost => {
+            announce("fault: host reaches one server", format!("{host} and server {server}"));
+            for other in (0..servers).filter(|other| *other != server) {
+                network::stall(host, other, Direction::ToServer, time);
             }
             world::sleep(time).await;
         }

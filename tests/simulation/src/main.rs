@@ -18,6 +18,7 @@ mod summary;
 mod workloads;
 
 use std::error::Error;
+use std::io::{self, Write};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -62,7 +63,8 @@ fn simulate(mut arguments: pico_args::Arguments) -> Result<bool, Box<dyn Error>>
         (_, Some(unknown)) => Err(format!("unknown argument {unknown:?}").into()),
         (Some(seed), None) => {
             let history = run(seed, &workloads, detail).history;
-            history.lines.iter().for_each(|line| println!("{line}"));
+            // The reader may have seen enough, as `head` has.
+            drop(history.lines.iter().try_for_each(|line| writeln!(io::stdout(), "{line}")));
             Ok(history.violation.is_none())
         }
         (None, None) if search.seeds.is_none() && search.time.is_none() => Err("nothing to run".into()),

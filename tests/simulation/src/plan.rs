@@ -24,6 +24,7 @@ pub struct Plan {
     pub lifetime: Option<Millis>,
     /// A random subset, so that the frequent kinds do not drown the rare ones.
     pub faults: Vec<Kind>,
+    pub has_correlated_faults: bool,
     /// The mean time between two faults.
     pub fault_interval: Millis,
 }
@@ -35,6 +36,18 @@ impl Plan {
     }
 
     pub fn random() -> Plan {
+        let mut plan = Plan::with_independent_faults();
+        // Drawn apart from the rest, so that the seeds which once failed keep their runs.
+        let mut random = fastrand::Rng::with_seed(plan.servers.seed);
+        if random.f64() < 0.3 {
+            plan.has_correlated_faults = true;
+            plan.faults = Kind::CORRELATED.into_iter().filter(|_| random.bool()).collect();
+            plan.fault_interval = plan.fault_interval.max(plan.session_timeout);
+        }
+        plan
+    }
+
+    fn with_independent_faults() -> Plan {
         let tick = one_of(&[2000, 2000, 500]);
         let share = one_of(&[0.0, 0.15, 0.15, 0.3, 0.3, 0.6]);
         // The busier the tasks, the shorter the run, so that all runs cost about the same.
@@ -60,7 +73,8 @@ impl Plan {
             duration,
             pause,
             lifetime: chance(0.4).then(|| duration / up_to(20)),
-            faults: Kind::ALL.into_iter().filter(|_| chance(share)).collect(),
+            faults: Kind::INDEPENDENT.into_iter().filter(|_| chance(share)).collect(),
+            has_correlated_faults: false,
             fault_interval: duration / (2 + up_to(30)),
         }
     }

@@ -88,6 +88,11 @@ pub fn stall(host: Host, server: usize, direction: Direction, time: Millis) {
     });
 }
 
+/// Returns the server to which a host has connected last.
+pub fn server_of(host: Host) -> Option<usize> {
+    with(|world| world.network.connections.iter().rfind(|other| other.host == host).map(|last| last.server))
+}
+
 /// Resets the connections of a host.
 pub fn reset(host: Host) {
     with(|world| world.close_connections_of(host));
