@@ -27,15 +27,15 @@ export declare class Client {
   /** Core's `Client::on_state`, with the names of the states. */
   onState(listener: number): Outcome<Subscription>
   /** Core's `Client::mutex`; fails at once if an argument is invalid. */
-  mutex(path: string, scheme: string, handoff: number, linger: number): Outcome<Mutex>
+  mutex(path: string, scheme: string, handoff: number, linger: number, labels: Labels): Outcome<Mutex>
   /** Core's `Client::reentrant_mutex`; fails at once if an argument is invalid. */
-  reentrantMutex(path: string, scheme: string): Outcome<ReentrantMutex>
+  reentrantMutex(path: string, scheme: string, labels: Labels): Outcome<ReentrantMutex>
   /** Core's `Client::rw_lock`; fails at once if an argument is invalid. */
-  rwLock(path: string, scheme: string): Outcome<RwLock>
+  rwLock(path: string, scheme: string, labels: Labels): Outcome<RwLock>
   /** Core's `Client::multi_mutex`; fails at once if an argument is invalid. */
-  multiMutex(paths: Array<string>, scheme: string): Outcome<MultiMutex>
+  multiMutex(paths: Array<string>, scheme: string, labels: Labels): Outcome<MultiMutex>
   /** Core's `Client::semaphore`; fails at once if an argument is invalid. */
-  semaphore(path: string, permits: number): Outcome<Semaphore>
+  semaphore(path: string, permits: number, labels: Labels): Outcome<Semaphore>
   /** Core's `Client::request_revoke`. */
   requestRevoke(node: string, timeout?: number | undefined | null): Pending<boolean>
   /** Core's `Client::access`. */
@@ -59,7 +59,7 @@ export declare class Client {
   /** Core's `Client::once`; fails at once if an argument is invalid. */
   once(path: string, options: OnceOptions): Outcome<Once>
   /** Core's `Client::election`; fails at once if an argument is invalid. */
-  election(path: string, scheme: string): Outcome<Election>
+  election(path: string, scheme: string, labels: Labels): Outcome<Election>
   /** Core's `Client::close`. */
   close(timeout?: number | undefined | null): Pending<void>
 }
@@ -517,6 +517,14 @@ export interface JobStatus {
   nextDue?: number
   /** Core's `JobStatus::overdue`. */
   overdue: boolean
+}
+
+/** The texts by which a lock or an election is known. */
+export interface Labels {
+  /** Core's `Mutex::identity`. */
+  identity?: string
+  /** Core's `Mutex::name`. */
+  name?: string
 }
 
 /** Options of `Client.missGuard`. Times are in milliseconds. */

@@ -1393,8 +1393,8 @@ ZKCOORD_API void zkcoord_acquire_options_free(zkcoord_acquire_options *options);
 /* Options for mutexes and for the locks that are built from mutexes ------------------------------------------------ */
 
 /**
- * Options for mutexes, reentrant mutexes, read/write locks and multi mutexes. Must not be set by two threads at the
- * same time, nor while they are in use.
+ * Options for all kinds of locks, and for elections. Must not be set by two threads at the same time, nor while they
+ * are in use.
  */
 typedef struct zkcoord_mutex_options zkcoord_mutex_options;
 
@@ -1463,6 +1463,29 @@ ZKCOORD_API
 zkcoord_status zkcoord_mutex_options_set_owner(zkcoord_mutex_options *options,
                                                int64_t owner,
                                                zkcoord_error **err);
+
+/**
+ * Sets the text in the nodes of the lock, such as an address or a reason; zkcoord_queue_identity() returns it. Default:
+ * the identity of the client. A mutex is handed over and lingers only for mutexes with the same identity.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `identity` is NULL or not UTF-8. The constructor of the lock refuses more
+ * than 1024 bytes, and the texts "__REVOKE__" and "unlock".
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_mutex_options_set_identity(zkcoord_mutex_options *options,
+                                                  const char *identity,
+                                                  zkcoord_error **err);
+
+/**
+ * Sets the label of the lock in metrics. Locks with the same name are counted together.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `name` is NULL or not UTF-8. The constructor of the lock refuses more
+ * than 1024 bytes.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_mutex_options_set_name(zkcoord_mutex_options *options,
+                                              const char *name,
+                                              zkcoord_error **err);
 
 /**
  * Takes ownership of the options and frees them. NULL is allowed. Locks that were created with them are not affected.
@@ -2053,6 +2076,18 @@ zkcoord_status zkcoord_semaphore_new(const zkcoord_client *client,
                                      zkcoord_error **err);
 
 /**
+ * Creates a semaphore as zkcoord_semaphore_new() does, with the identity and the name of the options, which it borrows
+ * for the call; NULL means the defaults. Permits have no owner, and only the scheme "curator".
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_semaphore_new_with_options(const zkcoord_client *client,
+                                                  const char *path,
+                                                  int64_t permits,
+                                                  const zkcoord_mutex_options *options,
+                                                  zkcoord_semaphore **out,
+                                                  zkcoord_error **err);
+
+/**
  * Acquires `permits` permits, all at once, and blocks until they are held. Returns a new guard; free it with
  * zkcoord_guard_free(), which releases them.
  *
@@ -2581,8 +2616,8 @@ zkcoord_status zkcoord_election_new(const zkcoord_client *client,
                                     zkcoord_error **err);
 
 /**
- * Creates an election as zkcoord_election_new() does, with the scheme and the owner of the options, which it borrows for
- * the call; NULL means the defaults.
+ * Creates an election as zkcoord_election_new() does, with options, which it borrows for the call; NULL means the
+ * defaults.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_election_new_with_options(const zkcoord_client *client,

@@ -200,9 +200,14 @@ public:
         return result<MultiMutex>(zkcoord_multi_mutex_new_with_options, all, texts.size(), options.capi());
     }
 
-    /** Returns a semaphore. All clients that share it must give the same number of permits, from 1 to 2147483647. */
-    [[nodiscard]] Semaphore semaphore(const std::string &path, std::int64_t permits) const {
-        return result<Semaphore>(zkcoord_semaphore_new, detail::text("path", path), permits);
+    /**
+     * Returns a semaphore. All clients that share it must give the same number of permits, from 1 to 2147483647. Of the options it
+     * uses the identity and the name.
+     */
+    [[nodiscard]] Semaphore semaphore(const std::string &path, std::int64_t permits,
+                                      const MutexOptions &options = {}) const {
+        const auto *text = detail::text("path", path);
+        return result<Semaphore>(zkcoord_semaphore_new_with_options, text, permits, options.capi());
     }
 
     /** Returns a job that runs once per period or per key, over all clients: `client.once(path, OnceOptions().every(24h))`. */
@@ -210,7 +215,7 @@ public:
         return result<Once>(zkcoord_once_new_with_options, detail::text("path", path), options.capi());
     }
 
-    /** Returns an election of one leader among all clients. Of the options it uses the scheme and the owner. */
+    /** Returns an election of one leader among all clients. */
     [[nodiscard]] Election election(const std::string &path, const MutexOptions &options = {}) const {
         return result<Election>(zkcoord_election_new_with_options, detail::text("path", path), options.capi());
     }

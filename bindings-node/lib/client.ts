@@ -144,17 +144,17 @@ export class Client {
    * ```
    */
   mutex(path: string, options?: MutexOptions): Mutex {
-    const given = check.options(options, ['scheme', 'handoff', 'linger'])
+    const given = check.options(options, ['scheme', 'handoff', 'linger', ...LABELS])
     const { handoff = 0, linger = 0 } = given
     const checked = [schemeOf(given), check.int32('handoff', handoff, 0), check.duration('linger', linger)] as const
-    return new Mutex(unwrap(this.#native.mutex(check.text('path', path), ...checked)), path)
+    return new Mutex(unwrap(this.#native.mutex(check.text('path', path), ...checked, labelsOf(given))), path)
   }
 
   /**
    * Makes a mutual exclusion lock that its owner, an async context, may acquire several times. Sends no request.
    *
    * @param path - the lock's directory, an absolute path below the client's chroot
-   * @param options - `scheme`
+   * @param options - `scheme`, `identity` and `name`
    * @throws {@link InvalidArgumentError} if the path or the scheme is invalid
    *
    * @example
@@ -163,15 +163,18 @@ export class Client {
    * ```
    */
   reentrantMutex(path: string, options?: ReentrantMutexOptions): ReentrantMutex {
-    const scheme = schemeOf(check.options(options, ['scheme']))
-    return new ReentrantMutex(unwrap(this.#native.reentrantMutex(check.text('path', path), scheme)), path)
+    const given = check.options(options, ['scheme', ...LABELS])
+    return new ReentrantMutex(
+      unwrap(this.#native.reentrantMutex(check.text('path', path), schemeOf(given), labelsOf(given))),
+      path,
+    )
   }
 
   /**
    * Makes a read/write lock. Sends no request.
    *
    * @param path - the lock's directory, an absolute path below the client's chroot
-   * @param options - `scheme`
+   * @param options - `scheme`, `identity` and `name`
    * @throws {@link InvalidArgumentError} if the path or the scheme is invalid
    *
    * @example
@@ -180,15 +183,15 @@ export class Client {
    * ```
    */
   rwLock(path: string, options?: RwLockOptions): RwLock {
-    const scheme = schemeOf(check.options(options, ['scheme']))
-    return new RwLock(unwrap(this.#native.rwLock(check.text('path', path), scheme)), path)
+    const given = check.options(options, ['scheme', ...LABELS])
+    return new RwLock(unwrap(this.#native.rwLock(check.text('path', path), schemeOf(given), labelsOf(given))), path)
   }
 
   /**
    * Makes a semaphore. Sends no request.
    *
    * @param path - the semaphore's directory, an absolute path below the client's chroot
-   * @param options - `permits`: the number of permits
+   * @param options - `permits`: the number of permits; `identity` and `name`
    * @throws {@link InvalidArgumentError} if the path or the number of permits is invalid
    *
    * @example
@@ -197,15 +200,16 @@ export class Client {
    * ```
    */
   semaphore(path: string, options: SemaphoreOptions): Semaphore {
-    const permits = check.int32('permits', check.options<SemaphoreOptions>(options, ['permits']).permits, 1)
-    return new Semaphore(unwrap(this.#native.semaphore(check.text('path', path), permits)), path)
+    const given = check.options<SemaphoreOptions>(options, ['permits', ...LABELS])
+    const permits = check.int32('permits', given.permits, 1)
+    return new Semaphore(unwrap(this.#native.semaphore(check.text('path', path), permits, labelsOf(given))), path)
   }
 
   /**
    * Makes a lock of several mutexes, which are acquired all or none. Sends no request.
    *
    * @param paths - the locks' directories, absolute paths below the client's chroot, in any order
-   * @param options - `scheme`
+   * @param options - `scheme`, `identity` and `name`
    * @throws {@link InvalidArgumentError} if `paths` is empty, or a path or the scheme is invalid
    *
    * @example
@@ -214,12 +218,12 @@ export class Client {
    * ```
    */
   multiMutex(paths: readonly string[], options?: MultiMutexOptions): MultiMutex {
-    const scheme = schemeOf(check.options(options, ['scheme']))
+    const given = check.options(options, ['scheme', ...LABELS])
     if (!Array.isArray(paths) || paths.length === 0) {
       throw check.invalid('paths', paths, 'must be an array of at least one path')
     }
     const checked = Array.from(paths as readonly string[], (path) => check.text('paths', path))
-    return new MultiMutex(unwrap(this.#native.multiMutex(checked, scheme)), checked)
+    return new MultiMutex(unwrap(this.#native.multiMutex(checked, schemeOf(given), labelsOf(given))), checked)
   }
 
   /**
@@ -256,7 +260,7 @@ export class Client {
    * Makes an election of one leader. Sends no request.
    *
    * @param path - the election's directory, an absolute path below the client's chroot
-   * @param options - `scheme`
+   * @param options - `scheme`, `identity` and `name`
    * @throws {@link InvalidArgumentError} if the path or the scheme is invalid
    *
    * @example
@@ -265,8 +269,8 @@ export class Client {
    * ```
    */
   election(path: string, options?: ElectionOptions): Election {
-    const scheme = schemeOf(check.options(options, ['scheme']))
-    return new Election(unwrap(this.#native.election(check.text('path', path), scheme)), path)
+    const given = check.options(options, ['scheme', ...LABELS])
+    return new Election(unwrap(this.#native.election(check.text('path', path), schemeOf(given), labelsOf(given))), path)
   }
 
   /**
@@ -482,4 +486,13 @@ advise(Client, {
 
 function schemeOf({ scheme = 'curator' }: RwLockOptions): 'curator' | 'kazoo' {
   return check.word('scheme', scheme, ['curator', 'kazoo'])
+}
+
+const LABELS = ['identity', 'name'] as const
+
+function labelsOf({ identity, name }: Pick<MutexOptions, 'identity' | 'name'>): { identity?: string; name?: string } {
+  return {
+    ...(identity !== undefined && { identity: check.text('identity', identity) }),
+    ...(name !== undefined && { name: check.text('name', name) }),
+  }
 }

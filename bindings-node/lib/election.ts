@@ -23,6 +23,10 @@ export interface ElectionOptions {
    * `'kazoo'` together with kazoo's `Election`.
    */
   scheme?: MutexOptions['scheme']
+  /** The text by which {@link Election.leader} names this candidate, such as its address. Default: that of the client. */
+  identity?: string | undefined
+  /** Its label in metrics, as {@link MutexOptions.name}. */
+  name?: string | undefined
 }
 
 /** The reason with which {@link Election.resign} ends a candidacy. */

@@ -116,7 +116,7 @@ export class LockManager {
     const [options, callback] = last === undefined ? [undefined, given] : [given as LockOptions, last]
     check.callable('callback', callback)
     const { mode, ifAvailable, wait } = requestOptions(options)
-    const sides = unwrap(this.#native.rwLock(`${this.#path}/${toNode(name)}`, 'curator'))
+    const sides = unwrap(this.#native.rwLock(`${this.#path}/${toNode(name)}`, 'curator', {}))
     const side = mode === 'shared' ? sides.read() : sides.write()
     const guard = ifAvailable
       ? await acquireGuard(wait, (timeout) => side.tryAcquire(timeout))

@@ -16,6 +16,10 @@ import { bindToThread } from './thread.js'
 export interface MultiMutexOptions {
   /** The names of the nodes in the queues, as {@link MutexOptions.scheme}. */
   scheme?: MutexOptions['scheme']
+  /** The text that others see in its nodes, as {@link MutexOptions.identity}. */
+  identity?: string | undefined
+  /** Its label in metrics, as {@link MutexOptions.name}. */
+  name?: string | undefined
 }
 
 /**

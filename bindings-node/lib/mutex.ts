@@ -32,6 +32,13 @@ export interface MutexOptions {
    * released for it. With `0`, the default, a release is a release.
    */
   linger?: number | undefined
+  /**
+   * The text in its nodes, such as an address or a reason, which {@link Mutex.inspect} shows. Default:
+   * {@link ConnectOptions.identity}. The lock is handed over and lingers only for mutexes with the same identity.
+   */
+  identity?: string | undefined
+  /** Its label in metrics. Locks with the same name are counted together. */
+  name?: string | undefined
 }
 
 /**

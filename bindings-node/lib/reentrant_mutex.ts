@@ -18,6 +18,10 @@ import { bindToThread } from './thread.js'
 export interface ReentrantMutexOptions {
   /** The names of the nodes in the queue, as {@link MutexOptions.scheme}. */
   scheme?: MutexOptions['scheme']
+  /** The text that others see in its nodes, as {@link MutexOptions.identity}. */
+  identity?: string | undefined
+  /** Its label in metrics, as {@link MutexOptions.name}. */
+  name?: string | undefined
 }
 
 /**

@@ -11,6 +11,10 @@ export interface RwLockOptions {
    * default, works with Curator's `InterProcessReadWriteLock`, `'kazoo'` with kazoo's `ReadLock` and `WriteLock`.
    */
   scheme?: MutexOptions['scheme']
+  /** The text that others see in its nodes, as {@link MutexOptions.identity}. */
+  identity?: string | undefined
+  /** Its label in metrics, as {@link MutexOptions.name}. */
+  name?: string | undefined
 }
 
 /**

@@ -19,6 +19,10 @@ export interface SemaphoreOptions {
    * gets an {@link InvalidArgumentError}. To change it, set the counter at the path, with the format `'i32'`.
    */
   permits: number
+  /** The text that others see in its nodes, as {@link MutexOptions.identity}. */
+  identity?: string | undefined
+  /** Its label in metrics, as {@link MutexOptions.name}. */
+  name?: string | undefined
 }
 
 /**

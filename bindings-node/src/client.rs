@@ -11,6 +11,7 @@ use crate::error::Outcome;
 use crate::event::{Listener, Subscription};
 use crate::exit::close_at_exit;
 use crate::inspect::{NamedQueue, ObjectInfo, Queue};
+use crate::labels::{Labels, labelled};
 use crate::miss_guard::{MissGuard, MissGuardOptions};
 use crate::multi_mutex::MultiMutex;
 use crate::mutex::Mutex;
@@ -151,9 +152,16 @@ impl Client {
 
     /// Core's `Client::mutex`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<Mutex>")]
-    pub fn mutex(&self, path: String, scheme: String, handoff: u32, linger: f64) -> Outcome<Mutex> {
+    pub fn mutex(
+        &self,
+        path: String,
+        scheme: String,
+        handoff: u32,
+        linger: f64,
+        labels: Labels,
+    ) -> Outcome<Mutex> {
         Outcome::attempt(|| {
-            let mutex = self.0.mutex(path).scheme(Scheme::from_name(&scheme)?);
+            let mutex = labelled!(self.0.mutex(path), labels).scheme(Scheme::from_name(&scheme)?);
             let mutex = mutex.handoff(handoff).linger(milliseconds(linger));
             mutex.path()?;
             Ok(Mutex::new(mutex))
@@ -162,9 +170,9 @@ impl Client {
 
     /// Core's `Client::reentrant_mutex`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<ReentrantMutex>")]
-    pub fn reentrant_mutex(&self, path: String, scheme: String) -> Outcome<ReentrantMutex> {
+    pub fn reentrant_mutex(&self, path: String, scheme: String, labels: Labels) -> Outcome<ReentrantMutex> {
         Outcome::attempt(|| {
-            let mutex = self.0.reentrant_mutex(path).scheme(Scheme::from_name(&scheme)?);
+            let mutex = labelled!(self.0.reentrant_mutex(path), labels).scheme(Scheme::from_name(&scheme)?);
             mutex.path()?;
             Ok(ReentrantMutex(mutex))
         })
@@ -172,9 +180,9 @@ impl Client {
 
     /// Core's `Client::rw_lock`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<RwLock>")]
-    pub fn rw_lock(&self, path: String, scheme: String) -> Outcome<RwLock> {
+    pub fn rw_lock(&self, path: String, scheme: String, labels: Labels) -> Outcome<RwLock> {
         Outcome::attempt(|| {
-            let lock = self.0.rw_lock(path).scheme(Scheme::from_name(&scheme)?);
+            let lock = labelled!(self.0.rw_lock(path), labels).scheme(Scheme::from_name(&scheme)?);
             lock.read().path()?;
             Ok(RwLock(lock))
         })
@@ -182,9 +190,9 @@ impl Client {
 
     /// Core's `Client::multi_mutex`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<MultiMutex>")]
-    pub fn multi_mutex(&self, paths: Vec<String>, scheme: String) -> Outcome<MultiMutex> {
+    pub fn multi_mutex(&self, paths: Vec<String>, scheme: String, labels: Labels) -> Outcome<MultiMutex> {
         Outcome::attempt(|| {
-            let mutex = self.0.multi_mutex(paths).scheme(Scheme::from_name(&scheme)?);
+            let mutex = labelled!(self.0.multi_mutex(paths), labels).scheme(Scheme::from_name(&scheme)?);
             mutex.paths()?;
             Ok(MultiMutex(mutex))
         })
@@ -192,9 +200,9 @@ impl Client {
 
     /// Core's `Client::semaphore`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<Semaphore>")]
-    pub fn semaphore(&self, path: String, permits: u32) -> Outcome<Semaphore> {
+    pub fn semaphore(&self, path: String, permits: u32, labels: Labels) -> Outcome<Semaphore> {
         Outcome::attempt(|| {
-            let semaphore = self.0.semaphore(path, permits as usize);
+            let semaphore = labelled!(self.0.semaphore(path, permits as usize), labels);
             semaphore.path()?;
             Ok(Semaphore(semaphore))
         })
@@ -316,9 +324,9 @@ impl Client {
 
     /// Core's `Client::election`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<Election>")]
-    pub fn election(&self, path: String, scheme: String) -> Outcome<Election> {
+    pub fn election(&self, path: String, scheme: String, labels: Labels) -> Outcome<Election> {
         Outcome::attempt(|| {
-            let election = self.0.election(path).scheme(Scheme::from_name(&scheme)?);
+            let election = labelled!(self.0.election(path), labels).scheme(Scheme::from_name(&scheme)?);
             election.path()?;
             Ok(Election(election))
         })

@@ -4,7 +4,7 @@
 //! - `promise.rs`, `completion_queue.rs`: make a promise of an operation of the core
 //! - `error.rs`: makes results of the core's errors, which TypeScript throws
 //! - `event.rs`, `log.rs`: pass events and lines of the log to listeners, without keeping the process alive
-//! - `acquire_options.rs`: the options of acquiring any lock
+//! - `acquire_options.rs`, `labels.rs`: the options of acquiring any lock, and of making it
 //! - `exit.rs`: closes the clients at the end of a process or worker
 //! - `client.rs`, `mutex.rs`, `reentrant_mutex.rs`, `rw_lock.rs`, `multi_mutex.rs`, `semaphore.rs`, `guard.rs`,
 //!   `counter.rs`, `striped_counter.rs`, `window_counter.rs`, `rate_limiter.rs`, `miss_guard.rs`, `once.rs`,
@@ -24,6 +24,7 @@ pub mod event;
 pub mod exit;
 pub mod guard;
 pub mod inspect;
+pub mod labels;
 pub mod log;
 pub mod miss_guard;
 pub mod multi_mutex;

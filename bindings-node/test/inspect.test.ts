@@ -180,3 +180,22 @@ scenario('all objects below a path are listed', async ({ client }) => {
   await assert.rejects(holder.inspectAll('/', { recursive: 'yes' as never }), InvalidArgumentError)
   await guard.release()
 })
+
+scenario('each lock has an identity of its own', async ({ client }) => {
+  const zk = await client()
+  const labels = { identity: 'deploy 4711', name: 'report' }
+  const locks = [
+    zk.mutex('/a', labels),
+    zk.reentrantMutex('/b', labels),
+    zk.rwLock('/c', labels).read,
+    zk.multiMutex(['/d'], labels),
+    zk.semaphore('/e', { permits: 2, ...labels }),
+  ]
+  const holders = async () => (await zk.inspectAll('/')).map((found) => found.holder)
+  const holding = locks.reduce((inner, lock) => () => lock.run(inner), holders)
+  assert.deepEqual(await holding(), Array(locks.length).fill('deploy 4711'))
+  const election = zk.election('/leader', labels)
+  assert.equal((await election.run(() => election.leader()))?.identity, 'deploy 4711')
+  assert.throws(() => zk.election('/leader', { identity: 'unlock' }), /is reserved/)
+  assert.throws(() => zk.mutex('/a', { name: 'n'.repeat(1025) }), /name .* at most 1024 bytes/)
+})

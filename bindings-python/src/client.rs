@@ -11,6 +11,7 @@ use crate::callback;
 use crate::counter::Counter;
 use crate::election::Election;
 use crate::error::OrRaise;
+use crate::labels::{Labels, labelled};
 use crate::miss_guard::MissGuard;
 use crate::multi_mutex::MultiMutex;
 use crate::mutex::{Caller, Mutex};
@@ -96,32 +97,54 @@ impl Client {
         Ok(Subscription { core: subscription })
     }
 
-    fn mutex(&self, py: Python<'_>, path: &str, scheme: &str, handoff: u32, linger: f64) -> PyResult<Mutex> {
-        let core = self.core.mutex(path).scheme(Scheme::from_name(scheme).or_raise(py)?);
+    fn mutex(
+        &self,
+        py: Python<'_>,
+        path: &str,
+        scheme: &str,
+        handoff: u32,
+        linger: f64,
+        labels: Labels,
+    ) -> PyResult<Mutex> {
+        let core = labelled!(self.core.mutex(path), labels).scheme(Scheme::from_name(scheme).or_raise(py)?);
         let core = core.handoff(handoff).linger(seconds(linger)).checked(py)?;
         Ok(Mutex { core, caller: Caller::Requester })
     }
 
-    fn reentrant_mutex(&self, py: Python<'_>, path: &str, scheme: &str) -> PyResult<ReentrantMutex> {
+    fn reentrant_mutex(
+        &self,
+        py: Python<'_>,
+        path: &str,
+        scheme: &str,
+        labels: Labels,
+    ) -> PyResult<ReentrantMutex> {
         let scheme = Scheme::from_name(scheme).or_raise(py)?;
-        Ok(ReentrantMutex { core: self.core.reentrant_mutex(path).scheme(scheme).checked(py)? })
+        let core = labelled!(self.core.reentrant_mutex(path), labels).scheme(scheme);
+        Ok(ReentrantMutex { core: core.checked(py)? })
     }
 
     /// The read side and the write side.
-    fn rw_lock(&self, py: Python<'_>, path: &str, scheme: &str) -> PyResult<(Mutex, Mutex)> {
-        let lock = self.core.rw_lock(path).scheme(Scheme::from_name(scheme).or_raise(py)?);
+    fn rw_lock(&self, py: Python<'_>, path: &str, scheme: &str, labels: Labels) -> PyResult<(Mutex, Mutex)> {
+        let lock = labelled!(self.core.rw_lock(path), labels).scheme(Scheme::from_name(scheme).or_raise(py)?);
         let side = |core: &zkcoord::Mutex| {
             core.clone().checked(py).map(|core| Mutex { core, caller: Caller::Owner })
         };
         Ok((side(lock.read())?, side(lock.write())?))
     }
 
-    fn semaphore(&self, py: Python<'_>, path: &str, permits: usize) -> PyResult<Semaphore> {
-        Ok(Semaphore { core: self.core.semaphore(path, permits).checked(py)? })
+    fn semaphore(&self, py: Python<'_>, path: &str, permits: usize, labels: Labels) -> PyResult<Semaphore> {
+        Ok(Semaphore { core: labelled!(self.core.semaphore(path, permits), labels).checked(py)? })
     }
 
-    fn multi_mutex(&self, py: Python<'_>, paths: Vec<String>, scheme: &str) -> PyResult<MultiMutex> {
-        let core = self.core.multi_mutex(paths).scheme(Scheme::from_name(scheme).or_raise(py)?);
+    fn multi_mutex(
+        &self,
+        py: Python<'_>,
+        paths: Vec<String>,
+        scheme: &str,
+        labels: Labels,
+    ) -> PyResult<MultiMutex> {
+        let core =
+            labelled!(self.core.multi_mutex(paths), labels).scheme(Scheme::from_name(scheme).or_raise(py)?);
         Ok(MultiMutex { core: core.checked(py)? })
     }
 
@@ -219,8 +242,9 @@ impl Client {
         Ok(Once { core: core.checked(py)? })
     }
 
-    fn election(&self, py: Python<'_>, path: &str, scheme: &str) -> PyResult<Election> {
-        let core = self.core.election(path).scheme(Scheme::from_name(scheme).or_raise(py)?);
+    fn election(&self, py: Python<'_>, path: &str, scheme: &str, labels: Labels) -> PyResult<Election> {
+        let core =
+            labelled!(self.core.election(path), labels).scheme(Scheme::from_name(scheme).or_raise(py)?);
         Ok(Election { core: core.checked(py)? })
     }
 

@@ -11,6 +11,7 @@ mod error;
 mod greenlets;
 mod guard;
 mod interpreter;
+mod labels;
 mod log;
 mod miss_guard;
 mod multi_mutex;

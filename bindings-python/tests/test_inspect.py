@@ -131,3 +131,26 @@ def test_the_probability_grows_with_the_budget() -> None:
     assert chances[-1] == pytest.approx(1)
     # 1 / (1 + e^-k), k = (budget - mean) / s, s = stddev * sqrt(3) / pi
     assert chances[3] == pytest.approx(1 / (1 + math.exp(-1 / (0.5 * math.sqrt(3) / math.pi))))
+
+
+def test_each_lock_has_an_identity_of_its_own(client: Client) -> None:
+    labels: dict[str, Any] = {"identity": "deploy 4711", "name": "report"}
+    locks: list[Any] = [
+        client.mutex("/a", **labels),
+        client.reentrant_mutex("/b", **labels),
+        client.rw_lock("/c", **labels).read,
+        client.multi_mutex(["/d"], **labels),
+        client.semaphore("/e", 2, **labels),
+    ]
+    guards = [lock.acquire(timeout=TIMEOUT) for lock in locks]
+    assert [found.holder for found in client.inspect_all("/")] == ["deploy 4711"] * len(locks)
+    for guard in guards:
+        guard.release()
+    election = client.election("/leader", **labels)
+    leader = election.run(lambda _: election.leader())
+    assert leader is not None
+    assert leader.identity == "deploy 4711"
+    with pytest.raises(zkcoord.InvalidArgument, match="is reserved"):
+        client.election("/leader", identity="unlock")
+    with pytest.raises(zkcoord.InvalidArgument, match=r"name .* at most 1024 bytes"):
+        client.mutex("/a", name="n" * 1025)

@@ -9,7 +9,7 @@ use crate::error::zkcoord_error;
 use crate::exported::exported;
 use crate::locks::acquire_options::zkcoord_acquire_options;
 use crate::locks::guard::{zkcoord_guard, zkcoord_guard_fn};
-use crate::locks::mutex_options::zkcoord_mutex_options;
+use crate::locks::mutex_options::{labelled, zkcoord_mutex_options};
 use crate::locks::queue::{zkcoord_queue, zkcoord_queue_fn};
 use crate::op::{call_done, zkcoord_destroy_fn};
 use crate::panic::run_infallible;
@@ -35,13 +35,13 @@ exported! {
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `path` is invalid.
     fn zkcoord_election_new(client: Option<&zkcoord_client>, path: *const c_char) -> *mut zkcoord_election;
 
-    /// Creates an election as zkcoord_election_new() does, with the scheme and the owner of the options, which it borrows for
-    /// the call; NULL means the defaults.
+    /// Creates an election as zkcoord_election_new() does, with options, which it borrows for the call; NULL means the
+    /// defaults.
     fn zkcoord_election_new_with_options(options: Option<&zkcoord_mutex_options>) {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let election = client.0.election(unsafe { text("path", path) }?);
-        let mut election = election.scheme(zkcoord_mutex_options::scheme(options)?);
+        let mut election = labelled!(election, options).scheme(zkcoord_mutex_options::scheme(options)?);
         let owner = zkcoord_mutex_options::owner(options);
         if owner > 0 {
             election = election.owned_by(owner);

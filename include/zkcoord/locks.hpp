@@ -88,6 +88,16 @@ public:
      * zkcoord_mutex_options_set_owner().
      */
     MutexOptions &owner(std::int64_t owner) { return set(zkcoord_mutex_options_set_owner, owner); }
+
+    /** Sets the text in the nodes of the lock, such as an address or a reason. Default: that of Options::identity(). */
+    MutexOptions &identity(const std::string &identity) {
+        return set(zkcoord_mutex_options_set_identity, detail::text("identity", identity));
+    }
+
+    /** Sets the label of the lock in metrics. Locks with the same name are counted together. */
+    MutexOptions &name(const std::string &name) {
+        return set(zkcoord_mutex_options_set_name, detail::text("name", name));
+    }
 };
 
 namespace detail {

@@ -203,6 +203,35 @@ static void mutexes_of_one_side_share_their_statistics(void) {
     zkcoord_rw_lock_free(lock);
 }
 
+static void a_lock_has_an_identity_of_its_own(void) {
+    zkcoord_mutex_options *options = zkcoord_mutex_options_new();
+    zkcoord_mutex *mutex = NULL;
+    zkcoord_semaphore *semaphore = NULL, *refused = NULL;
+    zkcoord_guard *permit = NULL;
+    zkcoord_queue *permits = NULL;
+    OK(zkcoord_mutex_options_set_identity(options, "deploy 4711", &err));
+    OK(zkcoord_mutex_options_set_name(options, "report", &err));
+    OK(zkcoord_mutex_new_with_options(one, "/own", options, &mutex, &err));
+    OK(zkcoord_semaphore_new_with_options(one, "/own-permits", 2, options, &semaphore, &err));
+    OK(zkcoord_mutex_options_set_identity(options, "unlock", &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_semaphore_new_with_options(one, "/own-permits", 2, options, &refused, &err));
+    CHECK(message_has("identity \"unlock\": is reserved"));
+    zkcoord_mutex_options_free(options);
+
+    zkcoord_guard *guard = acquire(mutex);
+    zkcoord_queue *queue = inspect(mutex);
+    OK(zkcoord_semaphore_acquire(semaphore, 1, TIMEOUT_MS, &permit, &err));
+    OK(zkcoord_semaphore_inspect(semaphore, TIMEOUT_MS, &permits, &err));
+    CHECK(is_equal("deploy 4711", zkcoord_queue_identity(queue, 0)));
+    CHECK(is_equal("deploy 4711", zkcoord_queue_identity(permits, 0)));
+    zkcoord_queue_free(permits);
+    zkcoord_queue_free(queue);
+    zkcoord_guard_free(permit);
+    zkcoord_guard_free(guard);
+    zkcoord_semaphore_free(semaphore);
+    zkcoord_mutex_free(mutex);
+}
+
 static zkcoord_client *client_with_identity(const char *identity) {
     zkcoord_options *options = zkcoord_options_new();
     zkcoord_client *client = NULL;
@@ -224,6 +253,7 @@ int main(void) {
     RUN(a_warning_names_libraries_that_ignore_each_other);
     RUN(waits_are_counted_in_the_statistics);
     RUN(mutexes_of_one_side_share_their_statistics);
+    RUN(a_lock_has_an_identity_of_its_own);
     zkcoord_client_free(two);
     zkcoord_client_free(one);
     return finish();

@@ -82,6 +82,10 @@ static void null_for_options(void) {
     REFUSED("scheme", zkcoord_mutex_options_set_scheme, mutex_options, NULL);
     REFUSED("options", zkcoord_mutex_options_set_handoff, NULL, 1);
     REFUSED("options", zkcoord_mutex_options_set_linger, NULL, 1);
+    REFUSED("options", zkcoord_mutex_options_set_identity, NULL, "a");
+    REFUSED("identity", zkcoord_mutex_options_set_identity, mutex_options, NULL);
+    REFUSED("options", zkcoord_mutex_options_set_name, NULL, "a");
+    REFUSED("name", zkcoord_mutex_options_set_name, mutex_options, NULL);
     REFUSED("options", zkcoord_mutex_options_set_owner, NULL, 1);
     EXPECT(INVALID_ARGUMENT, zkcoord_mutex_options_set_owner(mutex_options, -1, &err));
     CHECK(message_has("owner \"-1\""));
@@ -236,6 +240,7 @@ static void null_for_a_semaphore(void) {
     REFUSED("client", zkcoord_semaphore_new, NULL, "/s", 3, &out);
     REFUSED("path", zkcoord_semaphore_new, client, NULL, 3, &out);
     REFUSED("out", zkcoord_semaphore_new, client, "/s", 3, NULL);
+    REFUSED("client", zkcoord_semaphore_new_with_options, NULL, "/s", 3, NULL, &out);
     REFUSED("semaphore", zkcoord_semaphore_acquire, NULL, 1, 1000, &held);
     REFUSED("out", zkcoord_semaphore_acquire, semaphore, 1, 1000, NULL);
     REFUSED("semaphore", zkcoord_semaphore_try_acquire, NULL, 1, &held);

@@ -82,9 +82,11 @@ def main() -> None:
     threading.Thread(target=leader.run, daemon=True).start()
     print("ok", flush=True)
     for line in sys.stdin:
-        if line.strip() == "resign":
+        command, *arguments = line.split()
+        if command == "resign":
             leader.resigned.set()
-        print("ok", flush=True)
+        contenders = Election(client, *arguments).contenders() if command == "contenders" else []
+        print("ok", *contenders, flush=True)
 
 
 if __name__ == "__main__":

@@ -190,3 +190,8 @@ def function(name: str, value: _Function) -> _Function:
     if not callable(value):
         raise invalid(name, value, "must be callable")
     return value
+
+
+def labels(identity: str | None, name: str | None) -> tuple[str | None, str | None]:
+    """Checks the identity and the name of a lock."""
+    return optional(text, "identity", identity), optional(text, "name", name)

@@ -16,7 +16,7 @@ class Contender:
 
     Attributes:
         node: The path of its node, below the client's chroot.
-        identity: The data of its node. zkcoord writes ``host:pid`` or the client's ``identity``, Curator the address of
+        identity: The data of its node. zkcoord writes ``host:pid`` or the given ``identity``, Curator the address of
             the client, kazoo its ``identifier``.
         session_id: The session that owns the node; 0 if the node is not ephemeral.
         role: ``"holder"`` or ``"waiter"``.

@@ -74,6 +74,34 @@ impl Election {
         self
     }
 
+    /// Sets the text by which [`leader`](Election::leader) names this candidate, such as its address. Otherwise as [`Mutex::identity`].
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let election = client.election("/leader").identity("10.0.0.7:8080");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn identity(mut self, identity: impl Into<String>) -> Election {
+        self.mutex = self.mutex.identity(identity);
+        self
+    }
+
+    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let election = client.election("/leader").name("billing");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> Election {
+        self.mutex = self.mutex.name(name);
+        self
+    }
+
     /// Names the thread or task that campaigns, as for [`Mutex::owned_by`]. If it campaigns again while it leads, that fails with
     /// `WOULD_DEADLOCK` instead of waiting for itself.
     ///
@@ -94,7 +122,7 @@ impl Election {
     /// Returns the directory of the election, below the client's chroot.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if the path is invalid, `FORKED` in a child of fork(). Every operation then fails with the same error.
+    /// `INVALID_ARGUMENT` if the path or an option is invalid, `FORKED` in a child of fork(). Every operation then fails with the same error.
     ///
     /// # Examples
     /// ```no_run
@@ -103,8 +131,7 @@ impl Election {
     /// # Ok(()) }
     /// ```
     pub fn path(&self) -> Result<&str> {
-        self.context.get()?;
-        self.path.as_ref().map(ZnodePath::as_str).map_err(Clone::clone)
+        self.mutex.path()
     }
 
     /// Waits until this client leads. It leads for as long as the guard is held; releasing or dropping the guard ends it.

@@ -12,6 +12,7 @@ use crate::context::{Context, SharedContext};
 use crate::error::{Error, Result};
 use crate::locks::acquire::{self, Attempt};
 use crate::locks::guard::Guard;
+use crate::locks::labels::{Labels, keep_error};
 use crate::locks::owned_attempt::OwnedLockAttempt;
 use crate::locks::owner::{
     self,
@@ -40,6 +41,7 @@ pub struct MultiMutex {
     context: SharedContext,
     paths: Result<Vec<ZnodePath>>,
     scheme: Scheme,
+    labels: Labels,
     requester: Requester,
     meters: Arc<Meters>,
 }
@@ -56,6 +58,7 @@ impl MultiMutex {
             context,
             paths,
             scheme: Scheme::Curator,
+            labels: Labels::default(),
             requester: Requester::Unknown,
             meters: Arc::default(),
         }
@@ -74,6 +77,34 @@ impl MultiMutex {
     #[must_use]
     pub fn scheme(mut self, scheme: Scheme) -> MultiMutex {
         self.scheme = scheme;
+        self
+    }
+
+    /// Sets the text that others see in its nodes, as for [`Mutex::identity`](crate::Mutex::identity).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let both = client.multi_mutex(["/accounts/7", "/accounts/12"]).identity("deploy 4711");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn identity(mut self, identity: impl Into<String>) -> MultiMutex {
+        keep_error(&mut self.paths, self.labels.set_identity(identity.into()));
+        self
+    }
+
+    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let both = client.multi_mutex(["/accounts/7", "/accounts/12"]).name("report");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> MultiMutex {
+        keep_error(&mut self.paths, self.labels.set_name(name.into()));
         self
     }
 
@@ -193,12 +224,13 @@ impl MultiMutex {
         context: &Arc<Context>,
         paths: &[ZnodePath],
     ) -> impl FnOnce(Retry, CallOptions) -> MultiLockAttempt + use<> {
-        let (scheme, requester) = (self.scheme, self.requester);
+        let (scheme, requester, identity) = (self.scheme, self.requester, self.labels.identity(context));
         let (context, paths) = (context.clone(), paths.to_vec());
         move |retry, options| MultiLockAttempt {
             context,
             paths,
             scheme,
+            identity,
             requester,
             retry,
             options,
@@ -217,6 +249,7 @@ struct MultiLockAttempt {
     context: Arc<Context>,
     paths: Vec<ZnodePath>,
     scheme: Scheme,
+    identity: Arc<str>,
     requester: Requester,
     retry: Retry,
     options: CallOptions,
@@ -235,7 +268,7 @@ impl Attempt for MultiLockAttempt {
             let (context, path) = (self.context.clone(), path.clone());
             let attempt =
                 OwnedLockAttempt::new(context, path, self.scheme, Role::Mutex, self.requester, self.retry);
-            let attempt = attempt.options(self.options.clone());
+            let attempt = attempt.identity(self.identity.clone()).options(self.options.clone());
             let outcome = self.current.insert(attempt).acquire().await;
             if let Ok(Some(guard)) = outcome {
                 self.acquired.push(guard);

@@ -11,6 +11,7 @@ use crate::locks::acquire;
 use crate::locks::guard::Guard;
 use crate::locks::handoff::{LocalQueue, LocalQueues, Waiter};
 use crate::locks::held::hold::HandoffOptions;
+use crate::locks::labels::{Labels, keep_error};
 use crate::locks::owned_attempt::OwnedLockAttempt;
 use crate::locks::owner::{
     self,
@@ -49,6 +50,7 @@ pub struct Mutex {
     context: SharedContext,
     path: Result<ZnodePath>,
     scheme: Scheme,
+    labels: Labels,
     role: Role,
     requester: Requester,
     handoff: u32,
@@ -64,6 +66,7 @@ impl Mutex {
             context,
             path,
             scheme: Scheme::Curator,
+            labels: Labels::default(),
             role,
             requester: Requester::Unknown,
             handoff: 0,
@@ -89,6 +92,44 @@ impl Mutex {
     pub fn scheme(mut self, scheme: Scheme) -> Mutex {
         self.scheme = scheme;
         self.local_queue = OnceLock::new();
+        self
+    }
+
+    /// Sets the text in its nodes, such as an address or a reason. Default: the [client's](crate::ClientBuilder::identity).
+    /// [`inspect`](Mutex::inspect) shows it, and so do kazoo's `contenders()` and Curator's `getLeader()`.
+    ///
+    /// A lock is [handed over](Mutex::handoff) and [kept](Mutex::linger) only for handles with the same identity. An owner that acquires
+    /// its lock again keeps the node that it has.
+    ///
+    /// A text of more than 1024 bytes is invalid, and so are `__REVOKE__` and `unlock`, which ask for a release: every operation then
+    /// fails with `INVALID_ARGUMENT`.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let mutex = client.mutex("/locks/report").identity("deploy 4711");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn identity(mut self, identity: impl Into<String>) -> Mutex {
+        keep_error(&mut self.path, self.labels.set_identity(identity.into()));
+        self.local_queue = OnceLock::new();
+        self
+    }
+
+    /// Sets its label in metrics. Locks with the same name are counted together. The name stays in this process.
+    ///
+    /// A text of more than 1024 bytes is invalid: every operation then fails with `INVALID_ARGUMENT`.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let mutex = client.mutex("/locks/report").name("report");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> Mutex {
+        keep_error(&mut self.path, self.labels.set_name(name.into()));
         self
     }
 
@@ -343,7 +384,8 @@ impl Mutex {
     /// a switch to another thread.
     fn acquire_locally(&self, context: Arc<Context>, path: ZnodePath, handoff: HandoffOptions) -> Op<Guard> {
         let local_queue = self.local_queue.get_or_init(|| {
-            let local_queue = context.shared::<LocalQueues>().local_queue(&path, self.scheme);
+            let key = (path.clone(), self.scheme, self.labels.identity(&context));
+            let local_queue = context.shared::<LocalQueues>().local_queue(key);
             Arc::new(ProcessBound::new(local_queue))
         });
         let (mutex, local_queue) = (self.clone(), local_queue.clone());
@@ -368,8 +410,10 @@ impl Mutex {
     ) -> impl FnOnce(Retry, CallOptions) -> OwnedLockAttempt + use<> {
         let (scheme, role, requester, handoff) =
             (self.scheme, self.role, self.requester, self.handoff_options());
+        let identity = self.labels.identity(&context);
         move |retry, options| {
             OwnedLockAttempt::new(context, path, scheme, role, requester, retry)
+                .identity(identity)
                 .handoff(handoff)
                 .options(options)
         }

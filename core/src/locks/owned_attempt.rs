@@ -17,7 +17,7 @@ use crate::context::Context;
 use crate::error::Result;
 use crate::locks::acquire::Attempt;
 use crate::locks::guard::Guard;
-use crate::locks::handoff::{HELD_IN_PROCESS, LocalQueues};
+use crate::locks::handoff::{HELD_IN_PROCESS, LocalQueueKey, LocalQueues};
 use crate::locks::held::hold::HandoffOptions;
 use crate::locks::owner::downgrade::Downgrade;
 use crate::locks::owner::role::{Requester, Role};
@@ -63,14 +63,24 @@ impl OwnedLockAttempt {
         self
     }
 
+    /// Sets the data of its node, in place of the client's identity.
+    pub(crate) fn identity(mut self, identity: Arc<str>) -> OwnedLockAttempt {
+        self.attempt.identity = identity;
+        self
+    }
+
     /// Sets the options of the call.
     pub(crate) fn options(mut self, options: CallOptions) -> OwnedLockAttempt {
         self.attempt = self.attempt.options(options);
         self
     }
 
+    fn local_queue_key(&self) -> LocalQueueKey {
+        (self.path.clone(), self.scheme, self.attempt.identity.clone())
+    }
+
     fn is_behind_local_queue(&self) -> bool {
-        self.handoff.is_some() && self.context.shared::<LocalQueues>().is_in_use(&self.path, self.scheme)
+        self.handoff.is_some() && self.context.shared::<LocalQueues>().is_in_use(&self.local_queue_key())
     }
 
     /// Returns a guard of the lock if this client has kept it since the last release (`handoff/linger.rs`).
@@ -78,8 +88,7 @@ impl OwnedLockAttempt {
         let handoff = self.handoff?;
         let guard = self.context.shared::<LocalQueues>().take_idle(
             &self.context,
-            &self.path,
-            self.scheme,
+            &self.local_queue_key(),
             handoff,
         )?;
         if let Requester::Owning(owner) = self.requester {
@@ -129,7 +138,8 @@ impl OwnedLockAttempt {
 
     /// Step 3.
     fn downgrade(&mut self) -> &mut Downgrade {
-        let make = || Box::new(Downgrade::new(self.context.clone(), self.path.clone(), self.retry));
+        let identity = self.attempt.identity.clone();
+        let make = || Box::new(Downgrade::new(self.context.clone(), self.path.clone(), identity, self.retry));
         self.downgrade.get_or_insert_with(make)
     }
 }

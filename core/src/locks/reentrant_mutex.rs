@@ -60,6 +60,34 @@ impl ReentrantMutex {
         self
     }
 
+    /// Sets the text that others see in its nodes, as for [`Mutex::identity`](crate::Mutex::identity).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let mutex = client.reentrant_mutex("/locks/report").identity("deploy 4711");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn identity(mut self, identity: impl Into<String>) -> ReentrantMutex {
+        self.mutex = self.mutex.identity(identity);
+        self
+    }
+
+    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let mutex = client.reentrant_mutex("/locks/report").name("report");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> ReentrantMutex {
+        self.mutex = self.mutex.name(name);
+        self
+    }
+
     /// Sets the owner: a thread, a task, or anything else that does one thing at a time, by a number that is unique in this
     /// process. Numbers below 2^63 never equal a thread's.
     ///

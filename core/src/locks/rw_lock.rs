@@ -59,6 +59,34 @@ impl RwLock {
         RwLock { read: self.read.scheme(scheme), write: self.write.scheme(scheme) }
     }
 
+    /// Sets the text that others see in its nodes, as for [`Mutex::identity`](crate::Mutex::identity).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let lock = client.rw_lock("/locks/report").identity("deploy 4711");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn identity(self, identity: impl Into<String>) -> RwLock {
+        let identity = identity.into();
+        RwLock { read: self.read.identity(&identity), write: self.write.identity(identity) }
+    }
+
+    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let lock = client.rw_lock("/locks/report").name("report");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(self, name: impl Into<String>) -> RwLock {
+        let name = name.into();
+        RwLock { read: self.read.name(&name), write: self.write.name(name) }
+    }
+
     /// Sets the owner: a thread or a task, by a number that is unique in this process. Then
     ///
     /// - the owner acquires a side that it holds again at once, without any request; the lock is released when the last guard

@@ -24,7 +24,7 @@ use std::any::Any;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -73,8 +73,6 @@ pub(crate) struct OwnPositions {
     held: AtomicI32,
     /// `true` if another attempt of this client got the lock at the last release, or will soon.
     returns_soon: AtomicBool,
-    /// The client's name for the messages of all attempts.
-    pub(crate) identity: OnceLock<Arc<str>>,
 }
 
 /// The position of one node, from its creation until it is deleted or given up.
@@ -82,6 +80,8 @@ pub(crate) struct OwnPositions {
 pub(crate) struct OwnPosition {
     positions: Arc<OwnPositions>,
     number: i32,
+    /// The data of the node, for the messages of its successor.
+    identity: Arc<str>,
     /// The number of contenders ahead, or more if some have gone meanwhile. 0 once the node holds the lock.
     ahead: AtomicU32,
     next: Mutex<Next>,
@@ -166,11 +166,13 @@ impl OwnPositions {
         self: &Arc<OwnPositions>,
         node: &Created,
         number: i32,
+        identity: Arc<str>,
         work: Option<DelegatedWork>,
     ) -> (Arc<OwnPosition>, Option<GrantReceiver>) {
         let position = Arc::new(OwnPosition {
             positions: self.clone(),
             number,
+            identity,
             ahead: AtomicU32::new(1),
             next: Mutex::new(Next::Free),
             is_claimed: AtomicBool::new(false),
@@ -311,6 +313,11 @@ impl OwnPosition {
 }
 
 impl GrantReceiver {
+    /// Returns the data of the node before.
+    pub(crate) fn identity(&self) -> Option<Arc<str>> {
+        self.before.upgrade().map(|before| before.identity.clone())
+    }
+
     /// Returns how many contenders are ahead at most.
     pub(crate) fn ahead(&self) -> usize {
         self.before.upgrade().map_or(0, |before| before.ahead()) + 1

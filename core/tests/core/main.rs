@@ -26,6 +26,7 @@ mod fenced_writes;
 mod gaps;
 mod group_commit;
 mod handoff;
+mod identity;
 mod inspect;
 mod lease;
 mod linger;

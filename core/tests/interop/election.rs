@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::support::peer::{Peer, java, python};
 use crate::support::{SHORT_SESSION, Sandbox, TIMEOUT, program};
+use zkcoord::Scheme;
 use zkcoord_testkit::{eventually, shared};
 
 /// One candidate of each library.
@@ -95,4 +96,15 @@ fn candidates_of_three_libraries_lead_one_after_the_other() {
     eprintln!("{changes} changes of leader, {writes} writes, session timeout {SHORT_SESSION:?}");
     eprintln!("a new leader, kill -9: {}", describe(killed));
     eprintln!("a new leader, clean resign: {}", describe(resigned));
+}
+
+#[test]
+fn curator_and_kazoo_read_the_identity_of_a_candidate() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let lead =
+        |path, scheme| client.election(path).scheme(scheme).identity("10.0.0.7:8080").campaign().wait();
+    let _guards = [lead("/leader", Scheme::Curator).unwrap(), lead("/other", Scheme::Kazoo).unwrap()];
+    assert_eq!(start(&sandbox, 1).ask("leader"), "ok 10.0.0.7:8080");
+    assert_eq!(start(&sandbox, 2).ask(&format!("contenders {}", sandbox.path("/other"))), "ok 10.0.0.7:8080");
 }

@@ -6,7 +6,7 @@ use zkcoord_core::{Error, MultiMutex};
 
 use super::acquire_options::zkcoord_acquire_options;
 use super::guard::{zkcoord_guard, zkcoord_guard_fn};
-use super::mutex_options::zkcoord_mutex_options;
+use super::mutex_options::{labelled, zkcoord_mutex_options};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
 use crate::owner::owner_or;
@@ -48,7 +48,7 @@ exported! {
             unsafe { text(&format!("paths[{index}]"), *path) }
         };
         let paths = paths.iter().enumerate().map(path).collect::<Result<Vec<_>, Error>>()?;
-        let mutex = client.0.multi_mutex(paths).scheme(zkcoord_mutex_options::scheme(options)?);
+        let mutex = labelled!(client.0.multi_mutex(paths), options).scheme(zkcoord_mutex_options::scheme(options)?);
         mutex.paths()?;
         handle(zkcoord_multi_mutex { mutex, owner: zkcoord_mutex_options::owner(options) })
     }

@@ -11,16 +11,34 @@ use crate::pointer::{free, given, handle};
 use crate::text::text;
 use crate::time::duration;
 
-/// Options for mutexes, reentrant mutexes, read/write locks and multi mutexes. Must not be set by two threads at the
-/// same time, nor while they are in use.
-#[derive(Clone, Copy, Default)]
+/// Options for all kinds of locks, and for elections. Must not be set by two threads at the same time, nor while they
+/// are in use.
+#[derive(Default)]
 pub struct zkcoord_mutex_options {
     scheme: Scheme,
     handoff: u32,
     linger: Duration,
     /// 0 is none.
     owner: u64,
+    pub(crate) identity: Option<String>,
+    pub(crate) name: Option<String>,
 }
+
+/// Returns a lock or an election with the identity and the name that are given. The core's types share no trait.
+macro_rules! labelled {
+    ($lock:expr, $labels:expr) => {{
+        let (mut lock, labels) = ($lock, $labels);
+        if let Some(identity) = labels.and_then(|options| options.identity.as_deref()) {
+            lock = lock.identity(identity);
+        }
+        if let Some(name) = labels.and_then(|options| options.name.as_deref()) {
+            lock = lock.name(name);
+        }
+        lock
+    }};
+}
+
+pub(crate) use labelled;
 
 /// Returns new options with the default values; free them with zkcoord_mutex_options_free().
 #[unsafe(no_mangle)]
@@ -87,6 +105,31 @@ exported! {
     }
 }
 
+exported! {
+    /// Sets the text in the nodes of the lock, such as an address or a reason; zkcoord_queue_identity() returns it. Default:
+    /// the identity of the client. A mutex is handed over and lingers only for mutexes with the same identity.
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `identity` is NULL or not UTF-8. The constructor of the lock refuses more
+    /// than 1024 bytes, and the texts "__REVOKE__" and "unlock".
+    fn zkcoord_mutex_options_set_identity(options: Option<&mut zkcoord_mutex_options>, identity: *const c_char) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        options.identity = Some(unsafe { text("identity", identity) }?.to_owned());
+    }
+}
+
+exported! {
+    /// Sets the label of the lock in metrics. Locks with the same name are counted together.
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `name` is NULL or not UTF-8. The constructor of the lock refuses more
+    /// than 1024 bytes.
+    fn zkcoord_mutex_options_set_name(options: Option<&mut zkcoord_mutex_options>, name: *const c_char) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        options.name = Some(unsafe { text("name", name) }?.to_owned());
+    }
+}
+
 /// Takes ownership of the options and frees them. NULL is allowed. Locks that were created with them are not affected.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_mutex_options_free(options: Option<Box<zkcoord_mutex_options>>) {
@@ -96,13 +139,13 @@ pub extern "C" fn zkcoord_mutex_options_free(options: Option<Box<zkcoord_mutex_o
 impl zkcoord_mutex_options {
     /// Returns the mutex with these options, or with the defaults for NULL.
     pub(crate) fn apply(options: Option<&Self>, mutex: Mutex) -> Mutex {
-        let Self { scheme, handoff, linger, .. } = options.copied().unwrap_or_default();
-        mutex.scheme(scheme).handoff(handoff).linger(linger)
+        let Some(&Self { scheme, handoff, linger, .. }) = options else { return mutex };
+        labelled!(mutex, options).scheme(scheme).handoff(handoff).linger(linger)
     }
 
-    /// Returns the scheme, or the default for NULL, for locks that have no other option. Fails if handoff or linger is not 0.
+    /// Returns the scheme, or the default for NULL, for locks that are not handed over. Fails if handoff or linger is not 0.
     pub(crate) fn scheme(options: Option<&Self>) -> Result<Scheme, Error> {
-        let Self { scheme, handoff, linger, .. } = options.copied().unwrap_or_default();
+        let Some(&Self { scheme, handoff, linger, .. }) = options else { return Ok(Scheme::default()) };
         let reason = "must be 0 for all locks except zkcoord_mutex";
         if handoff > 0 {
             return Err(Error::invalid_argument("handoff", handoff, reason));

@@ -6,7 +6,7 @@ use zkcoord_core::ReentrantMutex;
 
 use super::acquire_options::zkcoord_acquire_options;
 use super::guard::{zkcoord_guard, zkcoord_guard_fn};
-use super::mutex_options::zkcoord_mutex_options;
+use super::mutex_options::{labelled, zkcoord_mutex_options};
 use super::queue::{zkcoord_queue, zkcoord_queue_fn};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
@@ -48,7 +48,7 @@ exported! {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let mutex = client.0.reentrant_mutex(unsafe { text("path", path) }?);
-        let mutex = mutex.scheme(zkcoord_mutex_options::scheme(options)?);
+        let mutex = labelled!(mutex, options).scheme(zkcoord_mutex_options::scheme(options)?);
         mutex.path()?;
         handle(zkcoord_reentrant_mutex { mutex, owner: zkcoord_mutex_options::owner(options) })
     }

@@ -5,7 +5,7 @@ use std::ffi::c_char;
 use zkcoord_core::{Mutex, RwLock};
 
 use super::mutex::zkcoord_mutex;
-use super::mutex_options::zkcoord_mutex_options;
+use super::mutex_options::{labelled, zkcoord_mutex_options};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
 use crate::pointer::{free, given, handle};
@@ -41,7 +41,7 @@ exported! {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let lock = client.0.rw_lock(unsafe { text("path", path) }?);
-        let lock = lock.scheme(zkcoord_mutex_options::scheme(options)?);
+        let lock = labelled!(lock, options).scheme(zkcoord_mutex_options::scheme(options)?);
         lock.read().path()?;
         handle(zkcoord_rw_lock { lock, owner: zkcoord_mutex_options::owner(options) })
     }

@@ -2,10 +2,11 @@
 
 use std::ffi::c_char;
 
-use zkcoord_core::Semaphore;
+use zkcoord_core::{Error, Scheme, Semaphore};
 
 use super::acquire_options::zkcoord_acquire_options;
 use super::guard::{zkcoord_guard, zkcoord_guard_fn};
+use super::mutex_options::{labelled, zkcoord_mutex_options};
 use super::queue::{zkcoord_queue, zkcoord_queue_fn};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
@@ -31,11 +32,18 @@ exported! {
         client: Option<&zkcoord_client>,
         path: *const c_char,
         permits: i64
-    ) -> *mut zkcoord_semaphore {
+    ) -> *mut zkcoord_semaphore;
+
+    /// Creates a semaphore as zkcoord_semaphore_new() does, with the identity and the name of the options, which it borrows
+    /// for the call; NULL means the defaults. Permits have no owner, and only the scheme "curator".
+    fn zkcoord_semaphore_new_with_options(options: Option<&zkcoord_mutex_options>) {
+        if zkcoord_mutex_options::scheme(options)? != Scheme::Curator {
+            return Err(Error::invalid_argument("scheme", "kazoo", "must be \"curator\" for a semaphore"));
+        }
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let path = unsafe { text("path", path) }?;
-        let semaphore = client.0.semaphore(path, number("permits", permits)?);
+        let semaphore = labelled!(client.0.semaphore(path, number("permits", permits)?), options);
         semaphore.path()?;
         handle(zkcoord_semaphore(semaphore))
     }

@@ -36,7 +36,7 @@ public final class CuratorLeader extends LeaderSelectorListenerAdapter {
                 var commands = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
                 for (String line; (line = commands.readLine()) != null; ) {
                     leader.resigned |= line.equals("resign");
-                    System.out.println("ok");
+                    System.out.println(line.equals("leader") ? "ok " + selector.getLeader().getId() : "ok");
                 }
             }
         }

@@ -34,7 +34,14 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
     _locks: LockClasses[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMutex]
 
     def mutex(
-        self, path: str, *, scheme: Scheme = "curator", handoff: int = 0, linger: float = 0.0
+        self,
+        path: str,
+        *,
+        scheme: Scheme = "curator",
+        handoff: int = 0,
+        linger: float = 0.0,
+        identity: str | None = None,
+        name: str | None = None,
     ) -> _Mutex:
         """Returns a lock at ``path``. Makes no request.
 
@@ -48,6 +55,9 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
             linger: For how many seconds a released lock may stay with this client while no other client wants it, up
                 to a day. The next acquisition then takes no request, and its guard has the same token. When another
                 client queues, the lock is released for it. With 0 a release is a release.
+            identity: The text in its nodes, such as an address or a reason, which ``inspect()`` shows. ``None``: that
+                of the client. The lock is handed over and lingers only for mutexes with the same identity.
+            name: Its label in metrics. Locks with the same name are counted together.
 
         Raises:
             InvalidArgument: An argument is invalid.
@@ -61,15 +71,20 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
             *_path_and_scheme(path, scheme),
             _arguments.count("handoff", handoff),
             _arguments.seconds("linger", linger),
+            _arguments.labels(identity, name),
         )
         return self._locks.mutex(native, self, path)
 
-    def reentrant_mutex(self, path: str, *, scheme: Scheme = "curator") -> _ReentrantMutex:
+    def reentrant_mutex(
+        self, path: str, *, scheme: Scheme = "curator", identity: str | None = None, name: str | None = None
+    ) -> _ReentrantMutex:
         """Returns a lock at ``path`` that its owner, a thread or a task, may acquire again. Makes no request.
 
         Args:
             path: The directory of the lock, below the chroot; created if it is missing.
             scheme: As for :meth:`mutex`.
+            identity: As for :meth:`mutex`.
+            name: As for :meth:`mutex`.
 
         Raises:
             InvalidArgument: An argument is invalid.
@@ -79,16 +94,22 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
             with client.reentrant_mutex("/locks/report").acquire(timeout=5) as guard:
                 write_report(fence=guard.token)
         """
-        native = self._native.reentrant_mutex(*_path_and_scheme(path, scheme))
+        native = self._native.reentrant_mutex(
+            *_path_and_scheme(path, scheme), _arguments.labels(identity, name)
+        )
         return self._locks.reentrant_mutex(native, self, path)
 
-    def rw_lock(self, path: str, *, scheme: Scheme = "curator") -> _RwLock:
+    def rw_lock(
+        self, path: str, *, scheme: Scheme = "curator", identity: str | None = None, name: str | None = None
+    ) -> _RwLock:
         """Returns a read/write lock at ``path``. Makes no request.
 
         Args:
             path: The directory of the lock, below the chroot; created if it is missing.
             scheme: The node names to use: ``"curator"`` or ``"kazoo"``. All clients of the path must use the same
                 scheme.
+            identity: As for :meth:`mutex`.
+            name: As for :meth:`mutex`.
 
         Raises:
             InvalidArgument: An argument is invalid.
@@ -99,19 +120,23 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
             with catalogue.read.acquire(timeout=5):
                 look_up()
         """
-        sides = self._native.rw_lock(*_path_and_scheme(path, scheme))
+        sides = self._native.rw_lock(*_path_and_scheme(path, scheme), _arguments.labels(identity, name))
         read, write = (
             self._locks.mutex(native, self, f"{path} ({side})")
             for native, side in zip(sides, _SIDES, strict=True)
         )
         return self._locks.rw_lock(read, write, path)
 
-    def semaphore(self, path: str, permits: int) -> _Semaphore:
+    def semaphore(
+        self, path: str, permits: int, *, identity: str | None = None, name: str | None = None
+    ) -> _Semaphore:
         """Returns a semaphore at ``path``. Makes no request.
 
         Args:
             path: The directory of the semaphore, below the chroot; created if it is missing.
             permits: The number of permits. All clients of the path must give the same number.
+            identity: As for :meth:`mutex`.
+            name: As for :meth:`mutex`.
 
         Raises:
             InvalidArgument: An argument is invalid.
@@ -121,15 +146,26 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
             with client.semaphore("/limits/downloads", permits=10).acquire(timeout=5):
                 download()
         """
-        native = self._native.semaphore(_arguments.text("path", path), _arguments.permits(permits))
+        native = self._native.semaphore(
+            _arguments.text("path", path), _arguments.permits(permits), _arguments.labels(identity, name)
+        )
         return self._locks.semaphore(native, self, f"{path} permits={permits}")
 
-    def multi_mutex(self, paths: Iterable[str], *, scheme: Scheme = "curator") -> _MultiMutex:
+    def multi_mutex(
+        self,
+        paths: Iterable[str],
+        *,
+        scheme: Scheme = "curator",
+        identity: str | None = None,
+        name: str | None = None,
+    ) -> _MultiMutex:
         """Returns a lock of several mutexes, of which it holds all or none. Makes no request.
 
         Args:
             paths: The directories of the mutexes, below the chroot, in any order; created if they are missing.
             scheme: As for :meth:`mutex`.
+            identity: As for :meth:`mutex`.
+            name: As for :meth:`mutex`.
 
         Raises:
             InvalidArgument: An argument is invalid.
@@ -140,7 +176,9 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
                 move_money(fence=guard.token)
         """
         checked = _arguments.texts("paths", paths)
-        native = self._native.multi_mutex(checked, _arguments.text("scheme", scheme))
+        native = self._native.multi_mutex(
+            checked, _arguments.text("scheme", scheme), _arguments.labels(identity, name)
+        )
         return self._locks.multi_mutex(native, self, " ".join(checked))
 
 

@@ -77,13 +77,18 @@ class SingletonFactory(Generic[_Once, _Election]):
         native = self._native.once(path, options)
         return self._singletons.once(native, self, path if key is None else f"{path} key={key}")
 
-    def election(self, path: str, *, scheme: Scheme = "curator") -> _Election:
+    def election(
+        self, path: str, *, scheme: Scheme = "curator", identity: str | None = None, name: str | None = None
+    ) -> _Election:
         """Returns an election of one leader among all clients of ``path``. Makes no request.
 
         Args:
             path: The directory of the election, below the chroot; created if it is missing.
             scheme: The node names to use. ``"curator"``: elects one leader together with Curator's ``LeaderSelector``;
                 ``"kazoo"``: together with kazoo's ``Election``. All candidates must use the same scheme.
+            identity: The text by which ``leader()`` names this candidate, such as its address. ``None``: that of
+                the client.
+            name: Its label in metrics.
 
         Raises:
             InvalidArgument: An argument is invalid.
@@ -92,5 +97,9 @@ class SingletonFactory(Generic[_Once, _Election]):
 
             client.election("/services/billing/leader").run(lead)
         """
-        native = self._native.election(_arguments.text("path", path), _arguments.text("scheme", scheme))
+        native = self._native.election(
+            _arguments.text("path", path),
+            _arguments.text("scheme", scheme),
+            _arguments.labels(identity, name),
+        )
         return self._singletons.election(native, self, path)

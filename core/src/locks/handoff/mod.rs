@@ -48,9 +48,12 @@ use waiters::Waiters;
 /// The reason of a timeout while the lock is with this client's local queue.
 pub(crate) const HELD_IN_PROCESS: &str = "held by another task of this client";
 
+/// The path, the scheme and the identity that the waiters of a local queue have in common, because one node stands for all of them.
+pub(crate) type LocalQueueKey = (ZnodePath, Scheme, Arc<str>);
+
 /// The local queues of one client.
 #[derive(Debug, Default)]
-pub(crate) struct LocalQueues(WeakMap<(ZnodePath, Scheme), LocalQueue>);
+pub(crate) struct LocalQueues(WeakMap<LocalQueueKey, LocalQueue>);
 
 impl PerClient for LocalQueues {
     fn for_client(_: &Context) -> LocalQueues {
@@ -59,10 +62,12 @@ impl PerClient for LocalQueues {
 }
 
 impl LocalQueues {
-    pub(crate) fn local_queue(&self, path: &ZnodePath, scheme: Scheme) -> Arc<LocalQueue> {
-        self.0.get((path.clone(), scheme), |_| LocalQueue {
-            path: path.clone(),
+    pub(crate) fn local_queue(&self, key: LocalQueueKey) -> Arc<LocalQueue> {
+        let (path, scheme, identity) = key.clone();
+        self.0.get(key, |_| LocalQueue {
+            path,
             scheme,
+            identity,
             state: Mutex::default(),
             waiter_left: Notify::new(),
             left_server: Notify::new(),
@@ -75,11 +80,10 @@ impl LocalQueues {
     pub(crate) fn take_idle(
         &self,
         context: &Arc<Context>,
-        path: &ZnodePath,
-        scheme: Scheme,
+        key: &LocalQueueKey,
         handoff: HandoffOptions,
     ) -> Option<Guard> {
-        let local_queue = self.0.find(&(path.clone(), scheme))?;
+        let local_queue = self.0.find(key)?;
         let held_node = local_queue.take_idle()?;
         let Some(hold) = held_node.is_certain().then(|| held_node.join()).flatten() else {
             local_queue.grant_or_release(context, &held_node);
@@ -90,8 +94,8 @@ impl LocalQueues {
     }
 
     /// Returns whether a task of this client holds the lock by hand-over, or waits for it.
-    pub(crate) fn is_in_use(&self, path: &ZnodePath, scheme: Scheme) -> bool {
-        self.0.find(&(path.clone(), scheme)).is_some_and(|local_queue| local_queue.state.lock().is_in_use())
+    pub(crate) fn is_in_use(&self, key: &LocalQueueKey) -> bool {
+        self.0.find(key).is_some_and(|local_queue| local_queue.state.lock().is_in_use())
     }
 }
 
@@ -99,6 +103,7 @@ impl LocalQueues {
 pub(crate) struct LocalQueue {
     path: ZnodePath,
     scheme: Scheme,
+    identity: Arc<str>,
     state: Mutex<State>,
     /// Notified when a waiter has timed out.
     waiter_left: Notify,
@@ -245,6 +250,7 @@ impl LocalQueue {
         let local_queue = self.clone();
         let attempt = LockAttempt::new(context.clone(), self.path.clone(), self.scheme, Kind::Mutex);
         let mut attempt = attempt.on_behind(move |ahead| local_queue.stay_behind(ahead));
+        attempt.identity = self.identity.clone();
         self.state.lock().blocker = attempt.blocker().clone();
         {
             let mut acquire = pin!(attempt.acquire());

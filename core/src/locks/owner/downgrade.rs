@@ -27,14 +27,20 @@ use crate::session::{Connection, Fault, Loss, NodeMode, Refusal, Session, Tenant
 pub(crate) struct Downgrade {
     context: Arc<Context>,
     directory: ZnodePath,
+    identity: Arc<str>,
     retry: Retry,
     /// The session and the unique part of the name of the node that was created, or may have been.
     created: Option<(Arc<Session>, String)>,
 }
 
 impl Downgrade {
-    pub(crate) fn new(context: Arc<Context>, directory: ZnodePath, retry: Retry) -> Downgrade {
-        Downgrade { context, directory, retry, created: None }
+    pub(crate) fn new(
+        context: Arc<Context>,
+        directory: ZnodePath,
+        identity: Arc<str>,
+        retry: Retry,
+    ) -> Downgrade {
+        Downgrade { context, directory, identity, retry, created: None }
     }
 
     /// Acquires the read lock. Returns `None` if the write lock is gone.
@@ -43,7 +49,7 @@ impl Downgrade {
         let (marker, number) = successor(self.context.uuids().next(), name_of(write.node()))
             .ok_or_else(|| Error::internal(format!("{} is not the node of a write lock", write.node())))?;
         let node = self.directory.child(&format!("{marker}{number}"));
-        let identity = self.context.options().identity.clone();
+        let identity = self.identity.clone();
         let writes = [
             Write::Check { path: write.node() },
             Write::Create { path: &node, data: identity.as_bytes(), mode: NodeMode::Ephemeral },

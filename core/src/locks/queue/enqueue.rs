@@ -54,13 +54,15 @@ impl LockAttempt {
         if is_used_up(sequence) {
             return None;
         }
-        let (position, receiver) = positions.register(own, sequence, self.work.clone());
-        if receiver.is_some() {
-            let identity = || identity(self.context.options().identity.as_bytes()).unwrap_or_default();
+        let (position, receiver) =
+            positions.register(own, sequence, self.identity.clone(), self.work.clone());
+        if let Some(before) = receiver.as_ref().and_then(GrantReceiver::identity) {
+            let shown = identity(before.as_bytes()).unwrap_or_default();
+            // A thousand attempts may wait, and can share the text.
             self.blocker.set_own(
                 sequence - 1,
                 position.ahead(),
-                positions.identity.get_or_init(identity).clone(),
+                if shown == before { before } else { shown },
             );
         }
         self.own_node.as_mut()?.position = Some(position);
@@ -74,7 +76,7 @@ impl LockAttempt {
         lists: bool,
         grouping: Grouping,
     ) -> Result<(Created, Option<View>), Interruption> {
-        let identity = self.context.options().identity.clone();
+        let identity = self.identity.clone();
         loop {
             // A new one each time: a create that was given up may still come (`late_creates.rs`).
             let marker = prefix(self.context.uuids().next(), self.scheme, self.kind);

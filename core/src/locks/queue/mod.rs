@@ -71,6 +71,8 @@ pub(crate) struct LockAttempt {
     directory: ZnodePath,
     scheme: Scheme,
     kind: Kind,
+    /// The data of its node. By default the identity of the client.
+    pub(crate) identity: Arc<str>,
     retry: Retry,
     own_node: Option<OwnNode>,
     on_behind: Option<OnBehind>,
@@ -150,6 +152,7 @@ impl LockAttempt {
         kind: Kind,
     ) -> LockAttempt {
         LockAttempt {
+            identity: context.options().identity.clone(),
             context,
             directory,
             scheme,

@@ -12,6 +12,7 @@ use crate::context::{Context, SharedContext};
 use crate::error::{Error, Result};
 use crate::locks::acquire;
 use crate::locks::guard::Guard;
+use crate::locks::labels::{Labels, keep_error};
 use crate::locks::queue::inspect::Queue;
 use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
@@ -48,6 +49,7 @@ pub struct Semaphore {
     context: SharedContext,
     path: Result<ZnodePath>,
     permits: usize,
+    labels: Labels,
     meters: Arc<Meters>,
 }
 
@@ -57,7 +59,35 @@ impl Semaphore {
             1..=MAX_PERMITS => Ok(path),
             _ => Err(Error::invalid_argument("permits", permits, format!("must be from 1 to {MAX_PERMITS}"))),
         });
-        Semaphore { context, path, permits, meters: Arc::default() }
+        Semaphore { context, path, permits, labels: Labels::default(), meters: Arc::default() }
+    }
+
+    /// Sets the text that others see in its nodes, as for [`Mutex::identity`](crate::Mutex::identity).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let downloads = client.semaphore("/limits/downloads", 10).identity("deploy 4711");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn identity(mut self, identity: impl Into<String>) -> Semaphore {
+        keep_error(&mut self.path, self.labels.set_identity(identity.into()));
+        self
+    }
+
+    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let downloads = client.semaphore("/limits/downloads", 10).name("report");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> Semaphore {
+        keep_error(&mut self.path, self.labels.set_name(name.into()));
+        self
     }
 
     /// Returns the semaphore's directory, below the client's chroot.
@@ -181,7 +211,8 @@ impl Semaphore {
         wanted: usize,
     ) -> impl FnOnce(Retry, CallOptions) -> PermitAttempt + use<> {
         let (context, path, total) = (context.clone(), path.clone(), self.permits);
-        move |retry, options| PermitAttempt::new(context, path, total, wanted, retry, options)
+        let identity = self.labels.identity(&context);
+        move |retry, options| PermitAttempt::new(context, path, total, wanted, identity, retry, options)
     }
 
     fn parts(&self, wanted: usize) -> Result<(&Arc<Context>, &ZnodePath)> {

@@ -66,22 +66,7 @@ impl ClientOptions {
                 "must be from 1024 to 2147483647",
             ));
         }
-        // In a lock's node these texts are requests to release the lock, by Curator's `Revoker` and by the recipe in
-        // ZooKeeper's manual.
-        if matches!(&*self.identity, "__REVOKE__" | "unlock") {
-            return Err(Error::invalid_argument(
-                "identity",
-                &*self.identity,
-                "is reserved; choose another one",
-            ));
-        }
-        if self.identity.len() > Self::MAX_IDENTITY_BYTES {
-            return Err(Error::invalid_argument(
-                "identity",
-                &*self.identity,
-                "must be at most 1024 bytes long",
-            ));
-        }
+        Self::check_identity(&self.identity)?;
         // Servers treat a client with a certificate as authenticated by it (the scheme "x509").
         let has_certificate = self.tls.as_ref().is_some_and(|credentials| credentials.has_certificate());
         if self.acl != Acl::Open && self.auth.is_empty() && !has_certificate {
@@ -106,6 +91,18 @@ impl ClientOptions {
             Some((scheme, _)) => Err(Error::invalid_argument("auth (scheme)", scheme, "must not be empty")),
             None => Ok(()),
         }
+    }
+
+    /// Validates the identity of a client or of a lock.
+    pub(crate) fn check_identity(identity: &str) -> Result<()> {
+        let problem = match identity {
+            // In a lock's node these texts are requests to release the lock, by Curator's `Revoker` and by the recipe in
+            // ZooKeeper's manual.
+            "__REVOKE__" | "unlock" => "is reserved; choose another one",
+            _ if identity.len() > Self::MAX_IDENTITY_BYTES => "must be at most 1024 bytes long",
+            _ => return Ok(()),
+        };
+        Err(Error::invalid_argument("identity", identity, problem))
     }
 
     /// Returns `host:pid`, the default identity of a client in the queues of its locks.

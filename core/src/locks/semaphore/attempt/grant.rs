@@ -83,7 +83,7 @@ impl PermitAttempt {
                 self.watch_number(link, stored).await?;
                 if held < self.wish.total && !self.is_marked && !self.retry.is_never() {
                     self.is_marked = true;
-                    behind::mark(link, gate.node(), &self.context.options().identity).await;
+                    behind::mark(link, gate.node(), &self.wish.identity).await;
                 }
                 Ok(Round::Full(watch))
             }
@@ -116,13 +116,12 @@ impl PermitAttempt {
         // Kept from now on, because the attempt may be dropped before the answer.
         let transaction = self.transaction.insert(transaction);
         let (prefix, total) = (transaction.prefix(), count::bytes(self.wish.total));
-        let data = self.context.options().identity.as_bytes();
-        let create = Write::Create { path: &prefix, data, mode: NodeMode::EphemeralSequential };
+        let create = |data| Write::Create { path: &prefix, data, mode: NodeMode::EphemeralSequential };
         let mut writes = vec![Write::Check { path: gate.node() }];
-        writes.resize(1 + self.wish.wanted, create.clone());
+        writes.resize(1 + self.wish.wanted, create(self.wish.identity.as_bytes()));
         for (waiter, wish) in transaction.others() {
             writes.push(Write::Delete { path: &waiter.node.path, version: None });
-            writes.resize(writes.len() + wish.wanted, create.clone());
+            writes.resize(writes.len() + wish.wanted, create(wish.identity.as_bytes()));
         }
         let (is_alone, others) = (transaction.others().next().is_none(), writes.len());
         if let Stored::Nothing { version } = stored

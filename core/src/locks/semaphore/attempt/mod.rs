@@ -148,13 +148,16 @@ impl PermitAttempt {
         path: ZnodePath,
         total: usize,
         wanted: usize,
+        identity: Arc<str>,
         retry: Retry,
         options: CallOptions,
     ) -> PermitAttempt {
         let (gate_path, leases, others) = (path.join("locks"), path.join("leases"), Arc::new(Notify::new()));
-        let wish = Arc::new(Wish { total, wanted, granted: Mutex::default() });
+        let wish = Arc::new(Wish { total, wanted, identity, granted: Mutex::default() });
         // Even a try waits at the gate for a moment.
-        let gate_attempt = LockAttempt::new(context.clone(), gate_path.clone(), Scheme::Curator, Kind::Mutex);
+        let mut gate_attempt =
+            LockAttempt::new(context.clone(), gate_path.clone(), Scheme::Curator, Kind::Mutex);
+        gate_attempt.identity = wish.identity.clone();
         let gate_attempt = match retry.is_never() || options.is_some() {
             true => {
                 let (others, options) = (others.clone(), options.clone());

@@ -17,6 +17,8 @@ use crate::session::{Fault, Tenant};
 pub(super) struct Wish {
     pub(super) total: usize,
     pub(super) wanted: usize,
+    /// The data of their nodes.
+    pub(super) identity: Arc<str>,
     /// Set when they are granted.
     pub(super) granted: Mutex<Option<Guard>>,
 }

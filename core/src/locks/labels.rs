@@ -1,0 +1,49 @@
+//! The texts by which a lock is known: its identity to other clients, and its name in metrics.
+
+use std::sync::Arc;
+
+use crate::context::Context;
+use crate::error::{Error, Result};
+use crate::session::ClientOptions;
+
+const MAX_NAME_BYTES: usize = 1024;
+
+/// The identity and the name that a lock was given.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Labels {
+    identity: Option<Arc<str>>,
+    pub(crate) name: Option<Arc<str>>,
+}
+
+impl Labels {
+    /// # Errors
+    /// `INVALID_ARGUMENT` if a client could not have this identity.
+    pub(crate) fn set_identity(&mut self, identity: String) -> Result<()> {
+        ClientOptions::check_identity(&identity)?;
+        self.identity = Some(identity.into());
+        Ok(())
+    }
+
+    /// # Errors
+    /// `INVALID_ARGUMENT` if the name is too long.
+    pub(crate) fn set_name(&mut self, name: String) -> Result<()> {
+        if name.len() > MAX_NAME_BYTES {
+            let problem = format!("must be at most {MAX_NAME_BYTES} bytes long");
+            return Err(Error::invalid_argument("name", name, problem));
+        }
+        self.name = Some(name.into());
+        Ok(())
+    }
+
+    /// Returns the data of the lock's nodes: its own identity, or else that of the client.
+    pub(crate) fn identity(&self, context: &Context) -> Arc<str> {
+        self.identity.as_ref().unwrap_or(&context.options().identity).clone()
+    }
+}
+
+/// Keeps the error of an invalid option in place of a lock's path, so that every operation fails with it. The first error stays.
+pub(crate) fn keep_error<T>(path: &mut Result<T>, checked: Result<()>) {
+    if let (Ok(_), Err(error)) = (&*path, checked) {
+        *path = Err(error);
+    }
+}
