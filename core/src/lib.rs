@@ -27,6 +27,7 @@
 //! - `limits/`: [`RateLimiter`], [`MissGuard`]
 //! - `counters/`: [`Counter`], [`StripedCounter`], [`WindowCounter`]
 //! - `locks/`: the locks, their queue, the guards, and the owners
+//! - `values/`: [`Value`], plain bytes in a node
 //! - `ledger/`: one node that many clients change, exactly once each
 //! - `context.rs`: what a client and everything made from it share
 //! - `session/`: sessions over the crate `zookeeper-client`, which only `session/wire/` names
@@ -63,6 +64,7 @@ mod session;
 mod stats;
 #[allow(clippy::disallowed_methods, reason = "the one place for clocks, random numbers and uuids")]
 mod util;
+mod values;
 
 pub use client::{Access, Client, ClientBuilder, WeakClient, close_all, close_at_exit, shutdown};
 pub use counters::{
@@ -81,6 +83,7 @@ pub use op::{AcquireOptions, Canceller, Op, Outcome};
 pub use runtime::{Subscription, callback, log};
 pub use session::{Acl, Loss, State, Tls};
 pub use stats::{HoldStats, WaitStats};
+pub use values::{Stored, Value, ValueWatch};
 
 /// The Rust code in the READMEs and in `docs/`, which is compiled together with the examples of this crate.
 #[cfg(doctest)]

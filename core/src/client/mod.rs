@@ -11,6 +11,7 @@ mod late_losses;
 mod panics;
 mod revoke;
 mod shutdown;
+mod values;
 
 use std::sync::Arc;
 use std::time::Duration;

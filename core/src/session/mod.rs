@@ -53,6 +53,7 @@ pub(crate) use link::{Fence, Link, Moment, ServerClock, parents, time_probe};
 pub use loss::Loss;
 pub(crate) use lost_nodes::LossHandlers;
 pub use protocol::Acl;
+pub(crate) use protocol::limits::check_data;
 pub(crate) use protocol::{
     Children, Created, Entry, Fault, Found, MultiFault, Names, NodeMode, Read, Refusal, SharedListing, Watch,
     WatchEvent, Write, Written,

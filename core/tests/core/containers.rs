@@ -99,3 +99,27 @@ fn a_window_that_was_deleted_and_used_again_is_kept() {
     sleep_until(window + 3 * IDLING_SESSION);
     assert_eq!(version(), before, "the events of the last 16 s count");
 }
+
+#[test]
+fn a_value_that_was_a_parent_keeps_its_bytes() {
+    let (zookeeper, observer) = server_that_checks_containers_often();
+    let client = Client::connect(zookeeper.hosts()).wait().unwrap();
+    let lock = |path| client.mutex(path).acquire().timeout(TIMEOUT).wait().unwrap();
+    let guards = ["/above-lock", "/other"].map(lock);
+    let below = client.value("/above-value/below");
+    let parents = ["/above-lock", "/above-value"].map(|path| client.value(path));
+    for value in [&below].into_iter().chain(&parents) {
+        value.set("kept").timeout(TIMEOUT).wait().unwrap();
+    }
+    assert!(below.delete(None).timeout(TIMEOUT).wait().unwrap());
+    for guard in guards {
+        guard.release().timeout(TIMEOUT).wait().unwrap();
+    }
+    assert!(eventually(TIMEOUT, || observer.exists("/other").unwrap().is_none()));
+    for value in parents {
+        assert_eq!(value.get().timeout(TIMEOUT).wait().unwrap().unwrap().data, b"kept");
+        assert!(value.children().timeout(TIMEOUT).wait().unwrap().is_empty());
+        assert!(value.delete(None).timeout(TIMEOUT).wait().unwrap());
+    }
+    assert_eq!(observer.children("/").unwrap().unwrap(), ["zookeeper"]);
+}

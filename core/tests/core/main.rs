@@ -55,4 +55,5 @@ mod tls;
 #[cfg(feature = "tls")]
 mod tls_files;
 mod unique_numbers;
+mod value;
 mod window_counter;

@@ -32,3 +32,4 @@ mod striped_counter_flush;
 mod striped_counter_idle;
 mod stuck;
 mod tries;
+mod value;

@@ -24,6 +24,7 @@ use crate::op::{Op, Retry};
 use crate::path::ZnodePath;
 use crate::runtime::Subscription;
 use crate::stats::{Recorder, WaitStats};
+use crate::values::stream_of;
 
 use change::{Bounds, Change, CounterReply, Update};
 pub use format::CounterFormat;
@@ -306,7 +307,7 @@ impl Counter {
     /// ```
     pub fn on_change(&self, callback: impl Fn(Result<i64>) + Send + Sync + 'static) -> Result<Subscription> {
         let (context, _) = self.checked()?;
-        Subscription::new(context.runtime(), self.watch().into_values(), callback)
+        Subscription::new(context.runtime(), stream_of(self.watch(), CounterWatch::next), callback)
     }
 
     /// Returns how long the changes through this handle and its clones took, each from its start until the caller had the

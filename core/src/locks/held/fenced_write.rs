@@ -12,7 +12,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::locks::held::hold::Hold;
 use crate::op::Deadline;
 use crate::path::ZnodePath;
-use crate::session::{Fault, NodeMode, Refusal, Session, Tenant, Write};
+use crate::session::{Fault, NodeMode, Refusal, Session, Tenant, Write, check_data};
 
 /// A write that takes effect only while a lock is held.
 #[derive(Debug)]
@@ -31,19 +31,11 @@ impl FencedWrite {
         }
     }
 
-    /// Checks that the data fits in a packet. If it does not, the server would close the connection, which all users of the
-    /// client share.
-    ///
-    /// # Errors
-    /// `INVALID_ARGUMENT` if it does not fit.
+    /// Checks that the data fits in a request.
     pub(crate) fn check(&self) -> Result<()> {
-        const MAX_BYTES: usize = 1_000_000;
         match self {
-            FencedWrite::Set { data, .. } | FencedWrite::Create { data } if data.len() > MAX_BYTES => {
-                let size = format!("{} bytes", data.len());
-                Err(Error::invalid_argument("data", size, format!("must be at most {MAX_BYTES} bytes long")))
-            }
-            _ => Ok(()),
+            FencedWrite::Set { data, .. } | FencedWrite::Create { data } => check_data(data),
+            FencedWrite::Delete { .. } => Ok(()),
         }
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Link;
 use crate::error::Error;
 use crate::path::ZnodePath;
-use crate::session::protocol::{Fault, NodeMode, Refusal};
+use crate::session::protocol::{Fault, NodeMode, Refusal, Write};
 use crate::session::wire::{self, Client, ErrorKind};
 
 /// The pause before a request is repeated that was refused for want of a chroot which then exists after all. Without it, a
@@ -36,14 +36,35 @@ impl ParentsError {
 /// exist are left as they are. A chroot that has been deleted is created again.
 pub(crate) async fn make_directory(link: &Link, path: &ZnodePath) -> Result<(), ParentsError> {
     let chain: Vec<&str> = path.ancestors().chain([path.as_str()]).collect();
+    make_chain(link, &chain, NodeMode::Container).await
+}
+
+/// Creates every missing node above `path` as a persistent node, and writes it once (step 4 of `values/write.rs`).
+pub(crate) async fn make_persistent_parents(link: &Link, path: &ZnodePath) -> Result<(), ParentsError> {
+    match &path.ancestors().collect::<Vec<_>>()[..] {
+        [] => make_chroot(link).await,
+        chain => make_chain(link, chain, NodeMode::Persistent).await,
+    }
+}
+
+/// Creates the missing ones of nodes of which each is the parent of the next.
+async fn make_chain(link: &Link, chain: &[&str], mode: NodeMode) -> Result<(), ParentsError> {
     // From the bottom up: an ACL further up may forbid this client to create a node that has existed for a long time.
     let mut depth = chain.len() - 1;
     while depth < chain.len() {
-        match link.create(chain[depth], b"", NodeMode::Container).await {
-            Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => depth += 1,
+        let (path, data) = (chain[depth], &b""[..]);
+        let created = match mode {
+            NodeMode::Container => link.create(path, data, mode).await.map(drop),
+            _ => {
+                let writes = [Write::Create { path, data, mode }, Write::Set { path, data, version: None }];
+                Box::pin(link.multi(&writes)).await.map(drop).map_err(|refused| refused.fault)
+            }
+        };
+        match created {
+            Ok(()) | Err(Fault::Refused(Refusal::NodeExists)) => depth += 1,
             Err(Fault::Refused(Refusal::NoNode)) if depth > 0 => depth -= 1,
             Err(Fault::Refused(Refusal::NoNode)) => make_chroot(link).await?,
-            Err(fault) => return Err(ParentsError::new(fault, &format!("creating {}", chain[depth]))),
+            Err(fault) => return Err(ParentsError::new(fault, &format!("creating {path}"))),
         }
     }
     Ok(())

@@ -1,5 +1,7 @@
 //! The limits of requests and responses, and the path that never exists.
 
+use crate::error::{Error, Result};
+
 /// The size of the largest request. A server closes the connection for one that is larger than `jute.maxbuffer`, 1 MiB by
 /// default, and the client would make the same request again.
 pub(crate) const MAX_REQUEST: usize = (1 << 20) - 1;
@@ -15,3 +17,14 @@ pub(crate) const MAX_NAMES: usize = 1 << 18;
 
 /// The path that a fence deletes. Its parent does not exist either, so that no permission is checked.
 pub(crate) const FENCE_PATH: &str = "/zkcoord-fence/none";
+
+/// Checks that the caller's data for a node fits in a request. Otherwise the server would close the connection, which all users of the
+/// client share.
+pub(crate) fn check_data(data: &[u8]) -> Result<()> {
+    const MAX_DATA: usize = 1_000_000;
+    if data.len() > MAX_DATA {
+        let size = format!("{} bytes", data.len());
+        return Err(Error::invalid_argument("data", size, format!("must be at most {MAX_DATA} bytes long")));
+    }
+    Ok(())
+}

@@ -1,0 +1,129 @@
+//! One call on a value: its reads, its writes, and its error.
+//!
+//! A call is *in doubt* from the moment at which it sends a write until the server has answered. After a lost response it stays in doubt,
+//! because no read shows that the write cannot come any more (`session/late_creates.rs`). Whatever ends a call in doubt, its error is
+//! `INDETERMINATE`.
+
+use std::future::Future;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use futures_util::future::join;
+
+use crate::context::Context;
+use crate::error::{Error, ErrorCode, Result};
+use crate::ledger::KEPT;
+use crate::op::{Deadline, Retry};
+use crate::path::ZnodePath;
+use crate::session::{Connection, Entry, Fault, Link, MultiFault, Refusal, Write};
+
+/// One call on the value at a path.
+pub(super) struct Call {
+    context: Arc<Context>,
+    pub(super) path: ZnodePath,
+    retry: Retry,
+    is_in_doubt: AtomicBool,
+}
+
+impl Call {
+    /// Runs `work` until the deadline.
+    pub(super) async fn run<T, F: Future<Output = Result<T>>>(
+        context: Arc<Context>,
+        path: ZnodePath,
+        deadline: Deadline,
+        work: impl FnOnce(Arc<Call>) -> F,
+    ) -> Result<T> {
+        let call = Arc::new(Call { context, path, retry: deadline.retry(), is_in_doubt: false.into() });
+        deadline.answer(work(call.clone())).await.map_err(|error| match error.code() {
+            ErrorCode::Indeterminate => error,
+            _ if call.is_in_doubt.load(Ordering::Relaxed) => call.indeterminate(error.message()),
+            _ => error,
+        })
+    }
+
+    /// Returns the node as it is now, or `None` if it is missing.
+    pub(super) async fn get(&self) -> Result<Option<Entry>> {
+        self.read(|link| async move { link.get_fenced(self.path.as_str()).await }).await
+    }
+
+    /// Returns the node as the connected server has it.
+    pub(super) async fn get_stale(&self) -> Result<Option<Entry>> {
+        self.read(|link| async move { link.get(self.path.as_str()).await }).await
+    }
+
+    /// Returns the sorted names of the children as they are now, without the one that keeps a container.
+    pub(super) async fn children(&self) -> Result<Vec<String>> {
+        let list = |link: Arc<Connection>| async move {
+            let fence = link.send_fence().await;
+            let (fenced, names) = join(fence.answer(), link.children(self.path.as_str())).await;
+            fenced.and(names)
+        };
+        let mut names = self.read(list).await?.unwrap_or_default();
+        names.retain(|name| name != KEPT);
+        names.sort_unstable();
+        Ok(names)
+    }
+
+    /// Makes a read until a server answers it. Returns `None` if the node is missing.
+    async fn read<T, F>(&self, request: impl Fn(Arc<Connection>) -> F) -> Result<Option<T>>
+    where
+        F: Future<Output = Result<T, Fault>>,
+    {
+        loop {
+            let link = self.link().await?;
+            match request(link.clone()).await {
+                Ok(found) => return Ok(Some(found)),
+                Err(Fault::Refused(Refusal::NoNode)) => return Ok(None),
+                Err(fault @ Fault::Refused(_)) => return Err(fault.into_error(&self.action("reading"))),
+                Err(fault) => self.leave(&link, &fault)?,
+            }
+        }
+    }
+
+    /// Sends writes as one transaction.
+    pub(super) async fn write(&self, link: &Link, writes: &[Write<'_>]) -> Result<(), MultiFault> {
+        let was_in_doubt = self.is_in_doubt.swap(true, Ordering::Relaxed);
+        let outcome = link.multi(writes).await.map(drop);
+        match &outcome {
+            // The next request then waits for the next link.
+            Err(MultiFault { fault: Fault::Unknown, .. }) => link.cut(),
+            _ => self.is_in_doubt.store(was_in_doubt, Ordering::Relaxed),
+        }
+        outcome
+    }
+
+    /// Waits for a connection, of whichever session. A call that tries once fails instead.
+    pub(super) async fn link(&self) -> Result<Arc<Connection>> {
+        loop {
+            if let Ok(link) = self.context.session(self.retry).await?.link().await {
+                return Ok(link);
+            }
+        }
+    }
+
+    /// Gives up a link over which a request got no answer. Fails if the call tries only once.
+    pub(super) fn leave(&self, link: &Link, fault: &Fault) -> Result<()> {
+        // A client that is being closed still needs its link.
+        self.context.check_open()?;
+        if matches!(fault, Fault::Unknown) {
+            link.cut();
+        }
+        match self.retry {
+            Retry::UntilDone => Ok(()),
+            Retry::Never => Err(Error::new(
+                ErrorCode::ConnectionLost,
+                "the connection was lost before the server answered",
+            )),
+        }
+    }
+
+    /// Returns the beginning of an error's message, such as "reading value /a".
+    pub(super) fn action(&self, verb: &str) -> String {
+        format!("{verb} value {}", self.path.as_str())
+    }
+
+    pub(super) fn indeterminate(&self, why: &str) -> Error {
+        let message = format!("value {}: {why}; the change may or may not be applied", self.path.as_str());
+        Error::new(ErrorCode::Indeterminate, message)
+    }
+}

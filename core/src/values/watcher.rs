@@ -1,0 +1,128 @@
+//! Follows the data of one node.
+//!
+//! `session/followed.rs` has the loop. Each read sets a watch on the node, in the same request. If the node is missing, it watches for its
+//! creation. The first read on a connection follows a fence, because another server may lag behind the previous one, or may be a leader
+//! that has been replaced. A session refuses servers that lag, but the connection may belong to a new session.
+
+use std::sync::{Arc, Weak};
+
+use futures_util::future::{OptionFuture, join};
+use futures_util::{Stream, stream};
+use parking_lot::Mutex;
+
+use crate::context::Context;
+use crate::error::{Error, ErrorCode, Result};
+use crate::op::deadline::ONE_ANSWER;
+use crate::op::{Deadline, Op, Retry};
+use crate::path::ZnodePath;
+use crate::session::{Connection, Entry, Fault, Followed, Refusal, Watch};
+
+/// Follows a node whose data stands for a `T`.
+pub(crate) struct Watcher<T> {
+    /// The kind of object in the node, for messages.
+    kind: &'static str,
+    followed: Followed<Seen<T>>,
+    /// The connection of the latest read. Later reads over the same connection never return older data.
+    link: Mutex<Weak<Connection>>,
+}
+
+/// The content of the node, or `BAD_DATA`.
+#[derive(Clone)]
+struct Seen<T>(Result<T>);
+
+impl<T: PartialEq> PartialEq for Seen<T> {
+    fn eq(&self, other: &Seen<T>) -> bool {
+        // The message contains the bytes, so it differs if they do.
+        self.0.as_ref().map_err(Error::message) == other.0.as_ref().map_err(Error::message)
+    }
+}
+
+/// Returns whether an outcome is the content of the node.
+fn is_content<T>(outcome: &Result<T>) -> bool {
+    outcome.as_ref().err().is_none_or(|error| error.code() == ErrorCode::BadData)
+}
+
+/// Returns a stream of what `next` returns for a watch. It ends after the first error other than `BAD_DATA`.
+pub(crate) fn stream_of<W: Send + 'static, T: Send + 'static>(
+    watch: W,
+    next: fn(&W) -> Op<T>,
+) -> impl Stream<Item = Result<T>> + Send + 'static {
+    stream::unfold(Some(watch), move |watch| async move {
+        let watch = watch?;
+        let next = next(&watch);
+        let outcome = next.await;
+        let continues = is_content(&outcome);
+        Some((outcome, continues.then_some(watch)))
+    })
+}
+
+impl<T: Clone + PartialEq + Send + Sync + 'static> Watcher<T> {
+    pub(crate) fn new(kind: &'static str) -> Arc<Watcher<T>> {
+        Arc::new(Watcher { kind, followed: Followed::default(), link: Mutex::default() })
+    }
+
+    /// Waits until the content differs from the one returned before. `decode` gets the path, and the node unless it is missing.
+    pub(crate) fn next(
+        self: &Arc<Self>,
+        context: &Arc<Context>,
+        path: &ZnodePath,
+        decode: impl Fn(&str, Option<Entry>) -> Result<T> + Send + Sync + 'static,
+    ) -> Op<T> {
+        let (watcher, recipient, shared, path) = (self.clone(), self.clone(), context.clone(), path.clone());
+        let follow = move |deadline: Deadline| async move {
+            let path = path.as_str();
+            let read = || async {
+                let (entry, watch) = watcher.read(&shared, path).await?;
+                Ok((Seen(decode(path, entry)), watch))
+            };
+            let next = watcher.followed.next(read, deadline.retry());
+            let outcome = deadline.once_within(ONE_ANSWER).run(next).await;
+            outcome.transpose()?.flatten().ok_or_else(|| watcher.unchanged(path))?.0
+        };
+        Op::new(context.runtime(), follow).observed(move |outcome, _| {
+            if is_content(outcome) {
+                recipient.followed.mark_delivered(&Seen(outcome.clone()));
+            }
+        })
+    }
+
+    fn unchanged(&self, path: &str) -> Error {
+        Error::new(ErrorCode::Timeout, format!("timed out waiting for {} {path} to change", self.kind))
+    }
+
+    /// Reads the node and sets a watch on it. Returns `None` if the node is missing.
+    async fn read(&self, context: &Context, path: &str) -> Result<(Option<Entry>, Watch)> {
+        loop {
+            let session = context.session(Retry::UntilDone).await?;
+            let Ok(link) = session.link().await else { continue };
+            match self.read_and_watch(&link, path).await {
+                Ok(read) => return Ok(read),
+                // The node was created between the two requests.
+                Err(Fault::Refused(Refusal::NodeExists)) | Err(Fault::Gone) => {}
+                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
+                Err(fault) => return Err(fault.into_error(&format!("watching {} {path}", self.kind))),
+            }
+        }
+    }
+
+    /// Does that over one link.
+    async fn read_and_watch(
+        &self,
+        link: &Arc<Connection>,
+        path: &str,
+    ) -> Result<(Option<Entry>, Watch), Fault> {
+        let same_link = Weak::ptr_eq(&self.link.lock(), &Arc::downgrade(link));
+        let fence = if same_link { None } else { Some(link.send_fence().await.answer()) };
+        let (fenced, read) = join(OptionFuture::from(fence), link.watch_entry(path)).await;
+        fenced.unwrap_or(Ok(()))?;
+        *self.link.lock() = Arc::downgrade(link);
+        match read {
+            Ok((entry, watch)) => Ok((Some(entry), watch)),
+            Err(Fault::Refused(Refusal::NoNode)) => match link.watch_existence(path).await? {
+                (false, watch) => Ok((None, watch)),
+                (true, _) => Err(Fault::Refused(Refusal::NodeExists)),
+            },
+            Err(fault) => Err(fault),
+        }
+    }
+}
