@@ -48,6 +48,8 @@ export declare class Client {
   inspectAll(path: string, recursive: boolean, timeout?: number | undefined | null): Pending<ObjectInfo[]>
   /** Core's `Client::counter`; fails at once if an argument is invalid. */
   counter(path: string, options: CounterOptions): Outcome<Counter>
+  /** Core's `Client::value`; fails at once if the path is invalid. */
+  value(path: string): Outcome<Value>
   /** Core's `Client::striped_counter`; fails at once if the path is invalid. */
   stripedCounter(path: string, flushInterval: number): Outcome<StripedCounter>
   /** Core's `Client::window_counter`; fails at once if an argument is invalid. */
@@ -308,6 +310,30 @@ export declare class Subscription {
 export declare class UniqueNumbers {
   /** Core's `UniqueNumbers::next`. */
   next(timeout?: number | undefined | null): Pending<bigint>
+}
+
+/** A value. The version -1 stands for none. */
+export declare class Value {
+  /** Core's `Value::get` and `Value::get_stale`. */
+  get(stale: boolean, timeout?: number | undefined | null): Pending<Stored | null>
+  /** Core's `Value::children`. */
+  children(timeout?: number | undefined | null): Pending<Array<string>>
+  /** Core's `Value::set`. */
+  set(data: Uint8Array, timeout?: number | undefined | null): Pending<void>
+  /** Core's `Value::compare_and_set`. */
+  compareAndSet(version: number, data: Uint8Array, timeout?: number | undefined | null): Pending<boolean>
+  /** Core's `Value::delete`. */
+  delete(version: number, timeout?: number | undefined | null): Pending<boolean>
+  /** Core's `Value::watch`. */
+  watch(): ValueWatch
+}
+
+/** The contents of a value, one after another. */
+export declare class ValueWatch {
+  /** Core's `ValueWatch::next`. */
+  next(): Pending<Stored | null>
+  /** Removes the watch from the server. Can be called again. */
+  end(): void
 }
 
 /** Core's `WaitStats`, times in milliseconds. */
@@ -619,6 +645,14 @@ export interface Range {
   first: bigint
   /** The largest number. */
   last: bigint
+}
+
+/** Core's `Stored`. */
+export interface Stored {
+  /** The bytes. */
+  data: Buffer
+  /** The version of the node. */
+  version: number
 }
 
 /** Core's `SweepOptions`. */

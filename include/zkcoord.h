@@ -3628,6 +3628,307 @@ zkcoord_status zkcoord_window_counter_reset_async(const zkcoord_window_counter *
  */
 ZKCOORD_API void zkcoord_window_counter_free(zkcoord_window_counter *counter);
 
+/* The content of a value's node ------------------------------------------------------------------------------------ */
+
+/**
+ * The bytes of a value, with the version of its node. It does not change. NULL stands for a missing node.
+ */
+typedef struct zkcoord_stored zkcoord_stored;
+
+/**
+ * Called with the content of a value. The callee owns `stored`, which is NULL if the node is missing, and after a failure.
+ */
+typedef void (*zkcoord_stored_fn)(zkcoord_status status, zkcoord_stored *stored, const zkcoord_error *error, void *user_data);
+
+/**
+ * Returns the bytes, which are valid until `stored` is freed; NULL for NULL. A NUL follows them, so that a text can be
+ * used as a string.
+ */
+ZKCOORD_API const uint8_t *zkcoord_stored_data(const zkcoord_stored *stored);
+
+/**
+ * Returns the number of bytes, without that NUL; 0 for NULL.
+ */
+ZKCOORD_API size_t zkcoord_stored_len(const zkcoord_stored *stored);
+
+/**
+ * Returns the number of times that the node was written since it was created; -1 for NULL.
+ */
+ZKCOORD_API int32_t zkcoord_stored_version(const zkcoord_stored *stored);
+
+/**
+ * Takes ownership of `stored` and frees it. NULL is allowed. The node is not affected.
+ */
+ZKCOORD_API void zkcoord_stored_free(zkcoord_stored *stored);
+
+/* The names of a value's children ---------------------------------------------------------------------------------- */
+
+/**
+ * The result of zkcoord_value_children(): sorted names. It does not change.
+ */
+typedef struct zkcoord_children zkcoord_children;
+
+/**
+ * Called when zkcoord_value_children_async() has completed. The callee owns the list, which is NULL after a failure.
+ */
+typedef void (*zkcoord_children_fn)(zkcoord_status status,
+                                    zkcoord_children *children,
+                                    const zkcoord_error *error,
+                                    void *user_data);
+
+/**
+ * Returns the number of names; 0 for NULL. Their indexes begin with 0.
+ */
+ZKCOORD_API size_t zkcoord_children_count(const zkcoord_children *children);
+
+/**
+ * Returns a name, which is valid until the list is freed; NULL if the index is out of range, and for NULL.
+ */
+ZKCOORD_API const char *zkcoord_children_name(const zkcoord_children *children, size_t index);
+
+/**
+ * Takes ownership of the list and frees it. NULL is allowed. The nodes are not affected.
+ */
+ZKCOORD_API void zkcoord_children_free(zkcoord_children *children);
+
+/* The value -------------------------------------------------------------------------------------------------------- */
+
+/**
+ * The bytes in the node at a path. The node holds nothing else, so other clients of ZooKeeper can share it.
+ *
+ * A change fails with ZKCOORD_STATUS_INDETERMINATE if it was sent and its outcome cannot be found out in time. After any
+ * other failure, and after false, it was not applied and will not be. All functions that ask a server block for its
+ * answer, and fail with ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if it refuses.
+ */
+typedef struct zkcoord_value zkcoord_value;
+
+/**
+ * Creates a value at `path`, an absolute znode path below the client's chroot. Sends no request. Borrows both for
+ * the call. Returns a new value; free it with zkcoord_value_free().
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `path` is invalid.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_new(const zkcoord_client *client,
+                                 const char *path,
+                                 zkcoord_value **out,
+                                 zkcoord_error **err);
+
+/**
+ * Reads the value, with every change that was acknowledged before the call. Returns NULL if the node is missing, and
+ * otherwise its content; free that with zkcoord_stored_free().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_get(const zkcoord_value *value,
+                                 int64_t timeout_ms,
+                                 zkcoord_stored **out,
+                                 zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_value_get().
+ * `done` receives the content.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_get_async(const zkcoord_value *value,
+                                       int64_t timeout_ms,
+                                       zkcoord_stored_fn done,
+                                       void *user_data,
+                                       zkcoord_destroy_fn destroy,
+                                       zkcoord_op **op,
+                                       zkcoord_error **err);
+
+/**
+ * Reads the value as the connected server has it, which may lag. Otherwise as zkcoord_value_get().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_get_stale(const zkcoord_value *value,
+                                       int64_t timeout_ms,
+                                       zkcoord_stored **out,
+                                       zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_value_get_stale().
+ * `done` receives the content.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_get_stale_async(const zkcoord_value *value,
+                                             int64_t timeout_ms,
+                                             zkcoord_stored_fn done,
+                                             void *user_data,
+                                             zkcoord_destroy_fn destroy,
+                                             zkcoord_op **op,
+                                             zkcoord_error **err);
+
+/**
+ * Lists the node's children; none if it is missing. Returns a new list; free it with zkcoord_children_free().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_children(const zkcoord_value *value,
+                                      int64_t timeout_ms,
+                                      zkcoord_children **out,
+                                      zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_value_children().
+ * `done` receives the new list.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_children_async(const zkcoord_value *value,
+                                            int64_t timeout_ms,
+                                            zkcoord_children_fn done,
+                                            void *user_data,
+                                            zkcoord_destroy_fn destroy,
+                                            zkcoord_op **op,
+                                            zkcoord_error **err);
+
+/**
+ * Sets the value to the `len` bytes at `data`, which it borrows for the call. Creates the node, and those above it, if
+ * they are missing.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for more than 1,000,000 bytes; nothing is sent then.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_set(const zkcoord_value *value,
+                                 const uint8_t *data,
+                                 size_t len,
+                                 int64_t timeout_ms,
+                                 zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_value_set().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_set_async(const zkcoord_value *value,
+                                       const uint8_t *data,
+                                       size_t len,
+                                       int64_t timeout_ms,
+                                       zkcoord_done_fn done,
+                                       void *user_data,
+                                       zkcoord_destroy_fn destroy,
+                                       zkcoord_op **op,
+                                       zkcoord_error **err);
+
+/**
+ * Sets the value if the node is at `version`, and stores in `*out` whether it was. With -1 it creates the node if that
+ * is missing. Otherwise as zkcoord_value_set().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_compare_and_set(const zkcoord_value *value,
+                                             int32_t version,
+                                             const uint8_t *data,
+                                             size_t len,
+                                             int64_t timeout_ms,
+                                             bool *out,
+                                             zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_value_compare_and_set().
+ * `done` receives whether the value was set.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_compare_and_set_async(const zkcoord_value *value,
+                                                   int32_t version,
+                                                   const uint8_t *data,
+                                                   size_t len,
+                                                   int64_t timeout_ms,
+                                                   zkcoord_bool_fn done,
+                                                   void *user_data,
+                                                   zkcoord_destroy_fn destroy,
+                                                   zkcoord_op **op,
+                                                   zkcoord_error **err);
+
+/**
+ * Deletes the node, and stores in `*out` whether it did: false if the node is missing or not at `version`. -1 stands for
+ * any version.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if the node has children.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_delete(const zkcoord_value *value,
+                                    int32_t version,
+                                    int64_t timeout_ms,
+                                    bool *out,
+                                    zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_value_delete().
+ * `done` receives whether the node was deleted.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_delete_async(const zkcoord_value *value,
+                                          int32_t version,
+                                          int64_t timeout_ms,
+                                          zkcoord_bool_fn done,
+                                          void *user_data,
+                                          zkcoord_destroy_fn destroy,
+                                          zkcoord_op **op,
+                                          zkcoord_error **err);
+
+/**
+ * Takes ownership of the value and frees it. NULL is allowed. The node is not affected.
+ */
+ZKCOORD_API void zkcoord_value_free(zkcoord_value *value);
+
+/* Watching a value ------------------------------------------------------------------------------------------------- */
+
+/**
+ * Calls `fn` with the current content of the value, soon, and then with each new one, until the subscription is freed.
+ * `fn` owns what it gets. A failure, such as ZKCOORD_STATUS_CLOSED, ends the calls. Otherwise as
+ * zkcoord_counter_on_change().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_on_change(const zkcoord_value *value,
+                                       zkcoord_stored_fn fn,
+                                       void *user_data,
+                                       zkcoord_destroy_fn destroy,
+                                       zkcoord_subscription **subscription,
+                                       zkcoord_error **err);
+
+/**
+ * A watch that returns the contents of a value, one after another. It has at most one watch on the server.
+ */
+typedef struct zkcoord_value_watch zkcoord_value_watch;
+
+/**
+ * Creates a watch on the value, which it borrows for the call. Sends no request. Returns a new watch; free it with
+ * zkcoord_value_watch_free().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_watch_new(const zkcoord_value *value,
+                                       zkcoord_value_watch **out,
+                                       zkcoord_error **err);
+
+/**
+ * Blocks until the bytes or the version differ from those of the previous call, and returns them as
+ * zkcoord_value_get() does. The first call returns at once. If contents change faster than they are requested, some are
+ * skipped, but never the latest one. Lost connections and the expiry of the session do not end the wait.
+ *
+ * Fails with ZKCOORD_STATUS_TIMEOUT if there was no change in time; the next call continues.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_watch_next(const zkcoord_value_watch *watch,
+                                        int64_t timeout_ms,
+                                        zkcoord_stored **out,
+                                        zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_value_watch_next().
+ * `done` receives the content.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_value_watch_next_async(const zkcoord_value_watch *watch,
+                                              int64_t timeout_ms,
+                                              zkcoord_stored_fn done,
+                                              void *user_data,
+                                              zkcoord_destroy_fn destroy,
+                                              zkcoord_op **op,
+                                              zkcoord_error **err);
+
+/**
+ * Takes ownership of the watch and frees it. NULL is allowed. The value is not affected.
+ */
+ZKCOORD_API void zkcoord_value_watch_free(zkcoord_value_watch *watch);
+
 /* Options for rate limiters ---------------------------------------------------------------------------------------- */
 
 /**

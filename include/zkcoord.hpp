@@ -52,6 +52,7 @@
 #include "zkcoord/objects.hpp"
 #include "zkcoord/once.hpp"
 #include "zkcoord/sweep.hpp"
+#include "zkcoord/values.hpp"
 
 namespace zkcoord {
 
@@ -223,6 +224,11 @@ public:
     /** Returns a counter. Throws Status::invalid_argument also for options that contradict each other. */
     [[nodiscard]] Counter counter(const std::string &path, const CounterOptions &options = {}) const {
         return result<Counter>(zkcoord_counter_new_with_options, detail::text("path", path), options.capi());
+    }
+
+    /** Returns the value at `path`: a node with plain bytes. */
+    [[nodiscard]] Value value(const std::string &path) const {
+        return result<Value>(zkcoord_value_new, detail::text("path", path));
     }
 
     /** Returns a sum to which many clients add often. Adds are written within the flush interval; 0 writes them at once. */

@@ -26,6 +26,7 @@ import { StripedCounter, type StripedCounterOptions } from './striped_counter.js
 import { type SweepOptions, type SweepReport, sweep } from './sweep.js'
 import { bindToThread } from './thread.js'
 import { bindMethods } from './unbound.js'
+import { Value } from './value.js'
 import { WindowCounter, type WindowCounterOptions } from './window_counter.js'
 
 /**
@@ -379,6 +380,21 @@ export class Client {
       exactlyOnce: check.boolean('exactlyOnce', exactlyOnce),
     }
     return new Counter(unwrap(this.#native.counter(check.text('path', path), checked)), path)
+  }
+
+  /**
+   * Makes a value: a node with plain bytes. Sends no request.
+   *
+   * @param path - the node, an absolute path below the client's chroot
+   * @throws {@link InvalidArgumentError} if the path is invalid
+   *
+   * @example
+   * ```ts
+   * await client.value('/config/primary').set('db-2:5432')
+   * ```
+   */
+  value(path: string): Value {
+    return new Value(unwrap(this.#native.value(check.text('path', path))), path)
   }
 
   /**

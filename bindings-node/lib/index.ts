@@ -35,6 +35,7 @@ import { ReentrantMutex } from './reentrant_mutex.js'
 import { Semaphore } from './semaphore.js'
 import { StripedCounter } from './striped_counter.js'
 import { explainUnbound } from './unbound.js'
+import { Value } from './value.js'
 import { WindowCounter } from './window_counter.js'
 
 // The classes are exported as types only: connect() makes clients, and a client makes everything else. Client is also a value, so
@@ -100,10 +101,11 @@ export type { HoldStats, WaitStats } from './stats.js'
 export type { StripedCounter, StripedCounterOptions } from './striped_counter.js'
 export type { SweepOptions, SweepReport } from './sweep.js'
 export type { TlsOptions } from './tls.js'
+export type { Stored, Value } from './value.js'
 export type { WindowCounter, WindowCounterOptions } from './window_counter.js'
 
 const locks = [LockManager, MultiMutex, Mutex, ReentrantMutex, Semaphore]
-const counters = [Counter, StripedCounter, UniqueNumbers, WindowCounter]
+const counters = [Counter, StripedCounter, UniqueNumbers, Value, WindowCounter]
 for (const Class of [Client, Election, Guard, MissGuard, Once, RateLimiter, Turn, ...locks, ...counters]) {
   explainUnbound(Class)
 }

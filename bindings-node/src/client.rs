@@ -23,6 +23,7 @@ use crate::rw_lock::RwLock;
 use crate::semaphore::Semaphore;
 use crate::striped_counter::StripedCounter;
 use crate::sweep::{self, SweepOptions};
+use crate::value::Value;
 use crate::window_counter::WindowCounter;
 
 /// Options of `connect`, with all defaults filled in. Times are in milliseconds.
@@ -257,6 +258,16 @@ impl Client {
             let counter = options.apply(self.0.counter(path))?;
             counter.path()?;
             Ok(Counter(counter))
+        })
+    }
+
+    /// Core's `Client::value`; fails at once if the path is invalid.
+    #[napi(catch_unwind, ts_return_type = "Outcome<Value>")]
+    pub fn value(&self, path: String) -> Outcome<Value> {
+        Outcome::attempt(|| {
+            let value = self.0.value(path);
+            value.path()?;
+            Ok(Value(value))
         })
     }
 

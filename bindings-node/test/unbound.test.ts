@@ -57,6 +57,7 @@ scenario('every other method says that it needs its object', async ({ client, ch
     own.rateLimiter('/r', { permits: 1 }),
     own.missGuard('/g'),
     own.once('/o'),
+    own.value('/v'),
     own.election('/e'),
   ]) {
     const { name: type } = object.constructor

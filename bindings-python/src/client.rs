@@ -23,6 +23,7 @@ use crate::reentrant_mutex::ReentrantMutex;
 use crate::semaphore::Semaphore;
 use crate::striped_counter::StripedCounter;
 use crate::sweep;
+use crate::value::Value;
 use crate::window_counter::WindowCounter;
 
 /// A connection with its own session.
@@ -187,6 +188,10 @@ impl Client {
             core = core.max(max);
         }
         Ok(Counter { core: core.checked(py)? })
+    }
+
+    fn value(&self, py: Python<'_>, path: &str) -> PyResult<Value> {
+        Ok(Value { core: self.core.value(path).checked(py)? })
     }
 
     fn striped_counter(&self, py: Python<'_>, path: &str, flush_interval: f64) -> PyResult<StripedCounter> {

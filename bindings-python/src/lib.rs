@@ -26,6 +26,7 @@ mod shutdown;
 mod stats;
 mod striped_counter;
 mod sweep;
+mod value;
 mod window_counter;
 
 use pyo3::prelude::*;
@@ -65,6 +66,8 @@ fn add_classes(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<reentrant_mutex::ReentrantMutex>()?;
     module.add_class::<semaphore::Semaphore>()?;
     module.add_class::<striped_counter::StripedCounter>()?;
+    module.add_class::<value::Value>()?;
+    module.add_class::<value::ValueWatch>()?;
     module.add_class::<window_counter::WindowCounter>()
 }
 

@@ -61,6 +61,7 @@ recipes! {
     Semaphore: path,
     StripedCounter: path,
     UniqueNumbers: path,
+    Value: path,
     WindowCounter: path,
 }
 

@@ -14,12 +14,14 @@ ONLY_SYNC: dict[str, set[str]] = {
     "Election": {"__iter__"},
     "LeaderWatch": {"__iter__", "__next__"},
     "UniqueNumbers": {"__iter__", "__next__"},
+    "ValueWatch": {"__iter__", "__next__"},
 }
 ONLY_AIO = {
     "CounterWatch": {"__aiter__", "__anext__"},
     "Election": {"__aiter__"},
     "LeaderWatch": {"__aiter__", "__anext__"},
     "UniqueNumbers": {"__aiter__", "__anext__"},
+    "ValueWatch": {"__aiter__", "__anext__"},
     # Blocking code cannot be interrupted.
     "Guard": {"cancel_on_loss", "wait_lost"},
 }
@@ -30,7 +32,7 @@ AIO_CLASSES = {"Awaiting", "CancelOnLoss"}
 NOT_AWAITED = {
     "Client": {
         "counter", "election", "miss_guard", "multi_mutex", "mutex", "on_state", "once", "rate_limiter",
-        "reentrant_mutex", "rw_lock", "semaphore", "striped_counter", "window_counter",
+        "reentrant_mutex", "rw_lock", "semaphore", "striped_counter", "value", "window_counter",
     },
     "Counter": {"block", "stats", "watch"},
     "CounterWatch": {"close"},
@@ -44,6 +46,8 @@ NOT_AWAITED = {
     "ReentrantMutex": {"locked", "stats"},
     "Semaphore": {"locked", "stats"},
     "StripedCounter": {"add"},
+    "Value": {"watch"},
+    "ValueWatch": {"close"},
 }  # fmt: skip
 
 # Their argument fn may be async.
@@ -96,6 +100,7 @@ def test_the_objects_are_the_same() -> None:
         "NoTurn",
         "ObjectInfo",
         "Queue",
+        "Stored",
         "SweepReport",
         "Tls",
         "Versioned",

@@ -63,6 +63,7 @@ values, reentrant = counter.watch(), client.reentrant_mutex("/reentrant")
 job, election = client.once("/job"), client.election("/leader")
 leaders = election.watch()
 refunds = client.rate_limiter("/refunds", per=3600)
+value = client.value("/value")
 striped.add(1)
 """
 CALLS = """{
@@ -118,6 +119,12 @@ CALLS = """{
     "StripedCounter.sum_then_reset": striped.sum_then_reset,
     "Turn.withdraw": turn.withdraw,
     "UniqueNumbers.next": lambda: counter.block(3).next(),
+    "Value.children": value.children,
+    "Value.compare_and_set": lambda: value.compare_and_set(0, b""),
+    "Value.delete": value.delete,
+    "Value.get": value.get,
+    "Value.set": lambda: value.set(b""),
+    "ValueWatch.next": lambda: value.watch().next(),
     "WindowCounter.add": window.add,
     "WindowCounter.count": window.count,
     "WindowCounter.reset": window.reset,

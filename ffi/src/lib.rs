@@ -40,6 +40,8 @@ pub mod election;
 
 pub mod counters;
 
+pub mod values;
+
 pub mod limits;
 
 mod boundary;

@@ -1,4 +1,4 @@
-// zkcoord/counters.hpp, under C++17 and C++20.
+// zkcoord/counters.hpp and values.hpp, under C++17 and C++20.
 #include "wrapper.hpp"
 
 #include <algorithm>
@@ -140,6 +140,29 @@ static void events_of_the_window_are_counted() {
     CHECK(counter.count() == 0);
 }
 
+static void values_are_set_read_and_watched() {
+    using zkcoord::use_future;
+    auto client = Client::connect(hosts);
+    auto value = client.value("/config/a");
+    auto watch = value.watch();
+    const std::string bytes("a\0b", 3);
+    CHECK(!value.get() && !watch.next() && throws(Status::timeout, [&] { watch.next(0s); }));
+    CHECK(value.compare_and_set(std::nullopt, "") && watch.next_async(30s, use_future).get()->data.empty());
+    value.set(bytes, 30s);
+    CHECK(value.get()->data == bytes && value.get_stale()->version == 1);
+    CHECK(client.value("/config").children() == std::vector<std::string>{"a"});
+    value.set_async("two", 30s, use_future).get();
+    CHECK(value.compare_and_set_async(2, "three", 30s, use_future).get());
+    CHECK(value.get_async(30s, use_future).get()->data == value.get_stale_async(30s, use_future).get()->data);
+    CHECK(value.children_async(30s, use_future).get().empty());
+    std::promise<std::string> first;
+    {
+        const auto subscription = value.on_change([&](auto outcome) { first.set_value(outcome.get()->data); });
+        CHECK(first.get_future().get() == "three");
+    }
+    CHECK(!value.remove_async(0, 30s, use_future).get() && value.remove());
+}
+
 int main() {
     set_up("counters");
     RUN(counters_count);
@@ -151,5 +174,6 @@ int main() {
     RUN(a_watch_follows_the_value);
     RUN(flushed_adds_are_in_every_sum);
     RUN(events_of_the_window_are_counted);
+    RUN(values_are_set_read_and_watched);
     return finish();
 }

@@ -62,10 +62,12 @@ from zkcoord.reentrant_mutex import ReentrantMutex
 from zkcoord.rw_lock import RwLock
 from zkcoord.semaphore import Semaphore
 from zkcoord.stats import HoldStats, WaitStats
+from zkcoord.stored import Stored
 from zkcoord.striped_counter import StripedCounter
 from zkcoord.sweep_report import SweepReport
 from zkcoord.tls import Tls
 from zkcoord.unique_numbers import UniqueNumbers
+from zkcoord.value import Value, ValueWatch
 from zkcoord.versioned import Versioned
 from zkcoord.window_counter import WindowCounter
 
@@ -114,12 +116,15 @@ __all__ = [
     "SequenceExhausted",
     "SessionExpired",
     "State",
+    "Stored",
     "StripedCounter",
     "SweepReport",
     "Tls",
     "Turn",
     "UniqueNumbers",
     "Unsupported",
+    "Value",
+    "ValueWatch",
     "Versioned",
     "WaitStats",
     "WindowCounter",

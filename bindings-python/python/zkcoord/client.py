@@ -10,6 +10,7 @@ from zkcoord._operations.client import ClientOperations, connect_operation
 from zkcoord._operations.counters import CounterClasses, CounterFactory
 from zkcoord._operations.locks import LockClasses, LockFactory
 from zkcoord._operations.singletons import SingletonClasses, SingletonFactory
+from zkcoord._operations.value import ValueFactory
 from zkcoord.access import Access
 from zkcoord.counter import Counter
 from zkcoord.election import Election
@@ -26,6 +27,7 @@ from zkcoord.semaphore import Semaphore
 from zkcoord.striped_counter import StripedCounter
 from zkcoord.sweep_report import SweepReport
 from zkcoord.tls import Tls
+from zkcoord.value import Value
 from zkcoord.window_counter import WindowCounter
 
 
@@ -86,6 +88,7 @@ class Client(
     LockFactory[Mutex, ReentrantMutex, RwLock, Semaphore, MultiMutex],
     CounterFactory[Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard],
     SingletonFactory[Once, Election],
+    ValueFactory[Value],
 ):
     """A connection to a ZooKeeper ensemble. Made by ``connect(hosts)``.
 
@@ -97,6 +100,7 @@ class Client(
     _locks = LockClasses(Mutex, ReentrantMutex, RwLock, Semaphore, MultiMutex)
     _counters = CounterClasses(Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard)
     _singletons = SingletonClasses(Once, Election)
+    _value_class = Value
 
     def on_state(self, fn: Callable[[State], object]) -> Callable[[], None]:
         """Calls ``fn(state)`` on every change of :attr:`state`, on a thread of zkcoord.

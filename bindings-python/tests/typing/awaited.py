@@ -60,6 +60,7 @@ async def counters(client: aio.Client) -> None:
     striped = client.striped_counter("/s")
     assert_type(striped.add(), None)
     assert_type(await striped.sum(), int)
+    assert_type(await client.value("/v").get(), zkcoord.Stored | None)
     assert_type(await client.window_counter("/w").count(timeout=1), int)
     assert_type(await client.rate_limiter("/l", permits=5).try_acquire(), bool)
     assert_type(await client.rate_limiter("/l", permits=5).peek(), zkcoord.Decision)

@@ -65,6 +65,7 @@ def counters(client: zkcoord.Client) -> None:
         assert_type(next(values), int)
         assert_type([value for value in values], list[int])  # noqa: C416
     assert_type(client.striped_counter("/s", flush_interval=1).sum(), int)
+    assert_type(next(client.value("/v").watch()), zkcoord.Stored | None)
     assert_type(client.window_counter("/w").count(timeout=1), int)
     assert_type(client.rate_limiter("/l", permits=5).try_acquire(), bool)
     assert_type(client.rate_limiter("/l", permits=0.5, on_unreachable="allow").check(), zkcoord.Decision)

@@ -9,13 +9,17 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NoReturn
 
 # Members of kazoo's client for which zkcoord has nothing.
-_NODE_CALLS = ("get", "set", "create", "delete", "exists", "ensure_path", "get_children", "transaction")
-_RECIPES = ("DataWatch", "ChildrenWatch", "Queue", "LockingQueue", "Barrier", "DoubleBarrier", "Party")
+_NODE_CALLS = ("ensure_path", "transaction")
+_RECIPES = ("ChildrenWatch", "Queue", "LockingQueue", "Barrier", "DoubleBarrier", "Party")
 # The members of kazoo's client, and of locks in general, that people look for.
 _ON_CLIENTS = {
-    **dict.fromkeys(
-        _NODE_CALLS + _RECIPES, "kazoo beside zkcoord, which has only locks, counters and limits"
-    ),
+    **dict.fromkeys(_NODE_CALLS + _RECIPES, "kazoo beside zkcoord, which is no general client"),
+    **dict.fromkeys(("get", "exists"), "value(path).get()"),
+    "set": "value(path).set(data)",
+    "create": "value(path).compare_and_set(None, data)",
+    "delete": "value(path).delete()",
+    "get_children": "value(path).children()",
+    "DataWatch": "value(path).watch()",
     "NonBlockingLease": "mutex(path).try_acquire(), or once(path, every=...) for a job",
     "lock": "mutex(path)",
     "Lock": "mutex(path)",

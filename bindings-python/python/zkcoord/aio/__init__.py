@@ -31,6 +31,7 @@ from zkcoord.aio.rw_lock import RwLock
 from zkcoord.aio.semaphore import Semaphore
 from zkcoord.aio.striped_counter import StripedCounter
 from zkcoord.aio.unique_numbers import UniqueNumbers
+from zkcoord.aio.value import Value, ValueWatch
 from zkcoord.aio.window_counter import WindowCounter
 
 __all__ = [
@@ -54,6 +55,8 @@ __all__ = [
     "StripedCounter",
     "Turn",
     "UniqueNumbers",
+    "Value",
+    "ValueWatch",
     "WindowCounter",
     "connect",
 ]

@@ -10,6 +10,7 @@ from zkcoord._operations.client import ClientOperations, connect_operation
 from zkcoord._operations.counters import CounterClasses, CounterFactory
 from zkcoord._operations.locks import LockClasses, LockFactory
 from zkcoord._operations.singletons import SingletonClasses, SingletonFactory
+from zkcoord._operations.value import ValueFactory
 from zkcoord.access import Access
 from zkcoord.aio._awaiting import Awaiting
 from zkcoord.aio._bridge import in_loop, result_of
@@ -24,6 +25,7 @@ from zkcoord.aio.reentrant_mutex import ReentrantMutex
 from zkcoord.aio.rw_lock import RwLock
 from zkcoord.aio.semaphore import Semaphore
 from zkcoord.aio.striped_counter import StripedCounter
+from zkcoord.aio.value import Value
 from zkcoord.aio.window_counter import WindowCounter
 from zkcoord.literals import Acl, State
 from zkcoord.object_info import ObjectInfo
@@ -67,6 +69,7 @@ class Client(
     LockFactory[Mutex, ReentrantMutex, RwLock, Semaphore, MultiMutex],
     CounterFactory[Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard],
     SingletonFactory[Once, Election],
+    ValueFactory[Value],
 ):
     """A connection to a ZooKeeper ensemble: :class:`zkcoord.Client` for asyncio. Made by ``connect(hosts)``.
 
@@ -79,6 +82,7 @@ class Client(
     _locks = LockClasses(Mutex, ReentrantMutex, RwLock, Semaphore, MultiMutex)
     _counters = CounterClasses(Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard)
     _singletons = SingletonClasses(Once, Election)
+    _value_class = Value
 
     def on_state(self, fn: Callable[[State], object]) -> Callable[[], None]:
         """Calls ``fn(state)`` on every change of :attr:`state`, in the running event loop.
