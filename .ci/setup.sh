@@ -49,6 +49,9 @@ missing_packages() {
     # A package that installs no program is recognised by one of its files.
     [ -e /usr/share/java/zookeeper.jar ] || echo zookeeper
     [ -e /usr/share/java/curator-recipes.jar ] || echo libcurator-recipes-java
+    [ -e /usr/sbin/krb5kdc ] || echo krb5-kdc
+    [ -e /usr/sbin/kadmin.local ] || echo krb5-admin-server
+    have kinit || echo krb5-user
     { have java && have javac; } || echo default-jdk-headless
     have gcc || echo gcc
     have g++ || echo g++

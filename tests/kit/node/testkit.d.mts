@@ -27,6 +27,8 @@ export interface ServerOptions {
   javaOptions?: string[]
   /** Gives the servers a port for TLS too, which requires a certificate of the clients. */
   tls?: boolean
+  /** Makes the servers demand a login. */
+  sasl?: 'digest' | 'kerberos'
 }
 
 /** The hosts and the PEM files with which to connect by TLS. */
@@ -62,12 +64,15 @@ export interface HostileServer {
 export class ZooKeeper {
   readonly hosts: string
   readonly tls: Tls | null
+  /** The folder with the files of servers with SASL, which the kit's README lists. */
+  readonly sasl: string | null
   readonly observer: Observer
   host(node: number): string
   kill(node: number): Promise<void>
   startNode(node: number): Promise<void>
   pause(node: number): Promise<void>
   resume(node: number): Promise<void>
+  pauseKdc(on?: boolean): Promise<void>
   leader(): Promise<number>
   mode(node: number): Promise<string | null>
   pid(node: number): Promise<number | null>

@@ -61,11 +61,11 @@ export class Kit {
     return new Promise((resolve, reject) => this.#waiting.set(id, { resolve, reject }))
   }
 
-  /** Starts real servers. Options: nodes, tickMs, properties, javaOptions, tls. */
-  async zookeeper({ nodes = 1, tickMs = 250, properties = {}, javaOptions = [], tls = false } = {}) {
-    const args = { nodes, tick_ms: tickMs, properties, java_options: javaOptions, tls }
+  /** Starts real servers. Options: nodes, tickMs, properties, javaOptions, tls, sasl. */
+  async zookeeper({ nodes = 1, tickMs = 250, properties = {}, javaOptions = [], tls = false, sasl } = {}) {
+    const args = { nodes, tick_ms: tickMs, properties, java_options: javaOptions, tls, sasl }
     const started = await this.call('zookeeper.start', args)
-    return new ZooKeeper(this, started.zookeeper, started.hosts, started.tls)
+    return new ZooKeeper(this, started.zookeeper, started.hosts, started.tls, started.sasl)
   }
 
   /** Starts a proxy in front of one server. */
@@ -101,10 +101,11 @@ export class Kit {
 export class ZooKeeper {
   #call
 
-  constructor(kit, name, hosts, tls) {
+  constructor(kit, name, hosts, tls, sasl) {
     this.#call = (call, args) => kit.call(`zookeeper.${call}`, { zookeeper: name, ...args })
     this.hosts = hosts
     this.tls = tls
+    this.sasl = sasl
     this.observer = new Observer(kit, { zookeeper: name })
   }
 
@@ -113,6 +114,7 @@ export class ZooKeeper {
   startNode = (node) => this.#call('start_node', { node })
   pause = (node) => this.#call('pause', { node })
   resume = (node) => this.#call('resume', { node })
+  pauseKdc = (on = true) => this.#call('pause_kdc', { on })
   leader = () => this.#call('leader')
   mode = (node) => this.#call('mode', { node })
   pid = (node) => this.#call('pid', { node })

@@ -104,14 +104,18 @@ class Kit(_Closing):
         properties: dict[str, str] | None = None,
         java_options: list[str] | None = None,
         tls: bool = False,
+        sasl: str | None = None,
         partitionable: bool = False,
     ) -> ZooKeeper:
-        """Starts real servers and returns when they are ready. With ``tls`` they also have a port for TLS."""
+        """Starts real servers and returns when they are ready. With ``tls`` they also have a port for TLS.
+
+        With ``sasl``, which is ``digest`` or ``kerberos``, they demand a login.
+        """
         options = {"properties": properties or {}, "java_options": java_options or [], "tls": tls}
         started = self.call(
-            "zookeeper.start", nodes=nodes, tick_ms=tick_ms, partitionable=partitionable, **options
+            "zookeeper.start", nodes=nodes, tick_ms=tick_ms, sasl=sasl, partitionable=partitionable, **options
         )
-        return ZooKeeper(self, started["zookeeper"], started["hosts"], started["tls"])
+        return ZooKeeper(self, started["zookeeper"], started["hosts"], started["tls"], started.get("sasl"))
 
     def proxy(self, upstream: str) -> Proxy:
         """Starts a proxy in front of one server."""
@@ -152,12 +156,14 @@ class Kit(_Closing):
 class ZooKeeper(_Closing):
     """Running servers. Nodes are numbered from 0."""
 
-    def __init__(self, kit: Kit, name: str, hosts: str, tls: dict[str, str] | None) -> None:
+    def __init__(self, kit: Kit, name: str, hosts: str, tls: dict[str, str] | None, sasl: str | None) -> None:
         self._kit = kit
         self._name = name
         self.hosts = hosts
         # The values that README.md describes, or none without a port for TLS.
         self.tls = tls or {}
+        # The folder with the files that README.md describes, for servers with SASL.
+        self.sasl = sasl
         self.observer = Observer(kit, {"zookeeper": name})
 
     def host(self, node: int) -> str:
@@ -179,6 +185,10 @@ class ZooKeeper(_Closing):
     def resume(self, node: int) -> None:
         """Resumes a paused node (SIGCONT)."""
         self._call("resume", node=node)
+
+    def pause_kdc(self, on: bool = True) -> None:
+        """Pauses the KDC (SIGSTOP) until it is called with ``False``."""
+        self._call("pause_kdc", on=on)
 
     def partition(self, node: int, how: str) -> None:
         """Cuts a node of partitionable servers off from the others, in one of the ways that README.md lists."""

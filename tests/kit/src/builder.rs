@@ -7,6 +7,7 @@ use crate::certificates::Certificates;
 use crate::keeper::Keeper;
 use crate::network::Network;
 use crate::ports::Reservations;
+use crate::sasl::{Mechanism, SaslFiles};
 use crate::zookeeper::Node;
 use crate::{Error, ZooKeeper, install};
 
@@ -24,6 +25,7 @@ pub struct Builder {
     java_options: Vec<String>,
     variables: Vec<(String, String)>,
     tls: bool,
+    sasl: Option<Mechanism>,
 }
 
 impl Builder {
@@ -76,6 +78,12 @@ impl Builder {
         self
     }
 
+    /// Makes the servers demand a login by SASL, from ZooKeeper 3.6 on. For Kerberos, a KDC is started too.
+    pub fn sasl(mut self, mechanism: Mechanism) -> Self {
+        self.sasl = Some(mechanism);
+        self
+    }
+
     /// Starts the servers and returns when they are ready.
     pub fn start(self) -> Result<ZooKeeper, Error> {
         // A program that does not use the kit may take a port before the server binds it.
@@ -93,7 +101,7 @@ impl Builder {
         if self.nodes == 0 {
             return Err(Error::new("a ZooKeeper needs at least one node"));
         }
-        let keeper = Keeper::start(&install::java()?, &self.variables)?;
+        let mut keeper = Keeper::start(&install::java()?, &self.variables)?;
         let mut reservations = Reservations::default();
         let all =
             (0..self.nodes).map(|_| Ports::reserve(&mut reservations)).collect::<Result<Vec<_>, _>>()?;
@@ -101,6 +109,12 @@ impl Builder {
             true => Some(Certificates::create(&keeper.folder().join("tls"))?),
             false => None,
         };
+        let sasl = self
+            .sasl
+            .map(|mechanism| SaslFiles::create(mechanism, &mut keeper, &mut reservations))
+            .transpose()?;
+        let mut java_options = sasl.as_ref().map_or_else(Vec::new, SaslFiles::java_options);
+        java_options.extend_from_slice(&self.java_options);
         let (mut nodes, mut network) = (Vec::new(), Network::default());
         for node in 0..self.nodes {
             // The ports by which this node knows the others.
@@ -113,10 +127,10 @@ impl Builder {
             fs::create_dir(&data)?;
             fs::write(data.join("myid"), (node + 1).to_string())?;
             fs::write(&config, self.config(&data.display().to_string(), node, &all, certificates.as_ref()))?;
-            let arguments = install::arguments(&config, self.nodes > 1, self.tls, &self.java_options)?;
+            let arguments = install::arguments(&config, self.nodes > 1, self.tls, &java_options)?;
             nodes.push(Node::new(all[node].client, all[node].secure, arguments));
         }
-        let zookeeper = ZooKeeper::new(keeper, nodes, reservations, network, certificates)?;
+        let zookeeper = ZooKeeper::new(keeper, nodes, reservations, network, certificates, sasl)?;
         for node in 0..self.nodes {
             zookeeper.start_node(node)?;
         }
@@ -164,6 +178,7 @@ impl Default for Builder {
             java_options: Vec::new(),
             variables: Vec::new(),
             tls: false,
+            sasl: None,
         }
     }
 }

@@ -3,6 +3,7 @@
 //! The keeper gets its commands through a pipe. The kernel closes the pipe when this process ends in any way, including
 //! SIGKILL. Then the keeper kills its servers and removes their files.
 
+use std::fmt::Display;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
@@ -53,8 +54,14 @@ impl Keeper {
         answer.parse().map_err(|_| Error::new(format!("the keeper answered {answer:?} instead of a pid")))
     }
 
+    /// Runs a script in the folder. It counts as the node `name`, so it has to end with `exec`.
+    pub(crate) fn start_script(&mut self, name: &str, script: &str) -> Result<(), Error> {
+        fs::write(self.folder.join(format!("{name}.sh")), script)?;
+        self.command(&format!("run {name}")).map(drop)
+    }
+
     /// Sends the signal with this name to a node.
-    pub(crate) fn signal(&mut self, node: usize, signal: &str) -> Result<(), Error> {
+    pub(crate) fn signal(&mut self, node: impl Display, signal: &str) -> Result<(), Error> {
         match self.command(&format!("signal {node} {signal}"))?.as_str() {
             "0" => Ok(()),
             _ => Err(Error::new(format!("node {node} is not running"))),
@@ -67,7 +74,7 @@ impl Keeper {
     }
 
     /// Returns everything that a node has printed and logged.
-    pub(crate) fn log(&self, node: usize) -> String {
+    pub(crate) fn log(&self, node: impl Display) -> String {
         fs::read_to_string(self.folder.join(format!("{node}.log"))).unwrap_or_default()
     }
 

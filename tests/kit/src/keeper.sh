@@ -12,8 +12,12 @@ nodes=
 while read -r command node signal; do
     eval "pid=\${pid_$node:-}"
     case $command in
-    start)
-        "$2" "@$node.args" </dev/null >>"$node.log" 2>&1 &
+    start | run)
+        if [ "$command" = start ]; then
+            "$2" "@$node.args" </dev/null >>"$node.log" 2>&1 &
+        else
+            sh "$node.sh" </dev/null >>"$node.log" 2>&1 &
+        fi
         eval "pid_$node=$!"
         nodes="$nodes $node"
         echo "$!"

@@ -18,6 +18,7 @@ mod network;
 mod observer;
 mod ports;
 mod proxy;
+mod sasl;
 pub mod wire;
 mod zookeeper;
 
@@ -28,6 +29,7 @@ pub use hostile::HostileServer;
 pub use network::Partition;
 pub use observer::Observer;
 pub use proxy::{Direction, Frame, Imitation, Op, Proxy, Rule};
+pub use sasl::{Mechanism, SaslFiles};
 pub use wire::Stat;
 pub use zookeeper::{ZooKeeper, shared};
 

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use zkcoord_testkit::{
-    Builder, Direction, Error, Frame, HostileServer, Observer, Op, Partition, Proxy, Rule, Stat, ZooKeeper,
+    Builder, Direction, Error, Frame, HostileServer, Mechanism, Observer, Op, Partition, Proxy, Rule, Stat,
+    ZooKeeper,
 };
 
 use crate::call::{Answer, Call, hex};
@@ -125,9 +126,18 @@ impl Kit {
         if call.get("partitionable").is_some() && call.flag("partitionable")? {
             builder = builder.partitionable();
         }
+        builder = match call.get("sasl").and_then(Value::as_str) {
+            None => builder,
+            Some("digest") => builder.sasl(Mechanism::Digest),
+            Some("kerberos") => builder.sasl(Mechanism::Kerberos),
+            Some(other) => return Err(format!("unknown mechanism {other:?}")),
+        };
         let zookeeper = builder.start().map_err(message)?;
         let (hosts, tls) = (zookeeper.hosts(), tls(&zookeeper));
-        Ok(json!({"hosts": hosts, "tls": tls, "zookeeper": self.zookeepers.add('z', zookeeper)}))
+        let sasl = json!(zookeeper.sasl_files().map(|files| files.folder()));
+        Ok(
+            json!({"hosts": hosts, "tls": tls, "sasl": sasl, "zookeeper": self.zookeepers.add('z', zookeeper)}),
+        )
     }
 
     fn zookeeper(&self, name: &str, call: &Call) -> Answer {
@@ -141,6 +151,7 @@ impl Kit {
             "start_node" => done(zookeeper.start_node(call.count("node")?)),
             "pause" => done(zookeeper.pause(call.count("node")?)),
             "resume" => done(zookeeper.resume(call.count("node")?)),
+            "pause_kdc" => done(zookeeper.pause_kdc(call.flag("on")?)),
             "partition" => done(zookeeper.partition(&[call.count("node")?], partition(call.text("how")?)?)),
             "heal" => {
                 zookeeper.heal();

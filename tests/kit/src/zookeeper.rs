@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use crate::keeper::Keeper;
 use crate::network::Network;
 use crate::ports::Reservations;
+use crate::sasl::{KDC, SaslFiles};
 use crate::{Builder, Certificates, Error, Imitation, Partition, Proxy, eventually, install, wire};
 
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -21,6 +22,7 @@ pub struct ZooKeeper {
     ports: Vec<u16>,
     secure_ports: Vec<u16>,
     certificates: Option<Certificates>,
+    sasl: Option<SaslFiles>,
     /// Placed in front of the nodes if `ZOOKEEPER_IMITATION` is set.
     imitations: Vec<Proxy>,
     inner: Mutex<Inner>,
@@ -72,6 +74,7 @@ impl ZooKeeper {
         reservations: Reservations,
         network: Network,
         certificates: Option<Certificates>,
+        sasl: Option<SaslFiles>,
     ) -> Result<Self, Error> {
         let ports: Vec<_> = nodes.iter().map(|node| node.client_port).collect();
         let imitations = match install::given("ZOOKEEPER_IMITATION") {
@@ -84,6 +87,7 @@ impl ZooKeeper {
             ports,
             secure_ports,
             certificates,
+            sasl,
             imitations,
             inner,
             network,
@@ -128,6 +132,17 @@ impl ZooKeeper {
     #[must_use]
     pub fn certificates(&self) -> Option<&Certificates> {
         self.certificates.as_ref()
+    }
+
+    /// Returns the files of servers [with SASL](Builder::sasl).
+    #[must_use]
+    pub fn sasl_files(&self) -> Option<&SaslFiles> {
+        self.sasl.as_ref()
+    }
+
+    /// Pauses the KDC of servers with Kerberos (SIGSTOP), or resumes it. It accepts connections meanwhile, but does not answer.
+    pub fn pause_kdc(&self, on: bool) -> Result<(), Error> {
+        self.lock().keeper.signal(KDC, if on { "STOP" } else { "CONT" })
     }
 
     /// Returns the id of a node's process, or `None` while the node is down.
