@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from conftest import TIMEOUT, Sandbox, eventually
+from conftest import TIMEOUT, Proxied, Sandbox, eventually
 from documents import blocks, noted
 from zkcoord import Client
 
@@ -201,6 +201,21 @@ def test_fastapi_limits_an_address(load: Callable[..., dict[str, Any]]) -> None:
 
     with TestClient(load("Depends(limited)")["app"]) as http:
         assert_limited(lambda: http.get("/"))
+
+
+def test_fastapi_starts_and_serves_during_an_outage(
+    proxied: Proxied, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    from fastapi.testclient import TestClient
+
+    monkeypatch.setenv("ZKCOORD_HOSTS", proxied.hosts)
+    proxied.proxy.refuse()
+    names: dict[str, Any] = {}
+    exec(recipe("python", "Depends(limited)"), names)
+    with TestClient(names["app"]) as http:
+        assert http.get("/").json() == "hello"
+        proxied.proxy.refuse(False)
+        assert eventually(lambda: http.get("/").status_code == 429)
 
 
 @pytest.mark.usefixtures("django")
