@@ -44,6 +44,9 @@ skipped_in_keeper=(server_versions:: access::everything_is_allowed access::refus
     the_server_deletes_the_directories
     an_acquire_sends_create_and_list the_error_names_the_limit_of_connections lookups_and_verdicts_send
     a_counter_that_was_a_parent a_permit_that_is_deleted_before_its_holder)
+# Keeper has no SASL, and 3.5 cannot demand it.
+skipped_in_keeper+=(sasl::)
+skipped_in_3_5+=(sasl::a_server_that_demands)
 # With two numbers for each create, no two nodes of a client are side by side, which these tests are about (`locks/succession.rs`).
 skipped_in_keeper+=(a_waiter_behind_its_own_client_watches a_long_queue_needs_few_watches waiters_of_long_standing
     a_waiter_whose_node_cannot_be_checked permits_for_another_caller_arrive)

@@ -76,6 +76,6 @@ if is_full; then
     check has_whole_patch
     check sample_runs
 
-    check cargo package --quiet --allow-dirty --package zkcoord-at-exit --package zkcoord-any-host-name --package zkcoord
+    check cargo package --quiet --allow-dirty --package zkcoord-at-exit --package zkcoord-any-host-name --package zkcoord-sasl --package zkcoord
 fi
 finish plain

@@ -197,7 +197,7 @@ def _options(given: ast.arguments) -> list[str]:
 def node() -> Surface:
     """Reads the classes and interfaces of the TypeScript files, from which the .d.ts files are made."""
     found: Surface = {}
-    modifiers = "(?:(?:declare|readonly|get|async|abstract|override) )*"
+    modifiers = "(?:(?:declare|static|readonly|get|async|abstract|override) )*"
     begin = r"^export (?:abstract )?(class|interface) (\w+)(?: (?:extends|implements) [^{]*)? \{\n"
     for file in sorted((ROOT / "bindings-node/lib").glob("*.ts")):
         text = file.read_text()

@@ -432,6 +432,8 @@ export interface ConnectOptions {
   identity?: string
   /** Core's `ClientBuilder::auth`, called for each. */
   auth: Array<Auth>
+  /** Core's `ClientBuilder::sasl`, if it is given. */
+  sasl?: SaslOptions
   /** `open`, `creator` or `read`. */
   acl: string
   /** Core's `ClientBuilder::tls`; without it connections are not encrypted. */
@@ -645,6 +647,16 @@ export interface Range {
   first: bigint
   /** The largest number. */
   last: bigint
+}
+
+/** Core's `Sasl`: DIGEST-MD5 if there is a password, and otherwise Kerberos. */
+export interface SaslOptions {
+  /** The user, or the service. */
+  name: string
+  /** The user's password. */
+  password?: string
+  /** The service's host. */
+  host?: string
 }
 
 /** Core's `Stored`. */

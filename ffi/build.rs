@@ -10,6 +10,8 @@ fn main() {
         println!("cargo:rustc-cdylib-link-arg=-Wl,-soname,libzkcoord.so.0");
         // The library owns threads, so it must never be unloaded.
         println!("cargo:rustc-cdylib-link-arg=-Wl,-z,nodelete");
+        // The linker would export the bounds of the section in which SASL mechanisms are registered.
+        println!("cargo:rustc-cdylib-link-arg=-Wl,-z,start-stop-visibility=hidden");
         if loads_packed_relocations() {
             // Three per cent of the library are relocations otherwise.
             println!("cargo:rustc-cdylib-link-arg=-Wl,-z,pack-relative-relocs");

@@ -445,6 +445,35 @@ zkcoord_status zkcoord_options_add_auth(zkcoord_options *options,
                                         zkcoord_error **err);
 
 /**
+ * Makes the client log in by SASL's DIGEST-MD5 on every connection. Both texts are copied. Replaces an earlier
+ * zkcoord_options_set_sasl_...().
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if a text is NULL or not UTF-8. zkcoord_client_connect() refuses an
+ * empty one, and a user that is not ASCII or has quotes or backslashes. It fails with
+ * ZKCOORD_STATUS_NOT_AUTHORIZED if no server accepts the login.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_options_set_sasl_digest(zkcoord_options *options,
+                                               const char *user,
+                                               const char *password,
+                                               zkcoord_error **err);
+
+/**
+ * Makes the client log in by Kerberos on every connection, with the tickets of kinit or the keytab in
+ * KRB5_CLIENT_KTNAME. The principal of a server is service/host. A NULL `service` is "zookeeper", and a NULL `host`
+ * is each server's name in `hosts`. Replaces an earlier zkcoord_options_set_sasl_...().
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if a text is not UTF-8. zkcoord_client_connect() fails with
+ * ZKCOORD_STATUS_UNSUPPORTED if the library of MIT Kerberos is not installed, and with
+ * ZKCOORD_STATUS_NOT_AUTHORIZED if there is no ticket or no server accepts it.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_options_set_sasl_kerberos(zkcoord_options *options,
+                                                 const char *service,
+                                                 const char *host,
+                                                 zkcoord_error **err);
+
+/**
  * Sets whether connections are encrypted. Default: false. Every zkcoord_options_set_tls_...() function also turns
  * encryption on, and so do hosts that all begin with "tcp+tls://". False discards the values that those functions
  * have set.

@@ -89,6 +89,21 @@ public:
         return set(zkcoord_options_add_auth, detail::text("scheme", scheme), detail::bytes(data), data.size());
     }
 
+    /** Makes the client log in by SASL's DIGEST-MD5. Client::connect() throws Status::not_authorized if that fails. */
+    Options &sasl_digest(const std::string &user, const std::string &password) {
+        return set(zkcoord_options_set_sasl_digest, detail::text("user", user), detail::text("password", password));
+    }
+
+    /**
+     * Makes the client log in by Kerberos, with the tickets of kinit or the keytab in KRB5_CLIENT_KTNAME. The principal of a
+     * server is service/host; the default of `host` is each server's name. Client::connect() throws Status::unsupported if the
+     * library of MIT Kerberos is not installed.
+     */
+    Options &sasl_kerberos(const std::string &service = "zookeeper", const std::optional<std::string> &host = {}) {
+        const char *name = host ? detail::text("host", *host) : nullptr;
+        return set(zkcoord_options_set_sasl_kerberos, detail::text("service", service), name);
+    }
+
     /**
      * Sets whether connections are encrypted. Every tls_...() member turns it on as well. Client::connect() throws
      * Status::invalid_argument for files that cannot be used, Status::connection_lost, with the reason, if TLS fails with

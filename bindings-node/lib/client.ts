@@ -46,7 +46,8 @@ export type State = 'connected' | 'suspended' | 'expired' | 'closed'
  * @returns the client, once it has a session
  * @throws {@link InvalidArgumentError} if hosts, options or the files of `tls` are invalid; {@link ConnectionLostError} if
  *   no server answers within `connectTimeout`, or TLS fails with all servers; {@link NotAuthorizedError} if the servers
- *   refuse the authentication or the chroot; {@link UnsupportedError} for TLS in a build without it; the signal's reason
+ *   refuse the authentication or the chroot; {@link UnsupportedError} for TLS in a build without it, and for Kerberos
+ *   where it is not installed; the signal's reason
  *
  * @example
  * ```ts

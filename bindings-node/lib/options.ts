@@ -1,6 +1,7 @@
 // Options of connect() and of calls.
 
 import * as check from './arguments.js'
+import { Sasl } from './sasl.js'
 import { type TlsOptions, tlsOptions } from './tls.js'
 
 /** Options of every call that waits. */
@@ -45,8 +46,10 @@ export interface ConnectOptions {
    * pairs: the client then has the rights of all of them.
    */
   auth?: Credentials | readonly Credentials[] | undefined
+  /** The login by DIGEST-MD5 or Kerberos. Servers without SASL are not used then. */
+  sasl?: Sasl | undefined
   /**
-   * The access control list of the nodes that this client makes. Default `'open'`. The other values require `auth` or a
+   * The access control list of the nodes that this client makes. Default `'open'`. The other values require `auth`, `sasl` or a
    * certificate.
    */
   acl?: Acl | undefined
@@ -128,6 +131,7 @@ const CONNECT_OPTIONS = [
   'connectTimeout',
   'identity',
   'auth',
+  'sasl',
   'acl',
   'locksPath',
   'tls',
@@ -140,7 +144,7 @@ const CONNECT_OPTIONS = [
 export function connectOptions(given: ConnectOptions | undefined) {
   const options = check.options(given, CONNECT_OPTIONS)
   const { sessionTimeout = 10_000, connectTimeout = 10_000, identity, auth, acl = 'open', tls, signal } = options
-  const { locksPath = '/locks', maxEphemeralBytes, wait = true } = options
+  const { locksPath = '/locks', maxEphemeralBytes, sasl, wait = true } = options
   return {
     native: {
       sessionTimeout: check.milliseconds('sessionTimeout', sessionTimeout, 'more than 0') ?? Infinity,
@@ -149,6 +153,7 @@ export function connectOptions(given: ConnectOptions | undefined) {
       auth: auth === undefined ? [] : allCredentials(auth),
       acl: check.word('acl', acl, ['open', 'creator', 'read']),
       wait: check.boolean('wait', wait),
+      ...(sasl !== undefined && { sasl: Sasl.native(sasl) }),
       ...(tls !== undefined && { tls: tlsOptions(tls) }),
       ...(maxEphemeralBytes !== undefined && {
         maxEphemeralBytes: check.int32('maxEphemeralBytes', maxEphemeralBytes, 1024),

@@ -37,6 +37,8 @@ pub struct ConnectOptions {
     pub identity: Option<String>,
     /// Core's `ClientBuilder::auth`, called for each.
     pub auth: Vec<Auth>,
+    /// Core's `ClientBuilder::sasl`, if it is given.
+    pub sasl: Option<SaslOptions>,
     /// `open`, `creator` or `read`.
     pub acl: String,
     /// Core's `ClientBuilder::tls`; without it connections are not encrypted.
@@ -45,6 +47,17 @@ pub struct ConnectOptions {
     pub max_ephemeral_bytes: Option<u32>,
     /// Core's `ClientBuilder::wait`.
     pub wait: bool,
+}
+
+/// Core's `Sasl`: DIGEST-MD5 if there is a password, and otherwise Kerberos.
+#[napi(object, object_to_js = false)]
+pub struct SaslOptions {
+    /// The user, or the service.
+    pub name: String,
+    /// The user's password.
+    pub password: Option<String>,
+    /// The service's host.
+    pub host: Option<String>,
 }
 
 /// Core's `Tls`.
@@ -102,6 +115,12 @@ fn connecting(hosts: &str, options: ConnectOptions) -> zkcoord::Result<Op<zkcoor
     }
     for auth in options.auth {
         builder = builder.auth(auth.scheme, auth.credentials.to_vec());
+    }
+    if let Some(SaslOptions { name, password, host }) = options.sasl {
+        builder = builder.sasl(match password {
+            Some(password) => zkcoord::Sasl::digest(name, password),
+            None => zkcoord::Sasl::kerberos(name, host.as_deref()),
+        });
     }
     if let Some(tls) = options.tls {
         builder = builder.tls(tls.into());

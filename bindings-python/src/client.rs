@@ -5,7 +5,7 @@ use std::sync::{Mutex as Lock, PoisonError};
 use std::time::SystemTime;
 
 use pyo3::prelude::*;
-use zkcoord::{Acl, CounterFormat, Depth, OnUnreachable, Scheme, Tls};
+use zkcoord::{Acl, CounterFormat, Depth, OnUnreachable, Sasl, Scheme, Tls};
 
 use crate::callback;
 use crate::counter::Counter;
@@ -43,6 +43,14 @@ fn tls_of((ca, cert, key, password, verify_hostname): Files) -> Tls {
     present.fold(tls, |tls, (file, set)| set(tls, file))
 }
 
+/// `digest` with the user and the password, or `kerberos` with the service and the host.
+fn sasl_of((mechanism, first, second): (String, String, Option<String>)) -> Sasl {
+    match mechanism.as_str() {
+        "digest" => Sasl::digest(first, second.unwrap_or_default()),
+        _ => Sasl::kerberos(first, second.as_deref()),
+    }
+}
+
 /// Connects. Times are in seconds; `auth` is pairs of scheme and credentials.
 #[pyfunction]
 #[allow(clippy::too_many_arguments, reason = "keyword arguments of the Python side")]
@@ -53,6 +61,7 @@ pub(crate) fn connect(
     connect_timeout: f64,
     identity: Option<&str>,
     auth: Vec<(String, Vec<u8>)>,
+    sasl: Option<(String, String, Option<String>)>,
     acl: &str,
     tls: Option<Files>,
     max_ephemeral_bytes: usize,
@@ -69,6 +78,9 @@ pub(crate) fn connect(
     }
     for (scheme, credentials) in auth {
         builder = builder.auth(scheme, credentials);
+    }
+    if let Some(sasl) = sasl {
+        builder = builder.sasl(sasl_of(sasl));
     }
     if let Some(files) = tls {
         builder = builder.tls(tls_of(files));

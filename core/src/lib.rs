@@ -81,7 +81,7 @@ pub use objects::{Depth, ObjectInfo, ObjectKind, SweepOptions, SweepReport};
 pub use once::{Counted, JobStatus, Once, OnceRun, Turn};
 pub use op::{AcquireOptions, Canceller, Op, Outcome};
 pub use runtime::{Subscription, callback, log};
-pub use session::{Acl, Loss, State, Tls};
+pub use session::{Acl, Loss, Sasl, State, Tls};
 pub use stats::{HoldStats, WaitStats};
 pub use values::{Stored, Value, ValueWatch};
 

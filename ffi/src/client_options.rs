@@ -4,7 +4,7 @@ use std::ffi::{CStr, c_char};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use zkcoord_core::{Acl, Client, ClientBuilder, Error, Tls};
+use zkcoord_core::{Acl, Client, ClientBuilder, Error, Sasl, Tls};
 
 use crate::exported::exported;
 use crate::pointer::{free, given, handle, null};
@@ -18,6 +18,7 @@ pub struct zkcoord_options {
     connect_timeout: Option<Duration>,
     identity: Option<String>,
     auth: Vec<(String, Vec<u8>)>,
+    sasl: Option<Sasl>,
     tls: Option<Tls>,
     acl: Acl,
     max_ephemeral_bytes: Option<usize>,
@@ -103,6 +104,46 @@ exported! {
         // SAFETY: borrowed for the call.
         let data = unsafe { slice("data", data, len) }?;
         options.auth.push((scheme.to_owned(), data.to_owned()));
+    }
+}
+
+exported! {
+    /// Makes the client log in by SASL's DIGEST-MD5 on every connection. Both texts are copied. Replaces an earlier
+    /// zkcoord_options_set_sasl_...().
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if a text is NULL or not UTF-8. zkcoord_client_connect() refuses an
+    /// empty one, and a user that is not ASCII or has quotes or backslashes. It fails with
+    /// ZKCOORD_STATUS_NOT_AUTHORIZED if no server accepts the login.
+    fn zkcoord_options_set_sasl_digest(
+        options: Option<&mut zkcoord_options>,
+        user: *const c_char,
+        password: *const c_char
+    ) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        let (user, password) = unsafe { (secret("user", user)?, secret("password", password)?) };
+        options.sasl = Some(Sasl::digest(user, password));
+    }
+}
+
+exported! {
+    /// Makes the client log in by Kerberos on every connection, with the tickets of kinit or the keytab in
+    /// KRB5_CLIENT_KTNAME. The principal of a server is service/host. A NULL `service` is "zookeeper", and a NULL `host`
+    /// is each server's name in `hosts`. Replaces an earlier zkcoord_options_set_sasl_...().
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if a text is not UTF-8. zkcoord_client_connect() fails with
+    /// ZKCOORD_STATUS_UNSUPPORTED if the library of MIT Kerberos is not installed, and with
+    /// ZKCOORD_STATUS_NOT_AUTHORIZED if there is no ticket or no server accepts it.
+    fn zkcoord_options_set_sasl_kerberos(
+        options: Option<&mut zkcoord_options>,
+        service: *const c_char,
+        host: *const c_char
+    ) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        let optional = |name, value: *const c_char| (!value.is_null()).then(|| unsafe { text(name, value) }).transpose();
+        let service = optional("service", service)?.unwrap_or("zookeeper");
+        options.sasl = Some(Sasl::kerberos(service, optional("host", host)?));
     }
 }
 
@@ -208,15 +249,23 @@ unsafe fn set_tls_file(
     set: fn(Tls, PathBuf) -> Tls,
 ) -> Result<(), Error> {
     let options = given("options", options)?;
-    if file.is_null() {
-        return Err(null("file"));
-    }
-    // SAFETY: the caller's promise.
-    let file = unsafe { text("file", file) };
     // It may be the contents of a key in place of their path.
-    let file = PathBuf::from(file.map_err(|_| Error::invalid_argument("file", "...", "must be UTF-8"))?);
+    // SAFETY: the caller's promise.
+    let file = PathBuf::from(unsafe { secret("file", file) }?);
     options.change_tls(|tls| set(tls, file));
     Ok(())
+}
+
+/// Returns a text that no error may show.
+///
+/// # Safety
+/// As for [`text`].
+unsafe fn secret<'a>(name: &str, value: *const c_char) -> Result<&'a str, Error> {
+    if value.is_null() {
+        return Err(null(name));
+    }
+    // SAFETY: the caller's promise.
+    unsafe { text(name, value) }.map_err(|_| Error::invalid_argument(name, "...", "must be UTF-8"))
 }
 
 impl zkcoord_options {
@@ -241,6 +290,9 @@ impl zkcoord_options {
         }
         if let Some(identity) = &self.identity {
             builder = builder.identity(identity);
+        }
+        if let Some(sasl) = &self.sasl {
+            builder = builder.sasl(sasl.clone());
         }
         if let Some(tls) = &self.tls {
             builder = builder.tls(tls.clone());

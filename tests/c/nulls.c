@@ -64,6 +64,10 @@ static void null_for_options(void) {
     REFUSED("scheme", zkcoord_options_add_auth, options, NULL, data, 1);
     REFUSED("data", zkcoord_options_add_auth, options, "digest", NULL, 1);
     OK(zkcoord_options_add_auth(options, "digest", NULL, 0, &err));
+    REFUSED("options", zkcoord_options_set_sasl_digest, NULL, "user", "password");
+    REFUSED("user", zkcoord_options_set_sasl_digest, options, NULL, "password");
+    REFUSED("password", zkcoord_options_set_sasl_digest, options, "user", NULL);
+    REFUSED("options", zkcoord_options_set_sasl_kerberos, NULL, NULL, NULL);
     REFUSED("options", zkcoord_options_set_tls, NULL, true);
     REFUSED("options", zkcoord_options_set_tls_ca, NULL, "ca.pem");
     REFUSED("file", zkcoord_options_set_tls_ca, options, NULL);

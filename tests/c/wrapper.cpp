@@ -107,6 +107,10 @@ static void arguments_are_checked() {
     CHECK(throws(Status::invalid_argument, [&] { (void)client.request_revoke("node"); }));
     CHECK(throws(Status::connection_lost,
                  [] { (void)Client::connect("127.0.0.1:1", zkcoord::Options().connect_timeout(300ms)); }));
+    CHECK(
+        throws(Status::not_authorized, [] { (void)Client::connect(hosts, zkcoord::Options().sasl_digest("a", "b")); }));
+    CHECK(throws(Status::invalid_argument,
+                 [] { (void)Client::connect(hosts, zkcoord::Options().sasl_kerberos("zookeeper", "zk1:2181")); }));
     const auto limited = [](std::size_t max) {
         return Client::connect(hosts, zkcoord::Options().max_ephemeral_bytes(max));
     };

@@ -60,6 +60,7 @@ from zkcoord.once import Once, Turn
 from zkcoord.rate_limiter import RateLimiter
 from zkcoord.reentrant_mutex import ReentrantMutex
 from zkcoord.rw_lock import RwLock
+from zkcoord.sasl import Sasl
 from zkcoord.semaphore import Semaphore
 from zkcoord.stats import HoldStats, WaitStats
 from zkcoord.stored import Stored
@@ -111,6 +112,7 @@ __all__ = [
     "RateLimiter",
     "ReentrantMutex",
     "RwLock",
+    "Sasl",
     "Scheme",
     "Semaphore",
     "SequenceExhausted",

@@ -297,6 +297,7 @@ def connect(
     connect_timeout: float,
     identity: str | None,
     auth: list[tuple[str, bytes]],
+    sasl: tuple[str, str, str | None] | None,
     acl: str,
     tls: tuple[str | None, str | None, str | None, bytes | None, bool] | None,
     max_ephemeral_bytes: int,

@@ -23,6 +23,7 @@ from zkcoord.once import Once
 from zkcoord.rate_limiter import RateLimiter
 from zkcoord.reentrant_mutex import ReentrantMutex
 from zkcoord.rw_lock import RwLock
+from zkcoord.sasl import Sasl
 from zkcoord.semaphore import Semaphore
 from zkcoord.striped_counter import StripedCounter
 from zkcoord.sweep_report import SweepReport
@@ -38,6 +39,7 @@ def connect(
     connect_timeout: float = 10.0,
     identity: str | None = None,
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None = None,
+    sasl: Sasl | None = None,
     tls: Tls | None = None,
     acl: Acl = "open",
     max_ephemeral_bytes: int = 2_000_000,
@@ -53,6 +55,7 @@ def connect(
         connect_timeout: The seconds that connecting may take.
         identity: The text by which others see this client in a queue. ``None``: ``host:pid``.
         auth: The scheme and the credentials, like ``("digest", "user:password")``, or a list of such pairs.
+        sasl: The login by DIGEST-MD5 or Kerberos. Servers without SASL are not used then.
         tls: The options of encrypted connections. ``None``: connections are not encrypted, unless all servers in
             ``hosts`` begin with ``tcp+tls://``, which is equivalent to ``Tls()``.
         acl: The permissions of the nodes that this client creates. ``"open"``: everybody has all of them.
@@ -70,7 +73,7 @@ def connect(
         InvalidArgument: An argument is invalid, or a file of ``tls`` cannot be used.
         ConnectionLost: No server answered within ``connect_timeout``, or TLS failed with all of them.
         NotAuthorized: The servers refused the authentication or the chroot.
-        Unsupported: TLS was requested, and zkcoord was built without it.
+        Unsupported: TLS was requested, and zkcoord was built without it; or Kerberos, and it is not installed.
 
     Example::
 
@@ -78,7 +81,7 @@ def connect(
             print(client.counter("/counters/runs").increment())
     """
     operation = connect_operation(
-        hosts, session_timeout, connect_timeout, identity, auth, tls, acl, max_ephemeral_bytes, wait
+        hosts, session_timeout, connect_timeout, identity, auth, sasl, tls, acl, max_ephemeral_bytes, wait
     )
     return Client(operation.wait(), hosts)
 

@@ -8,9 +8,9 @@ use crate::client::Client;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Op;
 use crate::runtime::Runtime;
-use crate::session::Tls;
 use crate::session::{Acl, ClientOptions};
 use crate::session::{ConnectString, Supervisor, TlsCredentials, without_credentials};
+use crate::session::{Sasl, Tls};
 
 /// The options of a client, and the call that connects it. Returned by [`Client::builder`].
 ///
@@ -36,6 +36,7 @@ pub struct ClientBuilder {
     connect_timeout: Duration,
     identity: Option<String>,
     auth: Vec<(String, Vec<u8>)>,
+    sasl: Option<Sasl>,
     tls: Option<Tls>,
     acl: Acl,
     max_ephemeral_bytes: usize,
@@ -50,6 +51,7 @@ impl ClientBuilder {
             connect_timeout: ClientOptions::DEFAULT_CONNECT_TIMEOUT,
             identity: None,
             auth: Vec::new(),
+            sasl: None,
             tls: None,
             acl: Acl::Open,
             max_ephemeral_bytes: ClientOptions::DEFAULT_MAX_EPHEMERAL_BYTES,
@@ -111,6 +113,20 @@ impl ClientBuilder {
     /// ```
     pub fn auth(mut self, scheme: impl Into<String>, credentials: impl Into<Vec<u8>>) -> ClientBuilder {
         self.auth.push((scheme.into(), credentials.into()));
+        self
+    }
+
+    /// Logs in by SASL on every connection: see [`Sasl`]. Servers without SASL are not used then.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # use zkcoord::{Client, Sasl};
+    /// # async fn example() -> zkcoord::Result<()> {
+    /// let client = Client::builder("zk1:2181/app").sasl(Sasl::kerberos("zookeeper", None)).connect().await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn sasl(mut self, sasl: Sasl) -> ClientBuilder {
+        self.sasl = Some(sasl);
         self
     }
 
@@ -186,7 +202,8 @@ impl ClientBuilder {
     /// # Errors
     /// `INVALID_ARGUMENT` for invalid options, and for files of [`Tls`] that cannot be used; `CONNECTION_LOST` if no server
     /// answers within the connect timeout, or TLS fails with all of them; `NOT_AUTHORIZED` if the servers refuse the
-    /// authentication or the chroot; `UNSUPPORTED` for a server before ZooKeeper 3.5, and for TLS in a build without it.
+    /// authentication or the chroot; `UNSUPPORTED` for a server before ZooKeeper 3.5, for TLS in a build without it, and
+    /// for Kerberos where it is not installed.
     ///
     /// # Cancel safety
     /// Safe: a session that was being opened ends by its timeout.
@@ -220,6 +237,7 @@ impl ClientBuilder {
             connect_timeout: self.connect_timeout,
             identity: self.identity.unwrap_or_else(ClientOptions::default_identity).into(),
             auth: self.auth,
+            sasl: self.sasl,
             tls: credentials.map(Arc::new),
             acl: self.acl,
             max_ephemeral_bytes: self.max_ephemeral_bytes,
@@ -237,6 +255,7 @@ impl fmt::Debug for ClientBuilder {
             .field("session_timeout", &self.session_timeout)
             .field("connect_timeout", &self.connect_timeout)
             .field("identity", &self.identity)
+            .field("sasl", &self.sasl)
             .field("tls", &self.tls)
             .field("acl", &self.acl)
             .field("max_ephemeral_bytes", &self.max_ephemeral_bytes)

@@ -44,8 +44,8 @@ use link::{Ephemerals, Lease};
 use lost_nodes::LostNodes;
 use protocol::hexadecimal;
 
-pub use config::Tls;
 pub(crate) use config::{ClientOptions, ConnectString, TlsCredentials, without_credentials};
+pub use config::{Sasl, Tls};
 pub(crate) use followed::Followed;
 pub(crate) use group_commit::{Connection, Grouping, PendingCreate};
 pub(crate) use lease_keeper::{LeaseKeeper, REVOCATIONS, Tenant, watch_over};

@@ -123,7 +123,8 @@ impl Supervisor {
         })
         .await;
         let link = opened.unwrap_or_else(|_| {
-            let message = format!("could not connect within {}: {}", shown(limit), last_failure.lock());
+            let why = supervisor.connector.kdc_problem().unwrap_or_else(|| last_failure.lock().clone());
+            let message = format!("could not connect within {}: {why}", shown(limit));
             Err(Error::new(ErrorCode::ConnectionLost, message))
         })?;
         let supervisor = Arc::new(supervisor);
@@ -140,7 +141,10 @@ impl Supervisor {
     /// Logs what a caller that had waited for the first session would have been told.
     async fn report_late_start(self: Arc<Supervisor>) {
         if tokio::time::timeout(self.options().connect_timeout, self.session()).await.is_err() {
-            let why = diagnose(self.options()).await;
+            let why = match self.connector.kdc_problem() {
+                Some(why) => why,
+                None => diagnose(self.options()).await,
+            };
             tracing::warn!(why, "could not connect yet; trying again");
         }
     }
@@ -323,6 +327,7 @@ impl Supervisor {
     /// zookeeper-client would declare the session expired on its own after 1.4 timeouts. The supervisor goes on asking:
     /// after an outage of the whole ensemble the servers still know the session, and only they can say whether it lives.
     async fn reconnect(&self, lost: &Link, backoff: &mut Backoff) -> Option<Arc<Link>> {
+        let mut refused_since = None;
         for failures in 0.. {
             tokio::time::sleep(backoff.next()).await;
             match self.connector.connect(Some(lost), failures).await {
@@ -333,6 +338,16 @@ impl Supervisor {
                     return None;
                 }
                 Err(ConnectFault::Expired) => return None,
+                Err(ConnectFault::NotAuthorized(why)) => {
+                    let since = refused_since.get_or_insert_with(|| {
+                        tracing::warn!(why, "could not reconnect; trying again");
+                        Instant::now()
+                    });
+                    // A handshake renews the session even if its login is refused. Locks that are lost by now would stay for ever.
+                    if since.elapsed() > lost.session_timeout() {
+                        tokio::time::sleep(lost.session_timeout() * 2).await;
+                    }
+                }
                 Err(fault) => tracing::debug!(?fault, "could not reconnect; trying again"),
             }
         }

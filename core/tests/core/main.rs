@@ -40,6 +40,7 @@ mod once_schedule;
 mod reentrant_mutex;
 mod revocation;
 mod rw_lock;
+mod sasl;
 mod scenarios;
 mod seat_costs;
 mod seats;

@@ -5,6 +5,8 @@ mod support;
 
 mod lagging_server;
 mod sample;
+#[path = "../../../core/tests/core/sasl.rs"]
+mod sasl;
 mod tls;
 mod unsupported;
 

@@ -37,11 +37,44 @@ pub(super) async fn open_socket(_address: (&str, u16)) -> io::Result<Socket> {
 #[derive(Debug)]
 pub(crate) enum TlsOptions {}
 
+/// The model has no SASL.
+pub(crate) enum Login {}
+
+pub(crate) enum Progress {
+    Challenged,
+    Complete,
+    Failed(&'static str),
+}
+
+pub(crate) struct KerberosError {
+    pub(crate) text: String,
+    pub(crate) is_unreachable: bool,
+}
+
+impl Login {
+    pub(crate) fn digest(_user: &str, _password: &str) -> Login {
+        unreachable!("no workload gives sasl")
+    }
+
+    pub(crate) fn kerberos(_service: &str, _host: &str) -> Result<Login, KerberosError> {
+        unreachable!("no workload gives sasl")
+    }
+
+    pub(crate) fn progress(&self) -> Progress {
+        match *self {}
+    }
+}
+
+pub(super) fn load_kerberos() -> Result<(), String> {
+    Err("the model has no SASL".into())
+}
+
 pub(crate) struct Settings<'a> {
     pub(crate) session: Option<&'a SessionKey>,
     pub(crate) session_timeout: Duration,
     pub(crate) longest_silence: Duration,
     pub(crate) auth: &'a [(String, Vec<u8>)],
+    pub(crate) login: Option<&'a Login>,
     pub(crate) tls: Option<&'a TlsOptions>,
     pub(crate) acl: Acl,
     pub(crate) has_containers: bool,

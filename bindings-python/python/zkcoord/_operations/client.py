@@ -13,6 +13,8 @@ from zkcoord.access import Access, access
 from zkcoord.errors import ForkedError, InvalidArgument
 from zkcoord.literals import State
 from zkcoord.object_info import ObjectInfo, objects
+from zkcoord.sasl import Sasl
+from zkcoord.sasl import native as native_sasl
 from zkcoord.sweep_report import SweepReport, sweep_report
 from zkcoord.tls import Tls, native
 
@@ -23,6 +25,7 @@ def connect_operation(
     connect_timeout: float,
     identity: str | None,
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None,
+    sasl: Sasl | None,
     tls: Tls | None,
     acl: str,
     max_ephemeral_bytes: int,
@@ -36,6 +39,7 @@ def connect_operation(
         _arguments.period("connect_timeout", connect_timeout),
         _arguments.optional(_arguments.text, "identity", identity),
         _identities(auth),
+        native_sasl(sasl),
         _arguments.text("acl", acl),
         native(tls),
         _arguments.integer_in(

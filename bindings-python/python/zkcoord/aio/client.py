@@ -29,6 +29,7 @@ from zkcoord.aio.value import Value
 from zkcoord.aio.window_counter import WindowCounter
 from zkcoord.literals import Acl, State
 from zkcoord.object_info import ObjectInfo
+from zkcoord.sasl import Sasl
 from zkcoord.sweep_report import SweepReport
 from zkcoord.tls import Tls
 
@@ -40,6 +41,7 @@ def connect(
     connect_timeout: float = 10.0,
     identity: str | None = None,
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None = None,
+    sasl: Sasl | None = None,
     tls: Tls | None = None,
     acl: Acl = "open",
     max_ephemeral_bytes: int = 2_000_000,
@@ -55,7 +57,7 @@ def connect(
             print(await client.counter("/counters/runs").increment())
     """
     operation = connect_operation(
-        hosts, session_timeout, connect_timeout, identity, auth, tls, acl, max_ephemeral_bytes, wait
+        hosts, session_timeout, connect_timeout, identity, auth, sasl, tls, acl, max_ephemeral_bytes, wait
     )
 
     async def connect() -> Client:

@@ -48,8 +48,8 @@ examples:
   zkcoord doctor /locks/report                       look for problems
   zkcoord dev                                        run a throwaway ZooKeeper to try all this
 
-environment: ZKCOORD_HOSTS, ZKCOORD_AUTH and ZKCOORD_TLS_KEY_PASSWORD are the defaults of --hosts,
---auth and --tls-key-password.
+environment: ZKCOORD_HOSTS, ZKCOORD_AUTH, ZKCOORD_SASL and ZKCOORD_TLS_KEY_PASSWORD are the defaults
+of --hosts, --auth, --sasl and --tls-key-password.
 exit codes: 0 success, 64 invalid usage, 69 no server reachable, 75 timed out, 77 not authorized;
 lock, once and elect otherwise exit with the code of their command. All exit codes: docs/cli.md.
 """

@@ -61,9 +61,10 @@ class LockedCommand:
             text = f"acquired {path}, token {guard.token}"
             self._out.event("acquired", text, token=guard.token, node=guard.node)
         environment = {**os.environ, "ZKCOORD_TOKEN": str(guard.token), "ZKCOORD_LOCK": path}
-        # The command may print its environment, or pass it on. The name of a file is no secret.
-        for name in ("ZKCOORD_AUTH", "ZKCOORD_TLS_KEY_PASSWORD"):
-            if not environment.get(name, "").startswith("@"):
+        # The command may print its environment, or pass it on. The name of a file or a principal is no secret.
+        for name in ("ZKCOORD_AUTH", "ZKCOORD_SASL", "ZKCOORD_TLS_KEY_PASSWORD"):
+            value = environment.get(name, "")
+            if not value.startswith("@") and not (name == "ZKCOORD_SASL" and value.startswith("kerberos")):
                 environment.pop(name, None)
         ended = self._supervisor.run(guard, self._given.command, environment)
         if self._out.json:

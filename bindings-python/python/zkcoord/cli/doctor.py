@@ -98,7 +98,7 @@ def _run_checks(given: argparse.Namespace) -> Iterator[Check]:
     except InvalidArgument:
         raise  # invalid usage is not a finding
     except ZkcoordError as error:
-        advice = "start the servers, or see --hosts, --auth, --tls and --connect-timeout"
+        advice = "start the servers, or see --hosts, --auth, --sasl, --tls and --connect-timeout"
         yield Check("session", "fail", str(error), advice)
         return
     with client:
@@ -176,7 +176,7 @@ def _check_permissions(given: argparse.Namespace, client: Client) -> Iterator[Ch
     where = access.nearest if exists else f"{access.nearest} ({given.path} does not exist yet)"
     refused = [reason for action, reason in access.refusals.items() if action != "container"]
     if refused:
-        advice = "authenticate with --auth, or have the ACL changed"
+        advice = "authenticate with --auth or --sasl, or have the ACL changed"
         yield Check("permissions", "fail", "; ".join(refused), advice)
     else:
         yield Check("permissions", "ok", f"may list, create and delete nodes in {where}")

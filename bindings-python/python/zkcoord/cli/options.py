@@ -16,6 +16,7 @@ import zkcoord
 from zkcoord.cli import exit_codes
 from zkcoord.cli.console import flush_results, printable
 from zkcoord.client import Client
+from zkcoord.sasl import Sasl
 from zkcoord.tls import Tls
 
 
@@ -147,6 +148,12 @@ def _common() -> Parser:
         "All users of this machine can see arguments, but not the file and the environment",
     )
     add(
+        "--sasl",
+        metavar="LOGIN",
+        type=_login,
+        help="digest:USER:PASSWORD, kerberos, kerberos:SERVICE[/HOST], or @FILE; default: $ZKCOORD_SASL",
+    )
+    add(
         "--acl",
         choices=("open", "creator", "read"),
         help="the permissions of created nodes; default: open",
@@ -175,6 +182,7 @@ _DEFAULTS = {
     "connect_timeout": None,
     "identity": None,
     "auth": None,
+    "sasl": None,
     "acl": "open",
     "tls": False,
     "tls_ca": None,
@@ -199,7 +207,7 @@ def parse(parser: Parser, arguments: Sequence[str] | None) -> argparse.Namespace
         if unknown[0].startswith("-"):
             # Its value was taken for the next argument, so the others are not to blame.
             parsed.parser.error(f"there is no option {unknown[0].partition('=')[0]}{advice}")
-        if parsed.auth or parsed.tls_key_password:
+        if parsed.auth or parsed.sasl or parsed.tls_key_password:
             parsed.parser.error(f"too many arguments; quote a password that has blanks{advice}")
         parsed.parser.error(f"unrecognized arguments: {' '.join(unknown)}{advice}")
     if command is not None and not parsed.takes_command:
@@ -285,6 +293,7 @@ def connect(options: argparse.Namespace, within: float | None = None, *, wait: b
         connect_timeout=min(limit, within) if within else limit,
         identity=options.identity,
         auth=_auth(options),
+        sasl=_sasl(options),
         tls=tls(options),
         acl=options.acl,
         wait=wait,
@@ -310,6 +319,32 @@ def _auth(options: argparse.Namespace) -> tuple[str, bytes] | None:
     if not scheme or not colon:
         raise zkcoord.InvalidArgument(f"--auth: {_AUTH_FORM}")
     return scheme, os.fsencode(secret)
+
+
+_SASL_FORM = "must be digest:USER:PASSWORD, kerberos, kerberos:SERVICE[/HOST] or @FILE"
+
+
+def _login(text: str) -> str:
+    """Checks ``--sasl`` before a later message can show the password of ``--sasl digest user:password``."""
+    if text and not _unquoted(text).startswith(("digest:", "kerberos", "@")):
+        raise argparse.ArgumentTypeError(_SASL_FORM)
+    return text
+
+
+def _sasl(options: argparse.Namespace) -> Sasl | None:
+    given = _unquoted(options.sasl or os.environ.get("ZKCOORD_SASL", ""))
+    if not given:
+        return None
+    match _unquoted(_secret("--sasl", given).decode(errors="surrogateescape")).split(":", 2):
+        case ["digest", user, password]:
+            return Sasl.digest(user, password)
+        case ["kerberos"]:
+            return Sasl.kerberos()
+        case ["kerberos", principal]:
+            service, slash, host = principal.partition("/")
+            return Sasl.kerberos(service, host if slash else None)
+        case _:
+            raise zkcoord.InvalidArgument(f"--sasl: {_SASL_FORM}")
 
 
 def _unquoted(text: str) -> str:

@@ -2,9 +2,12 @@
 
 mod connect_string;
 mod options;
+mod sasl;
 mod tls;
 
 pub(crate) use connect_string::{ConnectString, Server, without_credentials};
 pub(crate) use options::ClientOptions;
+pub(super) use sasl::Mechanism;
+pub use sasl::Sasl;
 pub use tls::Tls;
 pub(crate) use tls::TlsCredentials;

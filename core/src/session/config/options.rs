@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::connect_string::ConnectString;
+use super::sasl::Sasl;
 use super::tls::TlsCredentials;
 use crate::error::{Error, Result};
 use crate::session::protocol::Acl;
@@ -16,6 +17,7 @@ pub(crate) struct ClientOptions {
     pub(crate) connect_timeout: Duration,
     pub(crate) identity: Arc<str>,
     pub(crate) auth: Vec<(String, Vec<u8>)>,
+    pub(crate) sasl: Option<Sasl>,
     pub(crate) tls: Option<Arc<TlsCredentials>>,
     pub(crate) acl: Acl,
     pub(crate) max_ephemeral_bytes: usize,
@@ -48,7 +50,7 @@ impl ClientOptions {
     /// Validates the options.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT`, with the name of the option at fault.
+    /// `INVALID_ARGUMENT`, with the name of the option at fault; `UNSUPPORTED` if Kerberos is needed and not installed.
     pub(crate) fn check(&self) -> Result<()> {
         if !Self::SESSION_TIMEOUTS.contains(&self.session_timeout) {
             let value = self.session_timeout;
@@ -69,14 +71,15 @@ impl ClientOptions {
         Self::check_identity(&self.identity)?;
         // Servers treat a client with a certificate as authenticated by it (the scheme "x509").
         let has_certificate = self.tls.as_ref().is_some_and(|credentials| credentials.has_certificate());
-        if self.acl != Acl::Open && self.auth.is_empty() && !has_certificate {
+        if self.acl != Acl::Open && self.auth.is_empty() && self.sasl.is_none() && !has_certificate {
             let name = format!("{:?}", self.acl).to_lowercase();
             return Err(Error::invalid_argument(
                 "acl",
                 name,
-                "needs an authenticated client: give auth too, or a client certificate",
+                "needs an authenticated client: give auth or sasl too, or a client certificate",
             ));
         }
+        self.sasl.iter().try_for_each(Sasl::check)?;
         // The scheme is sent to the servers, which log it.
         if self.auth.iter().any(|(scheme, _)| scheme.contains(':')) {
             let problem = "must be a name like \"digest\", without \":\"; give the scheme first and the credentials second";

@@ -18,19 +18,29 @@ const MIN_SHARE: Duration = Duration::from_millis(250);
 /// The time that a name may take to resolve in the first attempt.
 const RESOLVE_LIMIT: Duration = Duration::from_secs(1);
 
-/// Returns the candidates for one attempt in random order, in the form that zookeeper-client accepts. A name that resolves
+/// One address of a server.
+#[derive(Clone)]
+pub(super) struct Candidate<'a> {
+    /// The address in the form that zookeeper-client accepts.
+    pub(super) endpoint: String,
+    /// The server's host as the connect string has it.
+    pub(super) name: &'a str,
+}
+
+/// Returns the candidates for one attempt in random order. A name that resolves
 /// to several addresses counts once for each of them.
 ///
 /// With TLS a candidate keeps its name, which the server's certificate is compared with. The transport then chooses among
 /// the addresses, with another one first each time.
-pub(super) async fn resolve(hosts: &ConnectString, failures: u32) -> Vec<String> {
+pub(super) async fn resolve(hosts: &ConnectString, failures: u32) -> Vec<Candidate<'_>> {
     let limit = RESOLVE_LIMIT * 2u32.pow(failures.min(4));
     let lookups = hosts.servers.iter().map(|server| async move {
         let found = timeout(limit, wire::resolve((server.host.as_str(), server.port))).await;
         let Ok(Ok(addresses)) = found else { return Vec::new() };
-        let endpoint = |address: String| hosts.endpoint(&address);
+        let candidate =
+            |address: String| Candidate { endpoint: hosts.endpoint(&address), name: &server.host };
         addresses
-            .map(|address| endpoint(if hosts.tls { server.to_string() } else { address.to_string() }))
+            .map(|address| candidate(if hosts.tls { server.to_string() } else { address.to_string() }))
             .collect()
     });
     let mut candidates = join_all(lookups).await.concat();
@@ -70,7 +80,9 @@ mod tests {
     #[tokio::test]
     async fn every_address_is_a_candidate_and_tls_keeps_the_name() {
         let resolved = async |hosts, tls| {
-            let mut found = resolve(&ConnectString::parse(hosts, tls).unwrap(), 0).await;
+            let hosts = ConnectString::parse(hosts, tls).unwrap();
+            let mut found: Vec<_> =
+                resolve(&hosts, 0).await.into_iter().map(|found| found.endpoint).collect();
             found.sort();
             found
         };

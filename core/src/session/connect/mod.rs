@@ -2,7 +2,8 @@
 //!
 //! 1. The names of all servers are resolved. Every address is a candidate (`candidates.rs`).
 //! 2. The candidates are tried one after the other, in random order. Each gets a share of the time for its connection and
-//!    its handshake, so that silent ones do not keep the client away from those that answer.
+//!    its handshake, so that silent ones do not keep the client away from those that answer. With SASL, the handshake includes a
+//!    login (`logins.rs`).
 //! 3. Without our transport, a server that resumes a session has to catch up first (`barrier.rs`).
 //! 4. The first connections find out which operations the servers have (`create_support.rs`).
 //! 5. For a new session, the chroot is created if it is missing (`link/parents.rs`).
@@ -14,6 +15,7 @@ mod barrier;
 mod candidates;
 mod create_support;
 mod diagnosis;
+mod logins;
 
 use std::ops::RangeInclusive;
 use std::panic::AssertUnwindSafe;
@@ -30,7 +32,9 @@ use super::protocol::Fault;
 use super::wire::{self, ErrorKind, Settings, TlsOptions};
 use crate::util::time::BootInstant;
 use barrier::Barrier;
+use candidates::Candidate;
 use create_support::{CreateSupport, too_old};
+use logins::Logins;
 
 pub(super) use backoff::Backoff;
 pub(super) use diagnosis::diagnose;
@@ -63,6 +67,7 @@ pub(super) struct Connector {
     barrier: Barrier,
     creates: CreateSupport,
     facts: ServerFacts,
+    logins: Logins,
 }
 
 impl Connector {
@@ -72,7 +77,13 @@ impl Connector {
             barrier: Barrier::default(),
             creates: CreateSupport::default(),
             facts: ServerFacts::default(),
+            logins: Logins::default(),
         }
+    }
+
+    /// Returns what is wrong with the KDC, if the client waits for it. The servers cannot be blamed then.
+    pub(super) fn kdc_problem(&self) -> Option<String> {
+        self.logins.kdc_problem()
     }
 
     /// Connects to any of the servers, for a new session or to continue the session of `resumed`. Each candidate gets the
@@ -89,33 +100,42 @@ impl Connector {
         let candidates = candidates::resolve(&options.hosts, failures).await;
         let share = candidates::share(candidates.len(), failures, longest_silence(options, resumed));
         let mut fault = ConnectFault::Unreachable(format!("no server of {} is known by name", options.hosts));
-        for server in candidates {
-            let connecting = self.connect_to(&server, tls.as_ref(), share, resumed);
+        let mut refusal = None;
+        for candidate in candidates {
+            let server = &candidate.endpoint;
+            let connecting = self.connect_to(&candidate, tls.as_ref(), share, resumed);
             // zookeeper-client panics at answers that are too short; see `Link::distrust`.
             match AssertUnwindSafe(connecting).catch_unwind().await {
                 Ok(Err(ConnectFault::Unreachable(why))) => fault = ConnectFault::Unreachable(why),
+                // Each server has a JAAS file and a principal of its own.
+                Ok(Err(refused @ ConnectFault::NotAuthorized(_))) if options.sasl.is_some() => {
+                    refusal = Some(refused)
+                }
                 Ok(decided) => return decided,
                 Err(_) => fault = ConnectFault::Unreachable(format!("{server} gave a damaged answer")),
             }
         }
-        Err(fault)
+        Err(refusal.unwrap_or(fault))
     }
 
     /// Connects to one server, which has to answer within `share`.
     async fn connect_to(
         &self,
-        server: &str,
+        candidate: &Candidate<'_>,
         tls: Option<&TlsOptions>,
         share: Duration,
         resumed: Option<&Link>,
     ) -> Result<Arc<Link>, ConnectFault> {
-        let options = &self.options;
+        let (options, server) = (&self.options, candidate.endpoint.as_str());
+        let login = options.sasl.as_ref().map(|sasl| self.logins.prepare(sasl, candidate.name, share));
+        let login = OptionFuture::from(login).await.transpose()?;
         let settings = Settings {
             session: resumed.map(Link::session),
             session_timeout: options.session_timeout,
             // Without it, a dead connection may go unnoticed until after the lease has ended.
             longest_silence: longest_silence(options, resumed),
             auth: &options.auth,
+            login: login.as_ref(),
             tls,
             acl: options.acl,
             has_containers: !self.creates.is_plain(),
@@ -123,6 +143,7 @@ impl Connector {
         let silent = |_| ConnectFault::Unreachable(format!("{server} does not answer"));
         let sent = BootInstant::now();
         let connected = timeout(share, wire::connect(server, &settings)).await.map_err(silent)?;
+        login.iter().try_for_each(|login| logins::check(login, connected.as_ref().err(), server, options))?;
         let (mut client, task) = connected.map_err(|error| connect_fault(error, options))?;
         check_granted(server, client.session_timeout())?;
         let passed = timeout(settings.longest_silence, self.barrier.pass(&client, resumed.is_some())).await;
@@ -183,10 +204,7 @@ fn longest_silence(options: &ClientOptions, resumed: Option<&Link>) -> Duration 
 fn connect_fault(error: wire::Error, options: &ClientOptions) -> ConnectFault {
     match error.kind() {
         ErrorKind::SessionExpired => ConnectFault::Expired,
-        ErrorKind::AuthFailed => ConnectFault::NotAuthorized(format!(
-            "{} refused the authentication; check the schemes and credentials given as auth",
-            options.hosts
-        )),
+        ErrorKind::AuthFailed => logins::refusal(options),
         ErrorKind::NoResponse => ConnectFault::Unreachable(format!("no server of {} answers", options.hosts)),
         _ => ConnectFault::Unreachable(format!("{}: {error}", options.hosts)),
     }

@@ -7,6 +7,7 @@ use zookeeper_client as zk;
 
 use super::client::{Client, SessionKey};
 use super::error::Error;
+use super::sasl::{Login, ask_for_login};
 use super::spawner::capture_task;
 use super::tls::TlsOptions;
 use crate::runtime::OwnedTask;
@@ -21,6 +22,7 @@ pub(crate) struct Settings<'a> {
     pub(crate) longest_silence: Duration,
     /// Schemes with their credentials.
     pub(crate) auth: &'a [(String, Vec<u8>)],
+    pub(crate) login: Option<&'a Login>,
     pub(crate) tls: Option<&'a TlsOptions>,
     /// The ACL of the nodes that are created.
     pub(crate) acl: Acl,
@@ -37,6 +39,9 @@ pub(crate) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
     for (scheme, credentials) in settings.auth {
         connector = connector.with_auth(scheme, credentials);
     }
+    if settings.login.is_some() {
+        connector = ask_for_login(connector);
+    }
     if let Some(tls) = settings.tls {
         connector = tls.secure(connector);
     }
@@ -51,7 +56,7 @@ pub(crate) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
         Some(tls) => tls.scope(|| connecting.as_mut().poll(cx)),
         None => connecting.as_mut().poll(cx),
     });
-    let (connected, task) = capture_task(connecting).await;
+    let (connected, task) = capture_task(connecting, settings.login).await;
     let client = Client::new(connected?, settings.acl, settings.has_containers);
     let no_task = || zk::Error::UnexpectedError("zookeeper-client spawned no task".into());
     Ok((client, task.ok_or_else(no_task)?))

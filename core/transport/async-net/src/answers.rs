@@ -104,7 +104,9 @@ impl Incoming<'_> {
             (0..request.parts).for_each(|_| {
                 self.requests.next_part();
             });
-            return all_read(Some(()), fields);
+            // The refusal of a login has a token too, which is null (`ZooKeeperServer.processSasl`).
+            let has_token = request.code == code::SASL && !fields.is_empty();
+            return all_read(if has_token { fields.bytes().map(drop) } else { Some(()) }, fields);
         }
         let body = &mut fields;
         let read = match request.code {
@@ -121,6 +123,7 @@ impl Incoming<'_> {
             code::GET_ACL => acl(body).and_then(|()| stat(body)).map(drop),
             code::GET_CHILDREN => self.names(body),
             code::GET_CHILDREN2 => self.names(body).and_then(|()| stat(body)).map(drop),
+            code::SASL => body.bytes().map(drop),
             code::SYNC => body.text().map(drop),
             code::ADD_WATCH | code::COUNT_CHILDREN => body.int().map(drop),
             code::DELETE

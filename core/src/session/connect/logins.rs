@@ -1,0 +1,125 @@
+//! Prepares the SASL login of each connection, and explains why a server did not accept it.
+//!
+//! 1. Kerberos blocks for as long as a KDC is silent, so a ticket is requested on another thread, before the connection is opened.
+//! 2. Such a call cannot be cancelled. The next one for the same principal waits for it, so that an outage takes a bounded number of
+//!    threads. Other principals do not wait, because their tickets may be in the cache.
+//! 3. A connection counts only if its login is complete. Servers without SASL, and those with `allowSaslFailedClients`, would serve the
+//!    client as an anonymous one.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use super::ConnectFault;
+use crate::runtime::compute;
+use crate::session::config::{ClientOptions, Mechanism, Sasl};
+use crate::session::wire::{self, ErrorKind, Login, Progress};
+
+/// The logins of one client.
+#[derive(Debug, Default)]
+pub(super) struct Logins {
+    /// For each principal, the one permit to ask for its ticket.
+    turns: Mutex<BTreeMap<String, Arc<Semaphore>>>,
+    kdc_problem: Mutex<Option<String>>,
+}
+
+impl Logins {
+    /// Prepares the login at the server that the connect string calls `name`, within `limit`.
+    pub(super) async fn prepare(
+        &self,
+        sasl: &Sasl,
+        name: &str,
+        limit: Duration,
+    ) -> Result<Login, ConnectFault> {
+        let (service, host) = match &sasl.0 {
+            Mechanism::Digest { user, password } => return Ok(Login::digest(user, password)),
+            Mechanism::Kerberos { service, host } => {
+                (service.clone(), host.as_deref().unwrap_or(name).to_owned())
+            }
+        };
+        let no_ticket = format!("Kerberos has no ticket for {service}/{host}");
+        let turn =
+            self.turns.lock().entry(host.clone()).or_insert_with(|| Arc::new(Semaphore::new(1))).clone();
+        let silent = format!("{no_ticket}: the KDC does not answer");
+        // Set first, because the connect timeout may end during the call.
+        self.kdc_problem.lock().get_or_insert_with(|| silent.clone());
+        let asking = async {
+            let permit = turn.acquire_owned().await;
+            compute(move || {
+                let _permit = permit;
+                Login::kerberos(&service, &host)
+            })
+            .await
+        };
+        let prepared = match timeout(limit, asking).await {
+            Ok(Ok(login)) => Ok(login),
+            Ok(Err(error)) if error.is_unreachable => {
+                Err(ConnectFault::Unreachable(format!("{no_ticket}: {}", error.text)))
+            }
+            Ok(Err(error)) => Err(ConnectFault::NotAuthorized(format!(
+                "{no_ticket}: {}; run kinit or name a keytab in KRB5_CLIENT_KTNAME, and check the service and the host given as sasl",
+                error.text
+            ))),
+            Err(_elapsed) => Err(ConnectFault::Unreachable(silent)),
+        };
+        *self.kdc_problem.lock() = match &prepared {
+            Err(ConnectFault::Unreachable(why)) => Some(why.clone()),
+            _ => None,
+        };
+        prepared
+    }
+
+    /// Returns what is wrong with the KDC, if the latest request for a ticket has no answer.
+    pub(super) fn kdc_problem(&self) -> Option<String> {
+        self.kdc_problem.lock().clone()
+    }
+}
+
+/// Fails if the login is the reason why a connection is of no use. `error` is that of the connection, if it has one.
+pub(super) fn check(
+    login: &Login,
+    error: Option<&wire::Error>,
+    server: &str,
+    options: &ClientOptions,
+) -> Result<(), ConnectFault> {
+    let is_refused = error.is_some_and(|error| error.kind() == ErrorKind::AuthFailed);
+    let problem = match (login.progress(), options.sasl.as_ref().map(|sasl| &sasl.0)) {
+        (Progress::Failed(why), _) => why,
+        (Progress::Complete, _) => return Ok(()),
+        _ if error.is_some() && !is_refused => return Ok(()),
+        (Progress::Challenged, Some(Mechanism::Digest { password, .. })) if password.ends_with('\n') => {
+            "refused the user or the password given as sasl; the password ends with a line break"
+        }
+        (Progress::Challenged, _) => "refused the user or the password given as sasl",
+        (_, Some(Mechanism::Digest { .. })) if is_refused => {
+            "refused DIGEST-MD5; check whether it expects Kerberos"
+        }
+        _ if is_refused => {
+            "refused the Kerberos ticket; check the service and the host given as sasl, and the clocks"
+        }
+        _ => {
+            "did not accept a login by SASL; check that its JAAS file has a section Server for this mechanism, or leave sasl out"
+        }
+    };
+    Err(ConnectFault::NotAuthorized(format!("{server} {problem}")))
+}
+
+/// Explains the refusal of a connection whose login, if it has one, is complete. zookeeper-client does not tell a server that demands
+/// authentication (-124) from one that refuses credentials (-115).
+pub(super) fn refusal(options: &ClientOptions) -> ConnectFault {
+    let problem = match (options.auth.is_empty(), options.sasl.is_some()) {
+        (true, false) => {
+            "demands SASL, or a scheme in its enforce.auth.schemes; give sasl, or auth for that scheme"
+        }
+        (true, true) => "refused the authentication; check the servers' log and their enforce.auth.schemes",
+        (false, true) => "refused the authentication; check the schemes and credentials given as auth",
+        (false, false) => {
+            "refused the authentication; check the schemes and credentials given as auth, or give sasl if it demands SASL"
+        }
+    };
+    ConnectFault::NotAuthorized(format!("{} {problem}", options.hosts))
+}

@@ -1,0 +1,18 @@
+//! The login of a connection, in the form that zookeeper-client takes.
+
+use std::future::poll_fn;
+
+pub(crate) use zkcoord_sasl::{Login, Progress, load_kerberos};
+use zookeeper_client as zk;
+
+/// Makes a connection begin with a SASL exchange. Its mechanism and its credentials come from [`with_login`].
+pub(super) fn ask_for_login(connector: zk::Connector) -> zk::Connector {
+    connector.with_sasl(zk::SaslOptions::digest_md5("", ""))
+}
+
+/// Runs work of zookeeper-client, whose SASL exchange is `login`. Only one connection can use a login, so zookeeper-client cannot
+/// connect again by itself.
+pub(super) async fn with_login<F: Future + Unpin>(login: Option<Login>, mut work: F) -> F::Output {
+    let Some(login) = login else { return work.await };
+    poll_fn(|cx| login.scope(|| std::pin::Pin::new(&mut work).poll(cx))).await
+}
