@@ -22,6 +22,7 @@
 //!
 //! - `client/`: [`Client`], how it connects, and what the servers permit
 //! - `objects/`: [`ObjectInfo`], what is stored below a path
+//! - `groups/`: [`Group`], the live members below a path
 //! - `election/`: [`Election`], one leader
 //! - `once/`: [`Once`], one run per period or key
 //! - `limits/`: [`RateLimiter`], [`MissGuard`]
@@ -48,6 +49,7 @@ mod counters;
 mod election;
 mod error;
 mod format;
+mod groups;
 mod ledger;
 mod limits;
 mod locks;
@@ -72,6 +74,7 @@ pub use counters::{
 };
 pub use election::{Election, LeaderWatch};
 pub use error::{Argument, ArgumentKind, ArgumentValue, Error, ErrorCode, Result, TimeUnit};
+pub use groups::{Group, GroupWatch, Member, Membership};
 pub use limits::{Decision, LoadTurn, Lookup, MissGuard, OnUnreachable, RateLimiter, SharedLookup};
 pub use locks::{
     Contender, Guard, Library, LossHandler, MultiMutex, Mutex, Queue, ReentrantMutex, RwLock, Scheme,
@@ -91,6 +94,7 @@ pub use values::{Stored, Value, ValueWatch};
 #[doc = include_str!("../README.md")]
 #[doc = include_str!("../../docs/counters.md")]
 #[doc = include_str!("../../docs/election.md")]
+#[doc = include_str!("../../docs/groups.md")]
 #[doc = include_str!("../../docs/locks.md")]
 #[doc = include_str!("../../docs/miss-guard.md")]
 #[doc = include_str!("../../docs/once.md")]

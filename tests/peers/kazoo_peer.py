@@ -1,4 +1,4 @@
-"""kazoo's locks and counters for the tests of zkcoord. The commands are described in README.md."""
+"""kazoo's locks, counters and parties for the tests of zkcoord. The commands are described in README.md."""
 
 import os
 import sys
@@ -9,6 +9,7 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import LockTimeout
 from kazoo.recipe.counter import Counter
 from kazoo.recipe.lock import Lock
+from kazoo.recipe.party import BaseParty, Party, ShallowParty
 from kazoo.retry import KazooRetry
 
 SESSION_S = 10
@@ -26,6 +27,7 @@ class Peer:
     def __init__(self, client: KazooClient) -> None:
         self.client = client
         self.locks: dict[tuple[str, str], Lock] = {}
+        self.parties: dict[str, BaseParty] = {}
 
     def answer(self, line: str) -> str:
         """Carries out the command in the line and returns the answer."""
@@ -58,6 +60,16 @@ class Peer:
                     counter = self.counter(kind, path)
                     counter += int(value) - counter.value
                     return "ok"
+                case ["join", kind, path, name]:
+                    party = {"party": Party, "shallow": ShallowParty}[kind]
+                    self.parties[path] = party(self.client, path, name)
+                    self.parties[path].join()
+                    return "ok"
+                case ["leave", path]:
+                    self.parties.pop(path).leave()
+                    return "ok"
+                case ["members", path]:
+                    return " ".join(["ok", *sorted(Party(self.client, path))])
                 case words:
                     return f"error unknown command {words}"
         except Exception as error:  # the test reports any error

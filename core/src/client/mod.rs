@@ -24,6 +24,7 @@ use crate::counters::striped_counter::StripedCounter;
 use crate::counters::window_counter::WindowCounter;
 use crate::election::Election;
 use crate::error::Result;
+use crate::groups::Group;
 use crate::limits::miss_guard::MissGuard;
 use crate::limits::rate_limiter::RateLimiter;
 use crate::locks::multi_mutex::MultiMutex;
@@ -361,6 +362,20 @@ impl Client {
         let path = ZnodePath::parse("path", path.as_ref());
         let mutex = Mutex::new(self.context.clone(), path.clone(), Role::Election);
         Election::new(self.context.clone(), path, mutex)
+    }
+
+    /// Returns the group of live members at `path`. Sends no request.
+    ///
+    /// An invalid path is reported by the operations, as for [`mutex`](Client::mutex).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// let membership = client.group("/workers").join("web-1", "10.0.0.7:8080").await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn group(&self, path: impl AsRef<str>) -> Group {
+        Group::new(self.context.clone(), ZnodePath::parse("path", path.as_ref()))
     }
 
     /// Returns a job that runs at most once, per period or per key, over all clients. Its state is kept below `path`. Sends no

@@ -6,7 +6,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use super::tree::{Data, LEASES, LOCKS, Node};
+use super::tree::{Data, LEASES, LOCKS, Node, may_be_member};
 use super::{Depth, ObjectInfo, ObjectKind};
 use crate::limits::miss_guard::is_key;
 use crate::locks::queue::inspect::Summary;
@@ -89,8 +89,16 @@ fn identify(node: &Node, gate: Option<&Node>) -> Option<ObjectInfo> {
         _ if node.children.iter().any(is_missed) => {
             of(ObjectKind::MissGuard, children(node.keys, "key", "keys"))
         }
-        _ => None,
+        _ => group(node),
     }
+}
+
+/// Returns the group at this node, if it has a member. Children that were not read count as members.
+fn group(node: &Node) -> Option<ObjectInfo> {
+    let read = node.children.iter().filter(|child| may_be_member(child.name()));
+    let (members, others): (Vec<_>, Vec<_>) = read.partition(|child| matches!(child.data, Data::Identity(_)));
+    let detail = children(node.members - others.len(), "member", "members");
+    (!members.is_empty() && node.path != "/").then(|| object_of(node, ObjectKind::Group, detail))
 }
 
 fn object_of(node: &Node, kind: ObjectKind, detail: String) -> ObjectInfo {

@@ -3,6 +3,7 @@
 //! 1. `sync`, and read the node at the path: its data, and the names of its children.
 //! 2. Read the next level in the same way. One request reads up to [`GROUP`] nodes, and the requests follow each other without a
 //!    wait. So this takes one round trip for each level. Of a queue, only the first holder is read, because the names tell the rest.
+//!    If only the children of the path are listed, one child of each is read, which tells a group from a directory.
 //! 3. Go on until no level is left, or, if only the children of the path are listed, until everything is read that belongs to them.
 //! 4. Identify the nodes, from the top down (`identify.rs`).
 //!
@@ -83,6 +84,8 @@ pub enum ObjectKind {
     Directory,
     /// A node that this client may not read, or with too many children to list them.
     Unreadable,
+    /// A group with at least one member, also that of Curator's `GroupMember` or kazoo's `Party`.
+    Group,
 }
 
 impl ObjectKind {
@@ -104,6 +107,7 @@ impl ObjectKind {
             ObjectKind::WindowCounter => "window_counter",
             ObjectKind::RateLimiter => "rate_limiter",
             ObjectKind::MissGuard => "miss_guard",
+            ObjectKind::Group => "group",
             ObjectKind::Directory => "directory",
             ObjectKind::Unreadable => "unreadable",
         }

@@ -8,6 +8,7 @@ use super::Depth;
 use crate::counters::counter::likely_value;
 use crate::counters::stripes::is_stripe;
 use crate::counters::window_counter;
+use crate::groups::is_reserved;
 use crate::ledger::{STRIPED, is_record};
 use crate::limits::miss_guard::{TOMBSTONE, has_misses, is_key};
 use crate::limits::rate_limiter;
@@ -38,6 +39,8 @@ pub(super) struct Node {
     pub(super) keys: usize,
     /// `true` if the node is a miss guard's key with a miss.
     pub(super) has_tombstone: bool,
+    /// The number of children whose names may be those of a group's members.
+    pub(super) members: usize,
     /// The number of all its children.
     pub(super) count: usize,
     /// The children that were read, sorted by name.
@@ -105,13 +108,17 @@ impl Node {
             stripes: is_striped.then_some(stripes),
             keys: count(is_key),
             has_tombstone: count(|name| name.starts_with(TOMBSTONE)) > 0,
+            members: count(may_be_member),
             count: names.len(),
             children: Vec::new(),
         }
     }
 
     /// Returns the paths of the children to read: all that may be objects if `all` is set, and otherwise those that belong to the node.
-    fn next(&self, names: Vec<String>, all: bool) -> Vec<String> {
+    /// A node that `is_listed` may be a group, which one of its children shows.
+    fn next(&self, names: Vec<String>, all: bool, is_listed: bool) -> Vec<String> {
+        let may_be_group = is_listed && self.queue.is_none() && matches!(self.data, Data::Other);
+        let member = names.iter().filter(|name| may_be_group && may_be_member(name)).min().cloned();
         let first = self.queue.as_ref().map(|queue| queue.first.as_str());
         let is_private = |name: &str| is_record(name) || is_stripe(name) || name.starts_with(TOMBSTONE);
         let mut keys = 0..GROUP;
@@ -119,12 +126,18 @@ impl Node {
             let is_queued = first.is_some() && ContenderName::parse(name).is_some();
             first == Some(name)
                 || all && !is_queued && !is_private(name)
+                || member.as_deref() == Some(name)
                 || PARTS.contains(&name)
                 || is_key(name) && keys.next().is_some()
         };
         let parent = self.path.trim_end_matches('/');
         names.into_iter().filter(|name| is_read(name)).map(|name| format!("{parent}/{name}")).collect()
     }
+}
+
+/// Returns whether an ephemeral node with this name is a member of a group, unless its parent is another object.
+pub(super) fn may_be_member(name: &str) -> bool {
+    !is_reserved(name) && !name.starts_with(TOMBSTONE)
 }
 
 /// Reads the node at `root` and those below it. One request reads up to `group` nodes. Returns `None` if there is no such node.
@@ -145,7 +158,7 @@ pub(super) async fn read(link: &Link, root: &str, depth: Depth, group: usize) ->
         (nodes, level) = compute(move || {
             let mut next = Vec::new();
             for (parent, node, names) in found {
-                next.extend(node.next(names, all).into_iter().map(|path| (nodes.len(), path)));
+                next.extend(node.next(names, all, parent == 0).into_iter().map(|path| (nodes.len(), path)));
                 nodes.push((parent, node));
             }
             (nodes, next)

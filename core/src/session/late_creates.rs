@@ -30,7 +30,7 @@ use crate::runtime::spawn;
 use crate::util::time::Instant;
 
 /// Longer than any `syncLimit`, which is 10 seconds in ZooKeeper's sample configuration.
-const MAX_AGE: Duration = Duration::from_secs(600);
+pub(crate) const MAX_AGE: Duration = Duration::from_secs(600);
 
 /// The creates of a session that were given up, by directory. There can be thousands after an outage, so only the uuids in the
 /// nodes' names are kept.

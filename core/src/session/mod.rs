@@ -48,6 +48,7 @@ pub(crate) use config::{ClientOptions, ConnectString, TlsCredentials, without_cr
 pub use config::{Sasl, Tls};
 pub(crate) use followed::Followed;
 pub(crate) use group_commit::{Connection, Grouping, PendingCreate};
+pub(crate) use late_creates::MAX_AGE as MAX_CREATE_DELAY;
 pub(crate) use lease_keeper::{LeaseKeeper, REVOCATIONS, Tenant, watch_over};
 pub(crate) use link::{Fence, Link, Moment, ServerClock, parents, time_probe};
 pub use loss::Loss;

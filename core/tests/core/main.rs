@@ -25,6 +25,7 @@ mod exit;
 mod fenced_writes;
 mod gaps;
 mod group_commit;
+mod groups;
 mod handoff;
 mod identity;
 mod inspect;

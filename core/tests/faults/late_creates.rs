@@ -101,3 +101,32 @@ fn a_late_create_is_found_although_the_client_keeps_its_connection() {
     let _late = eventually(Duration::from_secs(1), || nodes() > 0);
     assert!(eventually(TIMEOUT, || nodes() == 0), "left {}", nodes());
 }
+
+/// As above. The name of a member has no uuid by which the session could know its node.
+#[test]
+fn a_member_that_a_paused_server_creates_after_it_has_left_is_deleted() {
+    let ensemble = Ensemble::start();
+    let Ensemble { zookeeper, paused, near, far, observer } = &ensemble;
+    observer.create_all("/group").unwrap();
+    far.refuse(true);
+    let clients: Vec<_> = (0..CLIENTS).map(|_| ensemble.connect()).collect();
+    zookeeper.pause(*paused).unwrap();
+    near.clear_frames();
+    let join = |(number, client): (usize, &Client)| client.group("/group").join(number.to_string(), "");
+    let joining = started(clients.iter().enumerate().map(join));
+    assert!(near.wait_for(TIMEOUT, has(CLIENTS, Op::Create)));
+    near.cut();
+    assert!(near.wait_for(TIMEOUT, has(CLIENTS, Op::Connect)));
+    far.refuse(false);
+    for mut joining in joining {
+        joining.wait_for(TIMEOUT).unwrap().unwrap().leave().timeout(TIMEOUT).wait().unwrap();
+    }
+    let nodes = || observer.children("/group").unwrap().unwrap().len();
+    let changes = || observer.exists("/group").unwrap().unwrap().cversion;
+    let before = changes();
+    assert_eq!(nodes(), 0);
+    zookeeper.resume(*paused).unwrap();
+    let came_late = eventually(Duration::from_secs(1), || changes() != before);
+    eprintln!("a node came late: {came_late}");
+    assert!(eventually(TIMEOUT, || nodes() == 0), "left {}", nodes());
+}

@@ -16,6 +16,7 @@ mod election;
 mod ephemerals;
 mod exactly_once;
 mod follower;
+mod groups;
 mod handoff;
 mod hostile_server;
 mod late_creates;

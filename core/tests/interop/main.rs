@@ -7,6 +7,7 @@ mod support;
 
 mod counter;
 mod election;
+mod groups;
 mod inspect;
 mod linger;
 mod locks;

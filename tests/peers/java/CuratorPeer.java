@@ -9,6 +9,7 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.stream.Stream;
@@ -25,11 +26,12 @@ import org.apache.curator.framework.recipes.locks.InterProcessReadWriteLock;
 import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreV2;
 import org.apache.curator.framework.recipes.locks.Lease;
 import org.apache.curator.framework.recipes.locks.Revoker;
+import org.apache.curator.framework.recipes.nodes.GroupMember;
 import org.apache.curator.framework.recipes.shared.SharedCount;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 import org.apache.curator.retry.RetryNTimes;
 
-/** Curator's locks and counters for the tests of zkcoord. The commands are described in ../README.md. */
+/** Curator's locks, counters and groups for the tests of zkcoord. The commands are described in ../README.md. */
 public final class CuratorPeer {
     private static final int SESSION_MS = 10_000;
     private static final int CONNECT_MS = 10_000;
@@ -42,6 +44,9 @@ public final class CuratorPeer {
 
     /** The counters by kind and path. */
     private final Map<String, Counter> counters = new HashMap<>();
+
+    /** The members of groups, by path. */
+    private final Map<String, GroupMember> members = new HashMap<>();
 
     /** True after the revocation of a revocable lock was requested. */
     private volatile boolean revoked;
@@ -97,6 +102,22 @@ public final class CuratorPeer {
                 case "set":
                     counter(words[1], words[2]).set(words[3]);
                     return "ok";
+                case "join":
+                    byte[] payload = words[4].getBytes(StandardCharsets.UTF_8);
+                    members.put(words[2], new GroupMember(client, words[2], words[3], payload));
+                    members.get(words[2]).start();
+                    return "ok";
+                case "update":
+                    members.get(words[1]).setThisData(words[2].getBytes(StandardCharsets.UTF_8));
+                    return "ok";
+                case "leave":
+                    members.remove(words[1]).close();
+                    return "ok";
+                case "members":
+                    var listed = new StringBuilder("ok");
+                    new TreeMap<>(members.get(words[1]).getCurrentMembers())
+                        .forEach((id, data) -> listed.append(" " + id + "=" + new String(data, StandardCharsets.UTF_8)));
+                    return listed.toString();
                 default:
                     return "error unknown command " + words[0];
             }

@@ -1,0 +1,456 @@
+//! Keeps the node of one membership.
+//!
+//! The node's name has no uuid, so only its owner tells whose it is. The owner is a session, so one membership of a client at a time
+//! has the [turn](Name) for a name.
+//!
+//! 1. Wait for the turn.
+//! 2. Create the node, and behind that read and watch it. Over a later connection of the session, send a fence first, and create the node
+//!    only if it is missing. So a create whose response was lost needs no other care.
+//! 3. If another session owns the node, wait until the watch fires, and go to 2.
+//! 4. If the data is not what the caller wants, write it, on condition of the version that was read.
+//! 5. Wait until the caller wants other data, and go to 4; or until the watch fires or the connection ends, and go to 2. So the member
+//!    joins again after an expiry or a delete, and undoes what others, or a paused server, have written.
+//! 6. When the caller leaves or gives up, read the node, and delete it if this session owns it. Then pass the turn on.
+//! 7. A paused server may still apply a create whose response was lost (`session/late_creates.rs`). If there was one, watch for the node
+//!    for as long as that can happen, and repeat step 6 whenever it exists.
+
+use std::convert::Infallible;
+use std::sync::{Arc, Weak};
+
+use futures_util::future::join;
+use tokio::sync::{Mutex, OwnedMutexGuard, watch};
+use tokio::time::{sleep, timeout};
+
+use crate::context::{Context, PerClient};
+use crate::error::{Error, ErrorCode, Result};
+use crate::op::Retry;
+use crate::path::{ZnodePath, name_of};
+use crate::runtime::{restarted, spawn};
+use crate::session::parents::{ParentsError, make_directory};
+use crate::session::{
+    Entry, Fault, Link, MAX_CREATE_DELAY, NodeMode, Refusal, Session, Watch, WatchEvent, Write,
+};
+use crate::util::weak_map::WeakMap;
+
+/// The names with which a client is a member or tries to be one, by the paths of their nodes.
+#[derive(Default)]
+struct Names(WeakMap<ZnodePath, Name>);
+
+impl PerClient for Names {
+    fn for_client(_: &Context) -> Names {
+        Names::default()
+    }
+}
+
+/// One name in one group, as the memberships of a client share it.
+#[derive(Debug, Default)]
+struct Name {
+    turn: Arc<Mutex<()>>,
+    /// The membership that has the turn, or had it last.
+    holder: parking_lot::Mutex<Weak<OwnNode>>,
+}
+
+/// The node of one membership, as its handle and its task share it.
+#[derive(Debug)]
+pub(super) struct OwnNode {
+    pub(super) directory: ZnodePath,
+    pub(super) path: ZnodePath,
+    name: Arc<Name>,
+    pub(super) wanted: watch::Sender<Wanted>,
+    pub(super) status: watch::Sender<Status>,
+}
+
+/// The requests of the caller.
+#[derive(Clone, Debug)]
+pub(super) struct Wanted {
+    pub(super) data: Arc<[u8]>,
+    /// The number of updates so far.
+    pub(super) update: u64,
+    pub(super) leaves: bool,
+}
+
+/// The results of the task.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Status {
+    /// The number of changes of [`is_joined`](Status::is_joined).
+    pub(super) changes: u64,
+    /// The number of nodes that the member has had.
+    pub(super) joins: u64,
+    /// The other session that has the name.
+    pub(super) taken_by: Option<i64>,
+    /// The last update that was stored.
+    pub(super) stored: u64,
+    /// The last update that was refused, with the reason.
+    pub(super) refused: Option<(u64, Error)>,
+    /// The outcome of step 6, or the error that ended the membership.
+    pub(super) end: Option<Result<()>>,
+}
+
+impl Status {
+    pub(super) fn is_joined(&self) -> bool {
+        self.changes % 2 == 1
+    }
+
+    fn set_joined(&mut self, is_joined: bool) {
+        self.changes += u64::from(is_joined != self.is_joined());
+    }
+}
+
+impl OwnNode {
+    /// Starts the task that keeps the node at `path`, until [`leave`](OwnNode::leave) is called.
+    pub(super) fn start(
+        context: Arc<Context>,
+        directory: ZnodePath,
+        path: ZnodePath,
+        data: Arc<[u8]>,
+    ) -> Arc<OwnNode> {
+        let name = context.shared::<Names>().0.get(path.clone(), |_| Name::default());
+        let wanted = watch::Sender::new(Wanted { data: data.clone(), update: 0, leaves: false });
+        let node = Arc::new(OwnNode { directory, path, name, wanted, status: watch::Sender::default() });
+        let task = Arc::new(Mutex::new(Task {
+            node: node.clone(),
+            context: Some(context),
+            turn: None,
+            session: None,
+            unanswered: None,
+            czxid: None,
+            update: 0,
+            stored: data.clone(),
+            data,
+        }));
+        spawn(restarted(Box::new(move || {
+            let task = task.clone();
+            Box::pin(async move { task.lock().await.run().await })
+        })));
+        node
+    }
+
+    pub(super) fn name(&self) -> &str {
+        name_of(self.path.as_str())
+    }
+
+    pub(super) fn leave(&self) {
+        self.wanted.send_modify(|wanted| wanted.leaves = true);
+    }
+
+    /// Returns whether another membership of this client has joined with the name, and has not been told to leave.
+    pub(super) fn is_taken_here(&self) -> bool {
+        let holder = self.name.holder.lock().upgrade().filter(|holder| !std::ptr::eq(&**holder, self));
+        holder.is_some_and(|holder| {
+            let status = holder.status.borrow().clone();
+            status.joins > 0 && status.end.is_none() && !holder.wanted.borrow().leaves
+        })
+    }
+
+    /// Waits until `find` finds something in the status, and returns that.
+    pub(super) async fn wait_for<T>(&self, mut find: impl FnMut(&Status) -> Option<T>) -> T {
+        let mut status = self.status.subscribe();
+        loop {
+            if let Some(found) = find(&status.borrow_and_update()) {
+                return found;
+            }
+            let _sender_lives = status.changed().await;
+        }
+    }
+
+    /// Returns what was tried, for a message.
+    pub(super) fn action(&self, verb: &str) -> String {
+        format!("{verb} the group {} as {:?}", self.directory.as_str(), self.name())
+    }
+
+    /// Deletes the node if the session owns it (step 6). Returns the number of the link that has told, unless the session has ended.
+    async fn delete(&self, session: &Session) -> Result<Option<u64>> {
+        let path = self.path.as_str();
+        loop {
+            let Ok(link) = session.settled_link().await else { return Ok(None) };
+            let deleted = match link.get(path).await {
+                Ok(entry) if entry.owner == session.id() => {
+                    let delete = [Write::Delete { path, version: Some(entry.version) }];
+                    link.multi(&delete).await.map(drop).map_err(|fault| fault.fault)
+                }
+                read => read.map(drop),
+            };
+            match deleted {
+                Ok(()) | Err(Fault::Refused(Refusal::NoNode)) => {
+                    session.ephemerals().note_gone(path);
+                    return Ok(Some(link.number()));
+                }
+                Err(Fault::Refused(Refusal::BadVersion)) => {}
+                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
+                Err(Fault::Gone) => return Ok(None),
+                Err(fault) => return Err(fault.into_error(&self.action("leaving"))),
+            }
+        }
+    }
+
+    /// Does step 7, until the session ends or a server refuses.
+    async fn delete_late(&self, session: &Session) {
+        while let Ok(link) = session.link().await {
+            match link.watch_existence(self.path.as_str()).await {
+                Ok((exists, mut watch)) => {
+                    if exists {
+                        let _turn = self.name.turn.lock().await;
+                        let _refused = self.delete(session).await;
+                    }
+                    watch.wait().await;
+                }
+                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
+                Err(_) => return,
+            }
+        }
+    }
+}
+
+/// The state of the task. It outlives a panic, after which the task goes on with step 2 or 6.
+struct Task {
+    node: Arc<OwnNode>,
+    /// Keeps the client open, until step 6.
+    context: Option<Arc<Context>>,
+    turn: Option<OwnedMutexGuard<()>>,
+    /// The session that may own the node.
+    session: Option<Arc<Session>>,
+    /// The first link of that session over which a create has had no response.
+    unanswered: Option<u64>,
+    /// The transaction that created the member's last node.
+    czxid: Option<i64>,
+    /// The last update that was taken up, and the data that the node is to have.
+    update: u64,
+    data: Arc<[u8]>,
+    /// The data that the node had last.
+    stored: Arc<[u8]>,
+}
+
+/// The reason why the work over a link has ended.
+enum Stop {
+    Fault(Fault),
+    Refused(Error),
+}
+
+impl From<Fault> for Stop {
+    fn from(fault: Fault) -> Stop {
+        Stop::Fault(fault)
+    }
+}
+
+impl Task {
+    async fn run(&mut self) {
+        let node = self.node.clone();
+        let mut end = Ok(());
+        if let Some(context) = self.context.clone() {
+            let mut wanted = node.wanted.subscribe();
+            tokio::select! {
+                biased;
+                _ = wanted.wait_for(|wanted| wanted.leaves) => {}
+                Err(error) = self.stay(&context) => end = Err(error),
+            }
+        }
+        self.context = None;
+        self.note_out(None);
+        let deleted = match &self.session {
+            Some(session) => node.delete(session).await,
+            None => Ok(None),
+        };
+        if let (Err(error), Some(_)) = (&deleted, self.czxid) {
+            tracing::warn!(%error, "the member is listed until its session ends");
+        }
+        // A server answers the requests of one link in order, so nothing that went over the link of step 6 is still to come.
+        let may_come_late =
+            matches!((self.unanswered, &deleted), (Some(sent), Ok(Some(told))) if sent != *told);
+        self.turn = None;
+        node.status.send_modify(|status| status.end = Some(end.and(deleted.map(drop))));
+        if let Some(session) = self.session.take().filter(|_| may_come_late) {
+            let _over = timeout(MAX_CREATE_DELAY, node.delete_late(&session)).await;
+        }
+    }
+
+    /// Does steps 1 to 5. Fails if the client is closed, or if the first join is refused.
+    async fn stay(&mut self, context: &Context) -> Result<Infallible> {
+        if self.turn.is_none() {
+            self.turn = Some(self.node.name.turn.clone().lock_owned().await);
+            *self.node.name.holder.lock() = Arc::downgrade(&self.node);
+        }
+        loop {
+            let session = context.session(Retry::UntilDone).await?;
+            let Ok(link) = session.settled_link().await else { continue };
+            let is_new = self.session.replace(session.clone()).is_none_or(|last| last.id() != session.id());
+            if is_new {
+                self.unanswered = None;
+            }
+            let Err(stop) = self.stay_over(&session, &link, is_new).await;
+            self.note_out(None);
+            let error = match stop {
+                Stop::Fault(Fault::Gone) => continue,
+                Stop::Fault(Fault::Unknown) => {
+                    session.wait_reconnect(&link).await;
+                    continue;
+                }
+                Stop::Fault(fault) => fault.into_error(&self.node.action("joining")),
+                Stop::Refused(error) => error,
+            };
+            if self.czxid.is_none() {
+                return Err(error);
+            }
+            tracing::warn!(%error, "a member cannot join again; it keeps trying");
+            self.note_refused(error);
+            tokio::select! {
+                () = sleep(session.timeout() / 2) => {}
+                _ = link.ended() => {}
+            }
+        }
+    }
+
+    /// Does steps 2 to 5 over one link.
+    async fn stay_over(
+        &mut self,
+        session: &Session,
+        link: &Link,
+        mut is_missing: bool,
+    ) -> Result<Infallible, Stop> {
+        let node = self.node.clone();
+        loop {
+            let Some((entry, mut watch)) = self.read(session, link, is_missing).await? else {
+                session.ephemerals().note_gone(node.path.as_str());
+                self.note_out(None);
+                is_missing = true;
+                continue;
+            };
+            let event = if entry.owner == session.id() {
+                session.ephemerals().note_found(&node.directory, node.name(), &[node.name().to_owned()]);
+                self.keep_data(link, &entry, &mut watch).await?
+            } else {
+                session.ephemerals().note_gone(node.path.as_str());
+                if entry.owner == 0 {
+                    let message = format!("{}: a persistent node has that name", node.action("joining"));
+                    return Err(Stop::Refused(Error::new(ErrorCode::BadData, message)));
+                }
+                self.note_out(Some(entry.owner));
+                watch.wait().await
+            };
+            is_missing = match event {
+                WatchEvent::Changed => false,
+                WatchEvent::Deleted => true,
+                WatchEvent::LinkEnded => return Err(Fault::Unknown.into()),
+            };
+            if is_missing {
+                self.note_out(None);
+            }
+        }
+    }
+
+    /// Does step 2. Returns `None` if the node is missing.
+    async fn read(
+        &mut self,
+        session: &Session,
+        link: &Link,
+        create: bool,
+    ) -> Result<Option<(Entry, Watch)>, Stop> {
+        let node = self.node.clone();
+        let path = node.path.as_str();
+        // Also bounds the creates in flight: `Ephemerals` counts those as one whose names differ only in a number at the end.
+        let turn = session.turn_to_watch().await;
+        let (created, read) = if create {
+            self.take_update();
+            self.unanswered.get_or_insert(link.number());
+            let creating = link.create(path, &self.data, NodeMode::Ephemeral);
+            let (created, read) = join(creating, link.watch_entry(path)).await;
+            if !matches!(created, Err(Fault::Unknown)) {
+                self.unanswered.take_if(|sent| *sent == link.number());
+            }
+            (created.map(drop), read)
+        } else {
+            (Ok(()), link.watch_entry(path).await)
+        };
+        drop(turn);
+        match created {
+            Ok(()) | Err(Fault::Refused(Refusal::NodeExists)) => {}
+            Err(Fault::Refused(Refusal::NoNode)) => match make_directory(link, &node.directory).await {
+                Ok(()) => {}
+                Err(ParentsError::Fault(fault)) => return Err(fault.into()),
+                Err(ParentsError::Refused(error)) => return Err(Stop::Refused(error)),
+            },
+            Err(fault) => return Err(fault.into()),
+        }
+        match read {
+            Err(Fault::Refused(Refusal::NoNode)) => Ok(None),
+            read => Ok(Some(read?)),
+        }
+    }
+
+    /// Does steps 4 and 5 with a node of this session, until its watch fires.
+    async fn keep_data(
+        &mut self,
+        link: &Link,
+        entry: &Entry,
+        watch: &mut Watch,
+    ) -> Result<WatchEvent, Fault> {
+        let node = self.node.clone();
+        let mut wanted = node.wanted.subscribe();
+        loop {
+            self.take_update();
+            if entry.data != *self.data {
+                let set =
+                    [Write::Set { path: node.path.as_str(), data: &self.data, version: Some(entry.version) }];
+                let written = link.multi(&set).await.map_err(|fault| fault.fault);
+                match written {
+                    Ok(_) => self.note_stored(entry),
+                    Err(Fault::Refused(Refusal::BadVersion | Refusal::NoNode)) => {}
+                    Err(Fault::Refused(refusal)) => {
+                        self.stored = entry.data.as_slice().into();
+                        self.note_refused(refusal.into_error(&node.action("updating the data in")));
+                        continue;
+                    }
+                    Err(fault) => return Err(fault),
+                }
+                return Ok(watch.wait().await);
+            }
+            self.note_stored(entry);
+            tokio::select! {
+                biased;
+                event = watch.wait() => return Ok(event),
+                _ = wanted.changed() => {}
+            }
+        }
+    }
+
+    fn take_update(&mut self) {
+        let wanted = self.node.wanted.borrow();
+        if wanted.update > self.update {
+            (self.update, self.data) = (wanted.update, wanted.data.clone());
+        }
+    }
+
+    /// Notes that the node of `entry` is this member's, and has the wanted data.
+    fn note_stored(&mut self, entry: &Entry) {
+        let last = self.czxid.replace(entry.czxid);
+        let is_new = last != Some(entry.czxid);
+        if is_new && last.is_some() {
+            tracing::warn!(
+                node = self.node.path.as_str(),
+                "a member was out of its group, and has joined again"
+            );
+        }
+        self.stored = self.data.clone();
+        self.node.status.send_modify(|status| {
+            status.set_joined(true);
+            status.joins += u64::from(is_new);
+            status.taken_by = None;
+            if status.refused.as_ref().is_none_or(|(refused, _)| *refused < self.update) {
+                status.stored = self.update;
+            }
+        });
+    }
+
+    /// Fails the updates that were taken up and are not stored, and goes back to the data that was.
+    fn note_refused(&mut self, error: Error) {
+        self.data = self.stored.clone();
+        self.node.status.send_modify(|status| status.refused = Some((self.update, error)));
+    }
+
+    /// Notes that the member is out, or cannot know that it is not.
+    fn note_out(&self, taken_by: Option<i64>) {
+        self.node.status.send_modify(|status| {
+            status.set_joined(false);
+            status.taken_by = taken_by;
+        });
+    }
+}
