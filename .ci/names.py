@@ -30,10 +30,12 @@ OBJECTS = {
     "counter": ["Counter"],
     "decision": ["Decision"],
     "election": ["Election"],
+    "group": ["Group"],
     "guard": ["Guard"],
     "job": ["Once"],
     "limiter": ["RateLimiter"],
     "lock": ["Guard", "Lock", "Mutex", "ReentrantMutex", "RwLock"],
+    "membership": ["Membership"],
     "mutex": ["Mutex"],
     "semaphore": ["Semaphore"],
     "turn": ["NoTurn", "OnceRun", "Turn"],
@@ -41,8 +43,8 @@ OBJECTS = {
 
 # Names of other libraries and programs.
 FOREIGN = """
-    Counter Election Lock NonBlockingLease ReadLock Semaphore WriteLock add_listener cancel contenders get handler lock
-    retry start stop value
+    Counter Election Lock NonBlockingLease Party ReadLock Semaphore WriteLock add_listener cancel contenders get
+    handler lock retry start stop value
 
     CLIENT_FOUND_ROWS O_EXCL PER_CLIENT createClient execv extend owned quick_exit reacquire
 """

@@ -93,7 +93,17 @@ def c() -> Surface:
             continue
         found.setdefault(f"Client.{made}", f"zkcoord_{name}")
         for option in re.findall(r"(\w+)\s*(?:,|$)", signature):
-            if option not in ("client", "counter", "election", "value", "count", "options", "out", "err"):
+            if option not in (
+                "client",
+                "counter",
+                "election",
+                "group",
+                "value",
+                "count",
+                "options",
+                "out",
+                "err",
+            ):
                 found.setdefault(f"{camel(made)}({option.removesuffix('_ms')})", option.removesuffix("_ms"))
     return found
 

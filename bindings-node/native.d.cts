@@ -60,6 +60,8 @@ export declare class Client {
   missGuard(path: string, options: MissGuardOptions): Outcome<MissGuard>
   /** Core's `Client::once`; fails at once if an argument is invalid. */
   once(path: string, options: OnceOptions): Outcome<Once>
+  /** Core's `Client::group`; fails at once if the path is invalid. */
+  group(path: string): Outcome<Group>
   /** Core's `Client::election`; fails at once if an argument is invalid. */
   election(path: string, scheme: string, labels: Labels): Outcome<Election>
   /** Core's `Client::close`. */
@@ -122,6 +124,24 @@ export declare class Election {
   watch(): LeaderWatch
 }
 
+/** The live members below a path. */
+export declare class Group {
+  /** Core's `Group::join`. */
+  join(name: string, data: Uint8Array, timeout?: number | undefined | null): Pending<Membership>
+  /** Core's `Group::members`. */
+  members(timeout?: number | undefined | null): Pending<Member[]>
+  /** Core's `Group::watch`. */
+  watch(): GroupWatch
+}
+
+/** Follows the members of a group. */
+export declare class GroupWatch {
+  /** Core's `GroupWatch::next`. */
+  next(): Pending<Member[]>
+  /** Removes the watches from the server. Can be called again. */
+  end(): void
+}
+
 /** A held lock. It is released when this is garbage collected. */
 export declare class Guard {
   /** Core's `Guard::token`. */
@@ -178,6 +198,22 @@ export declare class LoadTurn {
 export declare class LossHandler {
   /** Lets the nodes of the lost lock go. Can be called again. */
   end(): void
+}
+
+/** A member that this client has in a group. Until it is detached, it leaves when this is garbage collected. */
+export declare class Membership {
+  /** Core's `Membership::is_joined`. */
+  get isJoined(): boolean
+  /** Core's `Membership::rejoins`. */
+  get rejoins(): number
+  /** Core's `Membership::on_change`, with the texts `true` and `false`. */
+  onChange(listener: number): Outcome<Subscription>
+  /** Core's `Membership::update`. */
+  update(data: Uint8Array, timeout?: number | undefined | null): Pending<void>
+  /** Core's `Membership::leave`. */
+  leave(timeout?: number | undefined | null): Pending<void>
+  /** Core's `Membership::detach`. */
+  detach(): void
 }
 
 /** Stops lookups of keys that do not exist. */
@@ -553,6 +589,18 @@ export interface Labels {
   identity?: string
   /** Core's `Mutex::name`. */
   name?: string
+}
+
+/** Core's `Member`. */
+export interface Member {
+  /** The name with which it joined. */
+  name: string
+  /** Its latest data. */
+  data: Buffer
+  /** Milliseconds since 1970, by the server's clock. */
+  since: number
+  /** The session of its client. */
+  sessionId: bigint
 }
 
 /** Options of `Client.missGuard`. Times are in milliseconds. */

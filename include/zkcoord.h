@@ -767,11 +767,13 @@ ZKCOORD_API size_t zkcoord_objects_count(const zkcoord_objects *objects);
 ZKCOORD_API const char *zkcoord_objects_path(const zkcoord_objects *objects, size_t index);
 
 /**
- * Returns the kind of the object: "mutex", "rw_lock", "semaphore", "election", "once", "counter", "striped_counter",
+ * Returns the kind of the object: "mutex", "rw_lock", "semaphore", "election", "group", "once", "counter", "striped_counter",
  * "window_counter", "rate_limiter" or "miss_guard". "directory" is no object, but a node with children, and "unreadable" a
  * node that the client may not read.
  */
-ZKCOORD_API const char *zkcoord_objects_kind(const zkcoord_objects *objects, size_t index);
+ZKCOORD_API
+const char *zkcoord_objects_kind(const zkcoord_objects *objects,
+                                 size_t index);
 
 /**
  * Returns the text by which the client that holds the object identifies itself: of several, the first in the queue. For a
@@ -2792,6 +2794,318 @@ zkcoord_status zkcoord_leader_watch_next_async(const zkcoord_leader_watch *watch
  * Takes ownership of the watch and frees it. NULL is allowed. The election is not affected.
  */
 ZKCOORD_API void zkcoord_leader_watch_free(zkcoord_leader_watch *watch);
+
+/* The members of a group ------------------------------------------------------------------------------------------- */
+
+/**
+ * The live members of a group, in the order in which they joined. It does not change. The functions below return NULL or 0
+ * if the index is out of range, and if the list is NULL. Names and data are valid until the list is freed.
+ */
+typedef struct zkcoord_members zkcoord_members;
+
+/**
+ * Called with the members of a group. The callee owns the list, which is NULL after a failure.
+ */
+typedef void (*zkcoord_members_fn)(zkcoord_status status,
+                                   zkcoord_members *members,
+                                   const zkcoord_error *error,
+                                   void *user_data);
+
+/**
+ * Returns the number of members. Their indexes begin with 0.
+ */
+ZKCOORD_API size_t zkcoord_members_count(const zkcoord_members *members);
+
+/**
+ * Returns the name with which the member joined. For a member of kazoo's parties it is the identifier.
+ */
+ZKCOORD_API const char *zkcoord_members_name(const zkcoord_members *members, size_t index);
+
+/**
+ * Returns the data with which the member joined, or that of its last update. A NUL follows it, so a text can be printed.
+ */
+ZKCOORD_API const uint8_t *zkcoord_members_data(const zkcoord_members *members, size_t index);
+
+/**
+ * Returns the number of bytes of the member's data, without the NUL that follows it.
+ */
+ZKCOORD_API size_t zkcoord_members_data_len(const zkcoord_members *members, size_t index);
+
+/**
+ * Returns the time at which the member joined, or joined again, in milliseconds since 1970 by the server's clock.
+ */
+ZKCOORD_API int64_t zkcoord_members_since(const zkcoord_members *members, size_t index);
+
+/**
+ * Returns the session of the member's client.
+ */
+ZKCOORD_API int64_t zkcoord_members_session_id(const zkcoord_members *members, size_t index);
+
+/**
+ * Takes ownership of the list and frees it. NULL is allowed. The group is not affected.
+ */
+ZKCOORD_API void zkcoord_members_free(zkcoord_members *members);
+
+/* A member that this client has in a group ------------------------------------------------------------------------- */
+
+/**
+ * A member that this client has in a group. If the session expires, or somebody deletes the member's node, it joins again by
+ * itself: with its latest data, as the last in the order, and as soon as its name is free.
+ *
+ * A membership excludes nobody from any work. A process that was paused can be out before it learns of it, so work that only
+ * one may do needs a lock.
+ */
+typedef struct zkcoord_membership zkcoord_membership;
+
+/**
+ * Called when zkcoord_group_join_async() has completed. The callee owns the membership, which is NULL after a failure.
+ */
+typedef void (*zkcoord_membership_fn)(zkcoord_status status,
+                                      zkcoord_membership *membership,
+                                      const zkcoord_error *error,
+                                      void *user_data);
+
+/**
+ * Called with whether a member is in its group.
+ */
+typedef void (*zkcoord_joined_fn)(bool is_joined, void *user_data);
+
+/**
+ * Returns the name of the member, which is valid until the membership is freed; NULL for NULL.
+ */
+ZKCOORD_API const char *zkcoord_membership_name(const zkcoord_membership *membership);
+
+/**
+ * Returns whether the member is in the group, as far as this client knows. False while there is no connection, while the
+ * member is out, after it has left, for NULL, and in a child of fork(). Sends no request.
+ */
+ZKCOORD_API bool zkcoord_membership_is_joined(const zkcoord_membership *membership);
+
+/**
+ * Returns how often the member was out of the group and has joined again; 0 for NULL. A lost connection that the session
+ * survives does not count. Sends no request.
+ */
+ZKCOORD_API uint64_t zkcoord_membership_rejoins(const zkcoord_membership *membership);
+
+/**
+ * Calls `fn` with the result of zkcoord_membership_is_joined(), soon, and then at each change of it, until the subscription is
+ * freed or the member has left. No change is skipped.
+ *
+ * Returns a new subscription in `*subscription`, which may be NULL; free it with zkcoord_subscription_free(). See "Callbacks"
+ * above for `destroy`.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_membership_on_change(const zkcoord_membership *membership,
+                                            zkcoord_joined_fn fn,
+                                            void *user_data,
+                                            zkcoord_destroy_fn destroy,
+                                            zkcoord_subscription **subscription,
+                                            zkcoord_error **err);
+
+/**
+ * Replaces the member's data by `len` bytes, at most 1,000,000, and blocks until the server has stored them. Borrows
+ * `data` for the call. The member keeps its place in the order. While it is out, this waits until it has joined again.
+ *
+ * Fails with ZKCOORD_STATUS_TIMEOUT if they are not stored in time; the update goes on in the background. Fails with
+ * ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the server refuses, and the member keeps its data. Fails with
+ * ZKCOORD_STATUS_CLOSED after the member has left.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_membership_update(const zkcoord_membership *membership,
+                                         const uint8_t *data,
+                                         size_t len,
+                                         int64_t timeout_ms,
+                                         zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_membership_update().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_membership_update_async(const zkcoord_membership *membership,
+                                               const uint8_t *data,
+                                               size_t len,
+                                               int64_t timeout_ms,
+                                               zkcoord_done_fn done,
+                                               void *user_data,
+                                               zkcoord_destroy_fn destroy,
+                                               zkcoord_op **op,
+                                               zkcoord_error **err);
+
+/**
+ * Leaves the group, and blocks until the server has confirmed it. May be called again. The membership must still be freed.
+ *
+ * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the member leaves in the background.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_membership_leave(const zkcoord_membership *membership,
+                                        int64_t timeout_ms,
+                                        zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_membership_leave().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_membership_leave_async(const zkcoord_membership *membership,
+                                              int64_t timeout_ms,
+                                              zkcoord_done_fn done,
+                                              void *user_data,
+                                              zkcoord_destroy_fn destroy,
+                                              zkcoord_op **op,
+                                              zkcoord_error **err);
+
+/**
+ * Takes ownership of the membership and frees it. The member leaves the group in the background. NULL is allowed.
+ */
+ZKCOORD_API void zkcoord_membership_free(zkcoord_membership *membership);
+
+/* Groups of live members ------------------------------------------------------------------------------------------- */
+
+/**
+ * The live members below a path. It shares its path with Curator's GroupMember, and also lists the members of kazoo's Party.
+ */
+typedef struct zkcoord_group zkcoord_group;
+
+/**
+ * Creates a group at `path`, an absolute znode path below the client's chroot. Sends no request. Borrows both for the
+ * call. Returns a new group; free it with zkcoord_group_free().
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `path` is invalid.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_group_new(const zkcoord_client *client,
+                                 const char *path,
+                                 zkcoord_group **out,
+                                 zkcoord_error **err);
+
+/**
+ * Joins the group with a name and `len` bytes of data, at most 1,000,000. Borrows both for the call. If a live member has
+ * the name, blocks until it has left. Returns a new membership; free it with zkcoord_membership_free(), which leaves the
+ * group.
+ *
+ * Fails with ZKCOORD_STATUS_TIMEOUT if the name is not free in time, with ZKCOORD_STATUS_WOULD_DEADLOCK if there is no
+ * timeout and this client is that member, and with ZKCOORD_STATUS_BAD_DATA if a persistent node has the name. Fails with
+ * ZKCOORD_STATUS_INVALID_ARGUMENT if `name` is no valid name of a node, or starts with "_zkcoord".
+ */
+ZKCOORD_API
+ZKCOORD_MUST_USE
+zkcoord_status zkcoord_group_join(const zkcoord_group *group,
+                                  const char *name,
+                                  const uint8_t *data,
+                                  size_t len,
+                                  int64_t timeout_ms,
+                                  zkcoord_membership **out,
+                                  zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_group_join().
+ * `done` receives the new membership.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_group_join_async(const zkcoord_group *group,
+                                        const char *name,
+                                        const uint8_t *data,
+                                        size_t len,
+                                        int64_t timeout_ms,
+                                        zkcoord_membership_fn done,
+                                        void *user_data,
+                                        zkcoord_destroy_fn destroy,
+                                        zkcoord_op **op,
+                                        zkcoord_error **err);
+
+/**
+ * Lists the members, and blocks for the server's answers. The list reflects every join, update and leave that was
+ * confirmed before the call. Returns a new list; free it with zkcoord_members_free(). Takes two round trips.
+ *
+ * Fails with ZKCOORD_STATUS_NOT_AUTHORIZED if the server refuses.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_group_members(const zkcoord_group *group,
+                                     int64_t timeout_ms,
+                                     zkcoord_members **out,
+                                     zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_group_members().
+ * `done` receives the new list.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_group_members_async(const zkcoord_group *group,
+                                           int64_t timeout_ms,
+                                           zkcoord_members_fn done,
+                                           void *user_data,
+                                           zkcoord_destroy_fn destroy,
+                                           zkcoord_op **op,
+                                           zkcoord_error **err);
+
+/**
+ * Calls `fn` with the members, soon, and then after each change, until the subscription is freed. If they change faster than
+ * `fn` returns, changes are merged, but the latest one is never missed. Lost connections and the expiry of the session do not
+ * end the calls.
+ *
+ * Returns a new subscription in `*subscription`, which may be NULL; free it with zkcoord_subscription_free(). Until
+ * then it keeps the client's session open. See "Callbacks" above for `destroy`.
+ *
+ * `fn` owns the list. A failure, such as ZKCOORD_STATUS_CLOSED or ZKCOORD_STATUS_NOT_AUTHORIZED, is passed to `fn` and ends
+ * the calls.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_group_on_change(const zkcoord_group *group,
+                                       zkcoord_members_fn fn,
+                                       void *user_data,
+                                       zkcoord_destroy_fn destroy,
+                                       zkcoord_subscription **subscription,
+                                       zkcoord_error **err);
+
+/**
+ * Takes ownership of the group and frees it. NULL is allowed. Its memberships and watches stay valid.
+ */
+ZKCOORD_API void zkcoord_group_free(zkcoord_group *group);
+
+/**
+ * A watch that returns the lists of members of a group, one after another. It has a watch on the server for the group and for
+ * each member. A change costs at most two requests.
+ */
+typedef struct zkcoord_group_watch zkcoord_group_watch;
+
+/**
+ * Creates a watch on the members of the group, which it borrows for the call. Sends no request. Returns a new watch; free
+ * it with zkcoord_group_watch_free().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_group_watch_new(const zkcoord_group *group,
+                                       zkcoord_group_watch **out,
+                                       zkcoord_error **err);
+
+/**
+ * Blocks until the members or their data differ from those of the previous call, and returns them as
+ * zkcoord_group_members() does. The first call returns them at once. If they change faster than they are requested,
+ * changes are merged, but the latest one is never missed.
+ *
+ * Fails with ZKCOORD_STATUS_TIMEOUT if nothing changes in time; the next call continues.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_group_watch_next(const zkcoord_group_watch *watch,
+                                        int64_t timeout_ms,
+                                        zkcoord_members **out,
+                                        zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_group_watch_next().
+ * `done` receives the new list.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_group_watch_next_async(const zkcoord_group_watch *watch,
+                                              int64_t timeout_ms,
+                                              zkcoord_members_fn done,
+                                              void *user_data,
+                                              zkcoord_destroy_fn destroy,
+                                              zkcoord_op **op,
+                                              zkcoord_error **err);
+
+/**
+ * Takes ownership of the watch and frees it. NULL is allowed. The group is not affected.
+ */
+ZKCOORD_API void zkcoord_group_watch_free(zkcoord_group_watch *watch);
 
 /* Options for counters --------------------------------------------------------------------------------------------- */
 

@@ -47,6 +47,7 @@
 #include "zkcoord/base.hpp"
 #include "zkcoord/counters.hpp"
 #include "zkcoord/election.hpp"
+#include "zkcoord/groups.hpp"
 #include "zkcoord/limits.hpp"
 #include "zkcoord/locks.hpp"
 #include "zkcoord/objects.hpp"
@@ -229,6 +230,11 @@ public:
     /** Returns a job that runs once per period or per key, over all clients: `client.once(path, OnceOptions().every(24h))`. */
     [[nodiscard]] Once once(const std::string &path, const OnceOptions &options = {}) const {
         return result<Once>(zkcoord_once_new_with_options, detail::text("path", path), options.capi());
+    }
+
+    /** Returns the group of live members at a path. */
+    [[nodiscard]] Group group(const std::string &path) const {
+        return result<Group>(zkcoord_group_new, detail::text("path", path));
     }
 
     /** Returns an election of one leader among all clients. */

@@ -9,6 +9,7 @@ import { Counter, type CounterOptions } from './counter.js'
 import { Election, type ElectionOptions } from './election.js'
 import { subscribe } from './events.js'
 import { closeAtExit } from './exit.js'
+import { Group } from './group.js'
 import { type InspectAllOptions, type ObjectInfo, toObjectInfo } from './inspect.js'
 import { LockManager } from './locks.js'
 import { publishLog } from './log.js'
@@ -256,6 +257,21 @@ export class Client {
       countsFromStart: check.word('on', on, ['success', 'start']) === 'start',
     }
     return new Once(unwrap(this.#native.once(check.text('path', path), checked)), path)
+  }
+
+  /**
+   * Makes a group of live members. Sends no request.
+   *
+   * @param path - the group's directory, an absolute path below the client's chroot
+   * @throws {@link InvalidArgumentError} if the path is invalid
+   *
+   * @example
+   * ```ts
+   * await using membership = await client.group('/workers').join('web-1', '10.0.0.7:8080')
+   * ```
+   */
+  group(path: string): Group {
+    return new Group(unwrap(this.#native.group(check.text('path', path))), path)
   }
 
   /**

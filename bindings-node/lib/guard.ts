@@ -343,8 +343,12 @@ const forgotten = new FinalizationRegistry<Hold>((hold) => {
   process.emitWarning(message, { type: 'ZkcoordWarning', code: 'ZKCOORD_GUARD_FORGOTTEN' })
 })
 
-/** The time that the end of a block waits for the release of its lock, in milliseconds. */
-const DISPOSE_TIMEOUT = 2_000
+/**
+ * The time that the end of a block waits for the release of its lock, in milliseconds.
+ *
+ * @internal
+ */
+export const DISPOSE_TIMEOUT = 2_000
 
 /**
  * The time that an aborted call waits for the release of a lock that was granted at the moment of the abort, in

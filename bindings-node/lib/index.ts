@@ -24,6 +24,7 @@ import '../native.cjs'
 import { Client } from './client.js'
 import { Counter, UniqueNumbers } from './counter.js'
 import { Election } from './election.js'
+import { Group, Membership } from './group.js'
 import { Guard } from './guard.js'
 import { LockManager } from './locks.js'
 import { MissGuard } from './miss_guard.js'
@@ -76,6 +77,7 @@ export {
   WouldDeadlockError,
   ZkcoordError,
 } from './error.js'
+export type { Group, Member, Membership } from './group.js'
 export type { Guard, NodeToken, WriteOptions } from './guard.js'
 export type { Contender, InspectAllOptions, ObjectInfo, Queue } from './inspect.js'
 export type {
@@ -107,6 +109,7 @@ export type { WindowCounter, WindowCounterOptions } from './window_counter.js'
 
 const locks = [LockManager, MultiMutex, Mutex, ReentrantMutex, Semaphore]
 const counters = [Counter, StripedCounter, UniqueNumbers, Value, WindowCounter]
-for (const Class of [Client, Election, Guard, MissGuard, Once, RateLimiter, Turn, ...locks, ...counters]) {
+const groups = [Group, Membership]
+for (const Class of [Client, Election, Guard, MissGuard, Once, RateLimiter, Turn, ...locks, ...counters, ...groups]) {
   explainUnbound(Class)
 }

@@ -50,6 +50,7 @@ export interface ObjectInfo {
     | 'rw_lock'
     | 'semaphore'
     | 'election'
+    | 'group'
     | 'once'
     | 'counter'
     | 'striped_counter'

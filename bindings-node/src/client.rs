@@ -10,6 +10,7 @@ use crate::election::Election;
 use crate::error::Outcome;
 use crate::event::{Listener, Subscription};
 use crate::exit::close_at_exit;
+use crate::group::Group;
 use crate::inspect::{NamedQueue, ObjectInfo, Queue};
 use crate::labels::{Labels, labelled};
 use crate::miss_guard::{MissGuard, MissGuardOptions};
@@ -349,6 +350,16 @@ impl Client {
             let job = options.apply(self.0.once(path));
             job.path()?;
             Ok(Once(job))
+        })
+    }
+
+    /// Core's `Client::group`; fails at once if the path is invalid.
+    #[napi(catch_unwind, ts_return_type = "Outcome<Group>")]
+    pub fn group(&self, path: String) -> Outcome<Group> {
+        Outcome::attempt(|| {
+            let group = self.0.group(path);
+            group.path()?;
+            Ok(Group(group))
         })
     }
 

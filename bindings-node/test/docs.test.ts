@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { blocks, find, prints, run, write } from './page.js'
 import { eventually, scenario } from './support.js'
 
-const pages = ['node', 'rate-limits', 'once', 'election', 'locks', 'counters', 'miss-guard', 'migration']
+const pages = ['node', 'rate-limits', 'once', 'election', 'groups', 'locks', 'counters', 'miss-guard', 'migration']
 const page = pages.flatMap((name) => blocks(name))
 const program = (mark: string, hosts: string) => run(write(`${mark}.mjs`, find(page, mark)), hosts)
 

@@ -11,6 +11,7 @@ use crate::callback;
 use crate::counter::Counter;
 use crate::election::Election;
 use crate::error::OrRaise;
+use crate::group::Group;
 use crate::labels::{Labels, labelled};
 use crate::miss_guard::MissGuard;
 use crate::multi_mutex::MultiMutex;
@@ -257,6 +258,10 @@ impl Client {
     fn once(&self, py: Python<'_>, path: &str, options: OnceOptions) -> PyResult<Once> {
         let core = once::with_options(self.core.once(path), options);
         Ok(Once { core: core.checked(py)? })
+    }
+
+    fn group(&self, py: Python<'_>, path: &str) -> PyResult<Group> {
+        Ok(Group { core: self.core.group(path).checked(py)? })
     }
 
     fn election(&self, py: Python<'_>, path: &str, scheme: &str, labels: Labels) -> PyResult<Election> {

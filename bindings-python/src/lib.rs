@@ -9,6 +9,7 @@ mod counter;
 mod election;
 mod error;
 mod greenlets;
+mod group;
 mod guard;
 mod interpreter;
 mod labels;
@@ -53,6 +54,9 @@ fn add_classes(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<counter::UniqueNumbers>()?;
     module.add_class::<election::Election>()?;
     module.add_class::<election::LeaderWatch>()?;
+    module.add_class::<group::Group>()?;
+    module.add_class::<group::GroupWatch>()?;
+    module.add_class::<group::Membership>()?;
     module.add_class::<guard::Guard>()?;
     module.add_class::<guard::LossHandler>()?;
     module.add_class::<miss_guard::LoadTurn>()?;

@@ -52,6 +52,7 @@ macro_rules! measured {
 recipes! {
     Counter: path,
     Election: path,
+    Group: path,
     MissGuard: path,
     MultiMutex: paths,
     Mutex: path,

@@ -75,6 +75,12 @@ def test_the_program_of_a_page_runs(sandbox: Sandbox, page: str, output: str) ->
     assert running.returncode == 0
 
 
+def test_the_program_of_the_groups_sees_another_member(sandbox: Sandbox, client: Client) -> None:
+    running = _run(sandbox, next(filter(_is_program, blocks("groups"))))
+    with client.group("/workers").join("other", b"ready"):
+        assert running.communicate(timeout=TIMEOUT) == ("two workers are ready\n", "")
+
+
 @pytest.mark.parametrize("snippet", SNIPPETS)
 def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> None:
     code = compile(noted(snippet), "documentation", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)

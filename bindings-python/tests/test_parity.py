@@ -12,6 +12,7 @@ from zkcoord import aio
 ONLY_SYNC: dict[str, set[str]] = {
     "CounterWatch": {"__iter__", "__next__"},
     "Election": {"__iter__"},
+    "GroupWatch": {"__iter__", "__next__"},
     "LeaderWatch": {"__iter__", "__next__"},
     "UniqueNumbers": {"__iter__", "__next__"},
     "ValueWatch": {"__iter__", "__next__"},
@@ -19,6 +20,7 @@ ONLY_SYNC: dict[str, set[str]] = {
 ONLY_AIO = {
     "CounterWatch": {"__aiter__", "__anext__"},
     "Election": {"__aiter__"},
+    "GroupWatch": {"__aiter__", "__anext__"},
     "LeaderWatch": {"__aiter__", "__anext__"},
     "UniqueNumbers": {"__aiter__", "__anext__"},
     "ValueWatch": {"__aiter__", "__anext__"},
@@ -31,15 +33,18 @@ AIO_CLASSES = {"Awaiting", "CancelOnLoss"}
 # The methods that do not wait, and so are not awaited.
 NOT_AWAITED = {
     "Client": {
-        "counter", "election", "miss_guard", "multi_mutex", "mutex", "on_state", "once", "rate_limiter",
+        "counter", "election", "group", "miss_guard", "multi_mutex", "mutex", "on_state", "once", "rate_limiter",
         "reentrant_mutex", "rw_lock", "semaphore", "striped_counter", "value", "window_counter",
     },
     "Counter": {"block", "stats", "watch"},
     "CounterWatch": {"close"},
     "Election": {"on_change", "resign", "watch"},
+    "Group": {"watch"},
+    "GroupWatch": {"close"},
     "Guard": {"cancel_on_loss", "check", "max_hold", "on_lost", "on_revoke"},
     "LeaderWatch": {"close"},
     "Lost": {"is_set"},
+    "Membership": {"on_change"},
     "MultiMutex": {"locked", "stats"},
     "Mutex": {"locked", "stats"},
     "RateLimiter": {"stats"},
@@ -97,6 +102,7 @@ def test_the_objects_are_the_same() -> None:
         "Contender",
         "Decision",
         "JobStatus",
+        "Member",
         "NoTurn",
         "ObjectInfo",
         "Queue",

@@ -62,6 +62,8 @@ mutex, both, semaphore = client.mutex("/lock"), client.multi_mutex(["/a", "/b"])
 values, reentrant = counter.watch(), client.reentrant_mutex("/reentrant")
 job, election = client.once("/job"), client.election("/leader")
 leaders = election.watch()
+group = client.group("/group")
+lists = group.watch()
 refunds = client.rate_limiter("/refunds", per=3600)
 value = client.value("/value")
 striped.add(1)
@@ -85,11 +87,16 @@ CALLS = """{
     "CounterWatch.next": values.next,
     "Election.leader": election.leader,
     "Election.run": lambda: election.run(id),
+    "Group.join": lambda: group.join("other"),
+    "Group.members": group.members,
+    "GroupWatch.next": lists.next,
     "Guard.create": lambda: guard.create("/new", b""),
     "Guard.delete": lambda: guard.delete("/new"),
     "Guard.set_data": lambda: guard.set_data("/lock", b""),
     "LeaderWatch.next": leaders.next,
     "Lost.wait": other.lost.wait,
+    "Membership.update": lambda: membership.update(b"new"),
+    "Membership.leave": membership.leave,
     "MissGuard.forget": lambda: misses.forget("key"),
     "MissGuard.load": lambda: misses.load("key", len),
     "MultiMutex.acquire": both.acquire,
@@ -137,6 +144,7 @@ client = zkcoord.connect(hosts, session_timeout=60)
 guard, other = client.mutex("/held").acquire(), client.mutex("/other").acquire()
 turn = client.once("/turn").begin()
 {prepared}
+membership = group.join("own")
 refunds.acquire()
 calls = {calls}
 print("ready", flush=True)
@@ -164,6 +172,7 @@ async def iterate():
 async def wait(call):
     await call()
 asyncio.run(wait(refunds.acquire))
+membership = asyncio.run(group.join("own"))
 calls = {calls}
 calls = {{"iterate": iterate, "Guard.wait_lost": other.wait_lost, **calls}}
 print("ready", flush=True)

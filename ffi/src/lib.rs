@@ -38,6 +38,8 @@ pub mod once;
 
 pub mod election;
 
+pub mod groups;
+
 pub mod counters;
 
 pub mod values;

@@ -71,7 +71,7 @@ pub extern "C" fn zkcoord_objects_path(objects: Option<&zkcoord_objects>, index:
     found(objects, index).map_or(std::ptr::null(), |found| found.path.as_ptr())
 }
 
-/// Returns the kind of the object: "mutex", "rw_lock", "semaphore", "election", "once", "counter", "striped_counter",
+/// Returns the kind of the object: "mutex", "rw_lock", "semaphore", "election", "group", "once", "counter", "striped_counter",
 /// "window_counter", "rate_limiter" or "miss_guard". "directory" is no object, but a node with children, and "unreadable" a
 /// node that the client may not read.
 #[unsafe(no_mangle)]

@@ -1,7 +1,8 @@
-// zkcoord/counters.hpp and values.hpp, under C++17 and C++20.
+// zkcoord/counters.hpp, values.hpp and groups.hpp, under C++17 and C++20.
 #include "wrapper.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <thread>
 #include <vector>
 
@@ -163,6 +164,39 @@ static void values_are_set_read_and_watched() {
     CHECK(!value.remove_async(0, 30s, use_future).get() && value.remove());
 }
 
+static void members_join_update_and_leave() {
+    auto client = Client::connect(hosts);
+    const auto group = client.group("/group");
+    auto watch = group.watch();
+    CHECK(watch.next().empty());
+    std::atomic<int> count{-1}, changes{0};
+    const auto following = group.on_change([&](auto members) { count = static_cast<int>(members.get().size()); });
+    {
+        auto membership = group.join("web-1", std::string("a\0b", 3));
+        const auto listening = membership.on_change([&](bool is_joined) { changes += is_joined; });
+        const auto member = watch.next(30s).at(0);
+        CHECK(member.name == membership.name() && member.data.size() == 3 && member.session_id == client.session_id());
+        CHECK(member.since > std::chrono::system_clock::now() - 5min);
+        CHECK(throws(Status::timeout, [&] { (void)group.join("web-1", "", 0s); }));
+        membership.update("ready");
+        CHECK(group.members().at(0).data == "ready" && membership.is_joined() && membership.rejoins() == 0);
+        EVENTUALLY(count == 1 && changes == 1);
+    }
+    EVENTUALLY(count == 0);
+    auto membership = group.join_async("web-2", "", 30s, zkcoord::use_future).get();
+    membership.update_async("draining", 30s, zkcoord::use_future).get();
+    CHECK(watch.next_async(30s, zkcoord::use_future).get().at(0).data == "draining");
+#if defined(__cpp_lib_jthread)
+    std::stop_source stop;
+    stop.request_stop();
+    CHECK(throws(Status::cancelled, [&] { (void)group.join(stop.get_token(), "web-2"); }));
+    CHECK(throws(Status::cancelled, [&] { (void)watch.next(stop.get_token()); }));
+#endif
+    membership.leave_async(30s, zkcoord::use_future).get();
+    membership.leave();
+    CHECK(group.members_async(30s, zkcoord::use_future).get().empty());
+}
+
 int main() {
     set_up("counters");
     RUN(counters_count);
@@ -175,5 +209,6 @@ int main() {
     RUN(flushed_adds_are_in_every_sum);
     RUN(events_of_the_window_are_counted);
     RUN(values_are_set_read_and_watched);
+    RUN(members_join_update_and_leave);
     return finish();
 }

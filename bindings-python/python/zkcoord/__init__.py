@@ -48,9 +48,11 @@ from zkcoord.errors import (
     WouldDeadlock,
     ZkcoordError,
 )
+from zkcoord.group import Group, GroupWatch, Membership
 from zkcoord.guard import Guard, Lost
 from zkcoord.job_status import JobStatus
 from zkcoord.literals import Acl, CounterFormat, Library, ObjectKind, Scheme, State
+from zkcoord.member import Member
 from zkcoord.miss_guard import MissGuard
 from zkcoord.multi_mutex import MultiMutex
 from zkcoord.mutex import Mutex
@@ -89,6 +91,8 @@ __all__ = [
     "Decision",
     "Election",
     "ForkedError",
+    "Group",
+    "GroupWatch",
     "Guard",
     "HoldStats",
     "Indeterminate",
@@ -99,6 +103,8 @@ __all__ = [
     "Library",
     "LockLost",
     "Lost",
+    "Member",
+    "Membership",
     "MissGuard",
     "MultiMutex",
     "Mutex",

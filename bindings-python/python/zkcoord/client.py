@@ -8,12 +8,14 @@ from typing import Self
 from zkcoord._operations.block_exit import exiting_block
 from zkcoord._operations.client import ClientOperations, connect_operation
 from zkcoord._operations.counters import CounterClasses, CounterFactory
+from zkcoord._operations.group import GroupFactory
 from zkcoord._operations.locks import LockClasses, LockFactory
 from zkcoord._operations.singletons import SingletonClasses, SingletonFactory
 from zkcoord._operations.value import ValueFactory
 from zkcoord.access import Access
 from zkcoord.counter import Counter
 from zkcoord.election import Election
+from zkcoord.group import Group
 from zkcoord.literals import Acl, State
 from zkcoord.miss_guard import MissGuard
 from zkcoord.multi_mutex import MultiMutex
@@ -89,6 +91,7 @@ def connect(
 class Client(
     ClientOperations,
     LockFactory[Mutex, ReentrantMutex, RwLock, Semaphore, MultiMutex],
+    GroupFactory[Group],
     CounterFactory[Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard],
     SingletonFactory[Once, Election],
     ValueFactory[Value],
@@ -101,6 +104,7 @@ class Client(
     """
 
     _locks = LockClasses(Mutex, ReentrantMutex, RwLock, Semaphore, MultiMutex)
+    _group_class = Group
     _counters = CounterClasses(Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard)
     _singletons = SingletonClasses(Once, Election)
     _value_class = Value

@@ -14,6 +14,7 @@ ObjectKind: TypeAlias = Literal[
     "rw_lock",
     "semaphore",
     "election",
+    "group",
     "once",
     "counter",
     "striped_counter",

@@ -93,6 +93,10 @@ async def singletons(
             assert_type(turn, zkcoord.NoTurn)
     async with job.begin(timeout=5) as turn:
         assert_type(turn, aio.Turn | zkcoord.NoTurn)
+    async with client.group("/workers").join("web-1", b"ready") as membership:
+        assert_type(membership, aio.Membership)
+    async for members in client.group("/workers").watch():
+        assert_type(members, list[zkcoord.Member])
     election = client.election("/leader", scheme="kazoo")
     assert_type(await election.run(lead), str | None)
     assert_type(await election.leader(), zkcoord.Contender | None)

@@ -91,6 +91,10 @@ def singletons(
             assert_type(turn, zkcoord.NoTurn)
             assert_type(turn.why, Literal["running", "done"])
             assert_type(turn.by, str)
+    with client.group("/workers").join("web-1", b"ready") as membership:
+        assert_type(membership.is_joined, bool)
+    for members in client.group("/workers").watch():
+        assert_type(members, list[zkcoord.Member])
     election = client.election("/leader", scheme="kazoo")
     assert_type(election.run(lead), str | None)
     assert_type(election.is_leader, bool)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 # Members of kazoo's client for which zkcoord has nothing.
 _NODE_CALLS = ("ensure_path", "transaction")
-_RECIPES = ("ChildrenWatch", "Queue", "LockingQueue", "Barrier", "DoubleBarrier", "Party")
+_RECIPES = ("ChildrenWatch", "Queue", "LockingQueue", "Barrier", "DoubleBarrier")
 # The members of kazoo's client, and of locks in general, that people look for.
 _ON_CLIENTS = {
     **dict.fromkeys(_NODE_CALLS + _RECIPES, "kazoo beside zkcoord, which is no general client"),
@@ -28,6 +28,8 @@ _ON_CLIENTS = {
     "Semaphore": "semaphore(path, permits)",
     "Counter": "counter(path)",
     "Election": "election(path)",
+    "Party": "group(path)",
+    "ShallowParty": "group(path)",
     "start": "nothing: connect() returns a client that is connected",
     "stop": "close()",
     "add_listener": "on_state(fn)",

@@ -20,6 +20,7 @@ from zkcoord.aio.client import Client, connect
 from zkcoord.aio.counter import Counter
 from zkcoord.aio.counter_watch import CounterWatch
 from zkcoord.aio.election import Election, LeaderWatch
+from zkcoord.aio.group import Group, GroupWatch, Membership
 from zkcoord.aio.guard import Guard, Lost
 from zkcoord.aio.miss_guard import MissGuard
 from zkcoord.aio.multi_mutex import MultiMutex
@@ -41,9 +42,12 @@ __all__ = [
     "Counter",
     "CounterWatch",
     "Election",
+    "Group",
+    "GroupWatch",
     "Guard",
     "LeaderWatch",
     "Lost",
+    "Membership",
     "MissGuard",
     "MultiMutex",
     "Mutex",

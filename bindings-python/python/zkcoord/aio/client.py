@@ -8,6 +8,7 @@ from typing import Self
 from zkcoord._operations.block_exit import exiting_block
 from zkcoord._operations.client import ClientOperations, connect_operation
 from zkcoord._operations.counters import CounterClasses, CounterFactory
+from zkcoord._operations.group import GroupFactory
 from zkcoord._operations.locks import LockClasses, LockFactory
 from zkcoord._operations.singletons import SingletonClasses, SingletonFactory
 from zkcoord._operations.value import ValueFactory
@@ -16,6 +17,7 @@ from zkcoord.aio._awaiting import Awaiting
 from zkcoord.aio._bridge import in_loop, result_of
 from zkcoord.aio.counter import Counter
 from zkcoord.aio.election import Election
+from zkcoord.aio.group import Group
 from zkcoord.aio.miss_guard import MissGuard
 from zkcoord.aio.multi_mutex import MultiMutex
 from zkcoord.aio.mutex import Mutex
@@ -69,6 +71,7 @@ def connect(
 class Client(
     ClientOperations,
     LockFactory[Mutex, ReentrantMutex, RwLock, Semaphore, MultiMutex],
+    GroupFactory[Group],
     CounterFactory[Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard],
     SingletonFactory[Once, Election],
     ValueFactory[Value],
@@ -82,6 +85,7 @@ class Client(
     """
 
     _locks = LockClasses(Mutex, ReentrantMutex, RwLock, Semaphore, MultiMutex)
+    _group_class = Group
     _counters = CounterClasses(Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard)
     _singletons = SingletonClasses(Once, Election)
     _value_class = Value

@@ -22,6 +22,7 @@ from zkcoord.cli import (
     lock,
     ls,
     manual,
+    members,
     metrics,
     once,
     options,
@@ -40,6 +41,7 @@ examples:
   zkcoord once --every 1d /jobs/report -- ./report   run it on one host each day
   zkcoord elect /leader -- ./scheduler               keep it running on one host
   zkcoord inspect /locks/report                      list the holder and the waiters of a lock
+  zkcoord members /workers                           list the live members of a group
   zkcoord ls -r /                                    list all locks, counters and other objects
   zkcoord sweep /limits                              delete idle limiters and the like
   zkcoord counter /counters/runs add                 add 1, and print the new value
@@ -60,7 +62,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     streams.repair()
     parser = options.parser(_DESCRIPTION, _EPILOG)
     commands = parser.add_subparsers(metavar="COMMAND", required=True)
-    for command in (lock, once, elect, inspect, ls, sweep, counter, limit, metrics, doctor, dev):
+    for command in (lock, once, elect, inspect, members, ls, sweep, counter, limit, metrics, doctor, dev):
         command.add_to(commands)
     completions.add_to(commands, parser)
     manual.add_to(commands, parser)

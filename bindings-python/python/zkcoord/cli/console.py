@@ -6,7 +6,7 @@ import json
 import os
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TextIO
 
@@ -59,6 +59,16 @@ class Console:
         if self.json or os.environ.get("NO_COLOR") or not _is_terminal(sys.stdout):
             return text
         return f"\x1b[{_STYLES[style]}m{text}\x1b[0m"
+
+    def table(self, header: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
+        """Returns the text for stdout of a table with aligned columns."""
+        table = [header, *rows]
+        widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+        first, *lines = (
+            "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
+            for row in table
+        )
+        return "\n".join([self.style(first, "faint"), *lines])
 
     def _print_stderr(self, line: str) -> None:
         self.status("")

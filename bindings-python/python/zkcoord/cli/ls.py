@@ -9,7 +9,7 @@ from zkcoord.cli.console import Console, printable
 from zkcoord.object_info import ObjectInfo
 
 _DESCRIPTION = """\
-Lists the locks, semaphores, counters, rate limiters, jobs and elections at and below PATH,
+Lists the locks, semaphores, counters, rate limiters, jobs, elections and groups at and below PATH,
 whatever library made them, each with its holder and the number of callers that wait. Locks that
 nobody holds are not listed, because the servers delete them.
 """
@@ -62,12 +62,7 @@ def _as_json(found: ObjectInfo) -> dict[str, object]:
 def _as_text(path: str, found: list[ObjectInfo], out: Console) -> str:
     if not found:
         return f"there is no lock, counter or other object at or below {path}"
-    rows = [_HEADER, *map(_row, found)]
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    header, *lines = (
-        "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows
-    )
-    return "\n".join([out.style(header, "faint"), *lines])
+    return out.table(_HEADER, map(_row, found))
 
 
 def _row(found: ObjectInfo) -> tuple[str, ...]:

@@ -1,0 +1,7 @@
+//! Groups.
+
+pub mod members;
+
+pub mod membership;
+
+pub mod group;
