@@ -47,7 +47,7 @@ def rust() -> Surface:
                 found |= _rust_methods(start[1], body, public)
         for start, body in blocks(text, r"^pub struct (\w+) \{\n", "\n}"):
             if start[1] in public:
-                fields = re.findall(r"^ {4}pub (\w+): ", body, re.MULTILINE)
+                fields = re.findall(r"^ {4}pub (?:r#)?(\w+): ", body, re.MULTILINE)
                 found |= {f"{start[1]}.{field}": f"{start[1]}::{field}" for field in fields}
     return found
 

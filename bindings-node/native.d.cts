@@ -24,6 +24,10 @@ export declare class Client {
   get sessionTimeout(): Outcome<number>
   /** Core's `Client::state`, by its name. */
   get state(): Outcome<State>
+  /** Core's `Client::metrics`. */
+  metrics(): Outcome<Metric[]>
+  /** Core's `Client::metrics_text`. */
+  metricsText(): Outcome<string>
   /** Core's `Client::on_state`, with the names of the states. */
   onState(listener: number): Outcome<Subscription>
   /** Core's `Client::mutex`; fails at once if an argument is invalid. */
@@ -47,19 +51,19 @@ export declare class Client {
   /** Core's `Client::inspect_all`. */
   inspectAll(path: string, recursive: boolean, timeout?: number | undefined | null): Pending<ObjectInfo[]>
   /** Core's `Client::counter`; fails at once if an argument is invalid. */
-  counter(path: string, options: CounterOptions): Outcome<Counter>
+  counter(path: string, options: CounterOptions, name?: string | undefined | null): Outcome<Counter>
   /** Core's `Client::value`; fails at once if the path is invalid. */
   value(path: string): Outcome<Value>
   /** Core's `Client::striped_counter`; fails at once if the path is invalid. */
-  stripedCounter(path: string, flushInterval: number): Outcome<StripedCounter>
+  stripedCounter(path: string, flushInterval: number, name?: string | undefined | null): Outcome<StripedCounter>
   /** Core's `Client::window_counter`; fails at once if an argument is invalid. */
-  windowCounter(path: string, window: number, buckets: number): Outcome<WindowCounter>
+  windowCounter(path: string, window: number, buckets: number, name?: string | undefined | null): Outcome<WindowCounter>
   /** Core's `Client::rate_limiter`; fails at once if an argument is invalid. */
-  rateLimiter(path: string, permits: number, per: number, burst: number | undefined | null, onUnreachable: string): Outcome<RateLimiter>
+  rateLimiter(path: string, permits: number, per: number, burst: number | undefined | null, onUnreachable: string, name?: string | undefined | null): Outcome<RateLimiter>
   /** Core's `Client::miss_guard`; fails at once if an argument is invalid. */
-  missGuard(path: string, options: MissGuardOptions): Outcome<MissGuard>
+  missGuard(path: string, options: MissGuardOptions, name?: string | undefined | null): Outcome<MissGuard>
   /** Core's `Client::once`; fails at once if an argument is invalid. */
-  once(path: string, options: OnceOptions): Outcome<Once>
+  once(path: string, options: OnceOptions, name?: string | undefined | null): Outcome<Once>
   /** Core's `Client::group`; fails at once if the path is invalid. */
   group(path: string): Outcome<Group>
   /** Core's `Client::election`; fails at once if an argument is invalid. */
@@ -603,6 +607,22 @@ export interface Member {
   sessionId: bigint
 }
 
+/** Core's `Metric`. */
+export interface Metric {
+  /** Its name in OpenTelemetry. */
+  name: string
+  /** Its name in Prometheus. */
+  prometheusName: string
+  /** The name of its type. */
+  type: 'counter' | 'gauge' | 'histogram'
+  /** Its unit in OpenTelemetry. */
+  unit: string
+  /** Its description. */
+  description: string
+  /** One for each combination of labels. */
+  series: Array<Series>
+}
+
 /** Options of `Client.missGuard`. Times are in milliseconds. */
 export interface MissGuardOptions {
   /** Core's `MissGuard::threshold`. */
@@ -705,6 +725,18 @@ export interface SaslOptions {
   password?: string
   /** The service's host. */
   host?: string
+}
+
+/** Core's `Series`. */
+export interface Series {
+  /** The labels with their values. */
+  labels: Record<string, string>
+  /** The value, or the number of durations. */
+  value: number
+  /** The sum of the durations in seconds. */
+  sum: number
+  /** The bounds in seconds, each with the number of durations up to it. */
+  buckets: Array<[number, number]>
 }
 
 /** Core's `Stored`. */

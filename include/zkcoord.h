@@ -1048,6 +1048,51 @@ ZKCOORD_API double zkcoord_stats_hold_p99(const zkcoord_stats *stats);
  */
 ZKCOORD_API void zkcoord_stats_free(zkcoord_stats *stats);
 
+/* The figures of a client, for Prometheus and for programs --------------------------------------------------------- */
+
+/**
+ * The figures of the locks, counters, limits and jobs of a client at one moment. They do not change.
+ */
+typedef struct zkcoord_metrics zkcoord_metrics;
+
+/**
+ * Returns the figures of the client since its start; free them with zkcoord_metrics_free(). Sends no request, and works
+ * after zkcoord_client_close() too.
+ */
+ZKCOORD_API zkcoord_status zkcoord_client_metrics(const zkcoord_client *client, zkcoord_metrics **out, zkcoord_error **err);
+
+/**
+ * Returns the same figures in Prometheus's text format; free the text with zkcoord_text_free(). Serve it as
+ * "text/plain; version=0.0.4; charset=utf-8".
+ */
+ZKCOORD_API zkcoord_status zkcoord_client_metrics_text(const zkcoord_client *client, char **out, zkcoord_error **err);
+
+/**
+ * Returns the sum of the values of the series of `metric` that have all the labels; of a histogram, the number of
+ * durations. `metric` is a name like "zkcoord.lock.held", or its name in Prometheus. `labels` has `count` texts, each
+ * label followed by its value, such as {"kind", "mutex", "name", "report"}; it may be NULL if `count` is 0.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if no metric has that name, or if `count` is odd.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_metrics_value(const zkcoord_metrics *metrics,
+                                     const char *metric,
+                                     const char *const *labels,
+                                     size_t count,
+                                     uint64_t *out,
+                                     zkcoord_error **err);
+
+/**
+ * Takes ownership of the figures and frees them. NULL is allowed.
+ */
+ZKCOORD_API void zkcoord_metrics_free(zkcoord_metrics *metrics);
+
+/**
+ * Takes ownership of a text of zkcoord_client_metrics_text() and frees it. NULL is allowed. Its length must not have changed.
+ */
+ZKCOORD_API
+void zkcoord_text_free(char *text);
+
 /* The owner for which a call acquires a lock ----------------------------------------------------------------------- */
 
 /**
@@ -2339,6 +2384,14 @@ zkcoord_status zkcoord_once_options_set_counted(zkcoord_once_options *options,
                                                 zkcoord_error **err);
 
 /**
+ * Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_once_options_set_name(zkcoord_once_options *options,
+                                             const char *name,
+                                             zkcoord_error **err);
+
+/**
  * Takes ownership of the options and frees them. NULL is allowed. Jobs that were created with them are not affected.
  */
 ZKCOORD_API void zkcoord_once_options_free(zkcoord_once_options *options);
@@ -3173,6 +3226,14 @@ zkcoord_status zkcoord_counter_options_set_exactly_once(zkcoord_counter_options 
                                                         zkcoord_error **err);
 
 /**
+ * Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_counter_options_set_name(zkcoord_counter_options *options,
+                                                const char *name,
+                                                zkcoord_error **err);
+
+/**
  * Takes ownership of the options and frees them. NULL is allowed. Counters that were created with them are not
  * affected.
  */
@@ -3713,6 +3774,14 @@ zkcoord_status zkcoord_striped_counter_options_set_flush_interval(zkcoord_stripe
                                                                   zkcoord_error **err);
 
 /**
+ * Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_striped_counter_options_set_name(zkcoord_striped_counter_options *options,
+                                                        const char *name,
+                                                        zkcoord_error **err);
+
+/**
  * Takes ownership of the options and frees them. NULL is allowed. Counters that were created with them are not
  * affected.
  */
@@ -3856,6 +3925,33 @@ zkcoord_status zkcoord_striped_counter_sum_then_reset_async(const zkcoord_stripe
  */
 ZKCOORD_API void zkcoord_striped_counter_free(zkcoord_striped_counter *counter);
 
+/* Options for window counters -------------------------------------------------------------------------------------- */
+
+/**
+ * Options for zkcoord_window_counter_new_with_options(). Must not be set by two threads at the same time, nor while
+ * they are in use.
+ */
+typedef struct zkcoord_window_counter_options zkcoord_window_counter_options;
+
+/**
+ * Returns new options with the default values; free them with zkcoord_window_counter_options_free().
+ */
+ZKCOORD_API zkcoord_window_counter_options *zkcoord_window_counter_options_new(void);
+
+/**
+ * Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_window_counter_options_set_name(zkcoord_window_counter_options *options,
+                                                       const char *name,
+                                                       zkcoord_error **err);
+
+/**
+ * Takes ownership of the options and frees them. NULL is allowed. Counters that were created with them are not
+ * affected.
+ */
+ZKCOORD_API void zkcoord_window_counter_options_free(zkcoord_window_counter_options *options);
+
 /* The window counter, which counts recent events ------------------------------------------------------------------- */
 
 /**
@@ -3887,6 +3983,19 @@ zkcoord_status zkcoord_window_counter_new(const zkcoord_client *client,
                                           int64_t buckets,
                                           zkcoord_window_counter **out,
                                           zkcoord_error **err);
+
+/**
+ * Creates a window counter as zkcoord_window_counter_new() does, with options, which it borrows for the call; NULL
+ * means the defaults.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_window_counter_new_with_options(const zkcoord_client *client,
+                                                       const char *path,
+                                                       int64_t window_ms,
+                                                       int64_t buckets,
+                                                       const zkcoord_window_counter_options *options,
+                                                       zkcoord_window_counter **out,
+                                                       zkcoord_error **err);
 
 /**
  * Records `n` events that happen now, and stores in `*out` the number of events in the window including them;
@@ -4319,6 +4428,14 @@ zkcoord_status zkcoord_rate_limiter_options_set_on_unreachable(zkcoord_rate_limi
                                                                zkcoord_error **err);
 
 /**
+ * Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_rate_limiter_options_set_name(zkcoord_rate_limiter_options *options,
+                                                     const char *name,
+                                                     zkcoord_error **err);
+
+/**
  * Takes ownership of the options and frees them. NULL is allowed. Rate limiters that were created with them are not
  * affected.
  */
@@ -4727,6 +4844,14 @@ ZKCOORD_API
 zkcoord_status zkcoord_miss_guard_options_set_on_unreachable(zkcoord_miss_guard_options *options,
                                                              const char *choice,
                                                              zkcoord_error **err);
+
+/**
+ * Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_miss_guard_options_set_name(zkcoord_miss_guard_options *options,
+                                                   const char *name,
+                                                   zkcoord_error **err);
 
 /**
  * Takes ownership of the options and frees them. NULL is allowed. Miss guards that were created with them are not

@@ -38,6 +38,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -50,6 +51,7 @@
 #include "zkcoord/groups.hpp"
 #include "zkcoord/limits.hpp"
 #include "zkcoord/locks.hpp"
+#include "zkcoord/metrics.hpp"
 #include "zkcoord/objects.hpp"
 #include "zkcoord/once.hpp"
 #include "zkcoord/sweep.hpp"
@@ -252,11 +254,14 @@ public:
         return result<Value>(zkcoord_value_new, detail::text("path", path));
     }
 
-    /** Returns a sum to which many clients add often. Adds are written within the flush interval; 0 writes them at once. */
+    /**
+     * Returns a sum to which many clients add often. Adds are written within the flush interval; 0 writes them at once. `name`, here
+     * and below, is the label in metrics.
+     */
     [[nodiscard]] StripedCounter
-    striped_counter(const std::string &path,
-                    std::chrono::milliseconds flush_interval = std::chrono::milliseconds(100)) const {
-        const detail::StripedCounterOptions options(flush_interval);
+    striped_counter(const std::string &path, std::chrono::milliseconds flush_interval = std::chrono::milliseconds(100),
+                    const std::string &name = {}) const {
+        const detail::StripedCounterOptions options(flush_interval, name);
         const auto *text = detail::text("path", path);
         return result<StripedCounter>(zkcoord_striped_counter_new_with_options, text, options.capi());
     }
@@ -267,8 +272,10 @@ public:
      */
     [[nodiscard]] WindowCounter window_counter(const std::string &path,
                                                std::chrono::milliseconds window = std::chrono::minutes(1),
-                                               std::int64_t buckets = 60) const {
-        return result<WindowCounter>(zkcoord_window_counter_new, detail::text("path", path), window, buckets);
+                                               std::int64_t buckets = 60, const std::string &name = {}) const {
+        const detail::WindowCounterOptions options(name);
+        const auto *text = detail::text("path", path);
+        return result<WindowCounter>(zkcoord_window_counter_new_with_options, text, window, buckets, options.capi());
     }
 
     /**
@@ -279,8 +286,9 @@ public:
     [[nodiscard]] RateLimiter rate_limiter(const std::string &path, std::int64_t permits,
                                            std::chrono::milliseconds per = std::chrono::seconds(1),
                                            std::optional<std::int64_t> burst = {},
-                                           OnUnreachable on_unreachable = OnUnreachable::raise) const {
-        const detail::RateLimiterOptions options(burst, on_unreachable);
+                                           OnUnreachable on_unreachable = OnUnreachable::raise,
+                                           const std::string &name = {}) const {
+        const detail::RateLimiterOptions options(burst, on_unreachable, name);
         const auto *text = detail::text("path", path);
         return result<RateLimiter>(zkcoord_rate_limiter_new_with_options, text, permits, per, options.capi());
     }
@@ -290,6 +298,16 @@ public:
      */
     [[nodiscard]] MissGuard miss_guard(const std::string &path, const MissGuardOptions &options = {}) const {
         return result<MissGuard>(zkcoord_miss_guard_new_with_options, detail::text("path", path), options.capi());
+    }
+
+    /** Returns what the locks, counters, limits and jobs of this client have done since its start. No request is sent. */
+    Metrics metrics() const { return result<Metrics>(zkcoord_client_metrics); }
+
+    /** Returns the metrics() in Prometheus's text format. Serve it as "text/plain; version=0.0.4; charset=utf-8". */
+    std::string metrics_text() const {
+        const std::unique_ptr<char, void (*)(char *)> text(result<char *>(zkcoord_client_metrics_text),
+                                                           zkcoord_text_free);
+        return text.get();
     }
 
     /** Returns the current state. */

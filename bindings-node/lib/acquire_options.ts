@@ -5,6 +5,7 @@ import * as check from './arguments.js'
 import { listen, unlisten } from './events.js'
 import { acquireGuard, type Guard } from './guard.js'
 import { type CallOptions, type CheckedCallOptions, callOptions } from './options.js'
+import { type Subject, traced } from './span.js'
 
 /** Options of acquiring a lock, the same for all locks. */
 export interface AcquireOptions extends CallOptions {
@@ -59,13 +60,32 @@ export function acquireOptions<T extends AcquireOptions>(
  * @internal
  */
 export function waitForGuard(
+  subject: Subject,
   call: CheckedAcquireOptions,
   start: (timeout: number | undefined, options: NativeOptions | undefined) => Pending<NativeGuard>,
 ): Promise<Guard> {
   const { native, onQueued } = call
-  if (!onQueued) return acquireGuard(call, (timeout) => start(timeout, native))
-  // An exception of the callback is uncaught, and does not stop other events.
-  const listener = listen((position) => queueMicrotask(() => onQueued(Number(position))))
-  const acquired = acquireGuard(call, (timeout) => start(timeout, { ...native, onQueued: listener }))
-  return acquired.finally(() => unlisten(listener))
+  return traced(subject, call.signal, (tellSpan) => {
+    if (!onQueued && !tellSpan) return acquireGuard(call, (timeout) => start(timeout, native))
+    const listener = listen((position) => {
+      tellSpan?.(Number(position))
+      // An exception of the callback is uncaught, and does not stop other events.
+      if (onQueued) queueMicrotask(() => onQueued(Number(position)))
+    })
+    const acquired = acquireGuard(call, (timeout) => start(timeout, { ...native, onQueued: listener }))
+    return acquired.finally(() => unlisten(listener))
+  })
+}
+
+/**
+ * Starts a native call that tries a lock once, and waits for its answer.
+ *
+ * @internal
+ */
+export function tryForGuard(
+  subject: Subject,
+  call: CheckedCallOptions,
+  start: (timeout: number | undefined) => Pending<NativeGuard | null>,
+): Promise<Guard | null> {
+  return traced(subject, call.signal, () => acquireGuard(call, start))
 }

@@ -13,6 +13,7 @@ import { Group } from './group.js'
 import { type InspectAllOptions, type ObjectInfo, toObjectInfo } from './inspect.js'
 import { LockManager } from './locks.js'
 import { publishLog } from './log.js'
+import { Metrics } from './metrics.js'
 import { MissGuard, type MissGuardOptions, missGuardOptions } from './miss_guard.js'
 import { MultiMutex, type MultiMutexOptions } from './multi_mutex.js'
 import { Mutex, type MutexOptions } from './mutex.js'
@@ -23,6 +24,7 @@ import { RateLimiter, type RateLimiterOptions } from './rate_limiter.js'
 import { ReentrantMutex, type ReentrantMutexOptions } from './reentrant_mutex.js'
 import { RwLock, type RwLockOptions } from './rw_lock.js'
 import { Semaphore, type SemaphoreOptions } from './semaphore.js'
+import type { Subject, Tracer, Tracing } from './span.js'
 import { StripedCounter, type StripedCounterOptions } from './striped_counter.js'
 import { type SweepOptions, type SweepReport, sweep } from './sweep.js'
 import { bindToThread } from './thread.js'
@@ -80,6 +82,7 @@ export class Client {
   readonly locks: LockManager
 
   readonly #native: NativeClient
+  readonly #tracing: Tracing = { tracer: undefined }
 
   /** @internal */
   constructor(client: NativeClient, locksPath: string) {
@@ -93,7 +96,7 @@ export class Client {
     })
     bindMethods(this, ['close'])
     this.#native = client
-    this.locks = new LockManager(client, locksPath)
+    this.locks = new LockManager(client, locksPath, this.#tracing)
   }
 
   /** The id of the current session, which ZooKeeper's own tools show in hexadecimal; `0n` if there is no session. */
@@ -112,6 +115,23 @@ export class Client {
   /** The current state of the client. */
   get state(): State {
     return unwrap(this.#native.state)
+  }
+
+  /**
+   * Returns what the locks, counters, limits and jobs of this client have done since its start. Sends no request.
+   *
+   * @example
+   * ```ts
+   * const lost = client.metrics().value('zkcoord.lock.losses', { name: 'report' })
+   * ```
+   */
+  metrics(): Metrics {
+    return new Metrics(unwrap(this.#native.metrics()))
+  }
+
+  /** Returns the {@link Client.metrics} in Prometheus's text format. Serve it as `text/plain; version=0.0.4; charset=utf-8`. */
+  metricsText(): string {
+    return unwrap(this.#native.metricsText())
   }
 
   /**
@@ -150,7 +170,10 @@ export class Client {
     const given = check.options(options, ['scheme', 'handoff', 'linger', ...LABELS])
     const { handoff = 0, linger = 0 } = given
     const checked = [schemeOf(given), check.int32('handoff', handoff, 0), check.duration('linger', linger)] as const
-    return new Mutex(unwrap(this.#native.mutex(check.text('path', path), ...checked, labelsOf(given))), path)
+    return new Mutex(
+      unwrap(this.#native.mutex(check.text('path', path), ...checked, labelsOf(given))),
+      this.#subject('mutex', path, given),
+    )
   }
 
   /**
@@ -169,7 +192,7 @@ export class Client {
     const given = check.options(options, ['scheme', ...LABELS])
     return new ReentrantMutex(
       unwrap(this.#native.reentrantMutex(check.text('path', path), schemeOf(given), labelsOf(given))),
-      path,
+      this.#subject('reentrant_mutex', path, given),
     )
   }
 
@@ -187,7 +210,10 @@ export class Client {
    */
   rwLock(path: string, options?: RwLockOptions): RwLock {
     const given = check.options(options, ['scheme', ...LABELS])
-    return new RwLock(unwrap(this.#native.rwLock(check.text('path', path), schemeOf(given), labelsOf(given))), path)
+    return new RwLock(
+      unwrap(this.#native.rwLock(check.text('path', path), schemeOf(given), labelsOf(given))),
+      this.#subject('rw_lock', path, given),
+    )
   }
 
   /**
@@ -205,7 +231,10 @@ export class Client {
   semaphore(path: string, options: SemaphoreOptions): Semaphore {
     const given = check.options<SemaphoreOptions>(options, ['permits', ...LABELS])
     const permits = check.int32('permits', given.permits, 1)
-    return new Semaphore(unwrap(this.#native.semaphore(check.text('path', path), permits, labelsOf(given))), path)
+    return new Semaphore(
+      unwrap(this.#native.semaphore(check.text('path', path), permits, labelsOf(given))),
+      this.#subject('semaphore', path, given),
+    )
   }
 
   /**
@@ -226,7 +255,11 @@ export class Client {
       throw check.invalid('paths', paths, 'must be an array of at least one path')
     }
     const checked = Array.from(paths as readonly string[], (path) => check.text('paths', path))
-    return new MultiMutex(unwrap(this.#native.multiMutex(checked, schemeOf(given), labelsOf(given))), checked)
+    return new MultiMutex(
+      unwrap(this.#native.multiMutex(checked, schemeOf(given), labelsOf(given))),
+      checked,
+      this.#subject('multi_mutex', checked.join(', '), given),
+    )
   }
 
   /**
@@ -248,7 +281,7 @@ export class Client {
       tz,
       key,
       on = 'success',
-    } = check.options(options, ['every', 'schedule', 'tz', 'key', 'on'])
+    } = check.options(options, ['every', 'schedule', 'tz', 'key', 'on', 'name'])
     const checked = {
       ...(every !== undefined && { every: check.duration('every', every, 'more than 0') }),
       ...(schedule !== undefined && { schedule: check.text('schedule', schedule) }),
@@ -256,7 +289,7 @@ export class Client {
       ...(key !== undefined && { key: check.text('key', key) }),
       countsFromStart: check.word('on', on, ['success', 'start']) === 'start',
     }
-    return new Once(unwrap(this.#native.once(check.text('path', path), checked)), path)
+    return new Once(unwrap(this.#native.once(check.text('path', path), checked, nameOf(options))), path)
   }
 
   /**
@@ -387,7 +420,7 @@ export class Client {
    * ```
    */
   counter(path: string, options?: CounterOptions): Counter {
-    const given = check.options(options, ['format', 'default', 'min', 'max', 'exactlyOnce'])
+    const given = check.options(options, ['format', 'default', 'min', 'max', 'exactlyOnce', 'name'])
     const { format = 'i64', default: initial = 0n, min, max, exactlyOnce = true } = given
     const checked = {
       format: check.word('format', format, ['i64', 'i32', 'text']),
@@ -396,7 +429,7 @@ export class Client {
       ...(max !== undefined && { max: check.int64('max', max) }),
       exactlyOnce: check.boolean('exactlyOnce', exactlyOnce),
     }
-    return new Counter(unwrap(this.#native.counter(check.text('path', path), checked)), path)
+    return new Counter(unwrap(this.#native.counter(check.text('path', path), checked, nameOf(options))), path)
   }
 
   /**
@@ -427,9 +460,12 @@ export class Client {
    * ```
    */
   stripedCounter(path: string, options?: StripedCounterOptions): StripedCounter {
-    const { flushInterval = 100 } = check.options(options, ['flushInterval'])
+    const { flushInterval = 100 } = check.options(options, ['flushInterval', 'name'])
     const interval = check.duration('flushInterval', flushInterval)
-    return new StripedCounter(unwrap(this.#native.stripedCounter(check.text('path', path), interval)), path)
+    return new StripedCounter(
+      unwrap(this.#native.stripedCounter(check.text('path', path), interval, nameOf(options))),
+      path,
+    )
   }
 
   /**
@@ -445,9 +481,12 @@ export class Client {
    * ```
    */
   windowCounter(path: string, options?: WindowCounterOptions): WindowCounter {
-    const { window = 60_000, buckets = 60 } = check.options(options, ['window', 'buckets'])
+    const { window = 60_000, buckets = 60 } = check.options(options, ['window', 'buckets', 'name'])
     const checked = [check.duration('window', window, 'more than 0'), check.int32('buckets', buckets, 1)] as const
-    return new WindowCounter(unwrap(this.#native.windowCounter(check.text('path', path), ...checked)), path)
+    return new WindowCounter(
+      unwrap(this.#native.windowCounter(check.text('path', path), ...checked, nameOf(options))),
+      path,
+    )
   }
 
   /**
@@ -463,7 +502,7 @@ export class Client {
    * ```
    */
   rateLimiter(path: string, options: RateLimiterOptions): RateLimiter {
-    const names = ['permits', 'per', 'burst', 'onUnreachable'] as const
+    const names = ['permits', 'per', 'burst', 'onUnreachable', 'name'] as const
     const { permits, per = 1_000, burst, onUnreachable = 'raise' } = check.options<RateLimiterOptions>(options, names)
     const checked = [
       check.positive('permits', permits),
@@ -471,7 +510,10 @@ export class Client {
       burst === undefined ? undefined : check.int32('burst', burst, 1),
       check.word('onUnreachable', onUnreachable, ['raise', 'allow', 'deny']),
     ] as const
-    return new RateLimiter(unwrap(this.#native.rateLimiter(check.text('path', path), ...checked)), path)
+    return new RateLimiter(
+      unwrap(this.#native.rateLimiter(check.text('path', path), ...checked, nameOf(options))),
+      path,
+    )
   }
 
   /**
@@ -488,7 +530,7 @@ export class Client {
    */
   missGuard(path: string, options?: MissGuardOptions): MissGuard {
     const checked = missGuardOptions(options)
-    return new MissGuard(unwrap(this.#native.missGuard(check.text('path', path), checked)), path)
+    return new MissGuard(unwrap(this.#native.missGuard(check.text('path', path), checked, nameOf(options))), path)
   }
 
   /**
@@ -503,6 +545,15 @@ export class Client {
     const { timeout, signal } = callbackOptions(options)
     const pending = this.#native.close(timeout)
     await settle(() => pending, signal)
+  }
+
+  /** @internal */
+  setTracer(tracer: Tracer | undefined): void {
+    this.#tracing.tracer = tracer
+  }
+
+  #subject(kind: string, path: string, { name }: { name?: string | undefined }): Subject {
+    return { tracing: this.#tracing, kind, name, path }
   }
 
   /** Calls {@link Client.close}, for `await using`. */
@@ -528,4 +579,8 @@ function labelsOf({ identity, name }: Pick<MutexOptions, 'identity' | 'name'>): 
     ...(identity !== undefined && { identity: check.text('identity', identity) }),
     ...(name !== undefined && { name: check.text('name', name) }),
   }
+}
+
+function nameOf({ name }: { name?: string | undefined } = {}): string | undefined {
+  return name === undefined ? undefined : check.text('name', name)
 }

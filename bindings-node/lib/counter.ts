@@ -35,6 +35,8 @@ export interface CounterOptions {
    * {@link IndeterminateError}, unless it is certain that it was not applied.
    */
   exactlyOnce?: boolean | undefined
+  /** Its label in metrics. */
+  name?: string | undefined
 }
 
 /** Options of {@link Counter.add}. */

@@ -1,13 +1,13 @@
 // Web Locks (https://w3c.github.io/web-locks/), shared by all clients of the ensemble. Each name is a read/write lock.
 
 import type { Client as NativeClient } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, waitForGuard } from './acquire_options.js'
+import { type AcquireOptions, acquireOptions, tryForGuard, waitForGuard } from './acquire_options.js'
 import * as check from './arguments.js'
-import { acquireGuard } from './guard.js'
 import { formatSession } from './json.js'
 import { call, unwrap } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
 import { runHolding } from './run.js'
+import type { Tracing } from './span.js'
 import { bindToThread } from './thread.js'
 
 /** `'exclusive'`: one holder alone. `'shared'`: any number of holders that all want it shared. */
@@ -71,12 +71,14 @@ export interface LockManagerSnapshot {
 export class LockManager {
   readonly #native: NativeClient
   readonly #path: string
+  readonly #tracing: Tracing
 
   /** @internal */
-  constructor(native: NativeClient, path: string) {
+  constructor(native: NativeClient, path: string, tracing: Tracing) {
     bindToThread(this, { path })
     this.#native = native
     this.#path = path
+    this.#tracing = tracing
   }
 
   /**
@@ -116,11 +118,18 @@ export class LockManager {
     const [options, callback] = last === undefined ? [undefined, given] : [given as LockOptions, last]
     check.callable('callback', callback)
     const { mode, ifAvailable, wait } = requestOptions(options)
-    const sides = unwrap(this.#native.rwLock(`${this.#path}/${toNode(name)}`, 'curator', {}))
+    const path = `${this.#path}/${toNode(name)}`
+    const sides = unwrap(this.#native.rwLock(path, 'curator', {}))
     const side = mode === 'shared' ? sides.read() : sides.write()
+    const subject = {
+      tracing: this.#tracing,
+      kind: mode === 'shared' ? 'read_lock' : 'write_lock',
+      name: undefined,
+      path,
+    }
     const guard = ifAvailable
-      ? await acquireGuard(wait, (timeout) => side.tryAcquire(timeout))
-      : await waitForGuard(wait, (timeout, given) => side.acquire(timeout, undefined, given))
+      ? await tryForGuard(subject, wait, (timeout) => side.tryAcquire(timeout))
+      : await waitForGuard(subject, wait, (timeout, given) => side.acquire(timeout, undefined, given))
     if (!guard) return await (callback as (lock: null) => T)(null)
     if (ifAvailable && wait.native?.maxHold !== undefined) guard.maxHold(wait.native.maxHold)
     const lock = { name, mode, token: guard.token, signal: guard.signal }

@@ -38,11 +38,13 @@ export interface MissGuardOptions {
    * `'deny'`: the key is then answered as absent.
    */
   onUnreachable?: 'raise' | 'allow' | 'deny' | undefined
+  /** Its label in metrics. */
+  name?: string | undefined
 }
 
 /** @internal */
 export function missGuardOptions(options: MissGuardOptions | undefined): NativeOptions {
-  const given = check.options(options, ['threshold', 'window', 'hold', 'share', 'loadTimeout', 'onUnreachable'])
+  const given = check.options(options, ['threshold', 'window', 'hold', 'share', 'loadTimeout', 'onUnreachable', 'name'])
   const {
     threshold = 3,
     window = 60_000,

@@ -1,14 +1,15 @@
 // Several mutexes acquired as one: all or none.
 
 import type { MultiMutex as NativeMultiMutex } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, waitForGuard } from './acquire_options.js'
+import { type AcquireOptions, acquireOptions, tryForGuard, waitForGuard } from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
 import * as check from './arguments.js'
-import { acquireGuard, type Guard } from './guard.js'
+import type { Guard } from './guard.js'
 import type { MutexOptions } from './mutex.js'
 import { type CallOptions, callOptions } from './options.js'
 import { currentOwner } from './owner.js'
 import { runHolding } from './run.js'
+import type { Subject } from './span.js'
 import { WaitStats } from './stats.js'
 import { bindToThread } from './thread.js'
 
@@ -31,11 +32,13 @@ export interface MultiMutexOptions {
  */
 export class MultiMutex {
   readonly #native: NativeMultiMutex
+  readonly #subject: Subject
 
   /** @internal */
-  constructor(native: NativeMultiMutex, paths: string[]) {
+  constructor(native: NativeMultiMutex, paths: string[], subject: Subject) {
     bindToThread(this, { paths })
     this.#native = native
+    this.#subject = subject
   }
 
   /**
@@ -45,7 +48,7 @@ export class MultiMutex {
    * @throws the errors of {@link Mutex.acquire}
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await waitForGuard(acquireOptions(options), (timeout, given) =>
+    return await waitForGuard(this.#subject, acquireOptions(options), (timeout, given) =>
       this.#native.acquire(timeout, currentOwner(), given),
     )
   }
@@ -71,7 +74,9 @@ export class MultiMutex {
    * @throws the errors of {@link Mutex.tryAcquire}
    */
   async tryAcquire(options?: CallOptions): Promise<Guard | null> {
-    return await acquireGuard(callOptions(options), (timeout) => this.#native.tryAcquire(timeout, currentOwner()))
+    return await tryForGuard(this.#subject, callOptions(options), (timeout) =>
+      this.#native.tryAcquire(timeout, currentOwner()),
+    )
   }
 
   /** Returns statistics of the waits for all the locks, and of the holds. Costs no round trip. */

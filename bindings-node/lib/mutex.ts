@@ -1,15 +1,16 @@
 // A mutual exclusion lock: at most one holder among all clients of the ensemble, served in order of arrival.
 
 import type { Mutex as NativeMutex } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, waitForGuard } from './acquire_options.js'
+import { type AcquireOptions, acquireOptions, tryForGuard, waitForGuard } from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
 import * as check from './arguments.js'
-import { acquireGuard, type Guard } from './guard.js'
+import type { Guard } from './guard.js'
 import { type Queue, toQueue } from './inspect.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
 import { currentOwner } from './owner.js'
 import { runHolding } from './run.js'
+import type { Subject } from './span.js'
 import { WaitStats } from './stats.js'
 import { bindToThread } from './thread.js'
 
@@ -49,11 +50,13 @@ export interface MutexOptions {
  */
 export class Mutex {
   readonly #native: NativeMutex
+  readonly #subject: Subject
 
   /** @internal */
-  constructor(native: NativeMutex, path: string) {
-    bindToThread(this, { path })
+  constructor(native: NativeMutex, subject: Subject) {
+    bindToThread(this, { path: subject.path })
     this.#native = native
+    this.#subject = subject
   }
 
   /**
@@ -74,7 +77,7 @@ export class Mutex {
    * ```
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await waitForGuard(acquireOptions(options), (timeout, given) =>
+    return await waitForGuard(this.#subject, acquireOptions(options), (timeout, given) =>
       this.#native.acquire(timeout, currentOwner(), given),
     )
   }
@@ -115,7 +118,9 @@ export class Mutex {
    * ```
    */
   async tryAcquire(options?: CallOptions): Promise<Guard | null> {
-    return await acquireGuard(callOptions(options), (timeout) => this.#native.tryAcquire(timeout, currentOwner()))
+    return await tryForGuard(this.#subject, callOptions(options), (timeout) =>
+      this.#native.tryAcquire(timeout, currentOwner()),
+    )
   }
 
   /**

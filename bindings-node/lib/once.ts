@@ -33,6 +33,8 @@ export interface OnceOptions {
    * the job again. `'start'`: it counts even if it fails, so that the job is never started twice.
    */
   on?: 'success' | 'start' | undefined
+  /** Its label in metrics. */
+  name?: string | undefined
 }
 
 /** The past and the next run of a job. Returned by {@link Once.status}. Times are by the servers' clock. */

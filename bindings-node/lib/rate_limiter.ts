@@ -32,6 +32,8 @@ export interface RateLimiterOptions {
    * server could be reached for a quarter of the session timeout, or at its own timeout.
    */
   onUnreachable?: 'raise' | 'allow' | 'deny' | undefined
+  /** Its label in metrics. */
+  name?: string | undefined
 }
 
 /**

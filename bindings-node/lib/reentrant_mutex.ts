@@ -1,16 +1,17 @@
 // A mutex that its owner may acquire several times.
 
 import type { ReentrantMutex as NativeReentrantMutex } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, waitForGuard } from './acquire_options.js'
+import { type AcquireOptions, acquireOptions, tryForGuard, waitForGuard } from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
 import * as check from './arguments.js'
-import { acquireGuard, type Guard } from './guard.js'
+import type { Guard } from './guard.js'
 import { type Queue, toQueue } from './inspect.js'
 import type { MutexOptions } from './mutex.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
 import { asOwner, currentOwner, newOwner } from './owner.js'
 import { runHolding } from './run.js'
+import type { Subject } from './span.js'
 import { WaitStats } from './stats.js'
 import { bindToThread } from './thread.js'
 
@@ -37,11 +38,13 @@ export interface ReentrantMutexOptions {
  */
 export class ReentrantMutex {
   readonly #native: NativeReentrantMutex
+  readonly #subject: Subject
 
   /** @internal */
-  constructor(native: NativeReentrantMutex, path: string) {
-    bindToThread(this, { path })
+  constructor(native: NativeReentrantMutex, subject: Subject) {
+    bindToThread(this, { path: subject.path })
     this.#native = native
+    this.#subject = subject
   }
 
   /**
@@ -78,7 +81,7 @@ export class ReentrantMutex {
    *   {@link Mutex.acquire}
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await waitForGuard(acquireOptions(options), (timeout, given) =>
+    return await waitForGuard(this.#subject, acquireOptions(options), (timeout, given) =>
       this.#native.acquire(callingOwner(), timeout, given),
     )
   }
@@ -91,7 +94,9 @@ export class ReentrantMutex {
    * @throws the errors of {@link Mutex.tryAcquire}
    */
   async tryAcquire(options?: CallOptions): Promise<Guard | null> {
-    return await acquireGuard(callOptions(options), (timeout) => this.#native.tryAcquire(callingOwner(), timeout))
+    return await tryForGuard(this.#subject, callOptions(options), (timeout) =>
+      this.#native.tryAcquire(callingOwner(), timeout),
+    )
   }
 
   /**

@@ -2,6 +2,7 @@
 
 import type { RwLock as NativeRwLock } from '../native.cjs'
 import { Mutex, type MutexOptions } from './mutex.js'
+import type { Subject } from './span.js'
 import { bindToThread } from './thread.js'
 
 /** Options of {@link Client.rwLock}. */
@@ -37,9 +38,9 @@ export class RwLock {
   readonly write: Mutex
 
   /** @internal */
-  constructor(native: NativeRwLock, path: string) {
-    bindToThread(this, { path })
-    this.read = new Mutex(native.read(), path)
-    this.write = new Mutex(native.write(), path)
+  constructor(native: NativeRwLock, subject: Subject) {
+    bindToThread(this, { path: subject.path })
+    this.read = new Mutex(native.read(), { ...subject, kind: 'read_lock' })
+    this.write = new Mutex(native.write(), { ...subject, kind: 'write_lock' })
   }
 }

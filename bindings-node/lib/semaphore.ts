@@ -1,14 +1,15 @@
 // A semaphore: a number of permits, granted in order of arrival.
 
 import type { Semaphore as NativeSemaphore } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, waitForGuard } from './acquire_options.js'
+import { type AcquireOptions, acquireOptions, tryForGuard, waitForGuard } from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
 import * as check from './arguments.js'
-import { acquireGuard, type Guard } from './guard.js'
+import type { Guard } from './guard.js'
 import { type Queue, toQueue } from './inspect.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions, type PermitOptions, permitCount, permitOptions } from './options.js'
 import { runHolding } from './run.js'
+import type { Subject } from './span.js'
 import { WaitStats } from './stats.js'
 import { bindToThread } from './thread.js'
 
@@ -33,11 +34,13 @@ export interface SemaphoreOptions {
  */
 export class Semaphore {
   readonly #native: NativeSemaphore
+  readonly #subject: Subject
 
   /** @internal */
-  constructor(native: NativeSemaphore, path: string) {
-    bindToThread(this, { path })
+  constructor(native: NativeSemaphore, subject: Subject) {
+    bindToThread(this, { path: subject.path })
     this.#native = native
+    this.#subject = subject
   }
 
   /**
@@ -55,7 +58,7 @@ export class Semaphore {
   async acquire(options?: AcquireOptions & PermitOptions): Promise<Guard> {
     const checked = acquireOptions(options, 'permits')
     const permits = permitCount(options)
-    return await waitForGuard(checked, (timeout, given) => this.#native.acquire(permits, timeout, given))
+    return await waitForGuard(this.#subject, checked, (timeout, given) => this.#native.acquire(permits, timeout, given))
   }
 
   /**
@@ -82,7 +85,7 @@ export class Semaphore {
    */
   async tryAcquire(options?: PermitOptions): Promise<Guard | null> {
     const { permits, ...rest } = permitOptions(options)
-    return await acquireGuard(rest, (timeout) => this.#native.tryAcquire(permits, timeout))
+    return await tryForGuard(this.#subject, rest, (timeout) => this.#native.tryAcquire(permits, timeout))
   }
 
   /**

@@ -10,6 +10,8 @@ import { bindToThread } from './thread.js'
 export interface StripedCounterOptions {
   /** The maximum time before an add is written, in milliseconds. With `0` it is written at once. Default 100. */
   flushInterval?: number | undefined
+  /** Its label in metrics. */
+  name?: string | undefined
 }
 
 /**

@@ -18,6 +18,8 @@ export interface WindowCounterOptions {
    * each add: 60 are cheap, 10 000 are not. Default 60.
    */
   buckets?: number | undefined
+  /** Its label in metrics. */
+  name?: string | undefined
 }
 
 /**

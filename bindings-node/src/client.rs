@@ -13,6 +13,7 @@ use crate::exit::close_at_exit;
 use crate::group::Group;
 use crate::inspect::{NamedQueue, ObjectInfo, Queue};
 use crate::labels::{Labels, labelled};
+use crate::metrics::Metric;
 use crate::miss_guard::{MissGuard, MissGuardOptions};
 use crate::multi_mutex::MultiMutex;
 use crate::mutex::Mutex;
@@ -163,6 +164,18 @@ impl Client {
         Outcome(self.0.state().map(zkcoord::State::name))
     }
 
+    /// Core's `Client::metrics`.
+    #[napi(catch_unwind, ts_return_type = "Outcome<Metric[]>")]
+    pub fn metrics(&self) -> Outcome<Vec<Metric>> {
+        Outcome(self.0.metrics().map(|all| all.metrics.into_iter().map(Metric::from).collect()))
+    }
+
+    /// Core's `Client::metrics_text`.
+    #[napi(catch_unwind, ts_return_type = "Outcome<string>")]
+    pub fn metrics_text(&self) -> Outcome<String> {
+        Outcome(self.0.metrics_text())
+    }
+
     /// Core's `Client::on_state`, with the names of the states.
     #[napi(catch_unwind, ts_return_type = "Outcome<Subscription>")]
     pub fn on_state(&self, env: &Env, listener: u32) -> napi::Result<Outcome<Subscription>> {
@@ -273,9 +286,10 @@ impl Client {
 
     /// Core's `Client::counter`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<Counter>")]
-    pub fn counter(&self, path: String, options: CounterOptions) -> Outcome<Counter> {
+    pub fn counter(&self, path: String, options: CounterOptions, name: Option<String>) -> Outcome<Counter> {
         Outcome::attempt(|| {
-            let counter = options.apply(self.0.counter(path))?;
+            let counter =
+                options.apply(name.into_iter().fold(self.0.counter(path), zkcoord::Counter::name))?;
             counter.path()?;
             Ok(Counter(counter))
         })
@@ -293,9 +307,15 @@ impl Client {
 
     /// Core's `Client::striped_counter`; fails at once if the path is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<StripedCounter>")]
-    pub fn striped_counter(&self, path: String, flush_interval: f64) -> Outcome<StripedCounter> {
+    pub fn striped_counter(
+        &self,
+        path: String,
+        flush_interval: f64,
+        name: Option<String>,
+    ) -> Outcome<StripedCounter> {
         Outcome::attempt(|| {
             let counter = self.0.striped_counter(path).flush_interval(milliseconds(flush_interval));
+            let counter = name.into_iter().fold(counter, zkcoord::StripedCounter::name);
             counter.path()?;
             Ok(StripedCounter(counter))
         })
@@ -303,9 +323,16 @@ impl Client {
 
     /// Core's `Client::window_counter`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<WindowCounter>")]
-    pub fn window_counter(&self, path: String, window: f64, buckets: u32) -> Outcome<WindowCounter> {
+    pub fn window_counter(
+        &self,
+        path: String,
+        window: f64,
+        buckets: u32,
+        name: Option<String>,
+    ) -> Outcome<WindowCounter> {
         Outcome::attempt(|| {
             let counter = self.0.window_counter(path, milliseconds(window), buckets);
+            let counter = name.into_iter().fold(counter, zkcoord::WindowCounter::name);
             counter.path()?;
             Ok(WindowCounter(counter))
         })
@@ -320,11 +347,13 @@ impl Client {
         per: f64,
         burst: Option<u32>,
         on_unreachable: String,
+        name: Option<String>,
     ) -> Outcome<RateLimiter> {
         Outcome::attempt(|| {
             let choice = OnUnreachable::from_name(&on_unreachable)?;
             let limiter = self.0.rate_limiter(path, 1, milliseconds(per)).permits(permits);
-            let mut limiter = limiter.on_unreachable(choice);
+            let mut limiter =
+                name.into_iter().fold(limiter, zkcoord::RateLimiter::name).on_unreachable(choice);
             if let Some(burst) = burst {
                 limiter = limiter.burst(u64::from(burst));
             }
@@ -335,9 +364,15 @@ impl Client {
 
     /// Core's `Client::miss_guard`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<MissGuard>")]
-    pub fn miss_guard(&self, path: String, options: MissGuardOptions) -> Outcome<MissGuard> {
+    pub fn miss_guard(
+        &self,
+        path: String,
+        options: MissGuardOptions,
+        name: Option<String>,
+    ) -> Outcome<MissGuard> {
         Outcome::attempt(|| {
-            let guard = options.apply(self.0.miss_guard(path))?;
+            let guard =
+                options.apply(name.into_iter().fold(self.0.miss_guard(path), zkcoord::MissGuard::name))?;
             guard.path()?;
             Ok(MissGuard(guard))
         })
@@ -345,9 +380,9 @@ impl Client {
 
     /// Core's `Client::once`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<Once>")]
-    pub fn once(&self, path: String, options: OnceOptions) -> Outcome<Once> {
+    pub fn once(&self, path: String, options: OnceOptions, name: Option<String>) -> Outcome<Once> {
         Outcome::attempt(|| {
-            let job = options.apply(self.0.once(path));
+            let job = options.apply(name.into_iter().fold(self.0.once(path), zkcoord::Once::name));
             job.path()?;
             Ok(Once(job))
         })

@@ -9,7 +9,7 @@
 //! - `client.rs`, `mutex.rs`, `reentrant_mutex.rs`, `rw_lock.rs`, `multi_mutex.rs`, `semaphore.rs`, `guard.rs`,
 //!   `counter.rs`, `striped_counter.rs`, `window_counter.rs`, `rate_limiter.rs`, `miss_guard.rs`, `once.rs`,
 //!   `value.rs`, `election.rs`, `group.rs`: the core's objects, method by method
-//! - `access.rs`, `inspect.rs`, `stats.rs`, `sweep.rs`: the values that these return
+//! - `access.rs`, `inspect.rs`, `metrics.rs`, `stats.rs`, `sweep.rs`: the values that these return
 
 // Public because the lint `unreachable_pub` wants everything that `#[napi]` exports to be reachable. No Rust program links
 // this crate.
@@ -27,6 +27,7 @@ pub mod guard;
 pub mod inspect;
 pub mod labels;
 pub mod log;
+pub mod metrics;
 pub mod miss_guard;
 pub mod multi_mutex;
 pub mod mutex;

@@ -80,6 +80,15 @@ scenario('the program that prints warnings', async ({ hosts, observer, chroot })
   assert.match((await ended).output, /^zkcoord: lock lost node=\/lock\//m)
 })
 
+scenario('the lines that report metrics', async ({ hosts }) => {
+  const code = `
+    import { connect } from 'zkcoord'
+    const client = await connect(process.env.ZKCOORD_HOSTS)
+    ${blocks('metrics').join('')}
+    console.log((await register.metrics()).includes('zkcoord_session_state{state="connected"} 1'))`
+  assert.deepEqual(await run(write('metrics.mjs', code), hosts).ended, prints('true\n'))
+})
+
 scenario('the snippets between the programs', async ({ hosts }) => {
   const snippets = page.filter((block) => !block.startsWith('import '))
   assert(snippets.length >= 4)

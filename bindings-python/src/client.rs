@@ -13,6 +13,7 @@ use crate::election::Election;
 use crate::error::OrRaise;
 use crate::group::Group;
 use crate::labels::{Labels, labelled};
+use crate::metrics;
 use crate::miss_guard::MissGuard;
 use crate::multi_mutex::MultiMutex;
 use crate::mutex::{Caller, Mutex};
@@ -104,6 +105,14 @@ impl Client {
         Ok(self.core.state().or_raise(py)?.name())
     }
 
+    fn metrics(&self, py: Python<'_>) -> PyResult<Vec<metrics::Metric>> {
+        Ok(self.core.metrics().or_raise(py)?.metrics.into_iter().map(metrics::metric).collect())
+    }
+
+    fn metrics_text(&self, py: Python<'_>) -> PyResult<String> {
+        self.core.metrics_text().or_raise(py)
+    }
+
     /// Calls `callback(state)` on every change, until the subscription is cancelled or dropped.
     fn on_state(&self, py: Python<'_>, callback: Py<PyAny>) -> PyResult<Subscription> {
         let subscription = self.core.on_state(move |state| callback::call(&callback, (state.name(),)));
@@ -191,6 +200,7 @@ impl Client {
         min: Option<i64>,
         max: Option<i64>,
         exactly_once: bool,
+        name: Option<String>,
     ) -> PyResult<Counter> {
         let format = CounterFormat::from_name(format).or_raise(py)?;
         let mut core = self.core.counter(path).format(format).default(default).exactly_once(exactly_once);
@@ -200,16 +210,22 @@ impl Client {
         if let Some(max) = max {
             core = core.max(max);
         }
-        Ok(Counter { core: core.checked(py)? })
+        Ok(Counter { core: name.into_iter().fold(core, zkcoord::Counter::name).checked(py)? })
     }
 
     fn value(&self, py: Python<'_>, path: &str) -> PyResult<Value> {
         Ok(Value { core: self.core.value(path).checked(py)? })
     }
 
-    fn striped_counter(&self, py: Python<'_>, path: &str, flush_interval: f64) -> PyResult<StripedCounter> {
+    fn striped_counter(
+        &self,
+        py: Python<'_>,
+        path: &str,
+        flush_interval: f64,
+        name: Option<String>,
+    ) -> PyResult<StripedCounter> {
         let core = self.core.striped_counter(path).flush_interval(seconds(flush_interval));
-        Ok(StripedCounter { core: core.checked(py)? })
+        Ok(StripedCounter { core: name.into_iter().fold(core, zkcoord::StripedCounter::name).checked(py)? })
     }
 
     fn window_counter(
@@ -218,10 +234,13 @@ impl Client {
         path: &str,
         window: f64,
         buckets: u32,
+        name: Option<String>,
     ) -> PyResult<WindowCounter> {
-        Ok(WindowCounter { core: self.core.window_counter(path, seconds(window), buckets).checked(py)? })
+        let core = self.core.window_counter(path, seconds(window), buckets);
+        Ok(WindowCounter { core: name.into_iter().fold(core, zkcoord::WindowCounter::name).checked(py)? })
     }
 
+    #[expect(clippy::too_many_arguments, reason = "keyword arguments of the Python side")]
     fn rate_limiter(
         &self,
         py: Python<'_>,
@@ -230,13 +249,15 @@ impl Client {
         per: f64,
         burst: Option<u64>,
         on_unreachable: &str,
+        name: Option<String>,
     ) -> PyResult<RateLimiter> {
         let choice = OnUnreachable::from_name(on_unreachable).or_raise(py)?;
         let core = self.core.rate_limiter(path, 1, seconds(per)).permits(permits).on_unreachable(choice);
         let core = burst.map_or(core.clone(), |burst| core.burst(burst));
-        Ok(RateLimiter { core: core.checked(py)? })
+        Ok(RateLimiter { core: name.into_iter().fold(core, zkcoord::RateLimiter::name).checked(py)? })
     }
 
+    #[expect(clippy::too_many_arguments, reason = "keyword arguments of the Python side")]
     fn miss_guard(
         &self,
         py: Python<'_>,
@@ -245,19 +266,21 @@ impl Client {
         window: f64,
         hold: f64,
         loads: (bool, f64, String),
+        name: Option<String>,
     ) -> PyResult<MissGuard> {
         let (share, load_timeout, on_unreachable) = loads;
         let choice = OnUnreachable::from_name(&on_unreachable).or_raise(py)?;
         let core =
             self.core.miss_guard(path).threshold(threshold).window(seconds(window)).hold(seconds(hold));
+        let core = name.into_iter().fold(core, zkcoord::MissGuard::name);
         Ok(MissGuard {
             core: core.share(share).load_timeout(seconds(load_timeout)).on_unreachable(choice).checked(py)?,
         })
     }
 
-    fn once(&self, py: Python<'_>, path: &str, options: OnceOptions) -> PyResult<Once> {
+    fn once(&self, py: Python<'_>, path: &str, options: OnceOptions, name: Option<String>) -> PyResult<Once> {
         let core = once::with_options(self.core.once(path), options);
-        Ok(Once { core: core.checked(py)? })
+        Ok(Once { core: name.into_iter().fold(core, zkcoord::Once::name).checked(py)? })
     }
 
     fn group(&self, py: Python<'_>, path: &str) -> PyResult<Group> {

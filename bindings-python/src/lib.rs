@@ -14,6 +14,7 @@ mod guard;
 mod interpreter;
 mod labels;
 mod log;
+mod metrics;
 mod miss_guard;
 mod multi_mutex;
 mod mutex;

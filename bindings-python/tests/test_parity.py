@@ -35,6 +35,7 @@ NOT_AWAITED = {
     "Client": {
         "counter", "election", "group", "miss_guard", "multi_mutex", "mutex", "on_state", "once", "rate_limiter",
         "reentrant_mutex", "rw_lock", "semaphore", "striped_counter", "value", "window_counter",
+        "metrics", "metrics_text",
     },
     "Counter": {"block", "stats", "watch"},
     "CounterWatch": {"close"},
@@ -96,7 +97,7 @@ def test_the_objects_are_the_same() -> None:
         name
         for name in zkcoord.__all__
         if isinstance(getattr(zkcoord, name), type)
-        and getattr(zkcoord, name).__module__ not in ("zkcoord.errors", "zkcoord.stats")
+        and getattr(zkcoord, name).__module__ not in ("zkcoord.errors", "zkcoord.metrics", "zkcoord.stats")
     } - {
         "Access",
         "Contender",

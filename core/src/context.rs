@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
 use crate::error::{Error, ErrorCode, Result};
+use crate::metrics::{Instruments, Kind, Registry};
 use crate::op::Retry;
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{ClientOptions, Moment, ServerClock, Session, Supervisor};
@@ -23,6 +24,21 @@ use crate::util::uuids::Uuids;
 
 /// A context as handles keep it: out of reach in a child of fork().
 pub(crate) type SharedContext = Arc<ProcessBound<Arc<Context>>>;
+
+impl ProcessBound<Arc<Context>> {
+    /// Returns the instruments of a new handle, which has no name yet. In a child of fork() nobody reads them.
+    pub(crate) fn instruments(&self, kind: Kind) -> Arc<Instruments> {
+        self.get().map_or_else(|_| Instruments::new(kind, ""), |context| context.registry.unnamed(kind))
+    }
+
+    /// Returns the instruments of the same kind with this name.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if the name is too long, `FORKED`.
+    pub(crate) fn renamed(&self, instruments: &Instruments, name: &str) -> Result<Arc<Instruments>> {
+        self.get()?.registry.named(instruments.kind, name)
+    }
+}
 
 /// State that a recipe keeps once for each client.
 pub(crate) trait PerClient: Send + Sync + 'static {
@@ -46,6 +62,7 @@ pub(crate) struct Context {
     clock: ServerClock,
     created: BootInstant,
     uuids: Uuids,
+    registry: Registry,
     /// The reference that all handles share: the client, its clones, and the recipes made from them. With it, the number of times
     /// that it was handed out.
     handles: Mutex<(Weak<ProcessBound<Arc<Context>>>, u64)>,
@@ -64,6 +81,7 @@ impl Context {
             clock: ServerClock::default(),
             created: BootInstant::now(),
             uuids: Uuids::default(),
+            registry: Registry::default(),
             handles: Mutex::default(),
             slots: ArcSwap::default(),
             close_hooks: Mutex::new(Some(Vec::new())),
@@ -162,6 +180,10 @@ impl Context {
 
     pub(crate) fn uuids(&self) -> &Uuids {
         &self.uuids
+    }
+
+    pub(crate) fn registry(&self) -> &Registry {
+        &self.registry
     }
 
     /// Returns the time of the leader behind the session's link. `None` without a link, or if no write of this client

@@ -34,7 +34,8 @@
 //! - `session/`: sessions over the crate `zookeeper-client`, which only `session/wire/` names
 //! - `op/`: [`Op`] and its deadline
 //! - `runtime/`: the private tokio runtime, callbacks, and the log
-//! - `stats/`, `path.rs`, `format.rs`, `error.rs`, `util/`: the foundations
+//! - `stats/`, `metrics/`: [`WaitStats`] of a handle, [`Metrics`] of a client
+//! - `path.rs`, `format.rs`, `error.rs`, `util/`: the foundations
 
 #![forbid(unsafe_code)]
 #![warn(clippy::print_stdout)]
@@ -53,6 +54,7 @@ mod groups;
 mod ledger;
 mod limits;
 mod locks;
+mod metrics;
 mod objects;
 mod once;
 mod op;
@@ -80,6 +82,7 @@ pub use locks::{
     Contender, Guard, Library, LossHandler, MultiMutex, Mutex, Queue, ReentrantMutex, RwLock, Scheme,
     Semaphore, thread_owner, unique_owner,
 };
+pub use metrics::{Metric, MetricType, Metrics, Series};
 pub use objects::{Depth, ObjectInfo, ObjectKind, SweepOptions, SweepReport};
 pub use once::{Counted, JobStatus, Once, OnceRun, Turn};
 pub use op::{AcquireOptions, Canceller, Op, Outcome};

@@ -59,6 +59,21 @@ fn watches() -> usize {
 }
 
 #[test]
+fn the_metrics_of_many_paths_and_names_take_bounded_memory() {
+    let _alone = ALONE.lock();
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let region = Region::new(MEMORY);
+    for number in 0..100_000 {
+        let name = number.to_string();
+        drop((client.mutex(format!("/{name}")).name(&name), client.counter(format!("/{name}")).name(name)));
+    }
+    let (kept, lines) = (kept(&region), client.metrics_text().unwrap().lines().count());
+    eprintln!("100,000 paths and names: {kept} bytes, {lines} lines");
+    assert!(kept < 300_000 && lines < 10_000, "{kept} bytes, {lines} lines");
+}
+
+#[test]
 fn a_thousand_waiters_of_one_client_are_all_served() {
     let _alone = ALONE.lock();
     let sandbox = Sandbox::new();

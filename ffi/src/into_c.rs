@@ -19,7 +19,7 @@ macro_rules! zeroable {
     )*};
 }
 
-zeroable!((), bool, i32, i64, (i64, i32));
+zeroable!((), bool, i32, i64, u64, (i64, i32));
 
 /// A result of an operation that can be passed to C: stored in `*out`, or as an argument of `done`.
 pub(crate) trait IntoC {

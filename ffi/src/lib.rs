@@ -30,6 +30,8 @@ pub mod sweep;
 
 pub mod stats;
 
+pub mod metrics;
+
 pub mod owner;
 
 pub mod locks;

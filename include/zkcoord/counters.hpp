@@ -60,6 +60,11 @@ public:
     CounterOptions &exactly_once(bool exactly_once) {
         return set(zkcoord_counter_options_set_exactly_once, exactly_once);
     }
+
+    /** Sets the label in metrics. */
+    CounterOptions &name(const std::string &name) {
+        return set(zkcoord_counter_options_set_name, detail::text("name", name));
+    }
 };
 
 /** A counter's value with the version of its node. */
@@ -360,9 +365,19 @@ namespace detail {
 class StripedCounterOptions
     : public Settings<StripedCounterOptions, zkcoord_striped_counter_options, zkcoord_striped_counter_options_free> {
 public:
-    explicit StripedCounterOptions(std::chrono::milliseconds flush_interval)
+    StripedCounterOptions(std::chrono::milliseconds flush_interval, const std::string &name)
         : Settings(zkcoord_striped_counter_options_new()) {
         set(zkcoord_striped_counter_options_set_flush_interval, flush_interval);
+        set(zkcoord_striped_counter_options_set_name, text("name", name));
+    }
+};
+
+/** Options of Client::window_counter(), which takes them as arguments. */
+class WindowCounterOptions
+    : public Settings<WindowCounterOptions, zkcoord_window_counter_options, zkcoord_window_counter_options_free> {
+public:
+    explicit WindowCounterOptions(const std::string &name) : Settings(zkcoord_window_counter_options_new()) {
+        set(zkcoord_window_counter_options_set_name, text("name", name));
     }
 };
 

@@ -31,8 +31,9 @@ namespace detail {
 class RateLimiterOptions
     : public Settings<RateLimiterOptions, zkcoord_rate_limiter_options, zkcoord_rate_limiter_options_free> {
 public:
-    RateLimiterOptions(std::optional<std::int64_t> burst, OnUnreachable on_unreachable)
+    RateLimiterOptions(std::optional<std::int64_t> burst, OnUnreachable on_unreachable, const std::string &name)
         : Settings(zkcoord_rate_limiter_options_new()) {
+        set(zkcoord_rate_limiter_options_set_name, text("name", name));
         if (burst) set(zkcoord_rate_limiter_options_set_burst, *burst);
         if (on_unreachable != OnUnreachable::raise) {
             set(zkcoord_rate_limiter_options_set_on_unreachable,
@@ -233,6 +234,11 @@ public:
     MissGuardOptions &on_unreachable(OnUnreachable choice) {
         const auto *name = choice == OnUnreachable::raise ? "raise" : choice == OnUnreachable::allow ? "allow" : "deny";
         return set(zkcoord_miss_guard_options_set_on_unreachable, name);
+    }
+
+    /** Sets the label in metrics. */
+    MissGuardOptions &name(const std::string &name) {
+        return set(zkcoord_miss_guard_options_set_name, detail::text("name", name));
     }
 };
 

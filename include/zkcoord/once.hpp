@@ -56,6 +56,11 @@ public:
     OnceOptions &counted(Counted from) {
         return set(zkcoord_once_options_set_counted, from == Counted::start ? "start" : "success");
     }
+
+    /** Sets the label in metrics. */
+    OnceOptions &name(const std::string &name) {
+        return set(zkcoord_once_options_set_name, detail::text("name", name));
+    }
 };
 
 /** The past and the next run of a job. Returned by Once::status(). Times are by the clock of the ensemble's leader. */

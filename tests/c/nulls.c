@@ -53,6 +53,43 @@ static void null_for_a_client(void) {
     zkcoord_client_free(NULL);
 }
 
+#define NAME_REFUSED(object)                                                  \
+    do {                                                                      \
+        zkcoord_##object##_options *named = zkcoord_##object##_options_new(); \
+        REFUSED("options", zkcoord_##object##_options_set_name, NULL, "a");   \
+        REFUSED("name", zkcoord_##object##_options_set_name, named, NULL);    \
+        zkcoord_##object##_options_free(named);                               \
+    } while (0)
+
+static void null_for_metrics(void) {
+    zkcoord_metrics *metrics = NULL;
+    zkcoord_window_counter *window = NULL;
+    const char *labels[] = {"name", NULL}, *held = "zkcoord.lock.held";
+    char *text = NULL;
+    uint64_t value = 0;
+    REFUSED("client", zkcoord_client_metrics_text, NULL, &text);
+    REFUSED("out", zkcoord_client_metrics_text, client, NULL);
+    REFUSED("client", zkcoord_client_metrics, NULL, &metrics);
+    REFUSED("out", zkcoord_client_metrics, client, NULL);
+    OK(zkcoord_client_metrics(client, &metrics, &err));
+    REFUSED("metrics", zkcoord_metrics_value, NULL, held, NULL, 0, &value);
+    REFUSED("metric", zkcoord_metrics_value, metrics, NULL, NULL, 0, &value);
+    REFUSED("labels", zkcoord_metrics_value, metrics, held, NULL, 2, &value);
+    REFUSED("labels", zkcoord_metrics_value, metrics, held, labels, 2, &value);
+    REFUSED("out", zkcoord_metrics_value, metrics, held, NULL, 0, NULL);
+    zkcoord_metrics_free(metrics);
+    zkcoord_metrics_free(NULL);
+    zkcoord_text_free(NULL);
+    REFUSED("client", zkcoord_window_counter_new_with_options, NULL, "/window", 1000, 10, NULL, &window);
+    zkcoord_window_counter_options_free(NULL);
+    NAME_REFUSED(counter);
+    NAME_REFUSED(striped_counter);
+    NAME_REFUSED(window_counter);
+    NAME_REFUSED(rate_limiter);
+    NAME_REFUSED(miss_guard);
+    NAME_REFUSED(once);
+}
+
 static void null_for_options(void) {
     const uint8_t data[] = {1};
     REFUSED("options", zkcoord_options_set_session_timeout, NULL, 1000);
@@ -602,6 +639,7 @@ int main(void) {
     OK(zkcoord_multi_mutex_new(client, (const char *const[]){"/a", "/b"}, 2, &multi, &err));
     OK(zkcoord_counter_watch_new(counter, &watch, &err));
     RUN(null_for_a_client);
+    RUN(null_for_metrics);
     RUN(null_for_options);
     RUN(null_for_a_sweep);
     RUN(null_for_the_options_of_an_acquire);

@@ -285,6 +285,24 @@ static void arguments_are_checked() {
     CHECK(throws(Status::invalid_argument, [&] { (void)client.miss_guard("/m", MissGuardOptions().hold(25h)); }));
 }
 
+static void names_arrive_in_the_metrics() {
+    auto client = Client::connect(hosts);
+    client.counter("/named/counter", zkcoord::CounterOptions().name("a")).add(1);
+    client.window_counter("/named/window", 1min, 60, "a").add(1);
+    auto striped = client.striped_counter("/named/striped", 1min, "a");
+    striped.add();
+    striped.flush();
+    client.rate_limiter("/named/limiter", 1, 1h, {}, zkcoord::OnUnreachable::raise, "a").acquire();
+    const auto misses = client.miss_guard("/named/misses", MissGuardOptions().name("a"));
+    const auto job = client.once("/named/job", OnceOptions().name("a"));
+    const auto metrics = client.metrics();
+    CHECK(metrics.value("zkcoord.counter.changes", {{"name", "a"}, {"result", "ok"}}) == 3);
+    CHECK(metrics.value("zkcoord.limit.decisions", {{"name", "a"}}) == 1);
+    CHECK(throws(Status::invalid_argument, [&] { metrics.value("decisions"); }));
+    CHECK(client.metrics_text().find("{kind=\"miss_guard\",name=\"a\"") != std::string::npos);
+    CHECK(client.metrics_text().find("zkcoord_job_runs_total{name=\"a\"") != std::string::npos);
+}
+
 int main() {
     set_up("limits");
     RUN(permits_are_for_all_clients_together);
@@ -301,6 +319,7 @@ int main() {
     RUN(a_job_that_is_suspended_does_not_count);
 #endif
     RUN(one_candidate_leads);
+    RUN(names_arrive_in_the_metrics);
     RUN(arguments_are_checked);
     return finish();
 }

@@ -53,6 +53,7 @@ from zkcoord.guard import Guard, Lost
 from zkcoord.job_status import JobStatus
 from zkcoord.literals import Acl, CounterFormat, Library, ObjectKind, Scheme, State
 from zkcoord.member import Member
+from zkcoord.metrics import Metric, Metrics, Series
 from zkcoord.miss_guard import MissGuard
 from zkcoord.multi_mutex import MultiMutex
 from zkcoord.mutex import Mutex
@@ -105,6 +106,8 @@ __all__ = [
     "Lost",
     "Member",
     "Membership",
+    "Metric",
+    "Metrics",
     "MissGuard",
     "MultiMutex",
     "Mutex",
@@ -122,6 +125,7 @@ __all__ = [
     "Scheme",
     "Semaphore",
     "SequenceExhausted",
+    "Series",
     "SessionExpired",
     "State",
     "Stored",

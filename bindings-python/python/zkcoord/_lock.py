@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Callable
-from typing import Any, ParamSpec, TypeVar, Unpack, overload
+from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
 
 from zkcoord import _zkcoord
 from zkcoord._block import Block
 from zkcoord._locked import Locked
 from zkcoord._operations.acquire_options import AcquireOptions
 from zkcoord._operations.advice import LockAdvice
+from zkcoord._operations.spans import Subject, Traced
 from zkcoord.guard import Guard
 
 _P = ParamSpec("_P")
@@ -21,6 +22,7 @@ class Lock(LockAdvice, Block[Guard]):
     """A lock for which ``with lock as guard:`` is short for ``with lock.acquire() as guard:``."""
 
     _client: object
+    _subject: Subject
 
     @abstractmethod
     def acquire(self) -> Guard:
@@ -61,9 +63,25 @@ class Lock(LockAdvice, Block[Guard]):
     def _acquire_for_block(self) -> Guard:
         return self.acquire()
 
-    def _acquire(self, operation: _zkcoord.Op[_zkcoord.Guard]) -> Guard:
-        return Guard(operation.wait(), self._client)
+    def _acquire(
+        self,
+        options: _zkcoord._AcquireOptions,
+        begin: Callable[[_zkcoord._AcquireOptions], _zkcoord.Op[_zkcoord.Guard]],
+    ) -> Guard:
+        start_span = cast("Traced", self._client)._start_span
+        if start_span is None:
+            return Guard(begin(options).wait(), self._client)
+        with start_span(self._subject) as span:
+            native = begin(span.watch_queue(options)).wait()
+            span.set_result(native)
+        return Guard(native, self._client)
 
     def _try_acquire(self, operation: _zkcoord.Op[_zkcoord.Guard | None]) -> Guard | None:
-        native = operation.wait()
+        start_span = cast("Traced", self._client)._start_span
+        if start_span is None:
+            native = operation.wait()
+        else:
+            with start_span(self._subject) as span:
+                native = operation.wait()
+                span.set_result(native)
         return None if native is None else Guard(native, self._client)

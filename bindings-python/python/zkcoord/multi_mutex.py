@@ -51,8 +51,8 @@ class MultiMutex(RecipeWithStats[_zkcoord.MultiMutex], Lock):
             AcquireTimeout: It timed out; none of them is held. Also a ``TimeoutError``.
             ZkcoordError: Otherwise as :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
         """
-        options = checked(max_hold, max_waiters, on_queued)
-        return self._acquire(self._native.acquire(_arguments.timeout(timeout), options, current_greenlet()))
+        given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
+        return self._acquire(given, lambda options: self._native.acquire(limit, options, current_greenlet()))
 
     def try_acquire(self, timeout: float | None = None) -> Guard | None:
         """Acquires all the mutexes if all of them are free. Returns ``None`` if one is not.

@@ -67,8 +67,8 @@ class Mutex(MutexOperations, Lock):
             with mutex.acquire(timeout=5) as guard:
                 write_report(fence=guard.token)
         """
-        options = checked(max_hold, max_waiters, on_queued)
-        return self._acquire(self._native.acquire(_arguments.timeout(timeout), options, current_greenlet()))
+        given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
+        return self._acquire(given, lambda options: self._native.acquire(limit, options, current_greenlet()))
 
     def try_acquire(self, timeout: float | None = None) -> Guard | None:
         """Acquires the lock if it is free. Returns ``None`` if it is not.

@@ -58,9 +58,9 @@ class Semaphore(SemaphoreOperations, Lock):
             AcquireTimeout: It timed out; the message names holders. Also a ``TimeoutError``.
             ZkcoordError: Otherwise as :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
         """
-        options = checked(max_hold, max_waiters, on_queued)
+        given = checked(max_hold, max_waiters, on_queued)
         wanted, limit = _arguments.permits(permits), _arguments.timeout(timeout)
-        return self._acquire(self._native.acquire(wanted, limit, options))
+        return self._acquire(given, lambda options: self._native.acquire(wanted, limit, options))
 
     def try_acquire(self, permits: int = 1, timeout: float | None = None) -> Guard | None:
         """Acquires ``permits`` if they are free and nobody waits before. Returns ``None`` otherwise.

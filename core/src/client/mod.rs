@@ -7,6 +7,7 @@ mod close;
 mod deletes;
 #[cfg(test)]
 mod late_losses;
+mod metrics;
 #[cfg(test)]
 mod panics;
 mod revoke;

@@ -154,9 +154,10 @@ impl Election {
     /// ```
     pub fn campaign(&self) -> Op<Guard> {
         Op::attempt(|| {
-            let (mutex, led_by) = (self.mutex.clone(), self.led_by.clone());
+            // Made here, where the parent of its span is known.
+            let (acquire, led_by) = (self.mutex.acquire(), self.led_by.clone());
             Ok(Op::with_options(self.context.get()?.runtime(), |deadline, options| async move {
-                let guard = mutex.acquire().given(options).until(deadline).await?;
+                let guard = acquire.given(options).until(deadline).await?;
                 if let Some(hold) = guard.holds().first() {
                     *led_by.get()?.lock() = Arc::downgrade(hold);
                 }

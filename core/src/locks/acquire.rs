@@ -11,9 +11,10 @@ use tokio::time::{timeout, timeout_at};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::guard::Guard;
+use crate::metrics::labels::Acquire;
 use crate::op::{AcquireOptions, CallOptions, Deadline, OneAcquire, Op, Retry};
 use crate::path::ZnodePath;
-use crate::stats::Meters;
+use crate::stats::{Call, Wait};
 use crate::util::time::Instant;
 
 /// The time for which a call that has timed out waits for the deletion of its nodes. Then it returns, and the deletion goes on
@@ -41,6 +42,9 @@ pub(crate) trait Attempt: Send + 'static {
     /// Returns why the lock is not acquired yet, for the message of a timeout: `held by web-2:4711`. An attempt that tries only once
     /// keeps the reason; otherwise it must be asked before [`leave`](Attempt::leave).
     fn wait_reason(&self) -> String;
+
+    /// Returns how many contenders were ahead when the attempt queued, for its span.
+    fn first_position(&self) -> usize;
 
     /// Returns a future that asks the servers for a better reason than [`wait_reason`](Attempt::wait_reason), if there may be one.
     fn explanation(&self) -> Option<Explanation> {
@@ -74,17 +78,16 @@ impl Op<Guard> {
 }
 
 /// Acquires a lock or permits within the operation's deadline. `make` gets whether the attempt may try again, and the
-/// options if they concern the queue. The times of the wait and of the hold go into `meters`.
+/// options if they concern the queue. `call` measures the wait and the hold.
 pub(crate) fn acquire<A: Attempt>(
     context: &Arc<Context>,
-    meters: &Arc<Meters>,
+    call: Call,
     make: impl FnOnce(Retry, CallOptions) -> A + Send + 'static,
 ) -> Op<Guard> {
-    let meters = meters.clone();
     let given = context.clone();
     Op::with_options(context.runtime(), move |deadline, options| {
         let attempt = make(deadline.retry(), options.clone().filter(|options| options.needs_position()));
-        run_acquire(attempt, given, deadline, options, meters)
+        run_acquire(attempt, given, deadline, options, call.start())
     })
 }
 
@@ -92,41 +95,42 @@ pub(crate) fn acquire<A: Attempt>(
 /// wait for the server's answer.
 pub(crate) fn try_acquire<A: Attempt>(
     context: &Arc<Context>,
-    meters: &Arc<Meters>,
+    call: Call,
     make: impl FnOnce(Retry, CallOptions) -> A + Send + 'static,
 ) -> Op<Option<Guard>> {
-    let (meters, given) = (meters.clone(), context.clone());
+    let given = context.clone();
     Op::new(context.runtime(), move |deadline| {
-        run_try_acquire(make(Retry::Never, None), given, deadline, meters)
+        run_try_acquire(make(Retry::Never, None), given, deadline, call.start())
     })
 }
 
 /// Runs the attempt of an [`acquire`] until the deadline.
+#[expect(clippy::manual_async_fn, reason = "an async fn would reserve space for the attempt twice")]
 pub(crate) fn run_acquire(
     mut attempt: impl Attempt,
     context: Arc<Context>,
     deadline: Deadline,
     options: CallOptions,
-    meters: Arc<Meters>,
+    mut wait: Wait,
 ) -> impl Future<Output = Result<Guard>> + Send {
-    let start = Instant::now();
-    // Not an `async fn`, which would reserve space for the attempt twice. The steps after the wait are boxed, because a thousand attempts
-    // may wait.
+    // The steps after the wait are boxed, because a thousand attempts may wait.
     async move {
         let error = match run(&mut attempt, &context, deadline, deadline.retry()).await {
             Ok(Outcome::Acquired(guard)) => {
-                meters.waits.success(start.elapsed());
-                guard.measure(&meters);
+                wait.note_position(|| attempt.first_position());
+                guard.measure(wait.succeed(guard.token()));
                 limit_hold(&guard, &options)?;
                 return Ok(guard);
             }
             Ok(Outcome::Taken | Outcome::TimedOut) => None,
             Err(error) => Some(error),
         };
+        wait.note_position(|| attempt.first_position());
         if let Some(error) = error {
+            wait.end(Acquire::of(error.code()));
             return Err(Box::pin(leave_after(error, &mut attempt)).await);
         }
-        meters.waits.timeout(start.elapsed());
+        wait.time_out();
         Err(Box::pin(leave_after_timeout(&mut attempt)).await)
     }
 }
@@ -143,18 +147,22 @@ async fn run_try_acquire(
     mut attempt: impl Attempt,
     context: Arc<Context>,
     deadline: Deadline,
-    meters: Arc<Meters>,
+    mut wait: Wait,
 ) -> Result<Option<Guard>> {
     let outcome = match run(&mut attempt, &context, deadline, Retry::Never).await {
         Ok(Outcome::Acquired(guard)) => {
-            guard.measure(&meters);
+            guard.measure(wait.succeed_try(guard.token()));
             return Ok(Some(guard));
         }
         Ok(Outcome::Taken) => Ok(None),
         Ok(Outcome::TimedOut) => Err(unanswered()),
         Err(error) if error.code() == ErrorCode::WouldDeadlock => Ok(None),
-        Err(error) => return Err(leave_after(error, &mut attempt).await),
+        Err(error) => {
+            wait.end(Acquire::of(error.code()));
+            return Err(leave_after(error, &mut attempt).await);
+        }
     };
+    wait.end(if outcome.is_ok() { Acquire::Busy } else { Acquire::Timeout });
     leave(&mut attempt).await;
     outcome
 }

@@ -1,18 +1,15 @@
-//! The texts by which a lock is known: its identity to other clients, and its name in metrics.
+//! The text by which other clients know a lock.
 
 use std::sync::Arc;
 
 use crate::context::Context;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::session::ClientOptions;
 
-const MAX_NAME_BYTES: usize = 1024;
-
-/// The identity and the name that a lock was given.
+/// The identity that a lock was given.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Labels {
     identity: Option<Arc<str>>,
-    pub(crate) name: Option<Arc<str>>,
 }
 
 impl Labels {
@@ -21,17 +18,6 @@ impl Labels {
     pub(crate) fn set_identity(&mut self, identity: String) -> Result<()> {
         ClientOptions::check_identity(&identity)?;
         self.identity = Some(identity.into());
-        Ok(())
-    }
-
-    /// # Errors
-    /// `INVALID_ARGUMENT` if the name is too long.
-    pub(crate) fn set_name(&mut self, name: String) -> Result<()> {
-        if name.len() > MAX_NAME_BYTES {
-            let problem = format!("must be at most {MAX_NAME_BYTES} bytes long");
-            return Err(Error::invalid_argument("name", name, problem));
-        }
-        self.name = Some(name.into());
         Ok(())
     }
 

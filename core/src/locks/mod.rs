@@ -9,7 +9,7 @@
 //! | `queue/` | the queue in a lock's directory |
 //! | `acquire.rs` | the part of acquiring that all locks share: the deadline, a single try or a wait, the cleanup |
 //! | `succession.rs` | passing a mutex from one attempt of a client to the next, through the server |
-//! | `labels.rs` | the identity and the name of a lock |
+//! | `labels.rs` | the identity of a lock |
 //! | `guard/` | the public guard of a held lock |
 //! | `held/` | a held node, and the holds that guards have on it |
 

@@ -6,6 +6,7 @@
 //! 3. If one cannot be acquired, release those acquired before it. If one was lost while waiting for a later one, release all of
 //!    them and go on at step 2.
 
+use std::fmt;
 use std::sync::Arc;
 
 use crate::context::{Context, SharedContext};
@@ -19,9 +20,10 @@ use crate::locks::owner::{
     role::{Requester, Role},
 };
 use crate::locks::queue::node_name::Scheme;
+use crate::metrics::Kind;
 use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
-use crate::stats::{Meters, WaitStats};
+use crate::stats::{Call, Meters, WaitStats};
 
 /// Several mutexes acquired as one. Made by [`Client::multi_mutex`](crate::Client::multi_mutex), without any request.
 ///
@@ -54,13 +56,14 @@ impl MultiMutex {
             let no_paths = || Error::invalid_argument("paths", "[]", "must name at least one lock");
             if paths.is_empty() { Err(no_paths()) } else { Ok(paths) }
         });
+        let meters = Meters::new(context.instruments(Kind::MultiMutex));
         MultiMutex {
             context,
             paths,
             scheme: Scheme::Curator,
             labels: Labels::default(),
             requester: Requester::Unknown,
-            meters: Arc::default(),
+            meters,
         }
     }
 
@@ -104,7 +107,8 @@ impl MultiMutex {
     /// ```
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> MultiMutex {
-        keep_error(&mut self.paths, self.labels.set_name(name.into()));
+        let renamed = self.context.renamed(&self.meters.instruments, &name.into());
+        keep_error(&mut self.paths, renamed.map(|instruments| self.meters = Meters::new(instruments)));
         self
     }
 
@@ -177,7 +181,11 @@ impl MultiMutex {
     pub fn acquire(&self) -> Op<Guard> {
         Op::attempt(|| {
             let (context, paths) = self.parts()?;
-            Ok(acquire::acquire(context, &self.meters, self.attempt(context, paths)))
+            Ok(acquire::acquire(
+                context,
+                Call::new(&self.meters, &Joined(paths)),
+                self.attempt(context, paths),
+            ))
         })
     }
 
@@ -201,7 +209,11 @@ impl MultiMutex {
     pub fn try_acquire(&self) -> Op<Option<Guard>> {
         Op::attempt(|| {
             let (context, paths) = self.parts()?;
-            Ok(acquire::try_acquire(context, &self.meters, self.attempt(context, paths)))
+            Ok(acquire::try_acquire(
+                context,
+                Call::new(&self.meters, &Joined(paths)),
+                self.attempt(context, paths),
+            ))
         })
     }
 
@@ -236,6 +248,7 @@ impl MultiMutex {
             options,
             acquired: Vec::new(),
             current: None,
+            position: 0,
         }
     }
 
@@ -255,6 +268,8 @@ struct MultiLockAttempt {
     options: CallOptions,
     acquired: Vec<Guard>,
     current: Option<OwnedLockAttempt>,
+    /// The most contenders that were ahead at one of the locks before the current one.
+    position: usize,
 }
 
 impl Attempt for MultiLockAttempt {
@@ -269,6 +284,7 @@ impl Attempt for MultiLockAttempt {
             let attempt =
                 OwnedLockAttempt::new(context, path, self.scheme, Role::Mutex, self.requester, self.retry);
             let attempt = attempt.identity(self.identity.clone()).options(self.options.clone());
+            self.position = self.first_position();
             let outcome = self.current.insert(attempt).acquire().await;
             if let Ok(Some(guard)) = outcome {
                 self.acquired.push(guard);
@@ -292,8 +308,7 @@ impl Attempt for MultiLockAttempt {
     }
 
     fn subject(&self) -> String {
-        let names: Vec<_> = self.paths.iter().map(ZnodePath::as_str).collect();
-        format!("locks {}", names.join(", "))
+        format!("locks {}", Joined(&self.paths))
     }
 
     fn wait_reason(&self) -> String {
@@ -301,6 +316,10 @@ impl Attempt for MultiLockAttempt {
             (Some(current), Some(path)) => format!("at {}, {}", path.as_str(), current.wait_reason()),
             _ => "not started".into(),
         }
+    }
+
+    fn first_position(&self) -> usize {
+        self.position.max(self.current.as_ref().map_or(0, Attempt::first_position))
     }
 }
 
@@ -312,5 +331,14 @@ impl MultiLockAttempt {
                 tracing::warn!(%error, "a lock was not released");
             }
         }
+    }
+}
+
+/// Shows paths with commas between them.
+struct Joined<'a>(&'a [ZnodePath]);
+
+impl fmt::Display for Joined<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.iter().map(ZnodePath::as_str).collect::<Vec<_>>().join(", "))
     }
 }

@@ -19,10 +19,12 @@ use crate::locks::owner::{
 };
 use crate::locks::queue::inspect::{self, Queue};
 use crate::locks::queue::node_name::Scheme;
+use crate::metrics::labels::Acquire;
+use crate::metrics::{Instruments, Kind};
 use crate::op::{CallOptions, Op, Retry, spawned};
 use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
-use crate::stats::{Meters, WaitStats};
+use crate::stats::{Call, Meters, WaitStats};
 
 /// The longest time for which a mutex may stay with its client.
 const MAX_LINGER: Duration = Duration::from_secs(24 * 3600);
@@ -62,6 +64,24 @@ pub struct Mutex {
 
 impl Mutex {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>, role: Role) -> Mutex {
+        let kind = match role {
+            Role::Mutex => Kind::Mutex,
+            Role::Reentrant => Kind::ReentrantMutex,
+            Role::Read => Kind::ReadLock,
+            Role::Write => Kind::WriteLock,
+            Role::Election => Kind::Election,
+        };
+        let instruments = context.instruments(kind);
+        Mutex::counted_in(instruments, context, path, role)
+    }
+
+    /// Returns a mutex that is counted in these instruments, for a recipe that is built on it.
+    pub(crate) fn counted_in(
+        instruments: Arc<Instruments>,
+        context: SharedContext,
+        path: Result<ZnodePath>,
+        role: Role,
+    ) -> Mutex {
         Mutex {
             context,
             path,
@@ -72,7 +92,7 @@ impl Mutex {
             handoff: 0,
             linger: Duration::ZERO,
             local_queue: OnceLock::new(),
-            meters: Arc::default(),
+            meters: Meters::new(instruments),
         }
     }
 
@@ -129,7 +149,8 @@ impl Mutex {
     /// ```
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Mutex {
-        keep_error(&mut self.path, self.labels.set_name(name.into()));
+        let renamed = self.context.renamed(&self.meters.instruments, &name.into());
+        keep_error(&mut self.path, renamed.map(|instruments| self.meters = Meters::new(instruments)));
         self
     }
 
@@ -298,10 +319,11 @@ impl Mutex {
     pub fn acquire(&self) -> Op<Guard> {
         Op::attempt(|| {
             let (context, path) = self.parts()?;
+            let call = Call::new(&self.meters, &path.as_str());
             if let Some(handoff) = self.handoff_options() {
-                return Ok(self.acquire_locally(context, path, handoff));
+                return Ok(self.acquire_locally(context, path, handoff, call));
             }
-            Ok(acquire::acquire(&context.clone(), &self.meters, self.attempt(context, path)))
+            Ok(acquire::acquire(&context.clone(), call, self.attempt(context, path)))
         })
     }
 
@@ -330,7 +352,8 @@ impl Mutex {
     pub fn try_acquire(&self) -> Op<Option<Guard>> {
         Op::attempt(|| {
             let (context, path) = self.parts()?;
-            Ok(acquire::try_acquire(&context.clone(), &self.meters, self.attempt(context, path)))
+            let call = Call::new(&self.meters, &path.as_str());
+            Ok(acquire::try_acquire(&context.clone(), call, self.attempt(context, path)))
         })
     }
 
@@ -382,7 +405,13 @@ impl Mutex {
 
     /// Joins the local queue. Starts on the caller's thread, as hand-overs do: tasks of one thread can hand the lock over without
     /// a switch to another thread.
-    fn acquire_locally(&self, context: Arc<Context>, path: ZnodePath, handoff: HandoffOptions) -> Op<Guard> {
+    fn acquire_locally(
+        &self,
+        context: Arc<Context>,
+        path: ZnodePath,
+        handoff: HandoffOptions,
+        call: Call,
+    ) -> Op<Guard> {
         let local_queue = self.local_queue.get_or_init(|| {
             let key = (path.clone(), self.scheme, self.labels.identity(&context));
             let local_queue = context.shared::<LocalQueues>().local_queue(key);
@@ -393,11 +422,13 @@ impl Mutex {
             if deadline.is_once() {
                 let attempt = mutex.attempt(context.clone(), path.clone())(Retry::Never, None);
                 let runtime = context.runtime().clone();
-                let acquiring = acquire::run_acquire(attempt, context, deadline, options, mutex.meters);
+                let acquiring = acquire::run_acquire(attempt, context, deadline, options, call.start());
                 return Ok(spawned(&runtime, acquiring));
             }
-            owner::check(&context, &path, mutex.role, mutex.requester)?;
-            let (waiter, answer) = Waiter::new(mutex.requester, handoff, options, mutex.meters);
+            let mut wait = call.start();
+            owner::check(&context, &path, mutex.role, mutex.requester)
+                .inspect_err(|_| _ = wait.end(Acquire::Error))?;
+            let (waiter, answer) = Waiter::new(mutex.requester, handoff, options, wait);
             local_queue.get()?.join(&context, waiter, deadline);
             Ok(answer)
         })

@@ -184,4 +184,8 @@ impl Attempt for OwnedLockAttempt {
         }
         self.attempt.wait_reason()
     }
+
+    fn first_position(&self) -> usize {
+        self.attempt.first_position()
+    }
 }

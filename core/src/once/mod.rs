@@ -22,14 +22,20 @@ mod run;
 mod schedule;
 mod status;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
+
+use tracing::Instrument;
 
 use crate::context::{Context, SharedContext};
 use crate::error::{ArgumentValue, Error, ErrorCode, Result};
 use crate::locks::Mutex;
 use crate::locks::acquire::TRIES_PER_SESSION_TIMEOUT;
+use crate::locks::labels::keep_error;
 use crate::locks::owner::role::Role;
+use crate::metrics::labels::Run;
+use crate::metrics::{Instruments, Kind};
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
 
@@ -106,6 +112,7 @@ pub struct Once {
     zone: Option<Zone>,
     keyed: bool,
     counted: Counted,
+    instruments: Arc<Instruments>,
 }
 
 /// The answer to a client that asked to run a job.
@@ -132,6 +139,7 @@ pub enum Turn {
 impl Once {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>) -> Once {
         Once {
+            instruments: context.instruments(Kind::Once),
             context,
             path,
             every: None,
@@ -247,6 +255,21 @@ impl Once {
         self
     }
 
+    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let job = client.once("/jobs/invoices").key("2026-11").name("invoices");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> Once {
+        let renamed = self.context.renamed(&self.instruments, &name.into());
+        keep_error(&mut self.path, renamed.map(|instruments| self.instruments = instruments));
+        self
+    }
+
     /// Returns the job's directory, below the client's chroot. Each [key](Once::key) has a directory of its own.
     ///
     /// # Errors
@@ -299,9 +322,23 @@ impl Once {
     pub fn begin(&self) -> Op<Turn> {
         Op::attempt(|| {
             let (nodes, rule) = self.nodes()?;
-            let mutex = Mutex::new(self.context.clone(), Ok(nodes.lock.clone()), Role::Mutex);
+            let mutex = Mutex::counted_in(
+                self.instruments.clone(),
+                self.context.clone(),
+                Ok(nodes.lock.clone()),
+                Role::Mutex,
+            );
             let (runtime, counted) = (nodes.context.runtime().clone(), self.counted);
-            Ok(Op::new(&runtime, move |deadline| Call::new(nodes, mutex, rule, counted, deadline).turn()))
+            // The span of the mutex is then a child of the caller's.
+            let span = tracing::Span::current();
+            let turn =
+                move |deadline| Call::new(nodes, mutex, rule, counted, deadline).turn().instrument(span);
+            Ok(Op::new(&runtime, turn).counted(&self.instruments, |counts, outcome| match outcome {
+                // It is counted at its end.
+                Ok(Turn::Run(_)) => {}
+                Ok(Turn::Running { .. } | Turn::Done { .. }) => counts.count_run(Run::Skipped),
+                Err(_) => counts.count_run(Run::Error),
+            }))
         })
     }
 

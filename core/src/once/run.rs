@@ -9,9 +9,11 @@ use super::record::{Progress, Record};
 use super::record_node::RecordNode;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Guard;
+use crate::metrics::labels::Run;
 use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op};
 use crate::runtime::ProcessBound;
+use crate::stats::Held;
 use crate::util::time::BootInstant;
 
 /// The turn to run a job. While it lasts, no other client runs the job.
@@ -80,6 +82,7 @@ impl OnceRun {
     /// Records the start of a run.
     pub(super) async fn start(guard: Guard, mut node: RecordNode, start: Start) -> Result<OnceRun> {
         node.write_run(&start.record, &start.history).await?;
+        guard.with_measured(Held::start_run);
         // The write may have been applied just before the session ended.
         guard.check()?;
         let report =
@@ -163,7 +166,10 @@ impl OnceRun {
                 };
                 let (sender, written) = oneshot::channel();
                 let releasing = nodes.context.spawn(async move {
-                    drop(sender.send(if held.is_ok() { report.write(end).await } else { held }));
+                    let instruments = guard.with_measured(Held::take_run).flatten();
+                    let written = if held.is_ok() { report.write(end).await } else { held };
+                    instruments.inspect(|instruments| instruments.count_run(end.result(&written)));
+                    drop(sender.send(written));
                     guard.release().await
                 });
                 let releasing = releasing.ok_or_else(Error::forked)?;
@@ -180,6 +186,14 @@ impl OnceRun {
 }
 
 impl End {
+    fn result(self, written: &Result<()>) -> Run {
+        match (self, written) {
+            (End::Succeeded, Ok(())) => Run::Succeeded,
+            (End::Withdrawn, Ok(())) => Run::Skipped,
+            (_, Err(_)) => Run::Failed,
+        }
+    }
+
     fn unconfirmed(self, record: &str) -> Error {
         let unknown = match self {
             End::Succeeded => "the success of the run; if it is not recorded, the run has failed",

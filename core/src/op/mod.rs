@@ -10,12 +10,14 @@ mod report;
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use futures_util::FutureExt;
 
 use crate::error::{Error, Result};
+use crate::metrics::Instruments;
 use crate::runtime::{ProcessBound, Runtime, callback};
 use crate::util::time::Instant;
 
@@ -53,7 +55,11 @@ pub struct Op<T> {
     timeout: Option<Duration>,
     stage: Stage<T>,
     observer: Option<Observer<T>>,
+    count: Option<(Arc<Instruments>, Count<T>)>,
 }
+
+/// Counts an outcome in the metrics.
+type Count<T> = fn(&Instruments, &Result<T>);
 
 /// A callback that sees an outcome when the caller takes it.
 struct Observer<T> {
@@ -139,12 +145,12 @@ impl<T: Send + 'static> Op<T> {
         start: impl FnOnce(Deadline, CallOptions) -> Result<Work<T>> + Send + 'static,
     ) -> Op<T> {
         let stage = Stage::Ready(Box::new(start));
-        Op { runtime: Some(runtime.clone()), timeout: None, stage, observer: None }
+        Op { runtime: Some(runtime.clone()), timeout: None, stage, observer: None, count: None }
     }
 
     /// Returns an operation that fails with `error`.
     pub(crate) fn failed(error: Error) -> Op<T> {
-        Op { runtime: None, timeout: None, stage: Stage::Failed(error), observer: None }
+        Op { runtime: None, timeout: None, stage: Stage::Failed(error), observer: None, count: None }
     }
 
     /// Returns the operation made by `make`, or one that fails with its error.
@@ -167,6 +173,12 @@ impl<T: Send + 'static> Op<T> {
     /// not called for an operation that is dropped.
     pub(crate) fn observed(mut self, callback: impl FnOnce(&Result<T>, Duration) + Send + 'static) -> Op<T> {
         self.observer = Some(Observer { started: None, callback: Box::new(callback) });
+        self
+    }
+
+    /// Counts the outcome, unless the operation is dropped before. Unlike an observer, that neither allocates nor reads the clock.
+    pub(crate) fn counted(mut self, instruments: &Arc<Instruments>, count: Count<T>) -> Op<T> {
+        self.count = Some((instruments.clone(), count));
         self
     }
 
@@ -242,6 +254,9 @@ impl<T: Send + 'static> Op<T> {
     }
 
     fn ended(&mut self, outcome: Result<T>) -> Outcome<T> {
+        if let Some((instruments, count)) = self.count.take() {
+            count(&instruments, &outcome);
+        }
         let observer = self.observer.take();
         let observer =
             observer.and_then(|Observer { started, callback }| Some((callback, started?.elapsed())));

@@ -123,7 +123,9 @@ struct ToSink;
 impl Subscriber for ToSink {
     /// The level may change, so tracing must not cache the decision for lines of this library. Those of others never pass.
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        if metadata.target().starts_with("zkcoord") { Interest::sometimes() } else { Interest::never() }
+        // Spans are no lines.
+        let is_ours = metadata.is_event() && metadata.target().starts_with("zkcoord");
+        if is_ours { Interest::sometimes() } else { Interest::never() }
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {

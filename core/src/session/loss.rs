@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::metrics::labels::Reason;
+
 /// The reason why a lock is no longer held although it was not released.
 ///
 /// # Examples
@@ -35,6 +37,17 @@ impl Loss {
     /// Returns whether the lock's node may exist after the loss, so that it must be deleted.
     pub(crate) fn leaves_node(self) -> bool {
         !matches!(self, Loss::SessionGone | Loss::NodeDeleted)
+    }
+
+    /// Returns its reason in metrics, or `None` if the holder asked for it, which no alert should report.
+    pub(crate) fn reason(self) -> Option<Reason> {
+        match self {
+            Loss::LeaseEnded => Some(Reason::LeaseEnded),
+            Loss::SessionGone => Some(Reason::SessionGone),
+            Loss::NodeDeleted => Some(Reason::NodeDeleted),
+            Loss::HeldTooLong => Some(Reason::MaxHold),
+            Loss::Resigned => None,
+        }
     }
 }
 

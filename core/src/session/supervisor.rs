@@ -2,7 +2,7 @@
 
 use std::future::pending;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -15,6 +15,7 @@ use super::connect::{Backoff, ConnectFault, Connector, diagnose};
 use super::protocol::{LinkEnd, hexadecimal};
 use super::{Connection, Link, LinkState, Session};
 use crate::error::{Error, ErrorCode, Result, shown};
+use crate::metrics::SessionFigures;
 use crate::runtime::{OwnedTask, restarted, spawn};
 use crate::util::time::Instant;
 
@@ -91,6 +92,7 @@ pub(crate) struct Supervisor {
     closing: watch::Sender<bool>,
     /// True until the first session is open.
     is_starting: AtomicBool,
+    expirations: AtomicU64,
 }
 
 impl Supervisor {
@@ -107,6 +109,7 @@ impl Supervisor {
             disconnected: watch::Sender::new(None),
             closing: watch::Sender::new(false),
             is_starting: AtomicBool::new(true),
+            expirations: AtomicU64::new(0),
             connector: Connector::new(options),
         };
         let limit = supervisor.options().connect_timeout;
@@ -195,6 +198,17 @@ impl Supervisor {
         self.state.subscribe()
     }
 
+    /// Returns what the metrics say of sessions and requests.
+    pub(crate) fn figures(&self) -> SessionFigures<'_> {
+        let (present, states) =
+            (self.state(), [State::Connected, State::Suspended, State::Expired, State::Closed]);
+        SessionFigures {
+            states: states.map(|state| (state.name(), state == present)),
+            expirations: self.expirations.load(Ordering::Relaxed),
+            requests: &self.connector.facts.durations,
+        }
+    }
+
     /// Waits until there has been no connection for `time`. Returns at once if that is so already, and never when the client is
     /// closed.
     pub(crate) async fn disconnected_for(&self, time: Duration) {
@@ -245,6 +259,7 @@ impl Supervisor {
                 tracing::warn!(session = %hexadecimal(session.id()), "the session expired; opening a new one");
             }
             if matches!(self.slot.send_replace(Slot::Opening), Slot::Open(_)) {
+                self.expirations.fetch_add(1, Ordering::Relaxed);
                 self.set_state(State::Expired);
             }
             let link = tokio::select! {

@@ -1,25 +1,36 @@
 //! The durations of waits and holds, and the chance of success that they predict for the next wait.
 
 mod estimate;
+mod measured;
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::metrics::Instruments;
+
 use estimate::Estimate;
+pub(crate) use measured::{Call, Held, Wait};
 
 /// The number of latest durations that the figures are computed from.
 const WINDOW: usize = 1024;
 
-/// The durations that a handle of a lock and its clones have recorded.
-#[derive(Debug, Default)]
+/// The durations that a handle of a lock and its clones have recorded. Metrics cannot stand in for them: their buckets are
+/// coarse, have no window, and belong to all handles of a name.
+#[derive(Debug)]
 pub(crate) struct Meters {
-    pub(crate) waits: Recorder,
-    pub(crate) holds: Recorder,
+    waits: Recorder,
+    holds: Recorder,
+    pub(crate) instruments: Arc<Instruments>,
 }
 
 impl Meters {
+    pub(crate) fn new(instruments: Arc<Instruments>) -> Arc<Meters> {
+        Arc::new(Meters { waits: Recorder::default(), holds: Recorder::default(), instruments })
+    }
+
     pub(crate) fn stats(&self) -> WaitStats {
         let WaitStats { count, mean, stddev, p50, p99, .. } = self.holds.stats();
         WaitStats { holds: HoldStats { count, mean, stddev, p50, p99 }, ..self.waits.stats() }
@@ -341,7 +352,7 @@ mod tests {
 
     #[test]
     fn waits_and_holds_are_recorded_separately() {
-        let meters = Meters::default();
+        let meters = Meters::new(Instruments::new(crate::metrics::Kind::Mutex, ""));
         assert_eq!(meters.stats(), WaitStats::default());
         meters.waits.success(Duration::from_millis(1));
         [10, 20].into_iter().for_each(|millis| meters.holds.success(Duration::from_millis(millis)));

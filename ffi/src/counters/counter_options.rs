@@ -16,13 +16,21 @@ pub struct zkcoord_counter_options {
     min: Option<i64>,
     max: Option<i64>,
     exactly_once: bool,
+    name: Option<String>,
 }
 
 /// Returns new options with the default values; free them with zkcoord_counter_options_free().
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_counter_options_new() -> *mut zkcoord_counter_options {
     let format = CounterFormat::default();
-    handle(zkcoord_counter_options { format, default: 0, min: None, max: None, exactly_once: true })
+    handle(zkcoord_counter_options {
+        format,
+        default: 0,
+        min: None,
+        max: None,
+        exactly_once: true,
+        name: None,
+    })
 }
 
 exported! {
@@ -77,6 +85,15 @@ exported! {
     }
 }
 
+exported! {
+    /// Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+    fn zkcoord_counter_options_set_name(options: Option<&mut zkcoord_counter_options>, name: *const c_char) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        options.name = Some(unsafe { text("name", name) }?.to_owned());
+    }
+}
+
 /// Takes ownership of the options and frees them. NULL is allowed. Counters that were created with them are not
 /// affected.
 #[unsafe(no_mangle)]
@@ -90,6 +107,7 @@ impl zkcoord_counter_options {
         let Some(options) = options else { return counter };
         let counter =
             counter.format(options.format).default(options.default).exactly_once(options.exactly_once);
+        let counter = options.name.iter().fold(counter, Counter::name);
         let counter = options.min.into_iter().fold(counter, Counter::min);
         options.max.into_iter().fold(counter, Counter::max)
     }

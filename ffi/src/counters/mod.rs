@@ -14,4 +14,6 @@ pub mod striped_counter_options;
 
 pub mod striped_counter;
 
+pub mod window_counter_options;
+
 pub mod window_counter;

@@ -1,11 +1,13 @@
 //! Options for striped counters.
 
+use std::ffi::c_char;
 use std::time::Duration;
 
 use zkcoord_core::StripedCounter;
 
 use crate::exported::exported;
 use crate::pointer::{free, given, handle};
+use crate::text::text;
 use crate::time::duration;
 
 /// Options for zkcoord_striped_counter_new_with_options(). Must not be set by two threads at the same time, nor while
@@ -13,6 +15,7 @@ use crate::time::duration;
 #[derive(Default)]
 pub struct zkcoord_striped_counter_options {
     flush_interval: Option<Duration>,
+    name: Option<String>,
 }
 
 /// Returns new options with the default values; free them with zkcoord_striped_counter_options_free().
@@ -34,6 +37,15 @@ exported! {
     }
 }
 
+exported! {
+    /// Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+    fn zkcoord_striped_counter_options_set_name(options: Option<&mut zkcoord_striped_counter_options>, name: *const c_char) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        options.name = Some(unsafe { text("name", name) }?.to_owned());
+    }
+}
+
 /// Takes ownership of the options and frees them. NULL is allowed. Counters that were created with them are not
 /// affected.
 #[unsafe(no_mangle)]
@@ -46,7 +58,8 @@ pub extern "C" fn zkcoord_striped_counter_options_free(
 impl zkcoord_striped_counter_options {
     /// Returns the counter with these options, or unchanged for NULL.
     pub(crate) fn apply(options: Option<&Self>, counter: StripedCounter) -> StripedCounter {
-        let flush_interval = options.and_then(|options| options.flush_interval);
-        flush_interval.into_iter().fold(counter, StripedCounter::flush_interval)
+        let Some(options) = options else { return counter };
+        let counter = options.name.iter().fold(counter, StripedCounter::name);
+        options.flush_interval.into_iter().fold(counter, StripedCounter::flush_interval)
     }
 }

@@ -4,6 +4,7 @@ use std::ffi::c_char;
 
 use zkcoord_core::WindowCounter;
 
+use super::window_counter_options::zkcoord_window_counter_options;
 use crate::client::zkcoord_client;
 use crate::exported::exported;
 use crate::number::number;
@@ -36,12 +37,16 @@ exported! {
         path: *const c_char,
         window_ms: i64,
         buckets: i64
-    ) -> *mut zkcoord_window_counter {
+    ) -> *mut zkcoord_window_counter;
+
+    /// Creates a window counter as zkcoord_window_counter_new() does, with options, which it borrows for the call; NULL
+    /// means the defaults.
+    fn zkcoord_window_counter_new_with_options(options: Option<&zkcoord_window_counter_options>) {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let path = unsafe { text("path", path) }?;
         let (window, buckets) = (duration("window", window_ms)?, number("buckets", buckets)?);
-        let counter = client.0.window_counter(path, window, buckets);
+        let counter = zkcoord_window_counter_options::apply(options, client.0.window_counter(path, window, buckets));
         counter.path()?;
         handle(zkcoord_window_counter(counter))
     }

@@ -21,6 +21,7 @@ pub struct zkcoord_miss_guard_options {
     share: Option<bool>,
     load_timeout: Option<Duration>,
     on_unreachable: OnUnreachable,
+    name: Option<String>,
 }
 
 /// Returns new options with the default values; free them with zkcoord_miss_guard_options_free().
@@ -97,6 +98,15 @@ exported! {
     }
 }
 
+exported! {
+    /// Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+    fn zkcoord_miss_guard_options_set_name(options: Option<&mut zkcoord_miss_guard_options>, name: *const c_char) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        options.name = Some(unsafe { text("name", name) }?.to_owned());
+    }
+}
+
 /// Takes ownership of the options and frees them. NULL is allowed. Miss guards that were created with them are not
 /// affected.
 #[unsafe(no_mangle)]
@@ -113,6 +123,6 @@ impl zkcoord_miss_guard_options {
         let guard = options.hold.into_iter().fold(guard, MissGuard::hold);
         let guard = options.share.into_iter().fold(guard, MissGuard::share);
         let guard = options.load_timeout.into_iter().fold(guard, MissGuard::load_timeout);
-        guard.on_unreachable(options.on_unreachable)
+        options.name.iter().fold(guard, MissGuard::name).on_unreachable(options.on_unreachable)
     }
 }

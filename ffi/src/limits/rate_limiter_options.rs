@@ -15,6 +15,7 @@ use crate::text::text;
 pub struct zkcoord_rate_limiter_options {
     burst: Option<u64>,
     on_unreachable: OnUnreachable,
+    name: Option<String>,
 }
 
 /// Returns new options with the default values; free them with zkcoord_rate_limiter_options_free().
@@ -62,6 +63,15 @@ exported! {
     }
 }
 
+exported! {
+    /// Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+    fn zkcoord_rate_limiter_options_set_name(options: Option<&mut zkcoord_rate_limiter_options>, name: *const c_char) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        options.name = Some(unsafe { text("name", name) }?.to_owned());
+    }
+}
+
 /// Takes ownership of the options and frees them. NULL is allowed. Rate limiters that were created with them are not
 /// affected.
 #[unsafe(no_mangle)]
@@ -73,7 +83,8 @@ impl zkcoord_rate_limiter_options {
     /// Returns the rate limiter with these options, or unchanged for NULL.
     pub(crate) fn apply(options: Option<&Self>, limiter: RateLimiter) -> RateLimiter {
         let Some(options) = options else { return limiter };
-        let limiter = limiter.on_unreachable(options.on_unreachable);
+        let limiter =
+            options.name.iter().fold(limiter, RateLimiter::name).on_unreachable(options.on_unreachable);
         options.burst.into_iter().fold(limiter, RateLimiter::burst)
     }
 }

@@ -20,6 +20,7 @@ pub struct zkcoord_once_options {
     tz: Option<String>,
     key: Option<String>,
     counted: Counted,
+    name: Option<String>,
 }
 
 /// Returns new options with the default values; free them with zkcoord_once_options_free().
@@ -92,6 +93,15 @@ exported! {
     }
 }
 
+exported! {
+    /// Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+    fn zkcoord_once_options_set_name(options: Option<&mut zkcoord_once_options>, name: *const c_char) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        options.name = Some(unsafe { text("name", name) }?.to_owned());
+    }
+}
+
 /// Takes ownership of the options and frees them. NULL is allowed. Jobs that were created with them are not affected.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_once_options_free(options: Option<Box<zkcoord_once_options>>) {
@@ -105,6 +115,7 @@ impl zkcoord_once_options {
         let job = options.every.into_iter().fold(job, Once::every);
         let job = options.schedule.iter().fold(job, Once::schedule);
         let job = options.tz.iter().fold(job, Once::tz);
+        let job = options.name.iter().fold(job, Once::name);
         options.key.iter().fold(job, Once::key).counted(options.counted)
     }
 }

@@ -9,9 +9,11 @@ from collections.abc import Callable, Sequence
 from zkcoord import _arguments, _work, _zkcoord
 from zkcoord._operations import PublicObject, log, public_name
 from zkcoord._operations.listeners import Subscriptions
+from zkcoord._operations.spans import StartSpan
 from zkcoord.access import Access, access
 from zkcoord.errors import ForkedError, InvalidArgument
 from zkcoord.literals import State
+from zkcoord.metrics import Metrics, metrics
 from zkcoord.object_info import ObjectInfo, objects
 from zkcoord.sasl import Sasl
 from zkcoord.sasl import native as native_sasl
@@ -86,6 +88,7 @@ class ClientOperations(PublicObject):
         self._native = native
         self._hosts = hosts
         self._subscriptions = Subscriptions()
+        self._start_span: StartSpan | None = None
         self._closed = False
 
     @property
@@ -117,6 +120,26 @@ class ClientOperations(PublicObject):
             ForkedError: This process is a child of the one that connected.
         """
         return self._native.state()
+
+    def metrics(self) -> Metrics:
+        """Returns what the locks, counters, limits and jobs of this client have done since its start. Makes no request.
+
+        Raises:
+            ForkedError: This process is a child of the one that connected.
+
+        Example::
+
+            lost = client.metrics().value("zkcoord.lock.losses", name="report")
+        """
+        return metrics(self._native.metrics())
+
+    def metrics_text(self) -> str:
+        """Returns the :meth:`metrics` in Prometheus's text format. Serve it as ``text/plain; version=0.0.4``, in UTF-8.
+
+        Raises:
+            ForkedError: This process is a child of the one that connected.
+        """
+        return self._native.metrics_text()
 
     def _request_revoke(self, node: str, timeout: float | None) -> _zkcoord.Op[bool]:
         return self._native.request_revoke(_arguments.text("node", node), _arguments.timeout(timeout))

@@ -45,6 +45,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         min: int | None = None,
         max: int | None = None,
         exactly_once: bool = True,
+        name: str | None = None,
     ) -> _Counter:
         """Returns a counter at ``path``. Makes no request.
 
@@ -60,6 +61,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             exactly_once: ``True`` resolves lost replies, for which the client needs an ephemeral child of the counter's
                 node. ``False`` is for nodes whose ACL forbids children: a change whose reply is lost then raises
                 :class:`~zkcoord.Indeterminate`.
+            name: Its label in metrics.
 
         Raises:
             InvalidArgument: An argument is invalid, or no value satisfies all of them.
@@ -75,16 +77,20 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             _arguments.optional(_arguments.integer, "min", min),
             _arguments.optional(_arguments.integer, "max", max),
             _arguments.boolean("exactly_once", exactly_once),
+            _arguments.optional(_arguments.text, "name", name),
         )
         return self._counters.counter(native, self, path)
 
-    def striped_counter(self, path: str, *, flush_interval: float = 0.1) -> _StripedCounter:
+    def striped_counter(
+        self, path: str, *, flush_interval: float = 0.1, name: str | None = None
+    ) -> _StripedCounter:
         """Returns a sum at ``path`` to which many clients add often. Makes no request.
 
         Args:
             path: The node of the counter, below the chroot; created by the first write, with a child for each client.
             flush_interval: How many seconds an addition may wait before it is written. With 0 it is written at once,
                 and additions made during that write share the next one.
+            name: Its label in metrics.
 
         Raises:
             InvalidArgument: An argument is invalid.
@@ -95,11 +101,15 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             requests.add()
         """
         native = self._native.striped_counter(
-            _arguments.text("path", path), _arguments.seconds("flush_interval", flush_interval)
+            _arguments.text("path", path),
+            _arguments.seconds("flush_interval", flush_interval),
+            _arguments.optional(_arguments.text, "name", name),
         )
         return self._counters.striped_counter(native, self, path)
 
-    def window_counter(self, path: str, *, window: float = 60.0, buckets: int = 60) -> _WindowCounter:
+    def window_counter(
+        self, path: str, *, window: float = 60.0, buckets: int = 60, name: str | None = None
+    ) -> _WindowCounter:
         """Returns a counter at ``path`` of the events within the last ``window`` seconds. Makes no request.
 
         All clients of the path must give the same window and buckets, which are stored in the node.
@@ -109,6 +119,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             window: How many seconds an event counts, from 0.001 to 100 years.
             buckets: The number of buckets of ``window / buckets`` seconds, in which events are forgotten. At most
                 10,000, and at most one per millisecond. Each addition writes all of them.
+            name: Its label in metrics.
 
         Raises:
             InvalidArgument: An argument is invalid.
@@ -123,6 +134,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             _arguments.text("path", path),
             _arguments.period("window", window),
             _arguments.count("buckets", buckets),
+            _arguments.optional(_arguments.text, "name", name),
         )
         return self._counters.window_counter(native, self, path)
 
@@ -134,6 +146,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         per: float = 1.0,
         burst: int | None = None,
         on_unreachable: Literal["raise", "allow", "deny"] = "raise",
+        name: str | None = None,
     ) -> _RateLimiter:
         """Returns a rate limiter at ``path``, which limits all clients together. Makes no request.
 
@@ -152,6 +165,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
                 if it waits at all. ``"allow"`` and ``"deny"``: it is answered as if there were no limit, or as if it
                 were exhausted; ``acquire`` when no server could be reached for a quarter of the session timeout, or at
                 its own timeout.
+            name: Its label in metrics.
 
         Raises:
             InvalidArgument: An argument is invalid.
@@ -168,6 +182,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             _arguments.period("per", per),
             _arguments.optional(_arguments.count, "burst", burst),
             _arguments.text("on_unreachable", on_unreachable),
+            _arguments.optional(_arguments.text, "name", name),
         )
         return self._counters.rate_limiter(native, self, f"{path} permits={permits} per={per}")
 
@@ -181,6 +196,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         share: bool = True,
         load_timeout: float = 60.0,
         on_unreachable: Literal["raise", "allow", "deny"] = "raise",
+        name: str | None = None,
     ) -> _MissGuard:
         """Returns a guard against lookups of keys that do not exist. Makes no request.
 
@@ -200,6 +216,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
                 if its timeout is 0. ``"allow"``: the key is looked up without the servers when none could be reached
                 for a quarter of the session timeout, or at the timeout of the call if that is shorter; callers of this
                 client still share a lookup, and misses are not recorded. ``"deny"``: the key is then reported absent.
+            name: Its label in metrics.
 
         Raises:
             InvalidArgument: An argument is invalid.
@@ -219,5 +236,6 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
                 _arguments.period("load_timeout", load_timeout),
                 _arguments.text("on_unreachable", on_unreachable),
             ),
+            _arguments.optional(_arguments.text, "name", name),
         )
         return self._counters.miss_guard(native, self, path)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from typing import Generic, NamedTuple, TypeVar
 
 from zkcoord import _arguments, _zkcoord
+from zkcoord._operations.spans import Subject
 from zkcoord.literals import Scheme
 
 _Mutex = TypeVar("_Mutex")
@@ -18,13 +19,13 @@ _SIDES = ("read", "write")
 
 
 class LockClasses(NamedTuple, Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMutex]):
-    """The constructors of the locks. They take the native object, the client, and a name for ``repr()``."""
+    """The constructors of the locks. They take the arguments of a ``Recipe``."""
 
-    mutex: Callable[[_zkcoord.Mutex, object, str], _Mutex]
-    reentrant_mutex: Callable[[_zkcoord.ReentrantMutex, object, str], _ReentrantMutex]
+    mutex: Callable[[_zkcoord.Mutex, object, str, Subject], _Mutex]
+    reentrant_mutex: Callable[[_zkcoord.ReentrantMutex, object, str, Subject], _ReentrantMutex]
     rw_lock: Callable[[_Mutex, _Mutex, str], _RwLock]
-    semaphore: Callable[[_zkcoord.Semaphore, object, str], _Semaphore]
-    multi_mutex: Callable[[_zkcoord.MultiMutex, object, str], _MultiMutex]
+    semaphore: Callable[[_zkcoord.Semaphore, object, str, Subject], _Semaphore]
+    multi_mutex: Callable[[_zkcoord.MultiMutex, object, str, Subject], _MultiMutex]
 
 
 class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMutex]):
@@ -73,7 +74,7 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
             _arguments.seconds("linger", linger),
             _arguments.labels(identity, name),
         )
-        return self._locks.mutex(native, self, path)
+        return self._locks.mutex(native, self, path, ("mutex", name, path))
 
     def reentrant_mutex(
         self, path: str, *, scheme: Scheme = "curator", identity: str | None = None, name: str | None = None
@@ -97,7 +98,7 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
         native = self._native.reentrant_mutex(
             *_path_and_scheme(path, scheme), _arguments.labels(identity, name)
         )
-        return self._locks.reentrant_mutex(native, self, path)
+        return self._locks.reentrant_mutex(native, self, path, ("reentrant_mutex", name, path))
 
     def rw_lock(
         self, path: str, *, scheme: Scheme = "curator", identity: str | None = None, name: str | None = None
@@ -122,7 +123,7 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
         """
         sides = self._native.rw_lock(*_path_and_scheme(path, scheme), _arguments.labels(identity, name))
         read, write = (
-            self._locks.mutex(native, self, f"{path} ({side})")
+            self._locks.mutex(native, self, f"{path} ({side})", (f"{side}_lock", name, path))
             for native, side in zip(sides, _SIDES, strict=True)
         )
         return self._locks.rw_lock(read, write, path)
@@ -149,7 +150,7 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
         native = self._native.semaphore(
             _arguments.text("path", path), _arguments.permits(permits), _arguments.labels(identity, name)
         )
-        return self._locks.semaphore(native, self, f"{path} permits={permits}")
+        return self._locks.semaphore(native, self, f"{path} permits={permits}", ("semaphore", name, path))
 
     def multi_mutex(
         self,
@@ -179,7 +180,9 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
         native = self._native.multi_mutex(
             checked, _arguments.text("scheme", scheme), _arguments.labels(identity, name)
         )
-        return self._locks.multi_mutex(native, self, " ".join(checked))
+        return self._locks.multi_mutex(
+            native, self, " ".join(checked), ("multi_mutex", name, ", ".join(checked))
+        )
 
 
 def _path_and_scheme(path: str, scheme: str) -> tuple[str, str]:

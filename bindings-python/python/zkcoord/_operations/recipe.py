@@ -6,19 +6,24 @@ from typing import Generic, Protocol, Self, TypeVar
 
 from zkcoord import _zkcoord
 from zkcoord._operations import PublicObject, public_name
+from zkcoord._operations.spans import Subject
 from zkcoord.stats import WaitStats, wait_stats
 
 _Native = TypeVar("_Native")
 
 
 class Recipe(PublicObject, Generic[_Native]):
-    """A native object, the client, which must not be closed while the recipe is in use, and a name for ``repr()``."""
+    """A native object, the client, which must not be closed while the recipe is in use, and a name for ``repr()``.
 
-    def __init__(self, native: _Native, client: object, name: str) -> None:
+    A lock also has the subject of its spans.
+    """
+
+    def __init__(self, native: _Native, client: object, name: str, subject: Subject = ("", None, "")) -> None:
         super().__init__()
         self._native = native
         self._client = client
         self._name = name
+        self._subject = subject
 
     def __copy__(self) -> Self:
         return self  # a shallow copy would share all its state

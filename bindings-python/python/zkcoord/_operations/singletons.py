@@ -39,6 +39,7 @@ class SingletonFactory(Generic[_Once, _Election]):
         tz: str | None = None,
         key: str | None = None,
         on: Literal["success", "start"] = "success",
+        name: str | None = None,
     ) -> _Once:
         """Returns a job that runs once per period, time of a schedule, or key, over all clients. Makes no request.
 
@@ -56,6 +57,7 @@ class SingletonFactory(Generic[_Once, _Election]):
             key: A text for which the job runs once, like ``"2026-11-30"`` or the name of a release.
             on: The moment from which a run counts. ``"success"``: if it fails, or its process dies, the next client
                 that asks runs the job again. ``"start"``: it counts even if it fails, so the job never starts twice.
+            name: Its label in metrics.
 
         Raises:
             InvalidArgument: An argument is invalid.
@@ -74,7 +76,7 @@ class SingletonFactory(Generic[_Once, _Election]):
             _arguments.optional(_arguments.text, "key", key),
             on == "start",
         )
-        native = self._native.once(path, options)
+        native = self._native.once(path, options, _arguments.optional(_arguments.text, "name", name))
         return self._singletons.once(native, self, path if key is None else f"{path} key={key}")
 
     def election(

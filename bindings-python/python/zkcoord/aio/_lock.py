@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
-from typing import Any, ParamSpec, TypeVar, Unpack, overload
+from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
 
 from zkcoord import _zkcoord
 from zkcoord._operations.acquire_options import AcquireOptions
 from zkcoord._operations.advice import LockAdvice
+from zkcoord._operations.spans import Subject, Traced
 from zkcoord.aio._awaiting import Awaiting
 from zkcoord.aio._block import Block
 from zkcoord.aio._bridge import in_loop, result_of
@@ -23,6 +24,7 @@ class Lock(LockAdvice, Block[Guard]):
     """A lock for which ``async with lock as guard:`` is short for ``async with lock.acquire() as guard:``."""
 
     _client: object
+    _subject: Subject
 
     @abstractmethod
     def acquire(self) -> Awaiting[Guard]:
@@ -63,11 +65,23 @@ class Lock(LockAdvice, Block[Guard]):
         max_hold, max_waiters, on_queued = options
 
         async def acquire() -> Guard:
-            callback = None if on_queued is None else in_loop(on_queued)
-            return Guard(await result_of(begin((max_hold, max_waiters, callback))), self._client)
+            given = max_hold, max_waiters, None if on_queued is None else in_loop(on_queued)
+            start_span = cast("Traced", self._client)._start_span
+            if start_span is None:
+                return Guard(await result_of(begin(given)), self._client)
+            with start_span(self._subject) as span:
+                native = await result_of(begin(span.watch_queue(given)))
+                span.set_result(native)
+            return Guard(native, self._client)
 
         return Awaiting(acquire())
 
     async def _try_acquire(self, operation: _zkcoord.Op[_zkcoord.Guard | None]) -> Guard | None:
-        native = await result_of(operation)
+        start_span = cast("Traced", self._client)._start_span
+        if start_span is None:
+            native = await result_of(operation)
+        else:
+            with start_span(self._subject) as span:
+                native = await result_of(operation)
+                span.set_result(native)
         return None if native is None else Guard(native, self._client)

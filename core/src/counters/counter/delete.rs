@@ -20,6 +20,7 @@ use crate::context::Context;
 use crate::counters::stripes::{LIVE, is_stripe, live_of, merge_stripes};
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{KEPT, Ledger, NodePin, STRIPED, delete_each, is_record, page_size};
+use crate::metrics::Instruments;
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
 use crate::session::{Connection, Fault, Link, Refusal, Write};
@@ -93,7 +94,8 @@ impl Counter {
                 is_in_doubt: false,
                 stalls: 0,
             };
-            Ok(Op::new(&context.runtime().clone(), move |deadline| deletion.run(deadline)))
+            Ok(Op::new(&context.runtime().clone(), move |deadline| deletion.run(deadline))
+                .counted(&self.instruments, Instruments::count_change))
         })
     }
 }

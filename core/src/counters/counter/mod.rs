@@ -20,6 +20,7 @@ use tokio::sync::oneshot;
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{Ledger, Ledgers};
+use crate::metrics::{Instruments, Kind};
 use crate::op::{Op, Retry};
 use crate::path::ZnodePath;
 use crate::runtime::Subscription;
@@ -63,6 +64,7 @@ pub struct Counter {
     bounds: Bounds,
     exactly_once: bool,
     updates: Arc<Recorder>,
+    instruments: Arc<Instruments>,
     /// Found at the first operation.
     ledger: OnceLock<Arc<Ledger<CounterFormat>>>,
 }
@@ -91,6 +93,7 @@ impl Counter {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>) -> Counter {
         let (format, bounds) = (CounterFormat::default(), Bounds::default());
         Counter {
+            instruments: context.instruments(Kind::Counter),
             context,
             path: path.map_err(Box::new),
             format,
@@ -338,6 +341,7 @@ impl Counter {
             let change = Change { update, bounds: self.bounds };
             let runtime = context.runtime().clone();
             Ok(Op::starting(&runtime, move |deadline| ledger.request(&context, deadline, change, reply))
+                .counted(&self.instruments, Instruments::count_change)
                 .observed(move |outcome, took| match outcome {
                     Ok(_) => updates.success(took),
                     // A timeout while the write is in flight is indeterminate.

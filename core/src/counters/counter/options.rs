@@ -97,4 +97,22 @@ impl Counter {
         self.ledger = OnceLock::new();
         self
     }
+
+    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let counter = client.counter("/counters/users/7").name("visits");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> Counter {
+        let renamed = self.context.renamed(&self.instruments, &name.into());
+        match renamed {
+            Ok(instruments) => self.instruments = instruments,
+            Err(error) => self.path = self.path.and(Err(Box::new(error))),
+        }
+        self
+    }
 }

@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use super::stripe::Stripe;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
+use crate::metrics::Instruments;
 use crate::op::Answer;
 use crate::path::ZnodePath;
 use crate::runtime::{Task, restarted};
@@ -106,7 +107,13 @@ impl Adder {
     ///
     /// # Errors
     /// `OVERFLOW` if the stripe could not hold the sum, so that no write fails for that; `CLOSED`.
-    pub(super) fn add(self: &Arc<Self>, context: &Arc<Context>, n: i64, within: Duration) -> Result<()> {
+    pub(super) fn add(
+        self: &Arc<Self>,
+        context: &Arc<Context>,
+        n: i64,
+        within: Duration,
+        instruments: &Arc<Instruments>,
+    ) -> Result<()> {
         let mut pending = self.pending.lock();
         if pending.closed {
             return Err(Error::closed());
@@ -126,13 +133,13 @@ impl Adder {
             self.make_due(&mut pending, due);
         } else if pending.unwritten != 0 {
             (pending.running, pending.due) = (true, due);
-            let (adder, running) = (self.clone(), context.clone());
+            let (adder, running, instruments) = (self.clone(), context.clone(), instruments.clone());
             let mut is_restart = false;
             let run = move || -> Task {
                 if std::mem::replace(&mut is_restart, true) {
                     adder.note_panic();
                 }
-                Box::pin(adder.clone().run(running.clone()))
+                Box::pin(adder.clone().run(running.clone(), instruments.clone()))
             };
             let _detached = context.spawn(restarted(Box::new(run)));
         }
@@ -228,7 +235,7 @@ impl Adder {
     }
 
     /// Runs the task: makes one write after another until nothing is waiting. The task keeps the client open.
-    async fn run(self: Arc<Self>, context: Arc<Context>) {
+    async fn run(self: Arc<Self>, context: Arc<Context>, instruments: Arc<Instruments>) {
         loop {
             let mut batch = match self.next() {
                 Next::Write(batch) => batch,
@@ -251,6 +258,10 @@ impl Adder {
                 outcome = self.write(&context, &mut batch) => outcome,
                 () = wait_until_abandoned(&context) => Err(Error::closed()),
             };
+            // A flush of nothing changes nothing.
+            if batch.delta != 0 {
+                instruments.count_change(&outcome);
+            }
             self.complete(batch, outcome);
         }
     }

@@ -34,6 +34,7 @@ use std::time::Duration;
 
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
+use crate::metrics::{Instruments, Kind};
 use crate::op::Op;
 use crate::path::ZnodePath;
 
@@ -73,6 +74,7 @@ pub(crate) use adders::Adders;
 pub struct StripedCounter {
     handle: Arc<Handle>,
     flush_interval: Duration,
+    instruments: Arc<Instruments>,
 }
 
 /// The state that clones of a striped counter share.
@@ -95,7 +97,12 @@ const DEFAULT_FLUSH_INTERVAL: Duration = Duration::from_millis(100);
 impl StripedCounter {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>) -> StripedCounter {
         let adder = context.get().and_then(|context| Ok(context.shared::<Adders>().adder(context, &path?)));
-        StripedCounter { handle: Arc::new(Handle { context, adder }), flush_interval: DEFAULT_FLUSH_INTERVAL }
+        let instruments = context.instruments(Kind::StripedCounter);
+        StripedCounter {
+            handle: Arc::new(Handle { context, adder }),
+            flush_interval: DEFAULT_FLUSH_INTERVAL,
+            instruments,
+        }
     }
 
     /// Sets how long an add may wait to be written. Default 100 ms. With zero it is written at once; adds that are made while a
@@ -112,6 +119,29 @@ impl StripedCounter {
     #[must_use]
     pub fn flush_interval(mut self, interval: Duration) -> StripedCounter {
         self.flush_interval = interval;
+        self
+    }
+
+    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name). The handles of a path share their writes, which count
+    /// under the name of the first that added.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let requests = client.striped_counter("/counters/requests").name("requests");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> StripedCounter {
+        let renamed = self.handle.context.renamed(&self.instruments, &name.into());
+        match renamed {
+            Ok(instruments) => self.instruments = instruments,
+            Err(error) => {
+                let (context, adder) =
+                    (self.handle.context.clone(), self.handle.adder.clone().and(Err(error)));
+                self.handle = Arc::new(Handle { context, adder });
+            }
+        }
         self
     }
 
@@ -153,7 +183,7 @@ impl StripedCounter {
     /// ```
     pub fn add(&self, n: i64) -> Result<()> {
         let (context, adder) = self.parts()?;
-        adder.add(&context, n, self.flush_interval)
+        adder.add(&context, n, self.flush_interval, &self.instruments)
     }
 
     /// Writes everything that this client has added so far, and waits for the server's acknowledgement. One round trip, or none if

@@ -14,6 +14,8 @@ use std::time::Duration;
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, Result};
 use crate::ledger::{Ledger, Ledgers};
+use crate::locks::labels::keep_error;
+use crate::metrics::{Instruments, Kind};
 use crate::op::Op;
 use crate::op::{Deadline, Retry, spawned};
 use crate::path::ZnodePath;
@@ -57,6 +59,7 @@ pub(crate) use events::Window;
 pub struct WindowCounter {
     context: SharedContext,
     node: Result<(ZnodePath, Window)>,
+    instruments: Arc<Instruments>,
 }
 
 impl WindowCounter {
@@ -67,7 +70,23 @@ impl WindowCounter {
         buckets: u32,
     ) -> WindowCounter {
         let node = path.and_then(|path| Ok((path, Window::new(window, buckets)?)));
-        WindowCounter { context, node }
+        WindowCounter { instruments: context.instruments(Kind::WindowCounter), context, node }
+    }
+
+    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let minute = std::time::Duration::from_secs(60);
+    /// let failures = client.window_counter("/failures/7", minute, 60).name("logins");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> WindowCounter {
+        let renamed = self.context.renamed(&self.instruments, &name.into());
+        keep_error(&mut self.node, renamed.map(|instruments| self.instruments = instruments));
+        self
     }
 
     /// Returns the path of the counter's node, below the client's chroot.
@@ -122,7 +141,8 @@ impl WindowCounter {
             let runtime = context.runtime().clone();
             Ok(Op::starting(&runtime, move |deadline| {
                 ledger.request(&context, deadline, Change::Add(n), |caller| caller)
-            }))
+            })
+            .counted(&self.instruments, Instruments::count_change))
         })
     }
 
@@ -180,7 +200,8 @@ impl WindowCounter {
                 let answer = ledger.request(&context, deadline, Change::Reset, |caller| caller)?;
                 let dropped = |_| Err(Error::internal("a reset was dropped unanswered"));
                 Ok(spawned(context.runtime(), async move { answer.await.unwrap_or_else(dropped).map(drop) }))
-            }))
+            })
+            .counted(&self.instruments, Instruments::count_change))
         })
     }
 

@@ -56,7 +56,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::context::{Context, PerClient, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
 use crate::limits::on_unreachable::OnUnreachable;
+use crate::locks::labels::keep_error;
 use crate::locks::owner::unique_owner;
+use crate::metrics::labels::Decision;
+use crate::metrics::{Instruments, Kind};
 use crate::op::Op;
 use crate::path::ZnodePath;
 
@@ -136,6 +139,7 @@ pub struct MissGuard {
     path: Result<ZnodePath>,
     rules: Rules,
     loads: LoadOptions,
+    instruments: Arc<Instruments>,
 }
 
 /// The answer of [`MissGuard::begin`] for a key.
@@ -197,7 +201,23 @@ pub enum SharedLookup {
 
 impl MissGuard {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>) -> MissGuard {
-        MissGuard { context, path, rules: Rules::default(), loads: LoadOptions::default() }
+        let instruments = context.instruments(Kind::MissGuard);
+        MissGuard { context, path, rules: Rules::default(), loads: LoadOptions::default(), instruments }
+    }
+
+    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let users = client.miss_guard("/misses/users").name("users");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> MissGuard {
+        let renamed = self.context.renamed(&self.instruments, &name.into());
+        keep_error(&mut self.path, renamed.map(|instruments| self.instruments = instruments));
+        self
     }
 
     /// Returns the path of the parent of the keys' nodes, below the client's chroot.
@@ -280,14 +300,16 @@ impl MissGuard {
     ) -> Op<T> {
         Op::attempt(|| {
             let key = self.key(key)?;
-            let rules = self.rules;
+            let (rules, instruments) = (self.rules, self.instruments.clone());
             options.within = nested::with_running(&options.within);
             Ok(Op::new(&key.context.runtime().clone(), move |deadline| async move {
                 let search = Search::new(key.clone(), rules, options.clone(), deadline.retry()).run(deadline);
-                convert(match options.on_unreachable {
-                    OnUnreachable::Raise => search.await?,
-                    _ => offline::search_or_choose(key, rules, options, deadline, search).await?,
-                })
+                let lookup = match options.on_unreachable {
+                    OnUnreachable::Raise => search.await,
+                    _ => offline::search_or_choose(key, rules, options, deadline, search).await,
+                };
+                instruments.count_decision(Decision::of(&lookup, |it| matches!(it, SharedLookup::Load(_))));
+                convert(lookup?)
             }))
         })
     }

@@ -42,6 +42,8 @@ use super::on_unreachable::{OnUnreachable, then, unreachable};
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::acquire::try_once;
+use crate::locks::labels::keep_error;
+use crate::metrics::{Instruments, Kind, labels};
 use crate::op::{Answer, Deadline, Op, answered, spawned};
 use crate::path::ZnodePath;
 use crate::stats::{Recorder, WaitStats};
@@ -105,6 +107,7 @@ pub struct RateLimiter {
     /// Set by the first call for permits, which makes the limit of this handle that of the client.
     offered: OnceLock<()>,
     waits: Arc<Recorder>,
+    instruments: Arc<Instruments>,
 }
 
 impl RateLimiter {
@@ -117,7 +120,8 @@ impl RateLimiter {
         let parts = path.and_then(|path| Ok((path, Limit::new(permits, per)?)));
         let on_unreachable = OnUnreachable::default();
         let (driver, offered) = (OnceLock::new(), OnceLock::new());
-        RateLimiter { context, parts, on_unreachable, driver, offered, waits: Arc::default() }
+        let instruments = context.instruments(Kind::RateLimiter);
+        RateLimiter { context, parts, on_unreachable, driver, offered, waits: Arc::default(), instruments }
     }
 
     /// Sets the permits of a period as a number that may have a fraction: 0.5 per second is one permit in two seconds. Sets the
@@ -190,6 +194,22 @@ impl RateLimiter {
         self
     }
 
+    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let second = std::time::Duration::from_secs(1);
+    /// let limiter = client.rate_limiter("/limits/api/7", 100, second).name("api");
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> RateLimiter {
+        let renamed = self.context.renamed(&self.instruments, &name.into());
+        keep_error(&mut self.parts, renamed.map(|instruments| self.instruments = instruments));
+        self
+    }
+
     /// Returns the path of the limiter's node, below the client's chroot.
     ///
     /// # Errors
@@ -232,6 +252,9 @@ impl RateLimiter {
         self.limit(permits, Ok, move |driver, context, deadline| {
             try_acquire(&driver, context, permits, deadline, choice)
         })
+        .counted(&self.instruments, |counts, outcome| {
+            counts.count_decision(labels::Decision::of(outcome, |allowed| *allowed));
+        })
     }
 
     /// Acquires `permits` if they are free now, as [`try_acquire`](RateLimiter::try_acquire) does, and returns what to tell the
@@ -256,6 +279,9 @@ impl RateLimiter {
             let tried = try_acquire(&driver, context.clone(), permits, deadline, choice)?;
             let given = context.clone();
             Ok(then(&context, tried, move |allowed| Ok(driver.decision(&given, permits, allowed?))))
+        })
+        .counted(&self.instruments, |counts, outcome| {
+            counts.count_decision(labels::Decision::of(outcome, |it| it.allowed));
         })
     }
 
@@ -416,6 +442,14 @@ impl RateLimiter {
                 OnUnreachable::Raise => verdict,
                 OnUnreachable::Allow | OnUnreachable::Deny => while_reachable(context, verdict),
             })
+        })
+        .counted(&self.instruments, |counts, outcome| {
+            counts.count_decision(match outcome {
+                Err(error) if error.code() == ErrorCode::Timeout && error.message() != NOT_CONNECTED => {
+                    labels::Decision::Denied
+                }
+                outcome => labels::Decision::of(outcome, |()| true),
+            });
         })
     }
 

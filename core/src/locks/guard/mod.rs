@@ -17,7 +17,7 @@ use crate::locks::held::{HeldNode, HoldState};
 use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{Loss, Session, Tenant};
-use crate::stats::Meters;
+use crate::stats::Held;
 use crate::util::few::Few;
 
 pub use loss_handler::LossHandler;
@@ -79,11 +79,16 @@ impl Guard {
         self.state.get().map_or(&[], |state| &state.holds)
     }
 
-    /// Records in `meters` how long the lock is held from now on. If there are several nodes, the first counts.
-    pub(crate) fn measure(&self, meters: &Arc<Meters>) {
+    /// Sets what records the end of the guard. If there are several nodes, the first counts.
+    pub(crate) fn measure(&self, held: Held) {
         if let Some(hold) = self.holds().first() {
-            hold.measure(Some(meters));
+            hold.measure(held);
         }
+    }
+
+    /// Changes what records the end of the guard. Returns `None` if that has come.
+    pub(crate) fn with_measured<T>(&self, change: impl FnOnce(&mut Held) -> T) -> Option<T> {
+        self.holds().first()?.with_measured(change)
     }
 
     /// Sets whether the guard only keeps the place of a call that still waits. Then it is not lost when the lease ends.
@@ -127,7 +132,6 @@ impl Guard {
     /// of this function must grant again or delete. Returns `None` in a child of fork().
     pub(crate) fn into_held_node(self) -> Option<Arc<HeldNode>> {
         let hold = self.state.into_inner()?.holds.pop()?;
-        hold.measure(None);
         hold.end();
         Some(hold.held_node().clone())
     }

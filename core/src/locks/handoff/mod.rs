@@ -157,6 +157,9 @@ impl LocalQueue {
             drop(state);
             return waiter.fail(error);
         }
+        if let Some(ahead) = ahead {
+            waiter.wait.note_position(|| ahead + state.waiters.len() + 1);
+        }
         state.client.get_or_insert_with(|| context.clone());
         let number = state.waiters.push(waiter);
         let had_task = std::mem::replace(&mut state.has_task, true);
@@ -181,7 +184,7 @@ impl LocalQueue {
         while held_node.is_certain() {
             let Some(hold) = held_node.join() else { return false };
             let waiter = self.state.lock().waiters.pop();
-            let Some(waiter) = waiter else {
+            let Some(mut waiter) = waiter else {
                 hold.end();
                 return false;
             };
@@ -192,9 +195,8 @@ impl LocalQueue {
             }
             // Recorded before the guard is sent, because the waiter may read its statistics at once.
             if !waiter.is_cancelled() {
-                waiter.meters.waits.success(waiter.start.elapsed());
+                guard.measure(waiter.wait.succeed(guard.token()));
             }
-            guard.measure(&waiter.meters);
             // It can fail only in a child of fork().
             let _forked = limit_hold(&guard, &waiter.options);
             match waiter.answer.send(Ok(guard)) {
@@ -293,6 +295,7 @@ impl LocalQueue {
     /// and returns them with that error.
     fn set_ahead(&self, state: &mut State, ahead: usize) -> Vec<(Waiter, Error)> {
         state.ahead = Some(ahead);
+        state.waiters.note_positions(ahead);
         state.waiters.check_all(ahead, &lock_name(&self.path))
     }
 

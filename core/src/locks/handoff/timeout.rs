@@ -23,7 +23,7 @@ impl LocalQueue {
             return;
         }
         let left_server = self.left_server.notified();
-        let (waiter, ahead, reason, takes_node_along) = {
+        let (mut waiter, ahead, reason, takes_node_along) = {
             let mut state = self.state.lock();
             let Some((waiter, ahead)) = state.waiters.remove(number) else { return };
             let reason = match (&state.held_node, &state.client) {
@@ -36,7 +36,7 @@ impl LocalQueue {
         if waiter.is_cancelled() {
             return;
         }
-        waiter.meters.waits.timeout(waiter.start.elapsed());
+        waiter.wait.time_out();
         if takes_node_along {
             // Past the limit, the rest of the cleanup goes on in the background.
             let _in_time = tokio::time::timeout(LEAVE_LIMIT, left_server).await;

@@ -1,7 +1,6 @@
 //! The waiters in a local queue, in order of arrival.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 use std::task::{self, Poll, ready};
 
 use tokio::sync::oneshot;
@@ -10,22 +9,21 @@ use crate::error::{Error, Result};
 use crate::locks::guard::Guard;
 use crate::locks::held::hold::HandoffOptions;
 use crate::locks::owner::role::Requester;
+use crate::metrics::labels::Acquire;
 use crate::op::{Answer, CallOptions, OneAcquire};
-use crate::stats::Meters;
-use crate::util::time::Instant;
+use crate::stats::Wait;
 
 /// A pending acquire in a local queue.
 pub(crate) struct Waiter {
     pub(super) answer: oneshot::Sender<Result<Guard>>,
     pub(super) requester: Requester,
     pub(super) handoff: HandoffOptions,
-    pub(super) start: Instant,
     /// Its number in the order of arrival.
     number: u64,
     /// Dropped with the waiter, which ends the wait for its deadline.
     pub(super) timer: Option<oneshot::Receiver<()>>,
     pub(super) options: CallOptions,
-    pub(super) meters: Arc<Meters>,
+    pub(super) wait: Wait,
 }
 
 impl Waiter {
@@ -34,11 +32,10 @@ impl Waiter {
         requester: Requester,
         handoff: HandoffOptions,
         options: CallOptions,
-        meters: Arc<Meters>,
+        wait: Wait,
     ) -> (Waiter, Answer<Guard>) {
         let (answer, receiver) = oneshot::channel();
-        let start = Instant::now();
-        (Waiter { answer, requester, handoff, start, number: 0, timer: None, options, meters }, receiver)
+        (Waiter { answer, requester, handoff, number: 0, timer: None, options, wait }, receiver)
     }
 
     /// Returns its options if they concern the queue.
@@ -51,7 +48,10 @@ impl Waiter {
         self.answer.is_closed()
     }
 
-    pub(super) fn fail(self, error: Error) {
+    pub(super) fn fail(mut self, error: Error) {
+        if !self.is_cancelled() {
+            self.wait.end(Acquire::of(error.code()));
+        }
         drop(self.answer.send(Err(error)));
     }
 }
@@ -115,6 +115,12 @@ impl Waiters {
         let Some(options) = waiter.queue_options() else { return Ok(()) };
         let waiting = self.waiting.iter().filter(|waiter| !waiter.is_cancelled());
         options.queue(ahead + waiting.count(), lock)
+    }
+
+    /// Notes the positions in the spans of the waiters that came before the length of the server's queue was known. They are the last.
+    pub(super) fn note_positions(&mut self, ahead: usize) {
+        let mut from_last = self.waiting.iter_mut().enumerate().rev();
+        from_last.all(|(index, waiter)| waiter.wait.note_position(|| ahead + index + 1));
     }
 
     /// Notes for all waiters how many others wait before them, if `ahead` contenders wait at the server before this client.

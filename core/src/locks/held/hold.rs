@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -15,8 +15,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::runtime::urgent::dispatch_at_once;
 use crate::runtime::{Runtime, callback};
 use crate::session::{Loss, Tenant};
-use crate::stats::Meters;
-use crate::util::time::Instant;
+use crate::stats::Held;
 
 pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
 
@@ -62,9 +61,8 @@ struct Callbacks {
     on_lost: Vec<Callback<Loss>>,
     /// Called when another client asks for the lock; dropped uncalled if the hold ends before, or the node is lost.
     on_revoke: Vec<Callback<()>>,
-    /// The start of the hold, and the meters that get its duration when it ends, if a handle of the lock is left to read them.
-    /// Cleared by a loss.
-    metered: Option<(Instant, Weak<Meters>)>,
+    /// Ended together with the hold, or by a loss. `None` if no caller has got the hold.
+    measured: Option<Held>,
 }
 
 impl Hold {
@@ -89,9 +87,14 @@ impl Hold {
         drop(self.owner.set(owner));
     }
 
-    /// Records the duration of the hold from now on in `meters`, when it ends. With `None` it is not recorded.
-    pub(crate) fn measure(&self, meters: Option<&Arc<Meters>>) {
-        self.callbacks.lock().metered = meters.map(|meters| (Instant::now(), Arc::downgrade(meters)));
+    /// Sets what records the end of the hold.
+    pub(crate) fn measure(&self, held: Held) {
+        self.callbacks.lock().measured = Some(held);
+    }
+
+    /// Changes what records the end of the hold. Returns `None` if that has come.
+    pub(crate) fn with_measured<T>(&self, change: impl FnOnce(&mut Held) -> T) -> Option<T> {
+        self.callbacks.lock().measured.as_mut().map(change)
     }
 
     /// Gives the node up after `limit`, unless the hold has ended by then. Replaces an earlier limit.
@@ -196,18 +199,14 @@ impl Hold {
             return false;
         }
         self.replace_limit(None);
-        let Callbacks { on_lost, on_revoke, metered } = match state {
+        let Callbacks { on_lost, on_revoke, measured } = match state {
             HoldState::Released => std::mem::take(&mut *callbacks),
             _ => Callbacks::default(),
         };
         drop(callbacks);
         // Outside the lock, because dropping what they own may call back.
         drop((on_lost, on_revoke));
-        if let Some((since, meters)) = metered
-            && let Some(meters) = meters.upgrade()
-        {
-            meters.holds.success(since.elapsed());
-        }
+        measured.into_iter().for_each(Held::release);
         // A loss that has happened already is still reported.
         if let HoldState::Lost(loss) = state {
             self.notify_lost(loss);
@@ -222,9 +221,13 @@ impl Hold {
     /// Logs a loss, and dispatches its callbacks.
     pub(crate) fn notify_lost(&self, loss: Loss) {
         self.held_node.log_loss(loss);
-        let callbacks = std::mem::take(&mut *self.callbacks.lock());
-        drop(callbacks.on_revoke);
-        callbacks.on_lost.into_iter().for_each(|callback| dispatch_at_once(move || callback(loss)));
+        let mut callbacks = self.callbacks.lock();
+        // Counted under the lock: a release that follows the loss then returns after the count.
+        callbacks.measured.take().into_iter().for_each(|held| held.lose(loss.reason()));
+        let Callbacks { on_lost, on_revoke, .. } = std::mem::take(&mut *callbacks);
+        drop(callbacks);
+        drop(on_revoke);
+        on_lost.into_iter().for_each(|callback| dispatch_at_once(move || callback(loss)));
     }
 
     pub(crate) fn notify_revoke_requested(&self) {

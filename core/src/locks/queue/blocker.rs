@@ -1,6 +1,7 @@
 //! The contender that a waiting attempt is blocked by, for the message of a timeout.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
@@ -16,7 +17,11 @@ pub(crate) const NOT_CONNECTED: &str = "not connected";
 
 /// The nearest predecessor of an attempt, as seen last. Can be read while the attempt runs.
 #[derive(Debug, Default)]
-pub(crate) struct Blocker(Mutex<Option<Predecessor>>);
+pub(crate) struct Blocker {
+    predecessor: Mutex<Option<Predecessor>>,
+    /// The number of contenders that were ahead at first, or 0.
+    first_ahead: AtomicUsize,
+}
 
 #[derive(Debug)]
 struct Predecessor {
@@ -31,8 +36,9 @@ struct Predecessor {
 impl Blocker {
     /// Notes the nearest predecessor by its node's name. Its identity stays if it is the same as before.
     pub(super) fn set(&self, node_name: &str, ahead: usize, is_holder: bool) {
+        self.note_first(ahead);
         let sequence = ContenderName::parse(node_name).map_or(i32::MAX, |name| name.sequence);
-        let mut predecessor = self.0.lock();
+        let mut predecessor = self.predecessor.lock();
         let known = predecessor.take().filter(|known| known.sequence == sequence);
         let name = known.map_or_else(|| node_name.into(), |known| known.name);
         *predecessor = Some(Predecessor { name, ahead, is_holder, sequence });
@@ -40,25 +46,37 @@ impl Blocker {
 
     /// Notes that the nearest predecessor has this number and is of the same client as the attempt.
     pub(super) fn set_own(&self, sequence: i32, ahead: usize, name: Arc<str>) {
-        *self.0.lock() = Some(Predecessor { name, ahead, is_holder: ahead == 1, sequence });
+        self.note_first(ahead);
+        *self.predecessor.lock() = Some(Predecessor { name, ahead, is_holder: ahead == 1, sequence });
+    }
+
+    fn note_first(&self, ahead: usize) {
+        if self.first_ahead() == 0 {
+            self.first_ahead.store(ahead, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns how many contenders were ahead when the attempt queued.
+    pub(crate) fn first_ahead(&self) -> usize {
+        self.first_ahead.load(Ordering::Relaxed)
     }
 
     /// Notes how many contenders are ahead of the attempt now.
     pub(super) fn set_ahead(&self, ahead: usize) {
-        if let Some(predecessor) = &mut *self.0.lock() {
+        if let Some(predecessor) = &mut *self.predecessor.lock() {
             (predecessor.ahead, predecessor.is_holder) = (ahead, ahead == 1);
         }
     }
 
     /// Forgets the predecessor, because the lock is acquired.
     pub(super) fn clear(&self) {
-        *self.0.lock() = None;
+        *self.predecessor.lock() = None;
     }
 
     /// Notes the identity of the nearest predecessor.
     pub(super) fn set_identity(&self, identity: Arc<str>) {
         // The attempts of a client share its name.
-        if let Some(predecessor) = &mut *self.0.lock()
+        if let Some(predecessor) = &mut *self.predecessor.lock()
             && predecessor.name != identity
         {
             predecessor.name = identity;
@@ -67,12 +85,14 @@ impl Blocker {
 
     /// Returns whether the attempt is known to be behind another contender.
     pub(crate) fn is_known(&self) -> bool {
-        self.0.lock().is_some()
+        self.predecessor.lock().is_some()
     }
 
     /// Returns how many of the contenders with these names are ahead, including the predecessor.
     pub(crate) fn ahead_in(&self, names: &[String]) -> usize {
-        let Some(last) = self.0.lock().as_ref().map(|predecessor| predecessor.sequence) else { return 0 };
+        let Some(last) = self.predecessor.lock().as_ref().map(|predecessor| predecessor.sequence) else {
+            return 0;
+        };
         let contenders = names.iter().filter_map(|name| ContenderName::parse(name));
         contenders.filter(|contender| contender.sequence <= last).count()
     }
@@ -92,7 +112,7 @@ impl Blocker {
         if !is_connected(context) {
             return NOT_CONNECTED.into();
         }
-        match &*self.0.lock() {
+        match &*self.predecessor.lock() {
             None => "the server did not answer".into(),
             Some(Predecessor { name, is_holder: true, .. }) if name_holder => format!("held by {name}"),
             Some(Predecessor { name, ahead, .. }) => format!("queued behind {name} ({ahead} ahead)"),

@@ -293,6 +293,10 @@ impl Attempt for LockAttempt {
     fn wait_reason(&self) -> String {
         self.blocker.reason(&self.context)
     }
+
+    fn first_position(&self) -> usize {
+        self.blocker.first_ahead()
+    }
 }
 
 impl Drop for LockAttempt {

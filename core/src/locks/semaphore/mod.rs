@@ -14,9 +14,10 @@ use crate::locks::acquire;
 use crate::locks::guard::Guard;
 use crate::locks::labels::{Labels, keep_error};
 use crate::locks::queue::inspect::Queue;
+use crate::metrics::Kind;
 use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
-use crate::stats::{Meters, WaitStats};
+use crate::stats::{Call, Meters, WaitStats};
 
 use attempt::PermitAttempt;
 use count::MAX_AT_ONCE;
@@ -59,7 +60,8 @@ impl Semaphore {
             1..=MAX_PERMITS => Ok(path),
             _ => Err(Error::invalid_argument("permits", permits, format!("must be from 1 to {MAX_PERMITS}"))),
         });
-        Semaphore { context, path, permits, labels: Labels::default(), meters: Arc::default() }
+        let meters = Meters::new(context.instruments(Kind::Semaphore));
+        Semaphore { context, path, permits, labels: Labels::default(), meters }
     }
 
     /// Sets the text that others see in its nodes, as for [`Mutex::identity`](crate::Mutex::identity).
@@ -86,7 +88,8 @@ impl Semaphore {
     /// ```
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Semaphore {
-        keep_error(&mut self.path, self.labels.set_name(name.into()));
+        let renamed = self.context.renamed(&self.meters.instruments, &name.into());
+        keep_error(&mut self.path, renamed.map(|instruments| self.meters = Meters::new(instruments)));
         self
     }
 
@@ -131,7 +134,11 @@ impl Semaphore {
     pub fn acquire(&self, permits: usize) -> Op<Guard> {
         Op::attempt(|| {
             let (context, path) = self.parts(permits)?;
-            Ok(acquire::acquire(context, &self.meters, self.attempt(context, path, permits)))
+            Ok(acquire::acquire(
+                context,
+                Call::new(&self.meters, &path.as_str()),
+                self.attempt(context, path, permits),
+            ))
         })
     }
 
@@ -157,7 +164,11 @@ impl Semaphore {
     pub fn try_acquire(&self, permits: usize) -> Op<Option<Guard>> {
         Op::attempt(|| {
             let (context, path) = self.parts(permits)?;
-            Ok(acquire::try_acquire(context, &self.meters, self.attempt(context, path, permits)))
+            Ok(acquire::try_acquire(
+                context,
+                Call::new(&self.meters, &path.as_str()),
+                self.attempt(context, path, permits),
+            ))
         })
     }
 

@@ -66,7 +66,7 @@ pub(super) struct Connector {
     pub(super) options: ClientOptions,
     barrier: Barrier,
     creates: CreateSupport,
-    facts: ServerFacts,
+    pub(super) facts: ServerFacts,
     logins: Logins,
 }
 

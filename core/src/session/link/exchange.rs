@@ -82,10 +82,13 @@ impl<'a> Exchange<'a> {
             pending.answered();
         } else if fault.is_none_or(Fault::is_answer) {
             pending.answered();
-            let now = lease.note_answer(sent);
+            let took = sent.at.until(lease.note_answer(sent));
+            let durations = &self.link.durations;
+            let durations = if self.kind == Kind::Write { &durations.writes } else { &durations.reads };
+            durations.record(took);
             if self.kind == Kind::Write && proves_commit(fault) {
                 lease.extend(sent.at);
-                self.link.traffic.note_write(sent.at.until(now));
+                self.link.traffic.note_write(took);
             }
         }
         let is_outdated = self.kind == Kind::Read && throttling.answers() != throttled_before;

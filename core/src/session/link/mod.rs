@@ -39,6 +39,7 @@ use tokio::time::MissedTickBehavior;
 
 use super::protocol::{Fault, LinkEnd, hexadecimal};
 use super::wire::{Client, SessionKey};
+use crate::metrics::RequestDurations;
 use crate::runtime::{OwnedTask, Task, guarded, spawn};
 use fences::Fences;
 use multi_read::MultiRead;
@@ -65,6 +66,7 @@ pub(crate) struct Link {
     ephemerals: Arc<Ephemerals>,
     has_containers: bool,
     traffic: Traffic,
+    durations: Arc<RequestDurations>,
     throttling: Throttling,
     multi_read: MultiRead,
     failed_listings: FailedListings,
@@ -95,6 +97,7 @@ impl Link {
             ephemerals,
             has_containers: client.has_containers(),
             traffic: Traffic::default(),
+            durations: facts.durations.clone(),
             throttling: Throttling::default(),
             multi_read: MultiRead::new(client.session().id(), facts.multi_read_refused.clone()),
             failed_listings: facts.failed_listings.clone(),

@@ -58,6 +58,8 @@ pub(super) struct PermitAttempt {
     gate: Option<Guard>,
     /// `true` if the gate's node is marked.
     is_marked: bool,
+    /// `true` once the attempt has waited for permits.
+    was_full: bool,
     /// `false` if the server refused to store the number of permits.
     may_store: bool,
     /// The number of permits that were held when they were counted last, since the gate was acquired.
@@ -86,6 +88,7 @@ impl Attempt for PermitAttempt {
                     return Ok(None);
                 }
                 Round::Full(watch) => {
+                    self.was_full = true;
                     self.options.iter().for_each(|options| options.report(1));
                     self.await_change(watch).await;
                 }
@@ -121,6 +124,10 @@ impl Attempt for PermitAttempt {
             Some(counted) => count::held(counted, self.wish.total),
             None => self.gate_attempt.blocker().queue_reason(&self.context),
         }
+    }
+
+    fn first_position(&self) -> usize {
+        self.gate_attempt.blocker().first_ahead() + usize::from(self.was_full)
     }
 
     fn explanation(&self) -> Option<Explanation> {
@@ -186,6 +193,7 @@ impl PermitAttempt {
             place: None,
             gate: None,
             is_marked: false,
+            was_full: false,
             may_store: true,
             counted: None,
             number: None,

@@ -1,0 +1,79 @@
+//! The counts that all handles of one kind and name share.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use super::histogram::Histogram;
+use super::labels::{Acquire, Change, Decision, End, Kind, Reason, Run};
+use crate::error::Result;
+
+/// The counts of all handles of one kind and name. Each kind uses some of them.
+#[derive(Debug)]
+pub(crate) struct Instruments {
+    pub(crate) kind: Kind,
+    pub(crate) name: Arc<str>,
+    pub(super) counts: Counts,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Counts {
+    pub(super) acquires: [Histogram; Acquire::ALL.len()],
+    pub(super) holds: [Histogram; End::ALL.len()],
+    pub(super) waiting: AtomicU64,
+    pub(super) held: AtomicU64,
+    pub(super) losses: [AtomicU64; Reason::ALL.len()],
+    pub(super) changes: [AtomicU64; Change::ALL.len()],
+    pub(super) decisions: [AtomicU64; Decision::ALL.len()],
+    pub(super) runs: [AtomicU64; Run::ALL.len()],
+}
+
+impl Instruments {
+    pub(crate) fn new(kind: Kind, name: &str) -> Arc<Instruments> {
+        Arc::new(Instruments { kind, name: name.into(), counts: Counts::default() })
+    }
+
+    pub(crate) fn begin_wait(&self) {
+        increment(&self.counts.waiting);
+    }
+
+    pub(crate) fn end_wait(&self, result: Acquire, took: Duration) {
+        self.counts.acquires[result as usize].record(took);
+        self.counts.waiting.fetch_sub(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn begin_hold(&self) {
+        increment(&self.counts.held);
+    }
+
+    pub(crate) fn end_hold(&self, loss: Option<Reason>, took: Duration) {
+        let end = if loss.is_some() { End::Lost } else { End::Released };
+        self.counts.holds[end as usize].record(took);
+        loss.inspect(|reason| increment(&self.counts.losses[*reason as usize]));
+        self.counts.held.fetch_sub(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn count_change<T>(&self, outcome: &Result<T>) {
+        increment(&self.counts.changes[Change::of(outcome) as usize]);
+    }
+
+    pub(crate) fn count_decision(&self, decision: Decision) {
+        increment(&self.counts.decisions[decision as usize]);
+    }
+
+    pub(crate) fn count_run(&self, run: Run) {
+        increment(&self.counts.runs[run as usize]);
+    }
+
+    /// Returns whether its gauges and histograms are reported. Every lock begins without a name, and an election that nobody
+    /// uses must not seem to lack a leader.
+    pub(super) fn is_in_use(&self) -> bool {
+        !self.name.is_empty()
+            || self.counts.waiting.load(Ordering::Relaxed) > 0
+            || !self.counts.acquires.iter().all(Histogram::is_empty)
+    }
+}
+
+fn increment(count: &AtomicU64) {
+    count.fetch_add(1, Ordering::Relaxed);
+}

@@ -1,0 +1,108 @@
+//! The figures of a client at one moment.
+
+use crate::error::{Error, Result};
+
+/// The figures of a client at one moment; [`to_string`](ToString::to_string) gives Prometheus's text format. Each figure is read by
+/// itself, so a call that ends meanwhile may show in one and not yet in another.
+///
+/// # Examples
+/// ```no_run
+/// # fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+/// for metric in client.metrics()?.metrics {
+///     for series in metric.series {
+///         println!("{} {:?}: {}", metric.name, series.labels, series.value);
+///     }
+/// }
+/// # Ok(()) }
+/// ```
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Metrics {
+    /// All metrics, also those that have no series yet.
+    pub metrics: Vec<Metric>,
+}
+
+/// One of the [`Metrics`], with all its series.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Metric {
+    /// Its name in OpenTelemetry, such as `zkcoord.lock.losses`.
+    pub name: &'static str,
+    /// Its name in Prometheus, such as `zkcoord_lock_losses_total`.
+    pub prometheus_name: &'static str,
+    /// Its type.
+    pub r#type: MetricType,
+    /// Its unit in OpenTelemetry, such as `s` or `{lock}`.
+    pub unit: &'static str,
+    /// A sentence that says what it counts.
+    pub description: &'static str,
+    /// One for each combination of labels.
+    pub series: Vec<Series>,
+}
+
+/// The type of a [`Metric`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MetricType {
+    /// A number of events since the start of the client.
+    Counter,
+    /// A number at this moment.
+    Gauge,
+    /// The durations since the start of the client, in buckets.
+    Histogram,
+}
+
+/// The figures of a [`Metric`] for one combination of labels.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Series {
+    /// The labels with their values, such as `("kind", "mutex")`.
+    pub labels: Vec<(&'static str, String)>,
+    /// The value of a counter or a gauge; of a histogram, the number of durations.
+    pub value: u64,
+    /// The sum of the durations of a histogram, in seconds. Otherwise 0.
+    pub sum: f64,
+    /// The bounds of a histogram in seconds, each with the number of durations up to it. The last is infinite. Otherwise empty.
+    pub buckets: Vec<(f64, u64)>,
+}
+
+impl Metrics {
+    /// Returns the sum of the values of the series that have all these labels. `metric` is either of a metric's names.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if no metric has that name.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// let lost = client.metrics()?.value("zkcoord.lock.losses", &[("name", "report")])?;
+    /// assert_eq!(lost, 0);
+    /// # Ok(()) }
+    /// ```
+    pub fn value(&self, metric: &str, labels: &[(&str, &str)]) -> Result<u64> {
+        let unknown =
+            || Error::invalid_argument("metric", metric, "must be a name like \"zkcoord.lock.held\"");
+        let found = self.metrics.iter().find(|it| it.name == metric || it.prometheus_name == metric);
+        let has_labels = |series: &&Series| {
+            labels
+                .iter()
+                .all(|wanted| series.labels.iter().any(|(label, value)| (*label, &**value) == *wanted))
+        };
+        Ok(found.ok_or_else(unknown)?.series.iter().filter(has_labels).map(|series| series.value).sum())
+    }
+}
+
+impl MetricType {
+    /// Returns the name that the type has in every language: `counter`, `gauge` or `histogram`.
+    ///
+    /// # Examples
+    /// ```
+    /// assert_eq!(zkcoord::MetricType::Gauge.name(), "gauge");
+    /// ```
+    pub const fn name(self) -> &'static str {
+        match self {
+            MetricType::Counter => "counter",
+            MetricType::Gauge => "gauge",
+            MetricType::Histogram => "histogram",
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! One wait and one hold of a lock. Each is timed once, for the statistics of its handle, the metrics of its client, and its span.
+
+use std::fmt::Display;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use tracing::Span;
+use tracing::field::Empty;
+
+use super::Meters;
+use crate::metrics::Instruments;
+use crate::metrics::labels::{Acquire, Reason, Run};
+use crate::util::time::Instant;
+
+/// An acquire that has not started yet.
+pub(crate) struct Call {
+    meters: Arc<Meters>,
+    /// Boxed, because a thousand calls may wait, and most programs do not trace.
+    span: Option<Box<Span>>,
+}
+
+/// An acquire under way. If it is dropped before its end, it counts as cancelled.
+pub(crate) struct Wait {
+    call: Call,
+    /// Taken at the end.
+    start: Option<Instant>,
+    /// `true` if it has a span in which no position is noted yet.
+    lacks_position: bool,
+}
+
+/// A lock that a caller holds.
+pub(crate) struct Held {
+    since: Instant,
+    /// Gone if no handle of the lock is left to read them.
+    meters: Weak<Meters>,
+    instruments: Arc<Instruments>,
+    /// `true` while a job runs under the lock. It has failed if the hold ends first.
+    is_running: bool,
+}
+
+impl Call {
+    /// Makes the span too, so call it on the caller's thread, where the parent is known.
+    pub(crate) fn new(meters: &Arc<Meters>, path: &dyn Display) -> Call {
+        let span = tracing::info_span!(
+            "zkcoord.acquire",
+            zkcoord.kind = meters.instruments.kind.text(),
+            zkcoord.name = &*meters.instruments.name,
+            zkcoord.path = %path,
+            zkcoord.position = Empty,
+            zkcoord.token = Empty,
+            zkcoord.result = Empty,
+        );
+        Call { meters: meters.clone(), span: (!span.is_disabled()).then(|| Box::new(span)) }
+    }
+
+    pub(crate) fn start(self) -> Wait {
+        self.meters.instruments.begin_wait();
+        Wait { lacks_position: self.span.is_some(), call: self, start: Some(Instant::now()) }
+    }
+}
+
+impl Wait {
+    /// Notes the position of the call in the queue, if it has a span and this is the first. Returns whether it did.
+    pub(crate) fn note_position(&mut self, position: impl FnOnce() -> usize) -> bool {
+        let is_first = std::mem::take(&mut self.lacks_position);
+        if is_first && let Some(span) = &self.call.span {
+            span.record("zkcoord.position", position());
+        }
+        is_first
+    }
+
+    /// Ends a call that could wait, with the lock.
+    pub(crate) fn succeed(&mut self, token: u64) -> Held {
+        let start = self.start;
+        let held = self.succeed_try(token);
+        start.inspect(|start| self.call.meters.waits.success(held.since - *start));
+        held
+    }
+
+    /// Ends a try with the lock. The statistics leave tries out, because they predict waits.
+    pub(crate) fn succeed_try(&mut self, token: u64) -> Held {
+        self.note_position(|| 0);
+        if let Some(span) = &self.call.span {
+            span.record("zkcoord.token", token);
+        }
+        let since = self.end(Acquire::Acquired);
+        let instruments = self.call.meters.instruments.clone();
+        instruments.begin_hold();
+        Held { since, meters: Arc::downgrade(&self.call.meters), instruments, is_running: false }
+    }
+
+    /// Ends a call whose deadline has passed.
+    pub(crate) fn time_out(&mut self) {
+        let start = self.start;
+        let now = self.end(Acquire::Timeout);
+        start.inspect(|start| self.call.meters.waits.timeout(now - *start));
+    }
+
+    /// Ends the call, unless it has ended. Returns the time.
+    pub(crate) fn end(&mut self, result: Acquire) -> Instant {
+        let now = Instant::now();
+        if let Some(start) = self.start.take() {
+            self.call.meters.instruments.end_wait(result, now - start);
+        }
+        if let Some(span) = self.call.span.take() {
+            span.record("zkcoord.result", result.text());
+        }
+        now
+    }
+}
+
+impl Drop for Wait {
+    fn drop(&mut self) {
+        if self.start.is_some() {
+            self.end(Acquire::Cancelled);
+        }
+    }
+}
+
+impl Held {
+    /// Notes that a job has started under the lock.
+    pub(crate) fn start_run(&mut self) {
+        self.is_running = true;
+    }
+
+    /// Notes that the job reports its own end. Returns where to count that, unless it was reported before.
+    pub(crate) fn take_run(&mut self) -> Option<Arc<Instruments>> {
+        std::mem::take(&mut self.is_running).then(|| self.instruments.clone())
+    }
+
+    /// Ends the hold by a release.
+    pub(crate) fn release(self) {
+        let took = self.since.elapsed();
+        self.meters.upgrade().inspect(|meters| meters.holds.success(took));
+        self.count(None, took);
+    }
+
+    /// Ends the hold by a loss, which has no reason if the holder asked for it.
+    pub(crate) fn lose(self, reason: Option<Reason>) {
+        self.count(reason, self.since.elapsed());
+    }
+
+    fn count(&self, loss: Option<Reason>, took: Duration) {
+        if self.is_running {
+            self.instruments.count_run(Run::Failed);
+        }
+        self.instruments.end_hold(loss, took);
+    }
+}

@@ -1,0 +1,45 @@
+//! Options for window counters.
+
+use std::ffi::c_char;
+
+use zkcoord_core::WindowCounter;
+
+use crate::exported::exported;
+use crate::pointer::{free, given, handle};
+use crate::text::text;
+
+/// Options for zkcoord_window_counter_new_with_options(). Must not be set by two threads at the same time, nor while
+/// they are in use.
+#[derive(Default)]
+pub struct zkcoord_window_counter_options {
+    name: Option<String>,
+}
+
+/// Returns new options with the default values; free them with zkcoord_window_counter_options_free().
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_window_counter_options_new() -> *mut zkcoord_window_counter_options {
+    handle(zkcoord_window_counter_options::default())
+}
+
+exported! {
+    /// Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
+    fn zkcoord_window_counter_options_set_name(options: Option<&mut zkcoord_window_counter_options>, name: *const c_char) {
+        let options = given("options", options)?;
+        // SAFETY: borrowed for the call.
+        options.name = Some(unsafe { text("name", name) }?.to_owned());
+    }
+}
+
+/// Takes ownership of the options and frees them. NULL is allowed. Counters that were created with them are not
+/// affected.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_window_counter_options_free(options: Option<Box<zkcoord_window_counter_options>>) {
+    free(options);
+}
+
+impl zkcoord_window_counter_options {
+    /// Returns the counter with these options, or unchanged for NULL.
+    pub(crate) fn apply(options: Option<&Self>, counter: WindowCounter) -> WindowCounter {
+        options.iter().flat_map(|options| &options.name).fold(counter, WindowCounter::name)
+    }
+}
