@@ -107,6 +107,7 @@ def test_the_objects_are_the_same() -> None:
         "NoTurn",
         "ObjectInfo",
         "Queue",
+        "Sasl",
         "Stored",
         "SweepReport",
         "Tls",
