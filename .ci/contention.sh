@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Programs contend for one lock and are killed in turn, and elect leaders while their server stops. See tests/contention/README.md.
+# Programs contend for one lock and are killed in turn, elect leaders while their server stops, and share shards. See tests/contention/README.md.
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 build
-for program in contender candidate; do
+for program in contender candidate worker; do
     "${c11[@]}" "${warnings[@]}" -Iinclude "tests/contention/$program.c" -o "$target/debug/$program-c" \
         -pthread -L"$target/debug" -lzkcoord -Wl,-rpath,"$target/debug"
 done
 
 export CONTENDER_C=$target/debug/contender-c CONTENDER_PYTHON=$PWD/.build/venv/bin/python
-export CANDIDATE_C=$target/debug/candidate-c CANDIDATE_RUST=$target/debug/candidate-rust
-for test in kill election; do
+export CANDIDATE_C=$target/debug/candidate-c CANDIDATE_RUST=$target/debug/candidate-rust WORKER_C=$target/debug/worker-c
+for test in kill election shards; do
     count "$test" node --test --test-reporter=spec "tests/contention/$test.test.mjs"
 done
 finish contention

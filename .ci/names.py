@@ -38,6 +38,7 @@ OBJECTS = {
     "membership": ["Membership"],
     "mutex": ["Mutex"],
     "semaphore": ["Semaphore"],
+    "shards": ["Shards"],
     "turn": ["NoTurn", "OnceRun", "Turn"],
 }
 

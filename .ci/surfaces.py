@@ -99,7 +99,7 @@ def c() -> Surface:
                 "election",
                 "group",
                 "value",
-                "count",
+                "shards",
                 "options",
                 "out",
                 "err",

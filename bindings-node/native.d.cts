@@ -68,6 +68,8 @@ export declare class Client {
   group(path: string): Outcome<Group>
   /** Core's `Client::election`; fails at once if an argument is invalid. */
   election(path: string, scheme: string, labels: Labels): Outcome<Election>
+  /** Core's `Client::shards`; fails at once if an argument is invalid. */
+  shards(path: string, count: number, labels: Labels): Outcome<Shards>
   /** Core's `Client::close`. */
   close(timeout?: number | undefined | null): Pending<void>
 }
@@ -323,6 +325,24 @@ export declare class Semaphore {
   inspect(timeout?: number | undefined | null): Pending<Queue>
   /** Core's `Semaphore::stats`. */
   stats(): WaitStats
+}
+
+/** Pieces of work that are spread over the live workers. */
+export declare class Shards {
+  /** Core's `Shards::worker`. */
+  worker(): Outcome<ShardWorker>
+  /** Core's `Shards::leave`. */
+  leave(): void
+  /** Core's `Shards::owners`. */
+  owners(timeout?: number | undefined | null): Pending<[number, Contender][]>
+}
+
+/** One worker of shards. */
+export declare class ShardWorker {
+  /** Core's `ShardWorker::next`. */
+  next(): Pending<[number, Guard] | null>
+  /** Core's `ShardWorker::leave`. */
+  leave(): void
 }
 
 /**

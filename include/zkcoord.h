@@ -768,7 +768,7 @@ ZKCOORD_API const char *zkcoord_objects_path(const zkcoord_objects *objects, siz
 
 /**
  * Returns the kind of the object: "mutex", "rw_lock", "semaphore", "election", "group", "once", "counter", "striped_counter",
- * "window_counter", "rate_limiter" or "miss_guard". "directory" is no object, but a node with children, and "unreadable" a
+ * "shards", "window_counter", "rate_limiter" or "miss_guard". "directory" is no object, but a node with children, and "unreadable" a
  * node that the client may not read.
  */
 ZKCOORD_API
@@ -1131,6 +1131,11 @@ typedef void (*zkcoord_guard_fn)(zkcoord_status status, zkcoord_guard *guard, co
 ZKCOORD_API uint64_t zkcoord_guard_token(const zkcoord_guard *guard);
 
 /**
+ * Returns the number of the shard if zkcoord_shard_worker_next() returned the guard; otherwise -1, also for NULL.
+ */
+ZKCOORD_API int64_t zkcoord_guard_shard(const zkcoord_guard *guard);
+
+/**
  * Returns the path of the lock's node, below the client's chroot, or of the first one if there are several; NULL for
  * NULL. Valid until the guard is freed.
  */
@@ -1352,6 +1357,12 @@ typedef void (*zkcoord_queue_fn)(zkcoord_status status, zkcoord_queue *queue, co
  * Returns the number of contenders, which hold or wait. Their indexes begin with 0, in order of arrival.
  */
 ZKCOORD_API size_t zkcoord_queue_count(const zkcoord_queue *queue);
+
+/**
+ * Returns the number of the contender's shard if zkcoord_shards_owners() returned the queue; otherwise -1, also if the
+ * index is out of range.
+ */
+ZKCOORD_API int64_t zkcoord_queue_shard(const zkcoord_queue *queue, size_t index);
 
 /**
  * Returns the path of the contender's node, below the client's chroot, as zkcoord_client_request_revoke() takes it.
@@ -3159,6 +3170,132 @@ zkcoord_status zkcoord_group_watch_next_async(const zkcoord_group_watch *watch,
  * Takes ownership of the watch and frees it. NULL is allowed. The group is not affected.
  */
 ZKCOORD_API void zkcoord_group_watch_free(zkcoord_group_watch *watch);
+
+/* Shards: work that is spread over the live workers ---------------------------------------------------------------- */
+
+/**
+ * Pieces of work, numbered from 0, that are spread evenly over the live workers of a path.
+ *
+ * Each shard is a lock: it never has two owners, and its guard has a fencing token and reports a loss in time. When a worker
+ * joins or leaves, as few shards move as possible. The guard of a shard that moves is lost. The next owner gets the shard
+ * when that guard has been released or freed, and after 3/8 of the session timeout at the latest.
+ */
+typedef struct zkcoord_shards zkcoord_shards;
+
+/**
+ * Creates `count` shards at `path`, an absolute znode path below the client's chroot. All workers must give the same
+ * count. Sends no request. Borrows both for the call. Returns new shards; free them with zkcoord_shards_free().
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `path` is invalid or `count` is not from 1 to 65536.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_shards_new(const zkcoord_client *client,
+                                  const char *path,
+                                  int64_t count,
+                                  zkcoord_shards **out,
+                                  zkcoord_error **err);
+
+/**
+ * Creates shards as zkcoord_shards_new() does, with the identity and the name of the options, which it borrows for the
+ * call; NULL means the defaults. Shards have only the scheme "curator".
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_shards_new_with_options(const zkcoord_client *client,
+                                               const char *path,
+                                               int64_t count,
+                                               const zkcoord_mutex_options *options,
+                                               zkcoord_shards **out,
+                                               zkcoord_error **err);
+
+/**
+ * Reads the owner of each shard that has one, in the order of the shards; zkcoord_queue_shard() returns their numbers.
+ * Blocks for the server's answers. Returns a new queue; free it with zkcoord_queue_free().
+ *
+ * Fails with ZKCOORD_STATUS_NOT_AUTHORIZED if the server refuses.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_shards_owners(const zkcoord_shards *shards,
+                                     int64_t timeout_ms,
+                                     zkcoord_queue **out,
+                                     zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_shards_owners().
+ * `done` receives the new queue.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_shards_owners_async(const zkcoord_shards *shards,
+                                           int64_t timeout_ms,
+                                           zkcoord_queue_fn done,
+                                           void *user_data,
+                                           zkcoord_destroy_fn destroy,
+                                           zkcoord_op **op,
+                                           zkcoord_error **err);
+
+/**
+ * Lets all workers of these shards leave, as zkcoord_shard_worker_leave() does. NULL is allowed.
+ */
+ZKCOORD_API void zkcoord_shards_leave(const zkcoord_shards *shards);
+
+/**
+ * Takes ownership of the shards and frees them. NULL is allowed. Their workers are not affected.
+ */
+ZKCOORD_API void zkcoord_shards_free(zkcoord_shards *shards);
+
+/**
+ * One worker of zkcoord_shards. It joins again by itself after its session has expired.
+ */
+typedef struct zkcoord_shard_worker zkcoord_shard_worker;
+
+/**
+ * Starts a worker, which joins in the background. Borrows the shards for the call. Returns a new worker; free it with
+ * zkcoord_shard_worker_free().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_shard_worker_new(const zkcoord_shards *shards,
+                                        zkcoord_shard_worker **out,
+                                        zkcoord_error **err);
+
+/**
+ * Blocks until the worker gets a shard. Returns a new guard, whose shard zkcoord_guard_shard() returns, or NULL with
+ * ZKCOORD_STATUS_OK when the worker has left. Work on the shard until the guard is lost, then free it with
+ * zkcoord_guard_free(). A shard whose guard is freed or lost while it belongs to this worker is returned again, at most
+ * once a second. Keep calling this: a shard that is not taken stays with the worker all the same.
+ *
+ * Fails with ZKCOORD_STATUS_TIMEOUT if no shard comes in time; the next call continues. Fails with
+ * ZKCOORD_STATUS_INVALID_ARGUMENT if live workers have another count, with ZKCOORD_STATUS_BAD_DATA if the path holds
+ * other data, and as zkcoord_mutex_acquire() does; then the worker has left.
+ */
+ZKCOORD_API
+ZKCOORD_MUST_USE
+zkcoord_status zkcoord_shard_worker_next(const zkcoord_shard_worker *worker,
+                                         int64_t timeout_ms,
+                                         zkcoord_guard **out,
+                                         zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_shard_worker_next().
+ * `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK when the worker has left.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_shard_worker_next_async(const zkcoord_shard_worker *worker,
+                                               int64_t timeout_ms,
+                                               zkcoord_guard_fn done,
+                                               void *user_data,
+                                               zkcoord_destroy_fn destroy,
+                                               zkcoord_op **op,
+                                               zkcoord_error **err);
+
+/**
+ * Lets the worker leave, in the background: its guards are lost, and other workers get its shards. NULL is allowed. May be
+ * called again, and by any thread.
+ */
+ZKCOORD_API void zkcoord_shard_worker_leave(const zkcoord_shard_worker *worker);
+
+/**
+ * Takes ownership of the worker and frees it, which lets it leave. NULL is allowed. Its guards must still be freed.
+ */
+ZKCOORD_API void zkcoord_shard_worker_free(zkcoord_shard_worker *worker);
 
 /* Options for counters --------------------------------------------------------------------------------------------- */
 

@@ -54,6 +54,7 @@
 #include "zkcoord/metrics.hpp"
 #include "zkcoord/objects.hpp"
 #include "zkcoord/once.hpp"
+#include "zkcoord/shards.hpp"
 #include "zkcoord/sweep.hpp"
 #include "zkcoord/values.hpp"
 
@@ -242,6 +243,14 @@ public:
     /** Returns an election of one leader among all clients. */
     [[nodiscard]] Election election(const std::string &path, const MutexOptions &options = {}) const {
         return result<Election>(zkcoord_election_new_with_options, detail::text("path", path), options.capi());
+    }
+
+    /**
+     * Returns `count` pieces of work, from 1 to 65536, that are spread over the workers of the path. All of them must give the same
+     * count. Of the options it uses the identity and the name.
+     */
+    [[nodiscard]] Shards shards(const std::string &path, std::int64_t count, const MutexOptions &options = {}) const {
+        return result<Shards>(zkcoord_shards_new_with_options, detail::text("path", path), count, options.capi());
     }
 
     /** Returns a counter. Throws Status::invalid_argument also for options that contradict each other. */

@@ -24,6 +24,7 @@ import { RateLimiter, type RateLimiterOptions } from './rate_limiter.js'
 import { ReentrantMutex, type ReentrantMutexOptions } from './reentrant_mutex.js'
 import { RwLock, type RwLockOptions } from './rw_lock.js'
 import { Semaphore, type SemaphoreOptions } from './semaphore.js'
+import { Shards, type ShardsOptions } from './shards.js'
 import type { Subject, Tracer, Tracing } from './span.js'
 import { StripedCounter, type StripedCounterOptions } from './striped_counter.js'
 import { type SweepOptions, type SweepReport, sweep } from './sweep.js'
@@ -322,6 +323,24 @@ export class Client {
   election(path: string, options?: ElectionOptions): Election {
     const given = check.options(options, ['scheme', ...LABELS])
     return new Election(unwrap(this.#native.election(check.text('path', path), schemeOf(given), labelsOf(given))), path)
+  }
+
+  /**
+   * Makes pieces of work that are spread over the live workers of a path. Sends no request.
+   *
+   * @param path - the directory of the shards, an absolute path below the client's chroot
+   * @param options - `count`: the number of shards; `identity` and `name`
+   * @throws {@link InvalidArgumentError} if the path or an option is invalid
+   *
+   * @example
+   * ```ts
+   * await client.shards('/orders/partitions', { count: 64 }).run((shard, guard) => processOrders(shard, guard.signal))
+   * ```
+   */
+  shards(path: string, options: ShardsOptions): Shards {
+    const given = check.options<ShardsOptions>(options, ['count', ...LABELS])
+    const count = check.int32('count', given.count, 1)
+    return new Shards(unwrap(this.#native.shards(check.text('path', path), count, labelsOf(given))), path)
   }
 
   /**

@@ -4,7 +4,6 @@ import type { Contender as NativeContender, Election as NativeElection } from '.
 import { onAbort } from './abort.js'
 import { advise } from './advice.js'
 import * as check from './arguments.js'
-import { LockLostError } from './error.js'
 import { subscribe } from './events.js'
 import { follow } from './follow.js'
 import { acquireGuard, type Guard } from './guard.js'
@@ -13,7 +12,7 @@ import type { MutexOptions } from './mutex.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
 import { currentOwner } from './owner.js'
-import { runHolding } from './run.js'
+import { isOfLoss, runHolding } from './run.js'
 import { bindToThread } from './thread.js'
 
 /** Options of {@link Client.election}. */
@@ -192,8 +191,7 @@ async function lead<T>(guard: Guard, fn: (guard: Guard) => T | PromiseLike<T>): 
     const result = check.finished('fn', await fn(guard))
     return guard.isLost ? null : { result }
   } catch (error) {
-    const isOfLoss = error instanceof LockLostError || (error instanceof Error && error.name === 'AbortError')
-    if (isOfLoss && guard.isLost) return null
+    if (isOfLoss(error, guard)) return null
     throw error
   }
 }

@@ -34,6 +34,7 @@ import { Once, Turn } from './once.js'
 import { RateLimiter } from './rate_limiter.js'
 import { ReentrantMutex } from './reentrant_mutex.js'
 import { Semaphore } from './semaphore.js'
+import { Shards } from './shards.js'
 import { StripedCounter } from './striped_counter.js'
 import { explainUnbound } from './unbound.js'
 import { Value } from './value.js'
@@ -103,6 +104,7 @@ export type { ReentrantMutex, ReentrantMutexOptions } from './reentrant_mutex.js
 export type { RwLock, RwLockOptions } from './rw_lock.js'
 export { type KerberosOptions, Sasl } from './sasl.js'
 export type { Semaphore, SemaphoreOptions } from './semaphore.js'
+export type { Shards, ShardsOptions } from './shards.js'
 export type { HoldStats, WaitStats } from './stats.js'
 export type { StripedCounter, StripedCounterOptions } from './striped_counter.js'
 export type { SweepOptions, SweepReport } from './sweep.js'
@@ -110,7 +112,7 @@ export type { TlsOptions } from './tls.js'
 export type { Stored, Value } from './value.js'
 export type { WindowCounter, WindowCounterOptions } from './window_counter.js'
 
-const locks = [LockManager, MultiMutex, Mutex, ReentrantMutex, Semaphore]
+const locks = [LockManager, MultiMutex, Mutex, ReentrantMutex, Semaphore, Shards]
 const counters = [Counter, StripedCounter, UniqueNumbers, Value, WindowCounter]
 const groups = [Group, Membership]
 for (const Class of [Client, Election, Guard, MissGuard, Once, RateLimiter, Turn, ...locks, ...counters, ...groups]) {

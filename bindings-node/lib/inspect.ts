@@ -57,6 +57,7 @@ export interface ObjectInfo {
     | 'window_counter'
     | 'rate_limiter'
     | 'miss_guard'
+    | 'shards'
     | 'directory'
     | 'unreadable'
   /** The identity of the client that holds it: of several, the first in the queue. For a job, the client that runs it. */

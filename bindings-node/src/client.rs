@@ -23,6 +23,7 @@ use crate::rate_limiter::RateLimiter;
 use crate::reentrant_mutex::ReentrantMutex;
 use crate::rw_lock::RwLock;
 use crate::semaphore::Semaphore;
+use crate::shards::Shards;
 use crate::striped_counter::StripedCounter;
 use crate::sweep::{self, SweepOptions};
 use crate::value::Value;
@@ -405,6 +406,16 @@ impl Client {
             let election = labelled!(self.0.election(path), labels).scheme(Scheme::from_name(&scheme)?);
             election.path()?;
             Ok(Election(election))
+        })
+    }
+
+    /// Core's `Client::shards`; fails at once if an argument is invalid.
+    #[napi(catch_unwind, ts_return_type = "Outcome<Shards>")]
+    pub fn shards(&self, path: String, count: u32, labels: Labels) -> Outcome<Shards> {
+        Outcome::attempt(|| {
+            let shards = labelled!(self.0.shards(path, count), labels);
+            shards.path()?;
+            Ok(Shards(shards))
         })
     }
 

@@ -209,6 +209,11 @@ const membership = await client.group('/workers').join('web-1', 'ready', { timeo
 same<typeof membership.isJoined, boolean>(true)
 for await (const members of client.group('/workers').watch()) same<(typeof members)[0]['since'], Date>(true)
 
+const shards = client.shards('/shards', { count: 8 })
+await shards.run((shard, { token }) => same<[typeof shard, typeof token], [number, bigint]>(true))
+const owners = await shards.owners()
+same<typeof owners, Map<number, Contender>>(true)
+
 const election = client.election('/leader', { scheme: 'kazoo' })
 same<typeof election, Election>(true)
 const led = await election.run((guard) => guard.node, { signal: guard.signal })

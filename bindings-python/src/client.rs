@@ -23,6 +23,7 @@ use crate::rate_limiter::RateLimiter;
 use crate::recipe::Recipe;
 use crate::reentrant_mutex::ReentrantMutex;
 use crate::semaphore::Semaphore;
+use crate::shards::Shards;
 use crate::striped_counter::StripedCounter;
 use crate::sweep;
 use crate::value::Value;
@@ -291,6 +292,10 @@ impl Client {
         let core =
             labelled!(self.core.election(path), labels).scheme(Scheme::from_name(scheme).or_raise(py)?);
         Ok(Election { core: core.checked(py)? })
+    }
+
+    fn shards(&self, py: Python<'_>, path: &str, count: u32, labels: Labels) -> PyResult<Shards> {
+        Ok(Shards { core: labelled!(self.core.shards(path, count), labels).checked(py)? })
     }
 
     fn close(&self, timeout: Option<f64>) -> Op {

@@ -44,7 +44,7 @@ impl Deref for Core {
 }
 
 impl Guard {
-    fn new(core: zkcoord::Guard) -> Guard {
+    pub(crate) fn new(core: zkcoord::Guard) -> Guard {
         Guard { core: Core::Own(core) }
     }
 

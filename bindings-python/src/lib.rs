@@ -24,6 +24,7 @@ mod rate_limiter;
 mod recipe;
 mod reentrant_mutex;
 mod semaphore;
+mod shards;
 mod shutdown;
 mod stats;
 mod striped_counter;
@@ -70,6 +71,8 @@ fn add_classes(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<rate_limiter::RateLimiter>()?;
     module.add_class::<reentrant_mutex::ReentrantMutex>()?;
     module.add_class::<semaphore::Semaphore>()?;
+    module.add_class::<shards::ShardWorker>()?;
+    module.add_class::<shards::Shards>()?;
     module.add_class::<striped_counter::StripedCounter>()?;
     module.add_class::<value::Value>()?;
     module.add_class::<value::ValueWatch>()?;

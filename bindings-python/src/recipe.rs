@@ -60,6 +60,7 @@ recipes! {
     RateLimiter: path,
     ReentrantMutex: path,
     Semaphore: path,
+    Shards: path,
     StripedCounter: path,
     UniqueNumbers: path,
     Value: path,

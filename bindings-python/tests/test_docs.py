@@ -81,6 +81,15 @@ def test_the_program_of_the_groups_sees_another_member(sandbox: Sandbox, client:
         assert running.communicate(timeout=TIMEOUT) == ("two workers are ready\n", "")
 
 
+def test_workers_process_each_order_once(
+    sandbox: Sandbox, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("ORDERS", str(tmp_path / "orders.db"))
+    (program,) = filter(_is_program, blocks("shards"))
+    for running in [_run(sandbox, program) for _ in range(2)]:
+        assert running.communicate(timeout=3 * TIMEOUT) == ("200 orders were processed once\n", "")
+
+
 @pytest.mark.parametrize("snippet", SNIPPETS)
 def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> None:
     code = compile(noted(snippet), "documentation", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)

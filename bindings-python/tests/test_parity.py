@@ -34,7 +34,7 @@ AIO_CLASSES = {"Awaiting", "CancelOnLoss"}
 NOT_AWAITED = {
     "Client": {
         "counter", "election", "group", "miss_guard", "multi_mutex", "mutex", "on_state", "once", "rate_limiter",
-        "reentrant_mutex", "rw_lock", "semaphore", "striped_counter", "value", "window_counter",
+        "reentrant_mutex", "rw_lock", "semaphore", "shards", "striped_counter", "value", "window_counter",
         "metrics", "metrics_text",
     },
     "Counter": {"block", "stats", "watch"},
@@ -51,6 +51,7 @@ NOT_AWAITED = {
     "RateLimiter": {"stats"},
     "ReentrantMutex": {"locked", "stats"},
     "Semaphore": {"locked", "stats"},
+    "Shards": {"leave"},
     "StripedCounter": {"add"},
     "Value": {"watch"},
     "ValueWatch": {"close"},

@@ -121,6 +121,8 @@ CALLS = """{
     "Semaphore.acquire": semaphore.acquire,
     "Semaphore.inspect": semaphore.inspect,
     "Semaphore.try_acquire": semaphore.try_acquire,
+    "Shards.owners": client.shards("/shards", 2).owners,
+    "Shards.run": lambda: client.shards("/shards", 2).run(max),
     "StripedCounter.flush": striped.flush,
     "StripedCounter.sum": striped.sum,
     "StripedCounter.sum_then_reset": striped.sum_then_reset,

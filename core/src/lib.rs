@@ -65,6 +65,7 @@ mod path;
 #[cfg_attr(simulation, path = "../../tests/simulation/seam/runtime.rs")]
 mod runtime;
 mod session;
+mod shards;
 mod stats;
 #[allow(clippy::disallowed_methods, reason = "the one place for clocks, random numbers and uuids")]
 mod util;
@@ -88,6 +89,7 @@ pub use once::{Counted, JobStatus, Once, OnceRun, Turn};
 pub use op::{AcquireOptions, Canceller, Op, Outcome};
 pub use runtime::{Subscription, callback, log};
 pub use session::{Acl, Loss, Sasl, State, Tls};
+pub use shards::{ShardWorker, Shards};
 pub use stats::{HoldStats, WaitStats};
 pub use values::{Stored, Value, ValueWatch};
 
@@ -103,5 +105,6 @@ pub use values::{Stored, Value, ValueWatch};
 #[doc = include_str!("../../docs/once.md")]
 #[doc = include_str!("../../docs/rate-limits.md")]
 #[doc = include_str!("../../docs/rust.md")]
+#[doc = include_str!("../../docs/shards.md")]
 #[doc = include_str!("../../docs/tls-and-acls.md")]
 mod pages {}

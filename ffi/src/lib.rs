@@ -42,6 +42,8 @@ pub mod election;
 
 pub mod groups;
 
+pub mod shards;
+
 pub mod counters;
 
 pub mod values;

@@ -1,4 +1,4 @@
-// zkcoord/limits.hpp, zkcoord/once.hpp and zkcoord/election.hpp, under C++17 and C++20.
+// zkcoord/limits.hpp, zkcoord/once.hpp, zkcoord/election.hpp and zkcoord/shards.hpp, under C++17 and C++20.
 #include "wrapper.hpp"
 
 #include <atomic>
@@ -272,6 +272,32 @@ static void one_candidate_leads() {
 #endif
 }
 
+static void workers_share_shards() {
+    auto client = Client::connect(hosts);
+    auto shards = client.shards("/shards", 4, zkcoord::MutexOptions().identity("10.0.0.7").name("orders"));
+    std::atomic<int> working{0};
+    auto running = std::async(std::launch::async, [&] {
+        shards.run([&](std::int64_t, Guard &guard) {
+            working++;
+            while (guard.is_held()) std::this_thread::sleep_for(5ms);
+            working--;
+            guard.check();
+        });
+    });
+    EVENTUALLY(working == 4);
+    CHECK(shards.owners().at(3).identity == "10.0.0.7" && shards.owners_async(30s, use_future).get().size() == 4);
+    const auto fail = [](std::int64_t, Guard &) { throw zkcoord::Error(Status::bad_data, "the work failed"); };
+    CHECK(throws(Status::bad_data, [&] { client.shards("/shards", 4).run(fail); }));
+    CHECK(throws(Status::invalid_argument, [&] { client.shards("/shards", 5).run(fail); }));
+    EVENTUALLY(working == 4);
+    auto worker = client.shards("/shards", 4).worker();
+    const auto shard = worker.next_async(30s, use_future).get();
+    CHECK(shard->second.is_held() && shards.owners().at(shard->first).node == shard->second.node());
+    shards.leave();
+    running.get();
+    CHECK(working == 0);
+}
+
 static void arguments_are_checked() {
     auto client = Client::connect(hosts);
     CHECK(throws(Status::invalid_argument, [&] { (void)client.rate_limiter("no/slash", 1); }));
@@ -320,6 +346,7 @@ int main() {
 #endif
     RUN(one_candidate_leads);
     RUN(names_arrive_in_the_metrics);
+    RUN(workers_share_shards);
     RUN(arguments_are_checked);
     return finish();
 }

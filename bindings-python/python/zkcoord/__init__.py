@@ -65,6 +65,7 @@ from zkcoord.reentrant_mutex import ReentrantMutex
 from zkcoord.rw_lock import RwLock
 from zkcoord.sasl import Sasl
 from zkcoord.semaphore import Semaphore
+from zkcoord.shards import Shards
 from zkcoord.stats import HoldStats, WaitStats
 from zkcoord.stored import Stored
 from zkcoord.striped_counter import StripedCounter
@@ -127,6 +128,7 @@ __all__ = [
     "SequenceExhausted",
     "Series",
     "SessionExpired",
+    "Shards",
     "State",
     "Stored",
     "StripedCounter",

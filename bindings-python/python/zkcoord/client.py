@@ -10,6 +10,7 @@ from zkcoord._operations.client import ClientOperations, connect_operation
 from zkcoord._operations.counters import CounterClasses, CounterFactory
 from zkcoord._operations.group import GroupFactory
 from zkcoord._operations.locks import LockClasses, LockFactory
+from zkcoord._operations.shards import ShardsFactory
 from zkcoord._operations.singletons import SingletonClasses, SingletonFactory
 from zkcoord._operations.value import ValueFactory
 from zkcoord.access import Access
@@ -27,6 +28,7 @@ from zkcoord.reentrant_mutex import ReentrantMutex
 from zkcoord.rw_lock import RwLock
 from zkcoord.sasl import Sasl
 from zkcoord.semaphore import Semaphore
+from zkcoord.shards import Shards
 from zkcoord.striped_counter import StripedCounter
 from zkcoord.sweep_report import SweepReport
 from zkcoord.tls import Tls
@@ -94,6 +96,7 @@ class Client(
     GroupFactory[Group],
     CounterFactory[Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard],
     SingletonFactory[Once, Election],
+    ShardsFactory[Shards],
     ValueFactory[Value],
 ):
     """A connection to a ZooKeeper ensemble. Made by ``connect(hosts)``.
@@ -107,6 +110,7 @@ class Client(
     _group_class = Group
     _counters = CounterClasses(Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard)
     _singletons = SingletonClasses(Once, Election)
+    _shards = Shards
     _value_class = Value
 
     def on_state(self, fn: Callable[[State], object]) -> Callable[[], None]:

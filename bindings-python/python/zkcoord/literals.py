@@ -14,6 +14,7 @@ ObjectKind: TypeAlias = Literal[
     "rw_lock",
     "semaphore",
     "election",
+    "shards",
     "group",
     "once",
     "counter",

@@ -97,6 +97,8 @@ async def singletons(
         assert_type(membership, aio.Membership)
     async for members in client.group("/workers").watch():
         assert_type(members, list[zkcoord.Member])
+    assert_type(await client.shards("/shards", count=8).owners(), dict[int, zkcoord.Contender])
+    await client.shards("/shards", count=8).run(lambda shard, owned: print(shard + owned.token))
     election = client.election("/leader", scheme="kazoo")
     assert_type(await election.run(lead), str | None)
     assert_type(await election.leader(), zkcoord.Contender | None)

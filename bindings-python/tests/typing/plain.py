@@ -95,6 +95,8 @@ def singletons(
         assert_type(membership.is_joined, bool)
     for members in client.group("/workers").watch():
         assert_type(members, list[zkcoord.Member])
+    assert_type(client.shards("/shards", count=8).owners(), dict[int, zkcoord.Contender])
+    client.shards("/shards", count=8).run(lambda shard, owned: print(shard + owned.token))
     election = client.election("/leader", scheme="kazoo")
     assert_type(election.run(lead), str | None)
     assert_type(election.is_leader, bool)

@@ -11,6 +11,7 @@ mod metrics;
 #[cfg(test)]
 mod panics;
 mod revoke;
+mod shards;
 mod shutdown;
 mod values;
 

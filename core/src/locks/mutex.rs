@@ -274,6 +274,15 @@ impl Mutex {
         self
     }
 
+    /// Returns a mutex with the same options and statistics at another path.
+    pub(crate) fn at(&self, path: ZnodePath) -> Mutex {
+        Mutex { path: Ok(path), local_queue: OnceLock::new(), ..self.clone() }
+    }
+
+    pub(crate) fn labels(&self) -> &Labels {
+        &self.labels
+    }
+
     fn handoff_options(&self) -> Option<HandoffOptions> {
         let options = HandoffOptions { max: self.handoff, linger: self.linger };
         (options != HandoffOptions::default()).then_some(options)

@@ -12,6 +12,7 @@ use crate::limits::miss_guard::is_key;
 use crate::locks::queue::inspect::Summary;
 use crate::locks::queue::node_name::Kind;
 use crate::once::{self, Progress, Record};
+use crate::shards::WORKERS;
 
 /// The end of the name of the lock that goes with kazoo's semaphore. It is a sibling of the semaphore.
 const GATE: &str = "-__lock__";
@@ -51,6 +52,7 @@ fn is_part(parent: Option<ObjectKind>, node: &Node) -> bool {
         || match parent {
             Some(ObjectKind::Semaphore) => [LEASES, LOCKS].contains(&name),
             Some(ObjectKind::Once) => [once::LOCK, once::RECORD, once::HISTORY].contains(&name),
+            Some(ObjectKind::Shards) => name == WORKERS,
             Some(ObjectKind::MissGuard) => is_key(name),
             _ => false,
         }
@@ -84,6 +86,10 @@ fn identify(node: &Node, gate: Option<&Node>) -> Option<ObjectInfo> {
         (_, Some(stripes)) => of(ObjectKind::StripedCounter, children(stripes, "stripe", "stripes")),
         (Data::Window(window), _) => of(ObjectKind::WindowCounter, window.clone()),
         (Data::Limit(limit), _) => of(ObjectKind::RateLimiter, limit.clone()),
+        (Data::Shards(shards), _) => {
+            let workers = node.child(WORKERS).map_or(0, |workers| workers.members);
+            of(ObjectKind::Shards, format!("{shards}, {}", children(workers, "worker", "workers")))
+        }
         (Data::Number(value), _) => of(ObjectKind::Counter, value.to_string()),
         (Data::Unreadable, _) => of(ObjectKind::Unreadable, String::new()),
         _ if node.children.iter().any(is_missed) => {

@@ -86,6 +86,8 @@ pub enum ObjectKind {
     Unreadable,
     /// A group with at least one member, also that of Curator's `GroupMember` or kazoo's `Party`.
     Group,
+    /// Shards, with their workers and their locks.
+    Shards,
 }
 
 impl ObjectKind {
@@ -108,6 +110,7 @@ impl ObjectKind {
             ObjectKind::RateLimiter => "rate_limiter",
             ObjectKind::MissGuard => "miss_guard",
             ObjectKind::Group => "group",
+            ObjectKind::Shards => "shards",
             ObjectKind::Directory => "directory",
             ObjectKind::Unreadable => "unreadable",
         }

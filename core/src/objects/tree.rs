@@ -19,11 +19,12 @@ use crate::once::{self, Record};
 use crate::path::name_of;
 use crate::runtime::compute;
 use crate::session::{Entry, Fault, Found, Link, Read, Refusal};
+use crate::shards::{self, WORKERS};
 
-/// The names of the children that a semaphore and a job consist of.
+/// The names of the children that a semaphore, a job and shards consist of.
 pub(super) const LEASES: &str = "leases";
 pub(super) const LOCKS: &str = "locks";
-const PARTS: [&str; 4] = [LEASES, LOCKS, once::LOCK, once::RECORD];
+const PARTS: [&str; 5] = [LEASES, LOCKS, once::LOCK, once::RECORD, WORKERS];
 
 /// A node that was read, with what its data and the names of its children tell. Neither is kept: both may be large.
 #[derive(Debug)]
@@ -57,6 +58,7 @@ pub(super) enum Data {
     NewerRun(String),
     Window(String),
     Limit(String),
+    Shards(String),
     Misses,
     Number(i64),
     /// The node is empty, or belongs to another program.
@@ -76,6 +78,7 @@ impl Data {
         }
         let described = window_counter::describe(data).map(Data::Window);
         let described = described.or_else(|| rate_limiter::describe(data).map(Data::Limit));
+        let described = described.or_else(|| shards::describe(data).map(Data::Shards));
         let described = described.or_else(|| Record::FORMAT.describe_newer(data).map(Data::NewerRun));
         described.unwrap_or_else(|| match likely_value(data) {
             Some(value) => Data::Number(value),
@@ -116,7 +119,11 @@ impl Node {
 
     /// Returns the paths of the children to read: all that may be objects if `all` is set, and otherwise those that belong to the node.
     /// A node that `is_listed` may be a group, which one of its children shows.
-    fn next(&self, names: Vec<String>, all: bool, is_listed: bool) -> Vec<String> {
+    fn next(&self, mut names: Vec<String>, all: bool, is_listed: bool) -> Vec<String> {
+        if let Data::Shards(_) = self.data {
+            // There may be thousands of locks, which add nothing to the object.
+            names.retain(|name| name != LOCKS);
+        }
         let may_be_group = is_listed && self.queue.is_none() && matches!(self.data, Data::Other);
         let member = names.iter().filter(|name| may_be_group && may_be_member(name)).min().cloned();
         let first = self.queue.as_ref().map(|queue| queue.first.as_str());

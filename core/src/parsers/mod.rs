@@ -14,7 +14,7 @@ use crate::counters::{counter, window_counter};
 use crate::error::{ErrorCode, Result};
 use crate::limits::{miss_guard, rate_limiter};
 use crate::locks::queue;
-use crate::once;
+use crate::{once, shards};
 
 /// A parser with its property.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ macro_rules! parser {
 }
 
 /// All parsers.
-pub static PARSERS: [Parser; 9] = [
+pub static PARSERS: [Parser; 10] = [
     parser!("connect_string", texts::connect_string, InvalidArgument),
     parser!("path", texts::path, InvalidArgument),
     parser!("node_names", queue::property, BadData),
@@ -48,6 +48,7 @@ pub static PARSERS: [Parser; 9] = [
     parser!("rate_limiter", rate_limiter::property, BadData),
     parser!("miss_guard", miss_guard::property, BadData),
     parser!("job", once::property, BadData),
+    parser!("shard_plan", shards::property, BadData),
     parser!("answers", answers, ConnectionLost),
 ];
 

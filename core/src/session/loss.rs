@@ -29,7 +29,7 @@ pub enum Loss {
     NodeDeleted,
     /// The lock was held for longer than its holder had [allowed](crate::Guard::max_hold).
     HeldTooLong,
-    /// The holder [resigned](crate::Election::resign) from leading.
+    /// The holder [resigned](crate::Election::resign) from leading, or gave up a [shard](crate::Shards) for another worker.
     Resigned,
 }
 

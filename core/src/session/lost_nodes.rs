@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use super::{Connection, Fault, Session, Tenant};
-use crate::path::{ZnodePath, name_of};
+use crate::path::{ZnodePath, directory_of};
 use crate::runtime::Runtime;
 
 /// Counts the handlers of one node's loss. Each counts from its registration, so that no loss can come in between, until it has
@@ -58,7 +58,7 @@ impl LostNodes {
     fn deletable_in(&self, directory: &ZnodePath) -> Vec<Arc<str>> {
         let lost = self.0.lock();
         let nodes = lost.iter().filter(|lost| lost.loss_handlers().are_done()).map(|lost| lost.node());
-        nodes.filter(|node| directory.child(name_of(node)) == ***node).cloned().collect()
+        nodes.filter(|node| directory_of(node) == directory.as_str()).cloned().collect()
     }
 }
 

@@ -49,6 +49,7 @@ mod seats;
 mod semaphore;
 mod semaphore_together;
 mod server_versions;
+mod shards;
 mod spans;
 mod stats;
 mod stored;

@@ -33,6 +33,7 @@ enum Holder {
     Lock(Guard),
     /// The run of a job, which the turn may own too.
     Run(Arc<OnceRun>),
+    Shard(u32, Guard),
 }
 
 /// Called when an operation that acquires a lock or permits has completed. The callee owns the guard, which is NULL
@@ -52,6 +53,15 @@ pub type zkcoord_guard_fn = Option<
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_guard_token(guard: Option<&zkcoord_guard>) -> u64 {
     guard.map_or(0, |guard| guard.guard.token())
+}
+
+/// Returns the number of the shard if zkcoord_shard_worker_next() returned the guard; otherwise -1, also for NULL.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_guard_shard(guard: Option<&zkcoord_guard>) -> i64 {
+    match guard {
+        Some(zkcoord_guard { guard: Holder::Shard(shard, _), .. }) => (*shard).into(),
+        _ => -1,
+    }
 }
 
 /// Returns the path of the lock's node, below the client's chroot, or of the first one if there are several; NULL for
@@ -254,7 +264,7 @@ impl Deref for Holder {
 
     fn deref(&self) -> &Guard {
         match self {
-            Holder::Lock(guard) => guard,
+            Holder::Lock(guard) | Holder::Shard(_, guard) => guard,
             Holder::Run(run) => run.guard(),
         }
     }
@@ -287,6 +297,17 @@ impl IntoC for Option<Guard> {
 
     fn into_c(self) -> *mut zkcoord_guard {
         self.map_or(std::ptr::null_mut(), Guard::into_c)
+    }
+}
+
+/// A shard, unless its worker has left.
+impl IntoC for Option<(u32, Guard)> {
+    type C = *mut zkcoord_guard;
+
+    fn into_c(self) -> *mut zkcoord_guard {
+        self.map_or(std::ptr::null_mut(), |(shard, guard)| {
+            handle(zkcoord_guard::of(Holder::Shard(shard, guard)))
+        })
     }
 }
 

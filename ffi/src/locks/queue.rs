@@ -1,5 +1,6 @@
 //! The queue of a lock, as it was at one moment.
 
+use std::collections::BTreeMap;
 use std::ffi::{CString, c_char, c_void};
 
 use zkcoord_core::{Contender, Queue};
@@ -25,6 +26,7 @@ struct SeenContender {
     node: CString,
     identity: CString,
     library: CString,
+    shard: Option<u32>,
 }
 
 /// Called when an operation that reads a queue has completed. The callee owns the queue, which is NULL after a failure.
@@ -41,6 +43,13 @@ pub type zkcoord_queue_fn = Option<
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_queue_count(queue: Option<&zkcoord_queue>) -> usize {
     queue.map_or(0, |queue| queue.contenders.len())
+}
+
+/// Returns the number of the contender's shard if zkcoord_shards_owners() returned the queue; otherwise -1, also if the
+/// index is out of range.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_queue_shard(queue: Option<&zkcoord_queue>, index: usize) -> i64 {
+    contender(queue, index).and_then(|seen| seen.shard).map_or(-1, i64::from)
 }
 
 /// Returns the path of the contender's node, below the client's chroot, as zkcoord_client_request_revoke() takes it.
@@ -131,6 +140,16 @@ impl IntoC for Option<Contender> {
     }
 }
 
+/// The owners of shards.
+impl IntoC for BTreeMap<u32, Contender> {
+    type C = *mut zkcoord_queue;
+
+    fn into_c(self) -> *mut zkcoord_queue {
+        let seen = |(shard, owner)| SeenContender { shard: Some(shard), ..SeenContender::from(owner) };
+        handle(zkcoord_queue { contenders: self.into_iter().map(seen).collect(), warnings: vec![] })
+    }
+}
+
 impl From<Queue> for zkcoord_queue {
     fn from(queue: Queue) -> zkcoord_queue {
         zkcoord_queue {
@@ -146,6 +165,7 @@ impl From<Contender> for SeenContender {
             node: owned(&contender.node),
             identity: owned(&contender.identity),
             library: owned(contender.library.name()),
+            shard: None,
             contender,
         }
     }

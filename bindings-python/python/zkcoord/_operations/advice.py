@@ -30,6 +30,7 @@ _ON_CLIENTS = {
     "Election": "election(path)",
     "Party": "group(path)",
     "ShallowParty": "group(path)",
+    "SetPartitioner": "shards(path, count)",
     "start": "nothing: connect() returns a client that is connected",
     "stop": "close()",
     "add_listener": "on_state(fn)",

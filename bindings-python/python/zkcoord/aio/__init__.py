@@ -30,6 +30,7 @@ from zkcoord.aio.rate_limiter import RateLimiter
 from zkcoord.aio.reentrant_mutex import ReentrantMutex
 from zkcoord.aio.rw_lock import RwLock
 from zkcoord.aio.semaphore import Semaphore
+from zkcoord.aio.shards import Shards
 from zkcoord.aio.striped_counter import StripedCounter
 from zkcoord.aio.unique_numbers import UniqueNumbers
 from zkcoord.aio.value import Value, ValueWatch
@@ -56,6 +57,7 @@ __all__ = [
     "ReentrantMutex",
     "RwLock",
     "Semaphore",
+    "Shards",
     "StripedCounter",
     "Turn",
     "UniqueNumbers",

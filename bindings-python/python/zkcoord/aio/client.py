@@ -10,6 +10,7 @@ from zkcoord._operations.client import ClientOperations, connect_operation
 from zkcoord._operations.counters import CounterClasses, CounterFactory
 from zkcoord._operations.group import GroupFactory
 from zkcoord._operations.locks import LockClasses, LockFactory
+from zkcoord._operations.shards import ShardsFactory
 from zkcoord._operations.singletons import SingletonClasses, SingletonFactory
 from zkcoord._operations.value import ValueFactory
 from zkcoord.access import Access
@@ -26,6 +27,7 @@ from zkcoord.aio.rate_limiter import RateLimiter
 from zkcoord.aio.reentrant_mutex import ReentrantMutex
 from zkcoord.aio.rw_lock import RwLock
 from zkcoord.aio.semaphore import Semaphore
+from zkcoord.aio.shards import Shards
 from zkcoord.aio.striped_counter import StripedCounter
 from zkcoord.aio.value import Value
 from zkcoord.aio.window_counter import WindowCounter
@@ -74,6 +76,7 @@ class Client(
     GroupFactory[Group],
     CounterFactory[Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard],
     SingletonFactory[Once, Election],
+    ShardsFactory[Shards],
     ValueFactory[Value],
 ):
     """A connection to a ZooKeeper ensemble: :class:`zkcoord.Client` for asyncio. Made by ``connect(hosts)``.
@@ -88,6 +91,7 @@ class Client(
     _group_class = Group
     _counters = CounterClasses(Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard)
     _singletons = SingletonClasses(Once, Election)
+    _shards = Shards
     _value_class = Value
 
     def on_state(self, fn: Callable[[State], object]) -> Callable[[], None]:

@@ -112,13 +112,26 @@ impl Hold {
         self.replace_limit(task.map(|task| task.abort_handle()));
     }
 
+    /// Lets the hold count as a handler of any loss of its node, from now until it ends.
+    pub(crate) fn keep_after_loss(&self) {
+        let _callbacks = self.callbacks.lock();
+        if !self.has_ended() {
+            self.count_as_handler();
+        }
+    }
+
+    /// To be called under the lock of the callbacks, which `end` takes too.
+    fn count_as_handler(&self) {
+        if !self.handles_loss.swap(true, Ordering::AcqRel) {
+            self.held_node.loss_handlers().add();
+        }
+    }
+
     /// Gives the node up. Like a handler of the loss, the hold keeps the node from being deleted until it ends.
     pub(crate) fn give_up_at_end(&self, loss: Loss) {
         let callbacks = self.callbacks.lock();
         if !self.has_ended() && self.held_node.is_current() {
-            if !self.handles_loss.swap(true, Ordering::AcqRel) {
-                self.held_node.loss_handlers().add();
-            }
+            self.count_as_handler();
             self.held_node.give_up_under(callbacks, loss);
         }
     }

@@ -242,8 +242,11 @@ impl HeldNode {
     /// Logs the loss, once. Each hold calls this, also one that is released before the report reaches it. A lock that only stays with
     /// its client (`handoff/linger.rs`) has no hold, and its loss is no news.
     fn log_loss(&self, loss: Loss) {
-        if !self.is_loss_logged.swap(true, Ordering::AcqRel) {
-            tracing::warn!(node = &*self.node, %loss, "lock lost");
+        match loss {
+            _ if self.is_loss_logged.swap(true, Ordering::AcqRel) => {}
+            // Nothing is wrong, and thousands of shards may move at once.
+            Loss::Resigned => tracing::debug!(node = &*self.node, "lock given up"),
+            _ => tracing::warn!(node = &*self.node, %loss, "lock lost"),
         }
     }
 

@@ -11,6 +11,7 @@ use crate::limits::{miss_guard, rate_limiter};
 use crate::once::{self, Record};
 use crate::path::name_of;
 use crate::session::Entry;
+use crate::shards;
 
 /// The path of a node, its version, and the transaction that created it.
 type Versioned = (String, i32, i64);
@@ -61,7 +62,8 @@ impl Content {
         if entry.owner != 0 || entry.version == -1 {
             return Content::Other;
         }
-        if data.is_empty() {
+        // The plan of shards counts only while they have workers or locks.
+        if data.is_empty() || shards::is_plan(data) {
             return Content::Empty { had_children: entry.children.created() > 0 };
         }
         if name == once::RECORD && Record::decode("", data).is_ok() {

@@ -1,0 +1,85 @@
+"""The shared code of shards, and the method by which a client makes them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Generic, TypeVar
+
+from zkcoord import _arguments, _zkcoord
+from zkcoord._operations.recipe import Recipe
+from zkcoord.contender import Contender
+from zkcoord.errors import LockLost
+
+_Shards = TypeVar("_Shards")
+
+
+class ShardsFactory(Generic[_Shards]):
+    """The part of a client that makes shards."""
+
+    _native: _zkcoord.Client
+    _shards: Callable[[_zkcoord.Shards, object, str], _Shards]
+
+    def shards(
+        self, path: str, count: int, *, identity: str | None = None, name: str | None = None
+    ) -> _Shards:
+        """Returns ``count`` pieces of work that are spread over the live workers of ``path``. Makes no request.
+
+        Args:
+            path: The directory of the shards, below the chroot; created if it is missing.
+            count: The number of shards, from 1 to 65536. All workers of the path must give the same number.
+            identity: The text by which ``owners()`` names this worker, such as its address. ``None``: that of the
+                client.
+            name: Its label in metrics.
+
+        Raises:
+            InvalidArgument: An argument is invalid.
+
+        Example::
+
+            client.shards("/orders/partitions", count=64).run(work)
+        """
+        checked = _arguments.integer_in(range(1, 65537), "count", count, "must be from 1 to 65536")
+        native = self._native.shards(
+            _arguments.text("path", path), checked, _arguments.labels(identity, name)
+        )
+        return self._shards(native, self, f"{path} count={count}")
+
+
+class ShardsOperations(Recipe[_zkcoord.Shards]):
+    """The methods of shards that do not wait, and the operations of those that do."""
+
+    def leave(self) -> None:
+        """Ends every :meth:`run` of this object. Does not wait, and may be called by any thread or a signal handler.
+
+        The guards of its shards are lost. Another worker gets each shard when its function has returned, after 3/8 of
+        the session timeout at the latest.
+        """
+        self._native.leave()
+
+    def _owners(self, timeout: float | None) -> _zkcoord.Op[dict[int, Contender]]:
+        owners = self._native.owners(_arguments.timeout(timeout))
+        return owners.then(lambda found: {shard: Contender(*owner) for shard, owner in found.items()})
+
+
+class Worker:
+    """One call of ``run``: its native worker, and the failure of its functions."""
+
+    def __init__(self, shards: _zkcoord.Shards) -> None:
+        self.native = shards.worker()
+        self._failures: list[BaseException] = []
+
+    @contextmanager
+    def leaving_on(self, kind: type[BaseException], guard: _zkcoord.Guard) -> Iterator[None]:
+        """Surrounds the function of a shard. Keeps its exception and leaves, unless it tells of the guard's loss."""
+        try:
+            yield
+        except kind as failure:
+            if not (isinstance(failure, LockLost) and guard.is_lost()):
+                self._failures.append(failure)
+                self.native.leave()
+
+    def raise_failure(self) -> None:
+        """Raises the first exception of the functions, if there is one."""
+        if self._failures:
+            raise self._failures[0]

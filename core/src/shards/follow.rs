@@ -1,0 +1,133 @@
+//! Follows the plan and keeps it up to date: steps 2 to 4 of the [recipe](super).
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::plan::Plan;
+use super::{LOCKS, WORKERS};
+use crate::context::Context;
+use crate::error::{Error, Result};
+use crate::locks::queue::inspect::inspect_queues;
+use crate::op::Retry;
+use crate::path::ZnodePath;
+use crate::session::{Fault, Link, Refusal, Session, Write};
+
+/// The time for which a worker leaves the write of the plan to each worker before it, which may be paused or dead.
+const TURN: Duration = Duration::from_millis(50);
+
+/// The most turns that a worker waits for.
+const MAX_TURNS: usize = 10;
+
+/// The time between two looks in the rare states that no watch covers.
+const POLL: Duration = Duration::from_millis(200);
+
+/// One worker in one session.
+pub(super) struct Follower<'a> {
+    context: &'a Context,
+    path: &'a ZnodePath,
+    count: u32,
+    /// The name of the worker in the group. It begins with the count, so that no plan has a worker with another count. It is new in each
+    /// session, so that a worker gets shards only by a write of the plan, which excludes the write of step 4.
+    pub(super) name: String,
+}
+
+/// The reason why a round has ended early.
+enum Failure {
+    Fault(Fault),
+    Fatal(Error),
+}
+
+impl From<Fault> for Failure {
+    fn from(fault: Fault) -> Failure {
+        Failure::Fault(fault)
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        Failure::Fatal(error)
+    }
+}
+
+impl<'a> Follower<'a> {
+    pub(super) fn new(context: &'a Context, path: &'a ZnodePath, count: u32) -> Follower<'a> {
+        Follower { context, path, count, name: format!("{count}-{}", context.uuids().next().simple()) }
+    }
+
+    /// Sends the worker's shards to `own` after each change. Ends only with an error; after the end of the session it waits to be dropped.
+    pub(super) async fn follow(
+        &self,
+        session: &Session,
+        own: &watch::Sender<BTreeSet<u32>>,
+    ) -> Result<Infallible> {
+        loop {
+            let Ok(link) = session.settled_link().await else { return std::future::pending().await };
+            match self.round(&link, own).await {
+                Ok(()) | Err(Failure::Fault(Fault::Refused(Refusal::BadVersion))) => {}
+                Err(Failure::Fault(Fault::Unknown | Fault::Gone)) => session.wait_reconnect(&link).await,
+                // Somebody has deleted the nodes, and the worker is about to join again.
+                Err(Failure::Fault(Fault::Refused(Refusal::NoNode))) => sleep(POLL).await,
+                Err(Failure::Fault(fault)) => {
+                    return Err(fault.into_error(&format!("following the shards of {}", self.path.as_str())));
+                }
+                Err(Failure::Fatal(error)) => return Err(error),
+            }
+        }
+    }
+
+    /// Does steps 2 to 4 once. Returns when there may be something new to read.
+    async fn round(&self, link: &Link, own: &watch::Sender<BTreeSet<u32>>) -> Result<(), Failure> {
+        let path = self.path.as_str();
+        let (entry, mut plan_changed) = link.watch_entry(path).await?;
+        // Not the watch of the group, whose list may be older than the plan.
+        let (members, mut workers_changed) = link.watch_children(&self.path.child(WORKERS)).await?;
+        let plan = match Plan::decode(path, &entry.data)? {
+            Some(plan) if plan.count == self.count => plan,
+            Some(other) if !self.may_replace(&other, &members).await? => {
+                own.send_replace(BTreeSet::new());
+                sleep(POLL).await;
+                return Ok(());
+            }
+            _ => Plan::empty(self.count),
+        };
+        own.send_replace(plan.workers.get(&self.name).cloned().unwrap_or_default());
+        let workers: BTreeSet<_> = members.into_iter().filter(|name| self.is_colleague(name)).collect();
+        let rank = workers.iter().position(|name| *name == self.name);
+        if let Some(rank) = rank.filter(|_| !plan.workers.keys().eq(&workers)) {
+            if rank > 0 && timeout(TURN * rank.min(MAX_TURNS) as u32, plan_changed.wait()).await.is_ok() {
+                return Ok(());
+            }
+            let data = plan.next(&workers).encode();
+            let write = Write::Set { path, data: &data, version: Some(entry.version) };
+            link.multi(&[write]).await.map_err(|failed| failed.fault)?;
+        }
+        tokio::select! {
+            biased;
+            _ = plan_changed.wait() => {}
+            _ = workers_changed.wait() => {}
+        }
+        Ok(())
+    }
+
+    /// Returns whether a member of the group is a worker with the same count.
+    fn is_colleague(&self, name: &str) -> bool {
+        let uuid = name.strip_prefix(&format!("{}-", self.count));
+        uuid.is_some_and(|uuid| uuid.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    }
+
+    /// Step 4. Workers that have left may still be at work, and their shards divide the work in another way.
+    async fn may_replace(&self, other: &Plan, members: &[String]) -> Result<bool> {
+        if members.iter().any(|name| other.workers.contains_key(name)) {
+            let (path, count) = (self.path.as_str(), other.count);
+            let problem = format!(
+                "the live workers of {path} have {count} shards; give that count, or stop them all first"
+            );
+            return Err(Error::invalid_argument("count", self.count, problem));
+        }
+        Ok(inspect_queues(self.context, &self.path.join(LOCKS), Retry::UntilDone).await?.is_empty())
+    }
+}

@@ -1,0 +1,161 @@
+/**
+ * @file zkcoord/shards.hpp
+ * Work that is spread over the live workers. Include zkcoord.hpp instead.
+ */
+#ifndef ZKCOORD_SHARDS_HPP
+#define ZKCOORD_SHARDS_HPP
+
+#include <chrono>
+#include <cstdint>
+#include <future>
+#include <list>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "async.hpp"
+#include "base.hpp"
+#include "guard.hpp"
+#include "job_result.hpp"
+#include "locks.hpp"
+
+namespace zkcoord {
+
+/** The number of a shard, and its guard. */
+using Shard = std::pair<std::int64_t, Guard>;
+
+/** The owner of each shard that has one. */
+using ShardOwners = std::map<std::int64_t, Contender>;
+
+namespace detail {
+
+template <> struct FromC<Shard> {
+    using Raw = zkcoord_guard *;
+    static Shard make(Raw guard) { return {zkcoord_guard_shard(guard), FromC<Guard>::make(guard)}; }
+};
+
+template <> struct FromC<ShardOwners> {
+    using Raw = zkcoord_queue *;
+    static ShardOwners make(Raw seen) {
+        std::vector<std::int64_t> shards;
+        for (std::size_t i = 0; i < zkcoord_queue_count(seen); i++) shards.push_back(zkcoord_queue_shard(seen, i));
+        auto queue = FromC<Queue>::make(seen);
+        ShardOwners owners;
+        for (std::size_t i = 0; i < shards.size(); i++) owners.emplace(shards[i], std::move(queue.contenders[i]));
+        return owners;
+    }
+};
+
+}  // namespace detail
+
+/** One worker of Shards. Made by Shards::worker(). It leaves when it is destroyed, and joins again after its session has expired. */
+class [[nodiscard]] ShardWorker : public detail::AsyncHandle<zkcoord_shard_worker, zkcoord_shard_worker_free> {
+public:
+    /**
+     * Waits until the worker gets a shard, and returns it, or nothing when the worker has left. Work on the shard until its guard
+     * is lost, then destroy the guard. Throws Status::timeout if the timeout passes first; the next call then continues to wait.
+     * Throws Status::invalid_argument if live workers have another count, Status::bad_data if the path holds other data, and what
+     * Mutex::acquire() throws; then the worker has left. See zkcoord_shard_worker_next().
+     */
+    std::optional<Shard> next(Timeout timeout = {}) {
+        return result<std::optional<Shard>>(zkcoord_shard_worker_next, timeout);
+    }
+
+    /** Starts next(). */
+    template <class Done> auto next_async(Timeout timeout, Done &&done) {
+        return start<std::optional<Shard>>(std::forward<Done>(done), zkcoord_shard_worker_next_async, timeout);
+    }
+
+#if defined(__cpp_lib_jthread)
+    /** Waits as next() does. Throws Status::cancelled if the token is asked to stop first. */
+    std::optional<Shard> next(std::stop_token stop, Timeout timeout = {}) {
+        return detail::wait_or_stop<std::optional<Shard>>(
+            stop, [&](auto done) { return next_async(timeout, std::move(done)); });
+    }
+#endif
+
+    /** Lets the worker leave: its guards are lost, and other workers get its shards. Does not wait. */
+    void leave() const noexcept { zkcoord_shard_worker_leave(capi()); }
+
+private:
+    using AsyncHandle::AsyncHandle;
+};
+
+/**
+ * Pieces of work, numbered from 0, that are spread evenly over the live workers of a path. Each shard is a lock, so it never has
+ * two owners. The guard of a shard that moves is lost. The next owner gets the shard when the work has ended, and after 3/8 of
+ * the session timeout at the latest.
+ */
+class Shards : public detail::AsyncHandle<zkcoord_shards, zkcoord_shards_free> {
+public:
+    /**
+     * Joins as a worker, and calls `work(shard, guard)` for each shard that it gets, each on a thread of its own. The work must
+     * return when the guard is lost, or throw the Status::lock_lost of the guard. Work that returns earlier is called again, at
+     * most once a second. Returns after leave(), when all work has ended.
+     *
+     * If the work throws anything else, the worker leaves, so that others take its shards. This throws that exception when the
+     * rest of the work has ended. It also throws what ShardWorker::next() throws.
+     */
+    template <class Work> void run(Work work) {
+        auto joined = worker();
+        const auto work_on = [&](Shard given) {
+            // The arguments of std::async may live as long as its future.
+            Shard shard = std::move(given);
+            try {
+                detail::run_to_end([&]() -> decltype(auto) { return work(shard.first, shard.second); });
+            } catch (const Error &error) {
+                if (error.status() == Status::lock_lost && !shard.second.is_held()) return;
+                joined.leave();
+                throw;
+            } catch (...) {
+                joined.leave();
+                throw;
+            }
+        };
+        // Their destructors wait for the threads.
+        std::list<std::future<void>> running;
+        try {
+            std::size_t collect_at = 0;
+            while (auto shard = joined.next()) {
+                running.push_back(std::async(std::launch::async, work_on, std::move(*shard)));
+                if (running.size() > collect_at) collect_at = 2 * collect(running);
+            }
+        } catch (...) {
+            joined.leave();
+            throw;
+        }
+        for (auto &one : running) one.get();
+    }
+
+    /** Starts a worker, which joins in the background. For programs that have their own threads or tasks. */
+    ShardWorker worker() const { return detail::result<ShardWorker>(zkcoord_shard_worker_new, capi()); }
+
+    /** Lets all workers of this object leave, which ends run(). Does not wait. */
+    void leave() const noexcept { zkcoord_shards_leave(capi()); }
+
+    /** Returns the owner of each shard that has one. */
+    ShardOwners owners(Timeout timeout = {}) const { return result<ShardOwners>(zkcoord_shards_owners, timeout); }
+
+    /** Starts owners(). */
+    template <class Done> auto owners_async(Timeout timeout, Done &&done) const {
+        return start<ShardOwners>(std::forward<Done>(done), zkcoord_shards_owners_async, timeout);
+    }
+
+private:
+    using AsyncHandle::AsyncHandle;
+
+    /** Removes the work that has ended, and throws its exception. Returns how much is left. */
+    static std::size_t collect(std::list<std::future<void>> &running) {
+        running.remove_if([](std::future<void> &one) {
+            if (one.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return false;
+            one.get();
+            return true;
+        });
+        return running.size();
+    }
+};
+
+}  // namespace zkcoord
+
+#endif  // ZKCOORD_SHARDS_HPP
