@@ -39,7 +39,7 @@ scenario('the SDK gets the figures of the clients', async ({ client }) => {
     await one.counter('/counter', { name: 'b' }).add()
     const [points, figures] = await mutex.run(async () => [await reader.points(), one.metrics()] as const)
     assert.equal(points.get('zkcoord.lock.held mutex a'), 1)
-    assert.equal(points.get('zkcoord.counter.changes counter b ok'), rounds)
+    assert.equal(points.get('zkcoord.counters.changes counter b ok'), rounds)
     assert.equal((points.get('zkcoord.lock.acquire.duration mutex a acquired') as Histogram).count, 6 * rounds)
     for (const { name, type, series } of figures.metrics.filter(({ name }) => !name.includes('request'))) {
       for (const { labels, value, sum, buckets } of series) {

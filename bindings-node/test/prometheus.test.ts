@@ -28,7 +28,7 @@ scenario('clients are added up, and so are the workers of a cluster', async ({ c
   for (const each of clients) await each.counter('/counter').add()
   const has = async (of: Pick<Registry, 'metrics'>, count: number) =>
     assert(
-      lines(await of.metrics()).includes(`zkcoord_counter_changes_total{kind="counter",name="",result="ok"} ${count}`),
+      lines(await of.metrics()).includes(`zkcoord_counters_changes_total{kind="counter",name="",result="ok"} ${count}`),
     )
   await has(registry, 2)
   const worker = await registry.getMetricsAsJSON()

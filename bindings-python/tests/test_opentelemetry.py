@@ -62,7 +62,7 @@ def test_the_sdk_gets_the_figures_of_the_client(client: zkcoord.Client, sdk: Sdk
         with mutex.acquire():
             points, metrics = sdk.points(), client.metrics()
         assert points["zkcoord.lock.held", "mutex", "a"].value == 1
-        assert points["zkcoord.counter.changes", "counter", "b", "ok"].value == rounds
+        assert points["zkcoord.counters.changes", "counter", "b", "ok"].value == rounds
         assert points["zkcoord.lock.acquire.duration", "mutex", "a", "timeout"].count == 5 * rounds
         for metric in metrics.metrics:
             for series in metric.series if "request" not in metric.name else ():

@@ -47,7 +47,7 @@ def test_a_child_of_fork_reports_only_its_own_client(sandbox: Sandbox) -> None:
         warnings.simplefilter("ignore", DeprecationWarning)  # of fork() with threads
         def changes():
             labels = {"kind": "counter", "name": "", "result": "ok"}
-            print(REGISTRY.get_sample_value("zkcoord_counter_changes_total", labels), flush=True)
+            print(REGISTRY.get_sample_value("zkcoord_counters_changes_total", labels), flush=True)
         def work(count):
             with zkcoord.connect(hosts) as client:
                 zkcoord.prometheus.register(client)

@@ -21,14 +21,14 @@ static void changes_are_counted_under_the_name(void) {
     OK(zkcoord_counter_options_set_name(options, "hits", &err));
     OK(zkcoord_counter_new_with_options(client, "/hits", options, &counter, &err));
     for (int i = 0; i < 3; i++) OK(zkcoord_counter_add(counter, 1, TIMEOUT_MS, &sum, &err));
-    CHECK(text_has("\nzkcoord_counter_changes_total{kind=\"counter\",name=\"hits\",result=\"ok\"} 3\n"));
+    CHECK(text_has("\nzkcoord_counters_changes_total{kind=\"counter\",name=\"hits\",result=\"ok\"} 3\n"));
 
     OK(zkcoord_client_metrics(client, &metrics, &err));
-    OK(zkcoord_metrics_value(metrics, "zkcoord.counter.changes", labels, 4, &value, &err));
+    OK(zkcoord_metrics_value(metrics, "zkcoord.counters.changes", labels, 4, &value, &err));
     CHECK(value == 3);
     OK(zkcoord_metrics_value(metrics, "zkcoord_session_state", NULL, 0, &value, &err));
     CHECK(value == 1);
-    EXPECT(INVALID_ARGUMENT, zkcoord_metrics_value(metrics, "zkcoord.counter.changes", labels, 3, &value, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_metrics_value(metrics, "zkcoord.counters.changes", labels, 3, &value, &err));
     CHECK(message_has("must be even"));
     EXPECT(INVALID_ARGUMENT, zkcoord_metrics_value(metrics, "changes", labels, 4, &value, &err));
     zkcoord_metrics_free(metrics);

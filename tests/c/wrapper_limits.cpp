@@ -322,7 +322,7 @@ static void names_arrive_in_the_metrics() {
     const auto misses = client.miss_guard("/named/misses", MissGuardOptions().name("a"));
     const auto job = client.once("/named/job", OnceOptions().name("a"));
     const auto metrics = client.metrics();
-    CHECK(metrics.value("zkcoord.counter.changes", {{"name", "a"}, {"result", "ok"}}) == 3);
+    CHECK(metrics.value("zkcoord.counters.changes", {{"name", "a"}, {"result", "ok"}}) == 3);
     CHECK(metrics.value("zkcoord.limit.decisions", {{"name", "a"}}) == 1);
     CHECK(throws(Status::invalid_argument, [&] { metrics.value("decisions"); }));
     CHECK(client.metrics_text().find("{kind=\"miss_guard\",name=\"a\"") != std::string::npos);

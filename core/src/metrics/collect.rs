@@ -37,7 +37,7 @@ const HEADINGS: [Heading; 13] = [
         "Elections that this client leads."),
     ("zkcoord.shards.owned", "zkcoord_shards_owned", Gauge, "{shard}",
         "Shards that this client owns."),
-    ("zkcoord.counter.changes", "zkcoord_counter_changes_total", Counter, "{change}",
+    ("zkcoord.counters.changes", "zkcoord_counters_changes_total", Counter, "{change}",
         "Changes of counters."),
     ("zkcoord.limit.decisions", "zkcoord_limit_decisions_total", Counter, "{decision}",
         "Decisions of rate limiters and miss guards."),

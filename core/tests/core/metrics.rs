@@ -111,7 +111,7 @@ fn losses_have_reasons_and_a_resignation_is_none() {
 
 #[test]
 fn changes_count_by_their_result_and_requests_by_their_kind() {
-    const CHANGES: &str = "zkcoord.counter.changes";
+    const CHANGES: &str = "zkcoord.counters.changes";
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
@@ -188,7 +188,7 @@ fn series_exist_before_their_first_event() {
     for line in [
         "# TYPE zkcoord_lock_losses_total counter",
         r#"zkcoord_lock_losses_total{kind="mutex",name="",reason="lease_ended"} 0"#,
-        r#"zkcoord_counter_changes_total{kind="counter",name="",result="indeterminate"} 0"#,
+        r#"zkcoord_counters_changes_total{kind="counter",name="",result="indeterminate"} 0"#,
         r#"zkcoord_job_runs_total{name="report",result="failed"} 0"#,
         r#"zkcoord_election_leader{name="a \"b\"\\\nc"} 0"#,
         r#"zkcoord_lock_hold_duration_seconds_bucket{kind="once",name="report",end="lost",le="+Inf"} 0"#,
