@@ -12,6 +12,7 @@ mod rate_limiter;
 mod span;
 mod striped_counter;
 mod unique_numbers;
+mod value;
 mod window_counter;
 
 use std::sync::Arc;
@@ -54,6 +55,7 @@ const ALL: &[Choice] = &[
     ("unique-numbers", |_| Arc::new(unique_numbers::UniqueNumbers::default())),
     ("striped-counter", |_| Arc::new(striped_counter::StripedCounters::new())),
     ("window-counter", |plan| Arc::new(window_counter::WindowCounters::new(plan))),
+    ("value", |_| Arc::new(value::Values::new())),
     ("rate-limiter", |plan| Arc::new(rate_limiter::RateLimiters::new(plan))),
     ("miss-guard", |plan| Arc::new(miss_guard::MissGuards::new(plan))),
     ("once", |plan| Arc::new(once::Jobs::new(plan))),
