@@ -1,6 +1,6 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c libzkcoord python wheel node releases plain contention prometheus threads simulation
+suites := house rust rustdoc c libzkcoord python wheel tooz node releases plain contention prometheus threads simulation
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall bench bench-quick bench-counts matrix simulate faults fuzz clean
@@ -37,6 +37,7 @@ c:            ## Test the C and C++ headers, with sanitizers
 libzkcoord:   ## Test the C library as it is installed, and compare its ABI
 python:       ## Test the Python package
 wheel:        ## Build, install and use the Python packages
+tooz:         ## Run the tests of OpenStack's tooz with our driver, and with its own
 node:         ## Test the Node package
 releases:     ## Check that programs of earlier releases still compile and run, and that formats keep their versions
 plain:        ## Test the crate as a plain dependency, without the patch and beside smol

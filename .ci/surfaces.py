@@ -162,7 +162,7 @@ def python() -> Surface:
     classes: dict[str, ast.ClassDef] = {}
     connect: list[str] = []
     for file in sorted(package.rglob("*.py")):
-        if file.relative_to(package).parts[0] not in ("aio", "cli", "testing"):
+        if file.relative_to(package).parts[0] not in ("aio", "cli", "testing", "_tooz"):
             for node in ast.parse(file.read_text()).body:
                 if isinstance(node, ast.ClassDef):
                     classes[node.name] = node

@@ -92,13 +92,13 @@ wait
 at_a_time 1 run_suite "${timed[@]}"
 suites=$((${#first[@]} + ${#second[@]} + ${#without_servers[@]} + ${#timed[@]}))
 if is_full; then
-    suites=$((suites + 8))
+    suites=$((suites + 9))
     in_the_gaps wheel fuzz threads docs &
     # The matrix runs the short forms.
     (ZKCOORD_FULL='' side_by_side run_suite matrix)
     wait
     # The last two replace the packages of Python and Node, which the other suites use.
-    at_a_time 1 run_suite campaign "node pack" guide
+    at_a_time 1 run_suite campaign tooz "node pack" guide
 fi
 
 echo

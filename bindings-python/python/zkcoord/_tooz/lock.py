@@ -1,0 +1,93 @@
+"""The locks of tooz."""
+# pyright: reportMissingImports=false
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from typing import NamedTuple
+
+from tooz import locking, utils
+
+import zkcoord
+from zkcoord._tooz.errors import translated
+
+
+class _Hold(NamedTuple):
+    thread: int
+    guard: zkcoord.Guard
+
+
+class Lock(locking.Lock):
+    """A lock that is exclusive and not reentrant, or shared. Several threads may use one object."""
+
+    def __init__(self, name: bytes, path: str, client: Callable[[], zkcoord.Client], held: set[Lock]) -> None:
+        super().__init__(name)
+        self._path = path
+        self._client = client
+        # tooz keeps a lock until it is released, while zkcoord releases one whose guard is dropped.
+        self._held = held
+        self._holds: list[_Hold] = []
+        self._changing = threading.Lock()
+
+    def acquire(
+        self, blocking: bool | float = True, shared: bool = False, timeout: float | None = None
+    ) -> bool:
+        """Acquires the lock, and returns whether it did so in time."""
+        blocking, timeout = utils.convert_blocking(blocking, timeout)
+        with translated():
+            guard = self._acquire(shared, timeout if blocking else 0)
+        if guard is not None:
+            with self._changing:
+                self._holds.append(_Hold(threading.get_ident(), guard))
+                self._held.add(self)
+        return guard is not None
+
+    def _acquire(self, shared: bool, timeout: float | None) -> zkcoord.Guard | None:
+        client = self._client()
+        lock = (
+            client.rw_lock(self._path, scheme="kazoo").read
+            if shared
+            else client.mutex(self._path, scheme="kazoo")
+        )
+        try:
+            return lock.try_acquire() if timeout is not None and timeout <= 0 else lock.acquire(timeout)
+        except zkcoord.AcquireTimeout:
+            return None
+        except zkcoord.WouldDeadlock:
+            if timeout is None:
+                raise
+            return None
+
+    def release(self) -> bool:
+        """Undoes one acquire. Returns ``False`` if the lock was not acquired, or has been lost."""
+        with self._changing:
+            if (hold := self._hold()) is None:
+                return False
+            self._holds.remove(hold)
+            if not self._holds:
+                self._held.discard(self)
+        with translated():
+            was_held = hold.guard.is_held
+            # If no server answers, the lock is lost before the session timeout has passed, and this returns.
+            hold.guard.release()
+        return was_held
+
+    def _hold(self) -> _Hold | None:
+        """Returns the last hold of this thread, or else the oldest: after a loss, another thread may have one too."""
+        own = [hold for hold in self._holds if hold.thread == threading.get_ident()]
+        return next(iter(own[::-1] + self._holds), None)
+
+    def is_still_owner(self) -> bool:
+        """Returns whether the lock is certainly held. Makes no request."""
+        return (hold := self._hold()) is not None and hold.guard.is_held
+
+    @property
+    def acquired(self) -> bool:
+        """``True`` from an acquire until its release, as with the other drivers. The lock may have been lost."""
+        return bool(self._holds)
+
+    @property
+    def token(self) -> int | None:
+        """The fencing token, or ``None`` if the lock is not acquired."""
+        return None if (hold := self._hold()) is None else hold.guard.token
