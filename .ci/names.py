@@ -44,8 +44,8 @@ OBJECTS = {
 
 # Names of other libraries and programs.
 FOREIGN = """
-    Counter Election Lock NonBlockingLease Party ReadLock Semaphore WriteLock add_listener cancel contenders get
-    handler lock retry start stop value
+    Counter Election Lock NonBlockingLease Party ReadLock Semaphore SetPartitioner WriteLock add_listener cancel
+    contenders get handler lock retry start stop value
 
     CLIENT_FOUND_ROWS O_EXCL PER_CLIENT createClient execv extend owned quick_exit reacquire
 """

@@ -14,6 +14,7 @@ const programs = {
   python: [process.env.CONTENDER_PYTHON, here('worker.py')],
   node: [process.execPath, here('worker.mjs')],
   c: [process.env.WORKER_C],
+  asyncio: [process.env.CONTENDER_PYTHON, here('worker_aio.py')],
 }
 
 const kit = new Kit()
@@ -165,7 +166,7 @@ test('shards go from one worker to many and back, and never have two owners', { 
     if (FULL) await sleep(2 * intervalMs)
   }
   for (let number = 0; number < most; number++) {
-    await work(await fleet.join(Object.keys(programs)[number % 3]))
+    await work(await fleet.join(Object.keys(programs)[number % 4]))
     if (FULL && number % 2 === 1) await work(...(await fleet.pause()))
   }
   for (let number = 1; number < most; number++) await work(await (number % 2 ? fleet.kill() : fleet.leave()))
@@ -182,16 +183,18 @@ test('shards go from one worker to many and back, and never have two owners', { 
 })
 
 test('16 times the shards take at most 20 times the memory', { skip: !FULL, timeout: 900_000 }, async () => {
-  for (const language of Object.keys(programs)) {
+  // Not Python with threads: thousands of them that wake at once contend for the GIL, and stall the machine.
+  for (const language of ['asyncio', 'node', 'c']) {
     const peaks = []
     for (const count of [256, 4096]) {
       const fleet = new Fleet(`${language}-${count}`, count, 30_000, 60_000)
       const [first, second] = [await fleet.join(language), await fleet.join(language)]
       const [pid] = fleet.workers.keys()
       peaks.push(Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]))
+      const [user, system] = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ').slice(11).map(Number)
       const left = await fleet.leave()
       await fleet.end()
-      const times = `first worker ${first.ms} ms, second ${second.ms} ms, leave ${left.ms} ms`
+      const times = `first worker ${first.ms} ms, second ${second.ms} ms, leave ${left.ms} ms, ${user + system} ticks`
       console.log(`${language}, ${count} shards: ${times}, ${peaks.at(-1)} kB, load average ${loadavg()[0].toFixed(1)}`)
     }
     assert(peaks[1] <= 20 * peaks[0], `${language}: ${peaks}`)
