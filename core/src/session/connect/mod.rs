@@ -109,7 +109,7 @@ impl Connector {
                 Ok(Err(ConnectFault::Unreachable(why))) => fault = ConnectFault::Unreachable(why),
                 // Each server has a JAAS file and a principal of its own.
                 Ok(Err(refused @ ConnectFault::NotAuthorized(_))) if options.sasl.is_some() => {
-                    refusal = Some(refused)
+                    refusal = Some(refused);
                 }
                 Ok(decided) => return decided,
                 Err(_) => fault = ConnectFault::Unreachable(format!("{server} gave a damaged answer")),
