@@ -1,5 +1,6 @@
 //! Durations in fixed buckets.
 
+use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ const BOUNDS: [u64; 17] = [
 ];
 
 /// The numbers of durations in each bucket, and their sum.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Histogram {
     /// The last one has no bound.
     counts: [AtomicU64; BOUNDS.len() + 1],
@@ -34,7 +35,7 @@ pub(crate) struct Histogram {
 }
 
 /// The durations of the requests of a client, over all its connections.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct RequestDurations {
     pub(crate) reads: Histogram,
     pub(crate) writes: Histogram,
@@ -66,6 +67,12 @@ impl Histogram {
     /// Returns the sum in seconds.
     pub(super) fn sum(&self) -> f64 {
         seconds(self.microseconds.load(Ordering::Relaxed))
+    }
+}
+
+impl fmt::Debug for RequestDurations {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RequestDurations").finish_non_exhaustive()
     }
 }
 

@@ -1,5 +1,6 @@
 //! The counts that all handles of one kind and name share.
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -9,14 +10,13 @@ use super::labels::{Acquire, Change, Decision, End, Kind, Reason, Run};
 use crate::error::Result;
 
 /// The counts of all handles of one kind and name. Each kind uses some of them.
-#[derive(Debug)]
 pub(crate) struct Instruments {
     pub(crate) kind: Kind,
     pub(crate) name: Arc<str>,
     pub(super) counts: Counts,
 }
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct Counts {
     pub(super) acquires: [Histogram; Acquire::ALL.len()],
     pub(super) holds: [Histogram; End::ALL.len()],
@@ -71,6 +71,16 @@ impl Instruments {
         !self.name.is_empty()
             || self.counts.waiting.load(Ordering::Relaxed) > 0
             || !self.counts.acquires.iter().all(Histogram::is_empty)
+    }
+}
+
+impl fmt::Debug for Instruments {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Without the 150 counts, which every handle would show.
+        f.debug_struct("Instruments")
+            .field("kind", &self.kind)
+            .field("name", &self.name)
+            .finish_non_exhaustive()
     }
 }
 
