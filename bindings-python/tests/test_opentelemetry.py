@@ -137,6 +137,25 @@ async def test_the_span_of_a_task_has_its_position(sandbox: Sandbox, sdk: Sdk) -
     assert seen == [("acquired", 0), ("cancelled", 2), ("acquired", 1)]
 
 
+def test_a_child_of_fork_reports_only_its_own_client(sandbox: Sandbox) -> None:
+    program = sandbox.run_python("""
+        import warnings, zkcoord.opentelemetry
+        from opentelemetry.sdk.metrics import MeterProvider, export
+        warnings.simplefilter("ignore", DeprecationWarning)  # of fork() with threads
+        reader = export.InMemoryMetricReader()
+        provider = MeterProvider([reader])
+        with zkcoord.connect(hosts) as client:
+            zkcoord.opentelemetry.instrument(client, meter_provider=provider)
+            if os.fork() == 0:
+                zkcoord.opentelemetry.instrument(zkcoord.connect(hosts), meter_provider=provider)
+                metrics = reader.get_metrics_data().resource_metrics[0].scope_metrics[0].metrics
+                print([it.data.data_points[0].value for it in metrics if "state" in it.name], flush=True)
+                os._exit(0)
+            os.wait()
+    """)
+    assert program.communicate(timeout=TIMEOUT) == ("[1]\n", "")
+
+
 def test_the_global_providers_may_be_set_later(sandbox: Sandbox) -> None:
     program = sandbox.run_python("""
         assert "opentelemetry" not in sys.modules

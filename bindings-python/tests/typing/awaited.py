@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from typing import assert_type
 
 import zkcoord
-from zkcoord import aio
+from zkcoord import aio, opentelemetry, prometheus
 
 
 async def locks(client: aio.Client) -> None:
@@ -110,6 +110,11 @@ async def clients() -> None:
     async with aio.connect("zk:2181", auth=("digest", "user:password"), acl="read") as client:
         assert_type(client, aio.Client)
         assert_type(client.on_state(print), Callable[[], None])
+        assert_type(client.metrics().value("zkcoord.lock.held", name="report"), int)
+        assert_type(client.metrics().metrics[0].series[0], zkcoord.Series)
+        assert_type(client.metrics_text(), str)
+        assert_type(prometheus.register(client), Callable[[], None])
+        assert_type(opentelemetry.instrument(client), Callable[[], None])
         assert_type(await client.request_revoke("/lock/x"), bool)
     assert_type(await aio.connect("zk:2181"), aio.Client)
     await client.close()
