@@ -85,7 +85,8 @@ def test_holders_are_counted_for_each_kind(sandbox: Sandbox, client: Client) -> 
 
 @pytest.mark.parametrize(("number", "used"), [("2000000000", 2_000_000_001), ("-2147483648", 2**31 - 1)])
 def test_high_sequence_numbers_are_reported(sandbox: Sandbox, number: str, used: int) -> None:
-    sandbox.observer.create_all(f"{sandbox.root}/a/_c_3f0e7a52-0c1d-4a6b-9a55-0123456789ab-lock-{number}")
+    for digit in "01":
+        sandbox.observer.create_all(f"{sandbox.root}/a/{digit * 32}__lock__{number}")
     assert of_object(call(sandbox, "metrics", "/a").out, "mutex", "/a")["sequence_numbers_used"] == used
 
 
