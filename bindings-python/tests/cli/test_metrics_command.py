@@ -83,6 +83,24 @@ def test_holders_are_counted_for_each_kind(sandbox: Sandbox, client: Client) -> 
         assert (found["holders"], found["waiters"], found["sequence_numbers_used"]) == (holders, 0, holders)
 
 
+def test_members_are_counted(sandbox: Sandbox, client: Client, kazoo: KazooClient) -> None:
+    kazoo.Party("/party", "a").join()
+    with client.group("/web").join("a"), client.group("/web").join("b"):
+        out = call(sandbox, "metrics", "/").out
+    assert of_object(out, "group", "/party") == {"members": 1}
+    assert of_object(out, "group", "/web") == {"members": 2}
+
+
+def test_the_workers_of_shards_are_counted(sandbox: Sandbox, client: Client) -> None:
+    shards = client.shards("/parts", count=2)
+    worker = Background(lambda: shards.run(lambda _, guard: guard.lost.wait()))
+    assert eventually(lambda: len(shards.owners()) == 2)
+    out = call(sandbox, "metrics", "/").out
+    shards.leave()
+    worker.finish()
+    assert of_object(out, "shards", "/parts") == {"members": 1}
+
+
 @pytest.mark.parametrize(("number", "used"), [("2000000000", 2_000_000_001), ("-2147483648", 2**31 - 1)])
 def test_high_sequence_numbers_are_reported(sandbox: Sandbox, number: str, used: int) -> None:
     for digit in "01":

@@ -22,6 +22,7 @@ class Gauge(Enum):
     NUMBERS_USED = "zkcoord_object_sequence_numbers_used", "The used sequence numbers, of 2147483647."
     OVERDUE = "zkcoord_object_overdue", "1 if a job is overdue, otherwise 0."
     LAST_SUCCESS = "zkcoord_object_last_success_timestamp_seconds", "The end of the last successful run."
+    MEMBERS = "zkcoord_object_members", "The members of a group, or the workers of shards."
     VALUE = "zkcoord_object_value", "The value of a counter, or the sum of a striped counter."
 
     def __init__(self, metric: str, meaning: str) -> None:

@@ -27,6 +27,8 @@ _LOCKS = ("mutex", "rw_lock", "semaphore", "election")
 _RANKS = {
     "election": 0,
     "once": 0,
+    "group": 0,
+    "shards": 0,
     "mutex": 1,
     "rw_lock": 1,
     "semaphore": 1,
@@ -122,7 +124,11 @@ class Scanner:
     def _figures(self, found: ObjectInfo) -> _Figures:
         match found.kind:
             case "counter":
-                yield Gauge.VALUE, int(found.detail)
+                yield Gauge.VALUE, _leading_number(found)
+            case "group":
+                yield Gauge.MEMBERS, _leading_number(found)
+            case "shards":
+                yield Gauge.MEMBERS, int(found.detail.split()[-2])  # as in "64 shards, 3 workers"
             case "striped_counter":
                 yield (
                     Gauge.VALUE,
@@ -144,8 +150,8 @@ class Scanner:
         yield from _of_numbers(queue)
 
     def _of_semaphore(self, found: ObjectInfo) -> _Figures:
-        # The detail begins with the held permits. kazoo's are in no queue.
-        yield from _of_holders(int(found.detail.split()[0]), found.waiters, found.since)
+        # The held permits of kazoo are in no queue.
+        yield from _of_holders(_leading_number(found), found.waiters, found.since)
         yield from _of_numbers(self._queue(f"{found.path}/leases") + self._queue(f"{found.path}/locks"))
 
     def _of_job(self, found: ObjectInfo) -> _Figures:
@@ -166,6 +172,11 @@ class Scanner:
                 f"reading the objects took more than {self._timeout:g} s; raise --timeout, or lower --max-objects"
             )
         return left
+
+
+def _leading_number(found: ObjectInfo) -> int:
+    """Returns the number with which the detail begins, as in ``3 members``."""
+    return int(found.detail.split()[0])
 
 
 def _of_holders(holders: int, waiters: int, since: datetime | None) -> _Figures:
