@@ -62,7 +62,7 @@ bench-quick: setup ## Measure speed beside Curator, kazoo and the limit (BENCH="
 	@.ci/bench.sh $(BENCH)
 bench-counts: setup ## Count the instructions and allocations of each operation
 	@.ci/bench.sh counts
-matrix: setup ## Test against ZooKeeper 3.5, 3.6, 3.8 and 3.9 (VERSIONS="3.5.9 3.9.4" for some of it)
+matrix: setup ## Test against ZooKeeper 3.5, 3.6, 3.8, 3.9 and imitations of ClickHouse Keeper (VERSIONS="3.5.9 keeper-25" for some of it)
 	@.ci/matrix.sh $(VERSIONS)
 simulate:     ## Search for faults on virtual time (MINUTES=30 WORKLOAD=), or print the history of one run (SEED= WORKLOAD= MESSAGES=yes)
 	@.ci/simulation.sh $(if $(WORKLOAD),--workload $(WORKLOAD)) $(if $(MESSAGES),--messages) \

@@ -2,11 +2,11 @@
 # Runs the main suites against several versions of ZooKeeper, and prints a table of features and versions. The locks and
 # counters beside other libraries run with Curator 5.9. `make test-full` runs this.
 #
-#     .ci/matrix.sh [VERSION]...    3.5.9 3.6.3 3.8 3.9.4 keeper, or some of them
+#     .ci/matrix.sh [VERSION]...    3.5.9 3.6.3 3.8 3.9.4 3.9.5 keeper-22 keeper-25 keeper-26, or some of them
 #     .ci/matrix.sh --table         the table of the last run of each version
 #
-# 3.8 is Debian's. "keeper" is Debian's behind a proxy that lacks what ClickHouse Keeper lacks (`tests/kit`). No jar of 3.7
-# is available where the others come from.
+# 3.8 is Debian's. The keepers are Debian's behind a proxy that imitates a generation of ClickHouse Keeper
+# (`tests/kit/src/proxy/imitation.rs`). No jar of 3.7 is available where the others come from.
 #
 # `jars.sh` gets the jars of the others.
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
@@ -15,7 +15,7 @@ source .ci/jars.sh
 debian=/usr/share/java
 logs+=/matrix
 versions=("$@")
-[ $# -gt 0 ] && [ "$1" != --table ] || versions=(3.5.9 3.6.3 3.8 3.9.4 keeper)
+[ $# -gt 0 ] && [ "$1" != --table ] || versions=(3.5.9 3.6.3 3.8 3.9.4 3.9.5 keeper-22 keeper-25 keeper-26)
 
 # A hang shows as a suite that was stopped, which counts as a failure.
 limit_s=${MATRIX_LIMIT_S:-600}
@@ -29,29 +29,31 @@ skipped_everywhere=(sequence:: timed_)
 # 3.5 has no multi-read, so no striped counters, which some tests use among others, no answers to multi-reads that could be forged,
 # many locks at once cost more requests, and the connection of a client's first multi-read is lost, with a try that is under way.
 # It does not count its proposals, which one test needs. 3.5 and 3.6.3 throttle nothing.
-skipped_in_3_5=(striped_counter no_forged_answer a_thousand_locks_cost_few_requests with_multi_reads_only_the_first throttled_requests
+skipped_in_3_5=(striped_counter keeper::no_generation keeper::each_operation keeper::it_works no_forged_answer a_thousand_locks_cost_few_requests with_multi_reads_only_the_first throttled_requests
     a_create_confirmed_only_after_the_session_has_moved a_create_that_is_put_off
     fresh_names_cost_a_few fresh_names_do_not_hold no_read_at_a_leader_that_was_replaced
     the_first_try_on_a_new_path of_a_crowd_that_tries of_twenty_threads_that_try_one
     locks_do_not_outlive_their_process all_kinds_of_objects one_request_reads_many_nodes a_hand_over_in_a_long_queue
     what_each_release_stored)
-skipped_in_3_6=(throttled_requests a_create_that_is_put_off)
-# Tests of the requests that are sent: without create2, a lock's create goes out as a multi, which uses two sequence numbers,
-# and `access` says that there are no containers. server_versions:: has proxies of its own, and the limit of connections counts
-# those of the proxy. A create without the permission to delete is refused there, because it needs a probe node.
-# One test waits for a container to go, and one takes the first multi for that of the permits.
-skipped_in_keeper=(server_versions:: access::everything_is_allowed access::refused_permissions access::nodes_that_may_be_created
-    the_server_deletes_the_directories
-    an_acquire_sends_create_and_list the_error_names_the_limit_of_connections lookups_and_verdicts_send
-    a_counter_that_was_a_parent a_permit_that_is_deleted_before_its_holder)
-# Keeper has no SASL, and 3.5 cannot demand it.
-skipped_in_keeper+=(sasl::)
+# 3.5 cannot demand SASL.
 skipped_in_3_5+=(sasl::a_server_that_demands)
-# With two numbers for each create, no two nodes of a client are side by side, which these tests are about (`locks/succession.rs`).
-skipped_in_keeper+=(a_waiter_behind_its_own_client_watches a_long_queue_needs_few_watches waiters_of_long_standing
-    a_waiter_whose_node_cannot_be_checked permits_for_another_caller_arrive)
+skipped_in_3_6=(throttled_requests a_create_that_is_put_off)
+# Each generation of Keeper runs the main tests of each recipe. A name also selects those that end with it, like `multi_mutex::`.
+# `keeper::` has the tests of lost connections there, with proxies of its own, and runs with the other versions.
+selected_in_keeper=(mutex:: rw_lock:: semaphore:: election:: once:: fenced_writes:: counter:: unique_numbers:: sweep:: objects::
+    groups:: value:: rate_limiter:: miss_guard::)
+# These need a session that outlasts its connection.
+skipped_in_keeper=(a_lost_reply_is_indeterminate that_waits_for_a_connection a_run_that_is_under_way_counts a_forget_times_out_only
+    a_report_goes_on_although the_end_of_a_run_does_not_wait a_lost_lock_whose_node_still_exists a_swallowed_reply_to_a_downgrade
+    a_waiter_acquires_after_an_outage a_sweep_goes_on_after_lost_responses a_loaded_value_is_returned_whatever)
+# These count on the requests that are sent. Without create2, a lock's create goes out as a multi, which uses two sequence numbers.
+skipped_in_keeper+=(an_acquire_sends_create_and_list lookups_and_verdicts_send a_permit_that_is_deleted_before_its_holder
+    a_waiter_behind_its_own_client_watches a_start_that_is_not_confirmed_in_time)
+# These need multi-reads.
+skipped_in_keeper_22=(striped_counter all_kinds_of_objects)
 # Peers and several servers are not behind the proxy, or need what Keeper lacks.
 suites_of_keeper=(core limits)
+python_tests_of_keeper=(tests/test_{semaphore,counter}.py)
 
 # use VERSION: lets the test kit start servers of this version.
 use() {
@@ -59,7 +61,7 @@ use() {
     unset ZOOKEEPER_CLASSPATH ZOOKEEPER_PACKAGE ZOOKEEPER_IMITATION
     case $1 in
     3.8) ;;
-    keeper) export ZOOKEEPER_IMITATION=keeper ;;
+    keeper-*) export ZOOKEEPER_IMITATION=$1 ;;
     3.5.9)
         export ZOOKEEPER_CLASSPATH="$cache/3.5.9/*:$logging:$debian/metrics-core.jar:$debian/snappy-java.jar"
         export ZOOKEEPER_PACKAGE=org.apache.flink.shaded.zookeeper3.org.apache.zookeeper
@@ -69,14 +71,16 @@ use() {
     export CURATOR_CLASSPATH="$cache/3.9.4/*:$logging"
 }
 
-# skips VERSION: prints the arguments that leave out the tests that cannot apply.
+# skips VERSION: prints the arguments that select tests, and leave out those that cannot apply.
 skips() {
     local names=("${skipped_everywhere[@]}") name
     case $1 in
     3.5*) names+=("${skipped_in_3_5[@]}") ;;
     3.6*) names+=("${skipped_in_3_6[@]}") ;;
-    keeper) names+=("${skipped_in_keeper[@]}") ;;
+    keeper-22) names+=("${skipped_in_keeper[@]}" "${skipped_in_keeper_22[@]}") ;;
+    keeper-*) names+=("${skipped_in_keeper[@]}") ;;
     esac
+    [[ $1 != keeper-* ]] || printf '%s\n' "${selected_in_keeper[@]}"
     for name in "${names[@]}"; do printf '%s\n' --skip "$name"; done
 }
 
@@ -116,10 +120,11 @@ run_operations() {
 program() { sed -nE 's#.*"executable":"([^"]*/deps/'"$1"'-[0-9a-f]+)".*#\1#p' "$artifacts"; }
 
 run_python() {
-    local version=$1 log=$logs/$1-python.log file skip=()
+    local version=$1 log=$logs/$1-python.log file skip=() files=("${python_tests[@]}")
+    [[ $version != keeper-* ]] || files=("${python_tests_of_keeper[@]}")
     # It starts a server through `zkcoord.testing`, which does not find the classes in the jar of 3.5.9: they have been renamed there.
     [ "$version" != 3.5.9 ] || skip=(-k "not without_a_server_the_caller_chooses")
-    for file in "${python_tests[@]}"; do
+    for file in "${files[@]}"; do
         log=$logs/$version-python-$(basename "$file" .py).log
         (cd bindings-python && timeout "$limit_s" ../.build/venv/bin/pytest --quiet "${skip[@]}" "$file") >"$log" 2>&1 || true
         local ok bad left
@@ -165,8 +170,9 @@ table() {
             head("operation")
             for (r = 1; r <= known; r++) line(operations[r], operations[r])
         }'
-    printf '\nskipped everywhere: %s\nin 3.5: %s\nin 3.6: %s\nin keeper: %s\n' "${skipped_everywhere[*]}" \
-        "${skipped_in_3_5[*]}" "${skipped_in_3_6[*]}" "${skipped_in_keeper[*]}, and the suites with peers and several servers"
+    printf '\nskipped everywhere: %s\nin 3.5: %s\nin 3.6: %s\n' "${skipped_everywhere[*]}" "${skipped_in_3_5[*]}" "${skipped_in_3_6[*]}"
+    printf 'the keepers run only: %s\nskipped there: %s\nin keeper-22: %s\n' "${selected_in_keeper[*]}" \
+        "${skipped_in_keeper[*]}, and the suites with peers and several servers" "${skipped_in_keeper_22[*]}"
     echo "3.7 was not tested: there is no jar"
     add "$(sum 4)" "$(sum 5)"
     finish matrix
@@ -193,7 +199,7 @@ for version in "${versions[@]}"; do
     use "$version"
     run_operations "$version"
     suites_here=("${suites[@]}")
-    [ "$version" != keeper ] || suites_here=("${suites_of_keeper[@]}")
+    [[ $version != keeper-* ]] || suites_here=("${suites_of_keeper[@]}")
     for suite in "${suites_here[@]}"; do
         started=$SECONDS
         run_rust "$version" "$suite"

@@ -40,7 +40,7 @@ pub struct Access {
     /// containers, such as ClickHouse Keeper, where missing parents are created as persistent nodes.
     pub container: Result<()>,
     /// The number of the next sequential child: how many children were created so far. From 2,147,483,647 on the sequence of a
-    /// lock's directory is used up. 0 if the client may not read the node, on ZooKeeper from 3.9.4, which keeps it secret then.
+    /// lock's directory is used up. 0 if the client may not read the node, on ZooKeeper from 3.8.4 and 3.9.2, which keeps it secret then.
     pub next_number: u32,
 }
 

@@ -184,7 +184,8 @@ impl Fairness {
     /// Takes note of the node's children, and of the requests for a turn since the last time.
     pub(super) fn see(&mut self, children: Children, now: BootInstant) {
         let before = self.seen.replace((children, now));
-        let Some((before, at)) = before else { return };
+        // ClickHouse Keeper also counts writes to children, such as those of the dedupe records.
+        let Some((before, at)) = before.filter(|(before, _)| before.pzxid != children.pzxid) else { return };
         let longest = match at.until(now) < RECENT {
             true => MAX_DOUBLINGS,
             // If somebody has written since, it was probably the client that asked.
@@ -292,7 +293,7 @@ mod tests {
     }
 
     fn seen(count: usize, deleted: u32) -> Children {
-        Children { count, deleted, changed_last: false }
+        Children { count, deleted, changed_last: false, pzxid: 2 * i64::from(deleted) + count as i64 }
     }
 
     /// Returns one of so many clients, whose writes were refused so many times, each after `round_trip` milliseconds.

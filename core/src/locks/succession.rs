@@ -295,9 +295,9 @@ impl OwnPosition {
                 }
                 return true;
             }
-            // Without containers, no two nodes of a client are side by side (`session/group_commit/write.rs`).
+            // Without `create2`, no two nodes of a client are side by side (`session/group_commit/write.rs`).
             (Next::Apart(position), Some(link))
-                if link.has_containers()
+                if link.has_create2()
                     && position
                         .upgrade()
                         .is_some_and(|position| position.number - self.number <= MAX_GAP) =>

@@ -17,10 +17,6 @@ impl OwnedTask {
         self.0.abort_handle()
     }
 
-    pub(crate) fn is_finished(&self) -> bool {
-        self.0.is_finished()
-    }
-
     /// Waits until the task has ended, in whatever way.
     pub(crate) async fn finished(mut self) {
         let _ended = (&mut self.0).await;

@@ -54,6 +54,9 @@ pub(crate) trait Tenant: fmt::Debug + Send + Sync {
     /// Returns whether the node is held: neither released nor lost.
     fn is_current(&self) -> bool;
 
+    /// Returns whether any guard of the node has not been released, also after a loss.
+    fn has_guards(&self) -> bool;
+
     /// Notes that the node is being watched. Returns `false` if it was already.
     fn begin_watch(&self) -> bool;
 
@@ -143,6 +146,12 @@ impl LeaseKeeper {
             self.wake.notify_one();
         }
         RenewalGuard(session.clone())
+    }
+
+    /// Returns all held nodes.
+    pub(super) fn tenants(&self) -> Vec<Arc<dyn Tenant>> {
+        let held = self.held.lock();
+        in_order(held.leased.values().chain(held.provisional.values()).cloned())
     }
 
     fn start_to_report(&self, session: &Arc<Session>) {

@@ -38,7 +38,7 @@ impl LossHandlers {
         }
     }
 
-    fn are_done(&self) -> bool {
+    pub(super) fn are_done(&self) -> bool {
         self.count.load(Ordering::Acquire) == 0
     }
 
@@ -54,6 +54,10 @@ impl LossHandlers {
 pub(crate) struct LostNodes(Mutex<Vec<Arc<dyn Tenant>>>);
 
 impl LostNodes {
+    pub(super) fn tenants(&self) -> Vec<Arc<dyn Tenant>> {
+        self.0.lock().clone()
+    }
+
     /// Returns those in this directory whose handlers have returned.
     fn deletable_in(&self, directory: &ZnodePath) -> Vec<Arc<str>> {
         let lost = self.0.lock();

@@ -9,6 +9,7 @@
 //! | `lease_keeper.rs`, `loss.rs` | renews the lease while something is held, and reports a loss |
 //! | `lost_nodes.rs` | deletes the nodes of lost locks if the session lives on |
 //! | `late_creates.rs` | deletes nodes that a server creates after their create was given up |
+//! | `leftovers.rs` | deletes the nodes of a session that the servers cannot resume |
 //! | `followed.rs` | follows a value that the servers keep |
 //! | `connect/` | makes a link, or finds out why no server accepts one |
 //! | `group_commit/` | sends the requests of many tasks as few requests |
@@ -23,6 +24,7 @@ mod followed;
 mod group_commit;
 mod late_creates;
 mod lease_keeper;
+mod leftovers;
 mod link;
 mod loss;
 mod lost_nodes;

@@ -5,18 +5,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
-use parking_lot::Mutex;
+use futures_util::future::{BoxFuture, OptionFuture};
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
 use super::config::ClientOptions;
-use super::connect::{Backoff, ConnectFault, Connector, diagnose};
+use super::connect::{Backoff, ConnectFault, Connector, Diagnosis};
+use super::leftovers::Leftovers;
 use super::protocol::{LinkEnd, hexadecimal};
 use super::{Connection, Link, LinkState, Session};
 use crate::error::{Error, ErrorCode, Result, shown};
 use crate::metrics::SessionFigures;
-use crate::runtime::{OwnedTask, restarted, spawn};
+use crate::runtime::{restarted, spawn};
 use crate::util::time::Instant;
 
 /// The time that a close waits for a connection, if there is none, and then until the close request is sent.
@@ -93,6 +93,7 @@ pub(crate) struct Supervisor {
     /// True until the first session is open.
     is_starting: AtomicBool,
     expirations: AtomicU64,
+    leftovers: Arc<Leftovers>,
 }
 
 impl Supervisor {
@@ -110,26 +111,10 @@ impl Supervisor {
             closing: watch::Sender::new(false),
             is_starting: AtomicBool::new(true),
             expirations: AtomicU64::new(0),
+            leftovers: Arc::default(),
             connector: Connector::new(options),
         };
-        let limit = supervisor.options().connect_timeout;
-        let last_failure = format!("no server of {} answered", supervisor.options().hosts);
-        let last_failure = Arc::new(Mutex::new(last_failure));
-        let opened = tokio::time::timeout(limit, async {
-            if let Some(credentials) = &supervisor.options().tls
-                && let Err(error) = credentials.options().await
-                && error.code() != ErrorCode::ConnectionLost
-            {
-                return Err(error);
-            }
-            if wait { supervisor.open(Some(&last_failure)).await.map(Some) } else { Ok(None) }
-        })
-        .await;
-        let link = opened.unwrap_or_else(|_| {
-            let why = supervisor.connector.kdc_problem().unwrap_or_else(|| last_failure.lock().clone());
-            let message = format!("could not connect within {}: {why}", shown(limit));
-            Err(Error::new(ErrorCode::ConnectionLost, message))
-        })?;
+        let link = supervisor.open_first(wait).await?;
         let supervisor = Arc::new(supervisor);
         let mut first = link.map(|link| (supervisor.publish_session(&link), link));
         if first.is_none() {
@@ -141,13 +126,30 @@ impl Supervisor {
         Ok(supervisor)
     }
 
+    /// Checks the TLS files, and opens the first session if the caller will `wait` for it.
+    async fn open_first(&self, wait: bool) -> Result<Option<Arc<Link>>> {
+        let diagnosis = Diagnosis::new(self.options());
+        let opening = async {
+            if let Some(credentials) = &self.options().tls
+                && let Err(error) = credentials.options().await
+                && error.code() != ErrorCode::ConnectionLost
+            {
+                return Err(error);
+            }
+            if wait { self.open(Some(&diagnosis)).await.map(Some) } else { Ok(None) }
+        };
+        diagnosis.beside(opening).await.unwrap_or_else(|why| {
+            let why = self.connector.kdc_problem().unwrap_or(why);
+            let message =
+                format!("could not connect within {}: {why}", shown(self.options().connect_timeout));
+            Err(Error::new(ErrorCode::ConnectionLost, message))
+        })
+    }
+
     /// Logs what a caller that had waited for the first session would have been told.
     async fn report_late_start(self: Arc<Supervisor>) {
-        if tokio::time::timeout(self.options().connect_timeout, self.session()).await.is_err() {
-            let why = match self.connector.kdc_problem() {
-                Some(why) => why,
-                None => diagnose(self.options()).await,
-            };
+        if let Err(why) = Diagnosis::new(self.options()).beside(self.session()).await {
+            let why = self.connector.kdc_problem().unwrap_or(why);
             tracing::warn!(why, "could not connect yet; trying again");
         }
     }
@@ -249,23 +251,46 @@ impl Supervisor {
         {
             abandoned.abandon();
         }
+        let mut backoff = Backoff::new(self.options().session_timeout);
         loop {
+            let mut pause = None;
             if let Some((session, link)) = current {
+                let opened = Instant::now();
                 let end = self.serve(&session, link).await;
                 session.set_link_state(LinkState::Gone);
-                if end == SessionEnd::Closed {
-                    break;
+                let session = hexadecimal(session.id());
+                match end {
+                    SessionEnd::Closed => break,
+                    SessionEnd::Expired => tracing::warn!(%session, "the session expired; opening a new one"),
+                    SessionEnd::Disconnected => {
+                        tracing::warn!(%session, "the connection is lost, and the session with it; opening a new one");
+                        backoff.after_link(opened.elapsed());
+                        pause = Some(backoff.next());
+                    }
                 }
-                tracing::warn!(session = %hexadecimal(session.id()), "the session expired; opening a new one");
             }
             if matches!(self.slot.send_replace(Slot::Opening), Slot::Open(_)) {
                 self.expirations.fetch_add(1, Ordering::Relaxed);
                 self.set_state(State::Expired);
             }
+            let mut opening = Box::pin(async {
+                OptionFuture::from(pause.map(tokio::time::sleep)).await;
+                self.open_until_success().await
+            });
             let link = tokio::select! {
-                () = self.close_requested() => break,
-                link = self.open_until_success() => link,
+                () = self.close_requested() => {
+                    if !self.leftovers.is_empty()
+                        && let Ok(link) = tokio::time::timeout(CLOSE_TIMEOUT, opening).await
+                    {
+                        self.close(&link).await;
+                    }
+                    break;
+                }
+                link = &mut opening => link,
             };
+            if !self.leftovers.is_empty() {
+                spawn(self.leftovers.clone().delete_in_time(link.clone()));
+            }
             current = Some((self.publish_session(&link), link));
         }
         self.slot.send_replace(Slot::Closed);
@@ -301,13 +326,18 @@ impl Supervisor {
             let linked_at = Instant::now();
             tokio::select! {
                 end = link.ended() => match end {
-                    LinkEnd::Disconnected => {}
+                    LinkEnd::Disconnected if link.resumes_sessions() => {}
+                    // At once, because the servers may have given its locks away already: Keeper does when it is stopped.
+                    LinkEnd::Disconnected => {
+                        self.leftovers.add(session);
+                        return SessionEnd::Disconnected;
+                    }
                     LinkEnd::Expired | LinkEnd::Closed => return SessionEnd::Expired,
                 },
                 () = self.close_requested() => {
                     // Set first, so that no waiter mistakes the end of this session's own locks for its turn.
                     session.set_link_state(LinkState::Gone);
-                    close(&link).await;
+                    self.close(&link).await;
                     return SessionEnd::Closed;
                 }
             }
@@ -348,7 +378,7 @@ impl Supervisor {
             match self.connector.connect(Some(lost), failures).await {
                 Ok(link) if link.session_id() == lost.session_id() => return Some(link),
                 Ok(link) => {
-                    // ClickHouse Keeper opens a new session in place of an expired one.
+                    // The server has opened a new session in place of the expired one.
                     close(&link).await;
                     return None;
                 }
@@ -369,15 +399,14 @@ impl Supervisor {
         None
     }
 
-    /// Opens a new session. Tries again until the servers refuse the authentication or the chroot. Stores a description of
-    /// the last failure in `last_failure`.
+    /// Opens a new session. Tries again until the servers refuse the authentication or the chroot. Tells `diagnosis` of
+    /// each failure.
     ///
     /// # Errors
     /// `NOT_AUTHORIZED` if the servers refuse the authentication or the creation of the chroot, `UNSUPPORTED` if a server is too
     /// old.
-    async fn open(&self, last_failure: Option<&Arc<Mutex<String>>>) -> Result<Arc<Link>> {
+    async fn open(&self, diagnosis: Option<&Diagnosis<'_>>) -> Result<Arc<Link>> {
         let mut backoff = Backoff::new(self.options().session_timeout);
-        let mut diagnosis: Option<OwnedTask> = None;
         let mut failures = 0;
         loop {
             match self.connector.connect(None, failures).await {
@@ -390,16 +419,7 @@ impl Supervisor {
                 }
                 Err(ConnectFault::Unreachable(why)) => {
                     tracing::debug!(why, "could not open a session; trying again");
-                    if let Some(last_failure) = last_failure
-                        && diagnosis.as_ref().is_none_or(OwnedTask::is_finished)
-                    {
-                        // Runs beside the next attempt, because a silent server delays it.
-                        let (options, last_failure) = (self.options().clone(), last_failure.clone());
-                        diagnosis = Some(OwnedTask::spawn(async move {
-                            let findings = diagnose(&options).await;
-                            *last_failure.lock() = findings;
-                        }));
-                    }
+                    diagnosis.inspect(|diagnosis| diagnosis.note_failure());
                 }
                 Err(ConnectFault::Expired) => {}
             }
@@ -421,6 +441,14 @@ impl Supervisor {
         }
     }
 
+    /// Ends the last session of the client, and deletes what earlier ones have left.
+    async fn close(&self, link: &Link) {
+        if !self.leftovers.is_empty() {
+            let _bounded = tokio::time::timeout(CLOSE_TIMEOUT, self.leftovers.delete_all(link)).await;
+        }
+        close(link).await;
+    }
+
     /// Waits until the client is being closed.
     pub(crate) async fn close_requested(&self) {
         let mut closing = self.closing.subscribe();
@@ -440,5 +468,7 @@ async fn close(link: &Link) {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SessionEnd {
     Expired,
+    /// The connection was lost, and the servers resume no session.
+    Disconnected,
     Closed,
 }

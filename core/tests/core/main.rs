@@ -29,6 +29,7 @@ mod groups;
 mod handoff;
 mod identity;
 mod inspect;
+mod keeper;
 mod lease;
 mod linger;
 mod load;

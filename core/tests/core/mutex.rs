@@ -234,6 +234,32 @@ fn acquires_dropped_at_any_time_leave_nothing() {
     sandbox.await_children("/lock", 0);
 }
 
+/// An empty directory does not show that dropped acquires are over, so the test above ends with an acquire that waits.
+#[test]
+fn the_create_of_a_dropped_acquire_may_be_ahead_of_the_next_try() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let mutex = sandbox.client_through(&proxy).mutex("/lock");
+    mutex.acquire().wait().unwrap().release().wait().unwrap();
+    proxy.clear_frames();
+    proxy.hold_requests(true);
+    let has_listed = |times: usize| {
+        proxy.wait_for(TIMEOUT, |frames| {
+            frames.iter().filter(|frame| frame.is_request(Op::GetChildren)).count() == times
+        })
+    };
+    let mut dropped = mutex.acquire();
+    assert!(dropped.wait_for(Duration::from_millis(1)).is_none() && has_listed(1));
+    drop(dropped);
+    assert!(sandbox.children("/lock").is_empty());
+    let mut next = mutex.try_acquire().timeout(TIMEOUT);
+    assert!(next.wait_for(Duration::from_millis(1)).is_none() && has_listed(2));
+    proxy.hold_requests(false);
+    assert!(next.wait().unwrap().is_none());
+    mutex.acquire().timeout(TIMEOUT).wait().unwrap().release().wait().unwrap();
+    sandbox.await_children("/lock", 0);
+}
+
 #[test]
 fn a_killed_waiter_leaves_no_node() {
     let sandbox = Sandbox::new();

@@ -187,52 +187,20 @@ fn created_containers(proxy: &Proxy) -> Vec<String> {
 }
 
 #[test]
-fn without_containers_parents_are_persistent_and_tokens_are_kept() {
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    proxy.imitate(Imitation::Keeper);
-    let client = use_without_containers(&sandbox, &proxy);
-    assert_eq!(requests(&proxy, code::CREATE_CONTAINER), 1, "it is found out once");
-    assert_eq!(requests(&proxy, code::CREATE2), 0);
-    // Another connection and another session are not asked again.
-    proxy.cut();
-    lock_many(&client);
-    shared().expire(client.session_id().unwrap()).unwrap();
-    lock_many(&client);
-    assert_eq!(requests(&proxy, code::CREATE_CONTAINER), 1);
-    let access = client.access("/locks/new").timeout(TIMEOUT).wait().unwrap();
-    access.list.and(access.create).and(access.delete).unwrap();
-    let error = access.container.unwrap_err();
-    assert_eq!(error.code(), ErrorCode::Unsupported);
-    assert!(error.message().contains("the servers have no containers"), "{error}");
-}
-
-#[test]
-fn a_keeper_without_multi_reads_is_found_out_too() {
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    proxy.imitate(Imitation::Keeper);
-    proxy.close_at_operation(code::MULTI_READ);
-    let client = sandbox.client_through(&proxy);
-    let session = client.session_id().unwrap();
-    // A connection that ends there does not make every client that waits ask again.
-    for _ in 0..10 {
-        lock_many(&client);
-    }
-    assert_eq!(client.session_id().unwrap(), session);
-    assert_eq!(requests(&proxy, code::MULTI_READ), 3);
-}
-
-#[test]
 fn a_server_that_closes_the_connection_again_and_again_has_no_containers() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     // It does not say that it is a Keeper.
     proxy.close_at_operation(code::CREATE_CONTAINER);
     proxy.close_at_operation(code::CREATE2);
-    use_without_containers(&sandbox, &proxy);
+    let client = use_without_containers(&sandbox, &proxy);
+    // It resumes sessions, so a lost connection loses no lock.
+    let guard = client.mutex("/a/lock").acquire().timeout(TIMEOUT).wait().unwrap();
+    proxy.cut();
+    lock_many(&client);
+    assert!(guard.is_held());
     assert_eq!(requests(&proxy, code::CREATE_CONTAINER), 3);
-    assert_eq!(requests(&proxy, code::CREATE2), 0);
+    assert_eq!(requests(&proxy, code::CREATE2), 1);
 }
 
 #[test]
@@ -261,6 +229,22 @@ fn connections_that_are_lost_at_the_question_do_not_answer_it() {
         created_containers(&proxy).into_iter().partition(|path| is_question(path));
     assert_eq!(questions.len(), 3);
     assert!(directories.contains(&sandbox.path("/n")), "{directories:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn local_sessions_without_upgrading_are_named_also_where_only_multis_create_nodes() {
+    let zookeeper = ZooKeeper::builder().nodes(2).property("localSessionsEnabled", "true").start().unwrap();
+    let follower = zookeeper.host(1 - zookeeper.leader().unwrap());
+    let client =
+        Client::builder(follower).session_timeout(SESSION).connect_timeout(TIMEOUT).connect().wait().unwrap();
+    let access = client.access("/lock").timeout(TIMEOUT).wait().unwrap();
+    let semaphore = client.semaphore("/semaphore", 2).acquire(2).timeout(TIMEOUT).wait();
+    for error in [access.create.unwrap_err(), semaphore.unwrap_err()] {
+        assert_eq!(error.code(), ErrorCode::Unsupported, "{error}");
+        assert!(error.message().contains("localSessionsUpgradingEnabled=true"), "{error}");
+    }
+    assert_eq!(client.counter("/counter").add(1).timeout(TIMEOUT).wait().unwrap(), 1);
 }
 
 #[test]
@@ -323,6 +307,7 @@ fn the_operations_of_the_server() {
     let operations = [
         ("create2", code::CREATE2, create(0, &[])),
         ("containers", code::CREATE_CONTAINER, create(4, &[])),
+        ("remove-watches", code::REMOVE_WATCHES, [&text("/none")[..], &3_i32.to_be_bytes()].concat()),
         ("time-to-live", 21, create(5, &1000_i64.to_be_bytes())),
         ("multi", code::MULTI, multi.clone()),
         ("multi-read", code::MULTI_READ, multi),

@@ -1,8 +1,9 @@
 //! Encrypted connections to a server that requires client certificates.
-use std::fs;
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
+use std::{fs, io, thread};
 
 use crate::support::{DEADLINE, SESSION, TIMEOUT, all_at_once, fresh_root};
 use zkcoord::{Acl, Client, ClientBuilder, Error, ErrorCode, State, Tls};
@@ -83,6 +84,31 @@ fn servers_of_an_unknown_authority_are_refused() {
     }
     // The same goes for an authority that this system does not trust.
     let message = connect_error(builder(&format!("tcp+tls://{}", server().secure_hosts())));
+    assert!(message.contains("failed the TLS handshake: UnknownIssuer"), "{message}");
+}
+
+#[test]
+fn a_slow_server_of_an_unknown_authority_is_named_as_such() {
+    const DELAY: Duration = Duration::from_millis(1200);
+    let (listener, upstream) = (TcpListener::bind("127.0.0.1:0").unwrap(), misnamed());
+    let address = format!("localhost:{}", listener.local_addr().unwrap().port());
+    // Each connection waits before it is passed on.
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let upstream = upstream.clone();
+            thread::spawn(move || {
+                thread::sleep(DELAY);
+                let server = TcpStream::connect(upstream).unwrap();
+                thread::scope(|scope| {
+                    for (mut from, mut to) in [(&client, &server), (&server, &client)] {
+                        scope.spawn(move || (io::copy(&mut from, &mut to), to.shutdown(Shutdown::Both)));
+                    }
+                });
+            });
+        }
+    });
+    let stranger = accepted(certificates()).ca(certificates().stranger());
+    let message = connect_error(builder(&address).connect_timeout(DELAY + DEADLINE * 2).tls(stranger));
     assert!(message.contains("failed the TLS handshake: UnknownIssuer"), "{message}");
 }
 

@@ -25,7 +25,7 @@ mod zookeeper;
 pub use builder::Builder;
 pub use certificates::Certificates;
 pub use error::Error;
-pub use hostile::HostileServer;
+pub use hostile::{HostileServer, TlsFront};
 pub use network::Partition;
 pub use observer::Observer;
 pub use proxy::{Direction, Frame, Imitation, Op, Proxy, Rule};

@@ -269,7 +269,8 @@ impl ZooKeeper {
         if session_id == 0 {
             return Err(Error::new("session 0 does not exist; the client may have no session at the moment"));
         }
-        let hosts: Vec<String> = self.running().into_iter().map(|node| self.host(node)).collect();
+        // Not through an imitation, which may resume no session.
+        let hosts: Vec<String> = self.running().into_iter().map(|node| address(self.ports[node])).collect();
         wire::end_session(&hosts, session_id, &wire::password_of(session_id))
     }
 

@@ -35,7 +35,7 @@ fn a_child_of_fork_is_refused_and_its_parent_goes_on() {
 #[test]
 fn a_server_like_keeper_is_refused() {
     let proxy = Proxy::start(&shared().host(0)).unwrap();
-    proxy.imitate(Imitation::Keeper);
+    proxy.imitate(Imitation::Keeper25);
     assert!(is_refused(proxy.address(), "create2"));
 }
 

@@ -3,6 +3,8 @@
 //! The server with the port n is the model's server n - 1.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -77,7 +79,8 @@ pub(crate) struct Settings<'a> {
     pub(crate) login: Option<&'a Login>,
     pub(crate) tls: Option<&'a TlsOptions>,
     pub(crate) acl: Acl,
-    pub(crate) has_containers: bool,
+    pub(crate) lacking: Operations,
+    pub(crate) is_keeper: &'a Arc<AtomicBool>,
 }
 
 pub(super) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(Client, OwnedTask), Error> {
@@ -85,8 +88,8 @@ pub(super) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
     let user = settings.auth.first().map(|(_, credentials)| crate::util::hash::hash_of(credentials) as u32);
     let (session, timeout) = (settings.session.map(SessionKey::id), settings.session_timeout);
     let (client, work) = client::connect(port - 1, session, timeout, settings.longest_silence, user).await?;
-    let client =
-        Client { client, chroot: String::new(), acl: settings.acl, has_containers: settings.has_containers };
+    let has_containers = !settings.lacking.contains(Operation::CreateContainer);
+    let client = Client { client, chroot: String::new(), acl: settings.acl, has_containers };
     Ok((client, OwnedTask::spawn(work)))
 }
 
@@ -114,10 +117,6 @@ impl Client {
 
     pub(crate) fn session_timeout(&self) -> Duration {
         self.client.session_timeout
-    }
-
-    pub(crate) fn has_containers(&self) -> bool {
-        self.has_containers
     }
 
     pub(crate) fn chroot(&self) -> &str {
@@ -306,7 +305,12 @@ fn found(response: Response) -> Found {
 
 fn children(stat: &Stat) -> Children {
     let deleted = (stat.cversion - stat.children) as u32 / 2;
-    Children { count: stat.children as usize, deleted, changed_last: stat.pzxid > stat.mzxid }
+    Children {
+        count: stat.children as usize,
+        deleted,
+        changed_last: stat.pzxid > stat.mzxid,
+        pzxid: stat.pzxid,
+    }
 }
 
 fn notification(watcher: Watcher) -> Notification {

@@ -295,6 +295,10 @@ impl Tenant for HeldNode {
         self.state() == HoldState::Held
     }
 
+    fn has_guards(&self) -> bool {
+        !self.holds.lock().is_empty()
+    }
+
     fn begin_watch(&self) -> bool {
         !self.watched.swap(true, Ordering::AcqRel)
     }

@@ -1,22 +1,28 @@
 //! Finds out why no server accepts a connection. zookeeper-client reports only that no server did, and its logs do not say
 //! why either.
 //!
-//! After such a failure, each server gets the four-letter command `srvr`, which servers answer without a session and without
+//! So each server gets the four-letter command `srvr`, which servers answer without a session and without
 //! authentication. The step at which this fails tells the user what is wrong. The answer also tells servers apart that lack
-//! operations (`create_support.rs`). Reconnections do without it: it would double the load of servers that are coming back.
+//! operations (`support.rs`). Reconnections do without it: it would double the load of servers that are coming back.
+//!
+//! A busy server may take seconds for a handshake of TLS. So a command has no time limit of its own, and a finding stays until the
+//! same server has led to another one.
 
 use std::io::ErrorKind;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::watch;
+use tokio::time::timeout;
 
-use crate::error::shown;
 use crate::session::config::{ClientOptions, Server};
 use crate::session::wire::{Socket, open_socket};
 
-/// Longer than a handshake takes, and short enough not to delay the next attempt to connect.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The servers are asked when the connect timeout divided by this has passed, unless an attempt has failed before. The first attempt
+/// at a slow server would leave too little time.
+const PATIENCE: u32 = 4;
 
 /// The command that is sent. It ends with a line break, because a server that expects TLS needs five bytes to decide.
 const COMMAND: &[u8] = b"srvr\n";
@@ -38,10 +44,10 @@ pub(super) enum ServerKind {
     Unknown,
 }
 
-/// Finds out whether any of the servers is known to lack operations.
-pub(super) async fn find_kind(options: &ClientOptions) -> ServerKind {
+/// Finds out whether any of the servers is known to lack operations, within `limit`.
+pub(super) async fn find_kind(options: &ClientOptions, limit: Duration) -> ServerKind {
     let servers = &options.hosts.servers;
-    let statuses = servers.iter().map(|server| tokio::time::timeout(PROBE_TIMEOUT, status(server, options)));
+    let statuses = servers.iter().map(|server| timeout(limit, status(server, options)));
     for (server, status) in servers.iter().zip(join_all(statuses).await) {
         let Ok(Ok(status)) = status else { continue };
         if let Some(finding) = explain_age(&status) {
@@ -55,17 +61,58 @@ pub(super) async fn find_kind(options: &ClientOptions) -> ServerKind {
     ServerKind::Unknown
 }
 
-/// Returns what is wrong with each of the servers, as one text.
-pub(crate) async fn diagnose(options: &ClientOptions) -> String {
-    let servers = &options.hosts.servers;
-    let findings = join_all(servers.iter().map(|server| async move {
-        let finding = tokio::time::timeout(PROBE_TIMEOUT, probe(server, options)).await;
-        format!(
-            "{server} {}",
-            finding.unwrap_or_else(|_| format!("does not answer within {}", shown(PROBE_TIMEOUT)))
-        )
-    }));
-    findings.await.join("; ")
+/// The search for what is wrong with the servers, beside the attempts to open a client's first session.
+pub(crate) struct Diagnosis<'a> {
+    options: &'a ClientOptions,
+    /// The last finding about each server, as a text that continues its name.
+    findings: Mutex<Vec<Option<String>>>,
+    failures: watch::Sender<()>,
+}
+
+impl<'a> Diagnosis<'a> {
+    pub(crate) fn new(options: &'a ClientOptions) -> Diagnosis<'a> {
+        let findings = Mutex::new(vec![None; options.hosts.servers.len()]);
+        Diagnosis { options, findings, failures: watch::Sender::new(()) }
+    }
+
+    /// Has those servers asked again whose answers are not still awaited.
+    pub(crate) fn note_failure(&self) {
+        self.failures.send_replace(());
+    }
+
+    /// Runs `connecting` within the connect timeout. Returns its output, or what is wrong with the servers as one text.
+    pub(crate) async fn beside<T>(&self, connecting: impl Future<Output = T>) -> Result<T, String> {
+        let servers = &self.options.hosts.servers;
+        let asking = join_all((0..servers.len()).map(|index| self.ask_repeatedly(index)));
+        tokio::select! {
+            biased;
+            _never = asking => {}
+            output = timeout(self.options.connect_timeout, connecting) => {
+                if let Ok(output) = output {
+                    return Ok(output);
+                }
+            }
+        }
+        let findings = self.findings.lock();
+        if findings.iter().all(Option::is_none) {
+            return Err(format!("no server of {} answered", self.options.hosts));
+        }
+        let texts = servers.iter().zip(findings.iter());
+        let texts =
+            texts.map(|(server, text)| format!("{server} {}", text.as_deref().unwrap_or("does not answer")));
+        Err(texts.collect::<Vec<_>>().join("; "))
+    }
+
+    async fn ask_repeatedly(&self, index: usize) {
+        let mut failures = self.failures.subscribe();
+        let _failed_or_slow = timeout(self.options.connect_timeout / PATIENCE, failures.changed()).await;
+        loop {
+            let finding = probe(&self.options.hosts.servers[index], self.options).await;
+            self.findings.lock()[index] = Some(finding);
+            failures.mark_unchanged();
+            let _never_closed = failures.changed().await;
+        }
+    }
 }
 
 /// Returns what is wrong with one server, as a text that continues its name.

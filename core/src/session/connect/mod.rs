@@ -5,7 +5,7 @@
 //!    its handshake, so that silent ones do not keep the client away from those that answer. With SASL, the handshake includes a
 //!    login (`logins.rs`).
 //! 3. Without our transport, a server that resumes a session has to catch up first (`barrier.rs`).
-//! 4. The first connections find out which operations the servers have (`create_support.rs`).
+//! 4. The connection finds out what its server supports, as far as that is not known (`support.rs`).
 //! 5. For a new session, the chroot is created if it is missing (`link/parents.rs`).
 //!
 //! The supervisor pauses between attempts (`backoff.rs`), and asks why the first ones fail (`diagnosis.rs`).
@@ -13,9 +13,9 @@
 mod backoff;
 mod barrier;
 mod candidates;
-mod create_support;
 mod diagnosis;
 mod logins;
+mod support;
 
 use std::ops::RangeInclusive;
 use std::panic::AssertUnwindSafe;
@@ -29,15 +29,16 @@ use super::config::ClientOptions;
 use super::link::parents::find_or_create_chroot;
 use super::link::{Ephemerals, Lease, Link, ServerFacts};
 use super::protocol::Fault;
-use super::wire::{self, ErrorKind, Settings, TlsOptions};
+use super::wire::{self, Client, ErrorKind, SessionKey, Settings, TlsOptions};
+use crate::runtime::OwnedTask;
 use crate::util::time::BootInstant;
 use barrier::Barrier;
 use candidates::Candidate;
-use create_support::{CreateSupport, too_old};
 use logins::Logins;
+use support::{Support, Unanswered};
 
 pub(super) use backoff::Backoff;
-pub(super) use diagnosis::diagnose;
+pub(super) use diagnosis::Diagnosis;
 
 /// The time that a connection which is of no use gets to close its session.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -65,7 +66,7 @@ pub(super) enum ConnectFault {
 pub(super) struct Connector {
     pub(super) options: ClientOptions,
     barrier: Barrier,
-    creates: CreateSupport,
+    support: Support,
     pub(super) facts: ServerFacts,
     logins: Logins,
 }
@@ -75,7 +76,7 @@ impl Connector {
         Connector {
             options,
             barrier: Barrier::default(),
-            creates: CreateSupport::default(),
+            support: Support::default(),
             facts: ServerFacts::default(),
             logins: Logins::default(),
         }
@@ -127,42 +128,34 @@ impl Connector {
         resumed: Option<&Link>,
     ) -> Result<Arc<Link>, ConnectFault> {
         let (options, server) = (&self.options, candidate.endpoint.as_str());
-        let login = options.sasl.as_ref().map(|sasl| self.logins.prepare(sasl, candidate.name, share));
-        let login = OptionFuture::from(login).await.transpose()?;
-        let settings = Settings {
-            session: resumed.map(Link::session),
-            session_timeout: options.session_timeout,
-            // Without it, a dead connection may go unnoticed until after the lease has ended.
-            longest_silence: longest_silence(options, resumed),
-            auth: &options.auth,
-            login: login.as_ref(),
-            tls,
-            acl: options.acl,
-            has_containers: !self.creates.is_plain(),
-        };
+        // Without it, a dead connection may go unnoticed until after the lease has ended.
+        let longest_silence = longest_silence(options, resumed);
+        let target = Target { candidate, tls, share, longest_silence };
         let silent = |_| ConnectFault::Unreachable(format!("{server} does not answer"));
-        let sent = BootInstant::now();
-        let connected = timeout(share, wire::connect(server, &settings)).await.map_err(silent)?;
-        login.iter().try_for_each(|login| logins::check(login, connected.as_ref().err(), server, options))?;
-        let (mut client, task) = connected.map_err(|error| connect_fault(error, options))?;
-        check_granted(server, client.session_timeout())?;
-        let passed = timeout(settings.longest_silence, self.barrier.pass(&client, resumed.is_some())).await;
+        let mut opened = self.handshake(&target, resumed.map(Link::session)).await?;
+        if resumed.is_none() && self.support.doubts_resumption() {
+            opened = Box::pin(self.try_resumption(&target, opened)).await?;
+        }
+        let Opened { task, mut client, sent } = opened;
+        let passed = timeout(longest_silence, self.barrier.pass(&client, resumed.is_some())).await;
         passed.map_err(silent)?.map_err(|error| connect_fault(error, options))?;
         // Half of the time, because zookeeper-client takes a connection for lost after all of it.
-        if let Err(error) = self.creates.ask(&client, settings.longest_silence / 2).await {
-            // Otherwise it would connect again by itself, and then end the session.
-            drop(task);
-            return Err(match error.kind() {
-                ErrorKind::Unimplemented => too_old(options).await,
-                _ if matches!(Fault::from(error.clone()), Fault::Gone) => connect_fault(error, options),
-                _ => self.creates.note_closed(options).await,
-            });
-        }
+        let features = match self.support.ask(&client, longest_silence / 2).await {
+            Ok(features) => features,
+            Err(Unanswered(operation, error)) => {
+                // Otherwise it would connect again by itself, and then end the session.
+                drop(task);
+                return Err(match Fault::from(error.clone()) {
+                    Fault::Gone => connect_fault(error, options),
+                    _ => self.support.conclude(operation, &error, options, longest_silence).await,
+                });
+            }
+        };
         if let Some(chroot) = &options.hosts.chroot {
             let chroot = chroot.as_str();
             if resumed.is_none() {
                 // A server that answers pings only would keep the client waiting for ever.
-                let found = timeout(settings.longest_silence, find_or_create_chroot(&client, chroot)).await;
+                let found = timeout(longest_silence, find_or_create_chroot(&client, chroot)).await;
                 if let Err(error) = found.map_err(silent)? {
                     drop(client);
                     let _bounded = timeout(CLOSE_TIMEOUT, task.finished()).await;
@@ -173,16 +166,79 @@ impl Connector {
                 || ConnectFault::Unreachable(format!("zookeeper-client refused the chroot {chroot}"));
             client = client.with_chroot(chroot).ok_or_else(refused)?;
         }
-        // ClickHouse Keeper opens a new session in place of an expired one, which needs a lease of its own.
-        let lease = match resumed.filter(|link| link.session_id() == client.session().id()) {
-            Some(link) => link.lease().clone(),
-            None => Arc::new(Lease::new(client.session_timeout(), sent)),
+        // A server may open a new session in place of an expired one.
+        let (lease, ephemerals) = match resumed.filter(|link| link.session_id() == client.session().id()) {
+            Some(link) => (link.lease().clone(), link.ephemerals().clone()),
+            None => (
+                Arc::new(Lease::new(client.session_timeout(), sent)),
+                Arc::new(Ephemerals::new(options, !features.resumes_sessions)),
+            ),
         };
         lease.grant(client.session_timeout(), sent);
-        let ephemerals =
-            resumed.map_or_else(|| Arc::new(Ephemerals::new(options)), |link| link.ephemerals().clone());
-        Ok(Link::start(client, task, lease, ephemerals, &self.facts))
+        Ok(Link::start(client, task, lease, ephemerals, features, &self.facts))
     }
+
+    /// Opens a connection, and makes the handshake for this session or a new one.
+    async fn handshake(
+        &self,
+        target: &Target<'_>,
+        session: Option<&SessionKey>,
+    ) -> Result<Opened, ConnectFault> {
+        let Target { candidate, tls, share, longest_silence } = *target;
+        let (options, server) = (&self.options, candidate.endpoint.as_str());
+        let login = options.sasl.as_ref().map(|sasl| self.logins.prepare(sasl, candidate.name, share));
+        let login = OptionFuture::from(login).await.transpose()?;
+        let settings = Settings {
+            session,
+            session_timeout: options.session_timeout,
+            longest_silence,
+            auth: &options.auth,
+            login: login.as_ref(),
+            tls,
+            acl: options.acl,
+            lacking: self.support.lacking(),
+            is_keeper: &self.support.is_keeper,
+        };
+        let silent = |_| ConnectFault::Unreachable(format!("{server} does not answer"));
+        let sent = BootInstant::now();
+        let connected = timeout(share, wire::connect(server, &settings)).await.map_err(silent)?;
+        login.iter().try_for_each(|login| logins::check(login, connected.as_ref().err(), server, options))?;
+        let (client, task) = connected.map_err(|error| connect_fault(error, options))?;
+        let opened = Opened { task, client, sent };
+        check_granted(server, opened.client.session_timeout())?;
+        Ok(opened)
+    }
+
+    /// Ends the connection of a new session, and makes another one for it, to see whether the server resumes it (`support.rs`).
+    async fn try_resumption(&self, target: &Target<'_>, opened: Opened) -> Result<Opened, ConnectFault> {
+        let session = opened.client.session();
+        drop(opened);
+        let again = self.handshake(target, Some(&session)).await;
+        match &again {
+            Ok(again) => self.support.note_resumption(again.client.session().id() == session.id()),
+            Err(ConnectFault::Expired) => self.support.note_resumption(false),
+            Err(_) => {}
+        }
+        again
+    }
+}
+
+/// A server, and how to connect to it.
+struct Target<'a> {
+    candidate: &'a Candidate<'a>,
+    tls: Option<&'a TlsOptions>,
+    /// The time within which it has to answer a handshake.
+    share: Duration,
+    longest_silence: Duration,
+}
+
+/// A connection whose handshake is over.
+struct Opened {
+    /// Dropped first, or zookeeper-client would close the session.
+    task: OwnedTask,
+    client: Client,
+    /// The time just before the handshake was sent.
+    sent: BootInstant,
 }
 
 /// Refuses a session timeout that is out of bounds. With less than the smallest one, no lease could be renewed in time; a

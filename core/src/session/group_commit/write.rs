@@ -141,7 +141,9 @@ pub(super) async fn write(connection: Arc<Connection>, mut group: Group) -> Foll
                 None => Box::pin(without_container(&connection, group, index, &refusal)).await,
             },
             // It is not known which member was refused.
-            (Fault::Refused(_), None) => FollowUp { groups: halves(group.members), ..FollowUp::default() },
+            (Fault::Refused(_), None) if group.members.len() > 1 => {
+                FollowUp { groups: halves(group.members), ..FollowUp::default() }
+            }
             (fault, _) => {
                 group.members.into_iter().for_each(|member| member.fail(fault.clone()));
                 FollowUp::default()
@@ -277,7 +279,7 @@ impl Group {
     pub(super) fn take_deferred_create(&mut self, connection: &Connection) -> Option<Group> {
         let is_deferred =
             |member: &Member| matches!(member, Member::Create { grouping: Grouping::Deferred, .. });
-        let saves_probe = connection.tokens.need_witness() && connection.has_containers();
+        let saves_probe = connection.tokens.need_witness() && connection.has_create2();
         let index = self.members.iter().position(is_deferred).filter(|_| saves_probe)?;
         Some(Group::of(vec![self.members.remove(index)]))
     }
@@ -332,7 +334,7 @@ impl Member {
 
     /// Returns whether only the probe can tell the `czxid` of this create.
     fn needs_probe(&self, connection: &Connection) -> bool {
-        matches!(self, Member::Create { .. }) && !connection.has_containers()
+        matches!(self, Member::Create { .. }) && !connection.has_create2()
     }
 
     /// Sends the member in a request of its own. Returns the node that it created.

@@ -15,7 +15,8 @@
 //! 4. A node counts until it is known to be gone: by the answer to a delete, or because a recipe [says so](Ephemerals::note_gone).
 //!
 //! Nodes are known by their paths, so what is learnt twice counts once. The name of every ephemeral node has a uuid. So an expected
-//! node, whose number is not known yet, is known by its path without that number.
+//! node, whose number is not known yet, is known by its path without that number. Only a session that cannot be resumed keeps the
+//! paths themselves, for the next one to delete the nodes (`leftovers.rs`).
 
 use parking_lot::Mutex;
 
@@ -54,6 +55,16 @@ struct Nodes {
     existing: FastSet<Key>,
     /// By their paths without the number. The permits of a semaphore that are created together share an entry.
     expected: FastMap<Key, Expected>,
+    /// The nodes of both kinds whose creates were sent, if their paths are kept.
+    known: Option<FastMap<Key, KnownNode>>,
+}
+
+/// A node that exists or may exist.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct KnownNode {
+    pub(crate) path: Box<str>,
+    /// True if the server appends a number to the path, which is not known.
+    pub(crate) lacks_number: bool,
 }
 
 #[derive(Debug)]
@@ -90,24 +101,19 @@ impl Drop for Claim<'_> {
 }
 
 impl Ephemerals {
-    pub(crate) fn new(options: &ClientOptions) -> Ephemerals {
+    pub(crate) fn new(options: &ClientOptions, keeps_paths: bool) -> Ephemerals {
         let chroot = options.hosts.chroot.as_ref().map_or(0, |chroot| chroot.as_str().len());
         Ephemerals {
             max_bytes: options.max_ephemeral_bytes,
             overhead: LENGTH + chroot,
-            nodes: Mutex::default(),
+            nodes: Mutex::new(Nodes { known: keeps_paths.then(FastMap::default), ..Nodes::default() }),
         }
     }
 
     /// Expects the nodes that a transaction is about to create, all or none (step 1).
     pub(super) fn expect(&self, writes: &[Write<'_>]) -> Result<Vec<Need>, Fault> {
         let mut needs: Vec<Need> = Vec::new();
-        for write in writes {
-            let Write::Create { path, mode, .. } = *write else { continue };
-            // A probe is deleted by the transaction that creates it.
-            if !mode.is_ephemeral() || (!mode.is_sequential() && deletes(writes, path)) {
-                continue;
-            }
+        for (path, mode) in lasting_creates(writes) {
             let (directory, name) = split(path);
             let need = self.need(directory, name, mode);
             match needs.last_mut() {
@@ -115,8 +121,23 @@ impl Ephemerals {
                 _ => needs.push(need),
             }
         }
-        self.nodes.lock().expect(&needs, self.max_bytes).map_err(Fault::Refused)?;
+        let mut nodes = self.nodes.lock();
+        nodes.expect(&needs, self.max_bytes).map_err(Fault::Refused)?;
+        if let Some(known) = &mut nodes.known {
+            for (path, mode) in lasting_creates(writes) {
+                let (directory, name) = split(path);
+                let node = KnownNode { path: path.into(), lacks_number: mode.is_sequential() };
+                known.insert(key_without_number(directory, name), node);
+            }
+        }
         Ok(needs)
+    }
+
+    /// Returns the nodes that exist or may exist, in the order of their paths. Returns none unless the paths are kept.
+    pub(crate) fn known_nodes(&self) -> Vec<KnownNode> {
+        let mut known: Vec<_> = self.nodes.lock().known.iter().flat_map(FastMap::values).cloned().collect();
+        known.sort_unstable();
+        known
     }
 
     /// Learns from the outcome of a transaction, whose `needs` are expected (steps 2 and 4).
@@ -188,6 +209,9 @@ impl Ephemerals {
         nodes.settle(key_without_number(directory, name));
         if nodes.existing.insert(hash_of(path)) {
             nodes.bytes += self.bytes_of(path);
+            if let Some(known) = &mut nodes.known {
+                known.insert(hash_of(path), KnownNode { path: path.into(), lacks_number: false });
+            }
         }
     }
 
@@ -198,6 +222,7 @@ impl Ephemerals {
         }
         if nodes.existing.remove(&hash_of(path)) {
             nodes.bytes -= self.bytes_of(path);
+            nodes.forget_path(hash_of(path));
             if let Some(capacity) = smaller_capacity(nodes.existing.len(), nodes.existing.capacity()) {
                 nodes.existing.shrink_to(capacity);
             }
@@ -244,10 +269,17 @@ impl Nodes {
         }
     }
 
+    fn forget_path(&mut self, key: Key) {
+        if let Some(known) = &mut self.known {
+            known.remove(&key);
+        }
+    }
+
     /// Ends the expectation of a node whose fate is known.
     fn settle(&mut self, key: Key) {
         let Some(expected) = self.expected.remove(&key) else { return };
         self.bytes -= expected.bytes;
+        self.forget_path(key);
         if let Some(capacity) = smaller_capacity(self.expected.len(), self.expected.capacity()) {
             self.expected.shrink_to(capacity);
         }
@@ -258,6 +290,14 @@ impl Nodes {
 fn smaller_capacity(len: usize, capacity: usize) -> Option<usize> {
     let wanted = len.max(MIN_CAPACITY);
     (capacity > 8 * wanted).then_some(wanted)
+}
+
+/// Returns the creates of ephemeral nodes in a transaction, without those of probes, which it deletes too.
+fn lasting_creates<'a>(writes: &'a [Write<'a>]) -> impl Iterator<Item = (&'a str, NodeMode)> {
+    writes.iter().filter_map(|write| {
+        let Write::Create { path, mode, .. } = *write else { return None };
+        (mode.is_ephemeral() && (mode.is_sequential() || !deletes(writes, path))).then_some((path, mode))
+    })
 }
 
 fn deletes(writes: &[Write<'_>], node: &str) -> bool {

@@ -37,7 +37,7 @@ use tokio::sync::{OnceCell, watch};
 use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::MissedTickBehavior;
 
-use super::protocol::{Fault, LinkEnd, hexadecimal};
+use super::protocol::{Fault, LinkEnd, Operation, hexadecimal};
 use super::wire::{Client, SessionKey};
 use crate::metrics::RequestDurations;
 use crate::runtime::{OwnedTask, Task, guarded, spawn};
@@ -47,11 +47,11 @@ use throttling::Throttling;
 use traffic::{CHECKS_PER_TIMEOUT, Checks, Flow, Traffic};
 use unlistable::FailedListings;
 
-pub(super) use ephemerals::Ephemerals;
+pub(super) use ephemerals::{Ephemerals, KnownNode};
 pub(crate) use fences::Fence;
 pub(super) use lease::Lease;
 pub(crate) use server_clock::{Moment, ServerClock, time_probe};
-pub(super) use server_facts::ServerFacts;
+pub(super) use server_facts::{Features, ServerFacts};
 
 /// One connection of one session, and the requests that can be made over it.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ pub(crate) struct Link {
     session_timeout: Duration,
     lease: Arc<Lease>,
     ephemerals: Arc<Ephemerals>,
-    has_containers: bool,
+    features: Features,
     traffic: Traffic,
     durations: Arc<RequestDurations>,
     throttling: Throttling,
@@ -84,6 +84,7 @@ impl Link {
         client_task: OwnedTask,
         lease: Arc<Lease>,
         ephemerals: Arc<Ephemerals>,
+        features: Features,
         facts: &ServerFacts,
     ) -> Arc<Link> {
         static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
@@ -95,11 +96,15 @@ impl Link {
             session_timeout: client.session_timeout(),
             lease,
             ephemerals,
-            has_containers: client.has_containers(),
             traffic: Traffic::default(),
             durations: facts.durations.clone(),
             throttling: Throttling::default(),
-            multi_read: MultiRead::new(client.session().id(), facts.multi_read_refused.clone()),
+            multi_read: MultiRead::new(
+                client.session().id(),
+                features.has_multi_read,
+                facts.multi_read_refused.clone(),
+            ),
+            features,
             failed_listings: facts.failed_listings.clone(),
             fenced: OnceCell::new(),
             fences: Fences::default(),
@@ -143,10 +148,19 @@ impl Link {
         &self.ephemerals
     }
 
-    /// Returns whether the servers have containers, and creates with a Stat; see `create_support.rs`. Otherwise missing parents are
-    /// persistent nodes.
+    /// Returns whether the servers have containers. Otherwise missing parents are persistent nodes.
     pub(crate) fn has_containers(&self) -> bool {
-        self.has_containers
+        !self.features.lacking.contains(Operation::CreateContainer)
+    }
+
+    /// Returns whether the answer to a create of its own has the `czxid` of the node.
+    pub(crate) fn has_create2(&self) -> bool {
+        !self.features.lacking.contains(Operation::Create2)
+    }
+
+    /// Returns whether another link can continue the session.
+    pub(super) fn resumes_sessions(&self) -> bool {
+        self.features.resumes_sessions
     }
 
     pub(crate) fn lease(&self) -> &Arc<Lease> {

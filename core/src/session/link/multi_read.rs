@@ -6,8 +6,7 @@
 //!
 //! 1. Until the answer is known, every request holds a [permit](MultiRead::try_permit) while it is under way.
 //! 2. The first multi-read waits until all permits are returned, and holds back later requests until it is answered.
-//! 3. A Keeper may close the connection instead (`create_support.rs`). After [`MAX_CLOSED`] connections in succession, this
-//!    counts as a refusal.
+//! 3. On a server like ClickHouse Keeper, that would cost the session. There the answer is known beforehand (`connect/support.rs`).
 //! 4. A refusal is remembered for the session, whose later links send no multi-read. The other answer is remembered for the
 //!    link only, because the next link may lead to an older server.
 //! 5. The first multi-read costs time, and on an older server the connection, with every try that is under way. So reads that work
@@ -16,28 +15,18 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
-
-/// The number of connections in succession that have to end at a multi-read before it counts as refused.
-const MAX_CLOSED: u8 = 3;
 
 /// The number of reads that go out one by one, although they could share a request, before a link tries a multi-read.
 const MAX_FORGONE: usize = 12;
 
 /// The session whose servers refused a multi-read, if any did. The links of a client share it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct RefusedIn(Arc<Refused>);
-
-#[derive(Debug, Default)]
-struct Refused {
-    session_id: AtomicI64,
-    /// The number of connections in succession that ended at the first multi-read.
-    closed: AtomicU8,
-}
+pub(super) struct RefusedIn(Arc<AtomicI64>);
 
 /// Knowledge about the multi-reads of one link.
 #[derive(Debug)]
@@ -47,8 +36,6 @@ pub(super) struct MultiRead {
     permits: RwLock<()>,
     session_id: i64,
     refused_in: RefusedIn,
-    /// True if this link ended at its first multi-read.
-    closed: AtomicBool,
     /// The number of reads that could have shared a request while the answer was not known.
     forgone: AtomicUsize,
 }
@@ -69,13 +56,10 @@ impl<'a> Busy<'a> {
 }
 
 impl MultiRead {
-    pub(super) fn new(session_id: i64, refused_in: RefusedIn) -> MultiRead {
-        let works = OnceLock::new();
-        if refused_in.0.session_id.load(Ordering::Relaxed) == session_id {
-            let _was_empty = works.set(false);
-        }
-        let (closed, forgone) = Default::default();
-        MultiRead { works, permits: RwLock::new(()), session_id, refused_in, closed, forgone }
+    pub(super) fn new(session_id: i64, known: Option<bool>, refused_in: RefusedIn) -> MultiRead {
+        let known = known.or((refused_in.0.load(Ordering::Relaxed) == session_id).then_some(false));
+        let works = known.map_or_else(OnceLock::new, OnceLock::from);
+        MultiRead { works, permits: RwLock::new(()), session_id, refused_in, forgone: AtomicUsize::new(0) }
     }
 
     /// Returns whether the server answers multi-reads, or `None` if that is not known yet.
@@ -90,9 +74,7 @@ impl MultiRead {
 
     /// Stores that the server answered a multi-read.
     pub(super) fn set_present(&self) {
-        if self.works.set(true).is_ok() {
-            self.refused_in.0.closed.store(0, Ordering::Relaxed);
-        }
+        let _was_empty = self.works.set(true);
     }
 
     /// Stores that the server refused a multi-read as unknown. Returns whether this was not known yet.
@@ -102,21 +84,9 @@ impl MultiRead {
             tracing::info!(
                 "the server has no multi-reads (ZooKeeper before 3.6): directories are listed one by one"
             );
-            self.refused_in.0.session_id.store(self.session_id, Ordering::Relaxed);
+            self.refused_in.0.store(self.session_id, Ordering::Relaxed);
         }
         is_new
-    }
-
-    /// Takes note of a connection that ended at the first multi-read (step 3).
-    pub(super) fn note_closed(&self) {
-        // Those that wait behind the first one fail unsent.
-        if self.closed.swap(true, Ordering::Relaxed) {
-            return;
-        }
-        if self.refused_in.0.closed.fetch_add(1, Ordering::Relaxed) + 1 >= MAX_CLOSED {
-            self.refused_in.0.closed.store(0, Ordering::Relaxed);
-            self.set_missing();
-        }
     }
 
     /// Returns the permit that a request holds while it is under way (step 1), or `None` if it needs none. Fails while the first

@@ -120,7 +120,7 @@ async fn create_chroot(client: &Client, chroot: &str) -> Result<bool, wire::Erro
 
 async fn exists(client: &Client, path: &str) -> Result<bool, wire::Error> {
     match client.exists(path).await {
-        // From 3.9.4, the server says this of a node that exists and that this client may not read.
+        // From 3.8.4 and 3.9.2, the server says this of a node that exists and that this client may not read.
         Err(error) if error.kind() == ErrorKind::NoAuth => Ok(true),
         found => Ok(found?.is_some()),
     }

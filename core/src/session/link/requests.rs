@@ -175,9 +175,6 @@ impl Link {
             Ok(_) => self.multi_read.set_present(),
             // The server is about to close the connection.
             Err(Fault::Refused(Refusal::Unimplemented)) if self.multi_read.set_missing() => self.cut(),
-            Err(Fault::Unknown) if kind == Kind::Alone && !self.has_containers() => {
-                self.multi_read.note_closed();
-            }
             Err(_) => {}
         }
         results
@@ -192,7 +189,7 @@ impl Link {
     pub(crate) async fn next_number(&self, path: &str) -> Result<Option<u32>, Fault> {
         let stat = self.request(Kind::Read, async |client: Arc<Client>| client.exists(path).await);
         match stat.await {
-            // From 3.9.4, the server says this of a node that exists and that this client may not read.
+            // From 3.8.4 and 3.9.2 (ZOOKEEPER-2590), the server says this of a node that exists and that this client may not read.
             Err(Fault::Refused(Refusal::NotAuthorized)) => Ok(Some(0)),
             stat => Ok(stat?.map(|children| children.created())),
         }
@@ -288,10 +285,24 @@ impl Link {
             let client = exchange.begin().await.map_err(MultiFault::whole)?;
             let outcome = AssertUnwindSafe(client.multi(writes)).catch_unwind().await;
             let outcome = outcome.unwrap_or_else(|_| Err(MultiFault::whole(self.distrust())));
-            match exchange.finish(outcome.as_ref().err().map(|fault| &fault.fault)) {
-                None => return outcome,
-                Some(pause) => pause.await,
+            match (exchange.finish(outcome.as_ref().err().map(|fault| &fault.fault)), outcome) {
+                (None, Err(MultiFault { fault: Fault::Gone, member: Some(_) })) => {
+                    return Err(MultiFault::whole(Box::pin(self.why_gone()).await));
+                }
+                (None, outcome) => return outcome,
+                (Some(pause), _) => pause.await,
             }
+        }
+    }
+
+    /// Returns the fault of a multi whose member was refused for want of a session. A follower with local sessions that are not upgraded
+    /// answers so to an ephemeral create, although the session lives. It names the cause only for a create of its own
+    /// (`QuorumZooKeeperServer.checkUpgradeSession`).
+    async fn why_gone(&self) -> Fault {
+        let create = async |client: Arc<Client>| client.create_open(FENCE_PATH, NodeMode::Ephemeral).await;
+        match self.compound(create).await {
+            Err(fault @ Fault::Refused(Refusal::Other(_))) => fault,
+            _ => Fault::Gone,
         }
     }
 }

@@ -1,15 +1,26 @@
-//! The facts that the links of one client have found out about its servers.
+//! The facts that a client has found out about its servers.
 
 use std::sync::Arc;
 
 use super::multi_read::RefusedIn;
 use super::unlistable::FailedListings;
 use crate::metrics::RequestDurations;
+use crate::session::protocol::Operations;
 
-/// The facts that outlast a link. All clones share them.
+/// The facts that links find out, and that outlast them. All clones share them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ServerFacts {
     pub(super) multi_read_refused: RefusedIn,
     pub(super) failed_listings: FailedListings,
     pub(crate) durations: Arc<RequestDurations>,
+}
+
+/// The facts that are known before a link is made (`connect/support.rs`).
+#[derive(Debug)]
+pub(crate) struct Features {
+    pub(crate) lacking: Operations,
+    /// `None` if it is left to the first multi-read to find out.
+    pub(crate) has_multi_read: Option<bool>,
+    /// False if the session is of no use once this link has ended.
+    pub(crate) resumes_sessions: bool,
 }

@@ -4,11 +4,13 @@ mod acl;
 mod fault;
 pub(super) mod limits;
 mod listing;
+mod operations;
 mod request;
 mod watch;
 
 pub use acl::Acl;
 pub(crate) use fault::{Fault, LinkEnd, MultiFault, Refusal, hexadecimal};
 pub(crate) use listing::{Listing, Names, SharedListing};
+pub(crate) use operations::{Operation, Operations};
 pub(crate) use request::{Children, Created, Entry, Found, NodeMode, Read, Write, Written};
 pub(crate) use watch::{Notification, Watch, WatchEvent};

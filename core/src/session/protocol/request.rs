@@ -53,10 +53,12 @@ pub(crate) struct Entry {
 pub(crate) struct Children {
     /// The number of children now.
     pub(crate) count: usize,
-    /// The number of children that were deleted so far, in 31 bits.
+    /// The number of children that were deleted so far, in 31 bits. On ClickHouse Keeper, two writes to children count as one more.
     pub(crate) deleted: u32,
     /// One was created or deleted after the last write of the node itself.
     pub(crate) changed_last: bool,
+    /// The number of the transaction that created or deleted one last.
+    pub(crate) pzxid: i64,
 }
 
 impl Children {

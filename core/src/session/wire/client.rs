@@ -46,10 +46,6 @@ impl Client {
         self.zk.session_timeout()
     }
 
-    pub(crate) fn has_containers(&self) -> bool {
-        self.has_containers
-    }
-
     /// Returns the chroot, which is `/` if there is none.
     pub(crate) fn chroot(&self) -> &str {
         self.zk.path()

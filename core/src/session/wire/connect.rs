@@ -1,6 +1,8 @@
 //! Opens one connection to one server, and makes the handshake.
 
 use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use zookeeper_client as zk;
@@ -10,8 +12,9 @@ use super::error::Error;
 use super::sasl::{Login, ask_for_login};
 use super::spawner::capture_task;
 use super::tls::TlsOptions;
+use super::transport::with_dialect;
 use crate::runtime::OwnedTask;
-use crate::session::protocol::Acl;
+use crate::session::protocol::{Acl, Operation, Operations};
 
 /// The settings of one connection.
 pub(crate) struct Settings<'a> {
@@ -26,8 +29,10 @@ pub(crate) struct Settings<'a> {
     pub(crate) tls: Option<&'a TlsOptions>,
     /// The ACL of the nodes that are created.
     pub(crate) acl: Acl,
-    /// Unless this is set, creates are those of ZooKeeper 3.4, and a persistent node is created in place of a container.
-    pub(crate) has_containers: bool,
+    /// The operations that must not be sent. A persistent node is created in place of a container, and a plain create has no `czxid`.
+    pub(crate) lacking: Operations,
+    /// True if the server is like ClickHouse Keeper. The handshake may set it.
+    pub(crate) is_keeper: &'a Arc<AtomicBool>,
 }
 
 /// Connects to an endpoint like `tcp://10.0.0.1:2181`. Returns the client, and the task that does the work of the connection.
@@ -48,16 +53,19 @@ pub(crate) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
     if let Some(session) = settings.session {
         connector = connector.with_session(session.0.clone());
     }
-    if !settings.has_containers {
+    if settings.lacking.contains(Operation::Create2) {
         connector = connector.with_server_version(3, 4, 0);
     }
     let mut connecting = Box::pin(connector.connect(endpoint));
-    let connecting = poll_fn(|cx| match settings.tls {
-        Some(tls) => tls.scope(|| connecting.as_mut().poll(cx)),
-        None => connecting.as_mut().poll(cx),
+    let connecting = poll_fn(|cx| {
+        with_dialect(settings.lacking, settings.is_keeper, || match settings.tls {
+            Some(tls) => tls.scope(|| connecting.as_mut().poll(cx)),
+            None => connecting.as_mut().poll(cx),
+        })
     });
     let (connected, task) = capture_task(connecting, settings.login).await;
-    let client = Client::new(connected?, settings.acl, settings.has_containers);
+    let has_containers = !settings.lacking.contains(Operation::CreateContainer);
+    let client = Client::new(connected?, settings.acl, has_containers);
     let no_task = || zk::Error::UnexpectedError("zookeeper-client spawned no task".into());
     Ok((client, task.ok_or_else(no_task)?))
 }

@@ -55,7 +55,7 @@ impl From<&zk::Stat> for Children {
         // The `cversion` that a client sees is `2 * created - current children`, in 32 bits (`DataNode.copyStat`).
         let deleted = stat.cversion.wrapping_sub(stat.num_children) as u32 / 2;
         let changed_last = stat.pzxid > stat.mzxid;
-        Children { count: stat.num_children.max(0) as usize, deleted, changed_last }
+        Children { count: stat.num_children.max(0) as usize, deleted, changed_last, pzxid: stat.pzxid }
     }
 }
 

@@ -7,7 +7,7 @@ use crate::requests::{Part, Request, Requests};
 
 /// The length of the longest answer: sixteen times the largest packet that servers and Java clients accept by default
 /// (`jute.maxbuffer`, 1 MiB).
-const MAX_LENGTH: usize = 16 * 1024 * 1024;
+pub(crate) const MAX_LENGTH: usize = 16 * 1024 * 1024;
 
 /// The largest number of names in one answer. Each becomes an allocation of its own, so many short ones would take several
 /// times the memory of the answer.
@@ -28,6 +28,8 @@ const SYNC_CONNECTED: i32 = 3;
 #[derive(Debug, Default)]
 pub(crate) struct Answers {
     has_session: bool,
+    /// True if the answer to the handshake was that of ClickHouse Keeper.
+    pub(crate) is_keeper: bool,
     /// The number of names in the current frame.
     names: usize,
     /// The zxid of the node that was created last. A later create has a larger one.
@@ -68,7 +70,7 @@ impl Sink for Incoming<'_> {
 }
 
 impl Incoming<'_> {
-    fn handshake(&self, mut fields: Fields<'_>) -> Result<(), Reason> {
+    fn handshake(&mut self, mut fields: Fields<'_>) -> Result<(), Reason> {
         let requested = self.requests.session_timeout.ok_or("an answer before the request")?;
         let (Some(0), Some(timeout), Some(session)) = (fields.int(), fields.int(), fields.long()) else {
             return Err("an answer to the handshake of another protocol");
@@ -81,7 +83,8 @@ impl Incoming<'_> {
         if fields.bytes().is_none_or(<[u8]>::is_empty) {
             return Err("an answer to the handshake without a password");
         }
-        // Servers before 3.4 do not say whether they are read-only.
+        // Keeper does not say whether it is read-only (`KeeperTCPHandler::sendHandshake`). ZooKeeper does from 3.4.
+        self.answers.is_keeper = fields.is_empty();
         let read_only = if fields.is_empty() { Some(false) } else { fields.flag() };
         all_read(read_only, fields)
     }
@@ -220,7 +223,7 @@ fn all_read<T>(read: Option<T>, rest: Fields<'_>) -> Result<(), Reason> {
 }
 
 /// The length of a node's metadata.
-const STAT_LENGTH: usize = 68;
+pub(crate) const STAT_LENGTH: usize = 68;
 
 /// Reads a node's metadata, and returns its `czxid`. The nodes that come with a server have the zxid 0.
 fn stat(body: &mut Fields<'_>) -> Option<i64> {

@@ -16,17 +16,31 @@
 //! another first byte than a connect request, whose length is below 2^24.
 
 use std::io::{Error, ErrorKind, Result};
+use std::sync::atomic::Ordering;
+use std::task::{Poll, ready};
 
 use crate::answers::{Answers, Incoming};
+use crate::dialect::Dialect;
 use crate::frames::{Frames, Reason};
 use crate::numbers::Numbers;
 use crate::requests::Requests;
+use crate::translator::Translator;
 
 /// The checks of one connection.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Checker {
     state: State,
     numbers: Numbers,
+    dialect: Dialect,
+    /// Set once the server is known to be like ClickHouse Keeper.
+    translator: Option<Translator>,
+}
+
+impl Default for Checker {
+    fn default() -> Checker {
+        let (state, numbers) = Default::default();
+        Checker { state, numbers, dialect: Dialect::current(), translator: None }
+    }
 }
 
 /// The state of the checks.
@@ -52,18 +66,24 @@ struct Conversation {
 
 impl Checker {
     /// Takes note of a request, and appends it to `outgoing` in the form in which it goes out: with another number (`numbers.rs`),
-    /// and with operations that the server knows (`requests.rs`).
+    /// and with operations that the server knows (`dialect.rs`).
     ///
     /// # Errors
     /// If it does not keep to the protocol.
     pub fn send(&mut self, request: &[u8], outgoing: &mut Vec<u8>) -> Result<()> {
-        self.state.sent(request).map_err(refused)?;
         let start = outgoing.len();
         outgoing.extend_from_slice(request);
-        // zookeeper-client writes each request in one piece.
-        self.state.adapt(&mut outgoing[start..]);
         if let State::On(_) = self.state {
-            self.numbers.send(&mut outgoing[start..]);
+            // zookeeper-client writes each request in one piece.
+            self.dialect.adapt(outgoing, start);
+        }
+        let request = &mut outgoing[start..];
+        self.state.sent(request).map_err(refused)?;
+        if let State::On(_) = self.state {
+            self.numbers.send(request);
+        }
+        if let Some(translator) = &mut self.translator {
+            translator.sent(request);
         }
         Ok(())
     }
@@ -76,7 +96,42 @@ impl Checker {
         if let State::On(_) = self.state {
             self.numbers.receive(bytes);
         }
-        self.state.received(bytes).map_err(refused)
+        let count = self.state.received(bytes).map_err(refused)?;
+        if let State::On(conversation) = &self.state
+            && self.translator.is_none()
+        {
+            if conversation.answers.is_keeper {
+                self.dialect.is_keeper.store(true, Ordering::Relaxed);
+            }
+            // That is so at the latest when the handshake is over, for which zookeeper-client awaits all answers.
+            if self.dialect.is_keeper() && conversation.incoming.is_at_start() {
+                self.translator = Some(Translator::default());
+            }
+        }
+        Ok(count)
+    }
+
+    /// Fills `buffer` with bytes that may be handed on, and returns their number. `read` gets them from the server.
+    ///
+    /// # Errors
+    /// If `read` fails, or as [`receive`](Checker::receive).
+    pub fn poll_read(
+        &mut self,
+        buffer: &mut [u8],
+        mut read: impl FnMut(&mut [u8]) -> Poll<Result<usize>>,
+    ) -> Poll<Result<usize>> {
+        let count = loop {
+            let Some(translator) = &mut self.translator else { break ready!(read(buffer))? };
+            match translator.take(buffer) {
+                0 if !buffer.is_empty() => {}
+                count => break count,
+            }
+            match ready!(read(buffer))? {
+                0 => break 0,
+                count => translator.received(&buffer[..count]).map_err(refused)?,
+            }
+        };
+        Poll::Ready(self.receive(&mut buffer[..count]))
     }
 }
 
@@ -88,12 +143,6 @@ fn refused(reason: Reason) -> Error {
 }
 
 impl State {
-    fn adapt(&self, request: &mut [u8]) {
-        if let State::On(conversation) = self {
-            conversation.requests.adapt(request);
-        }
-    }
-
     fn sent(&mut self, bytes: &[u8]) -> std::result::Result<(), Reason> {
         if let State::Undecided = self
             && let Some(first) = bytes.first()

@@ -35,6 +35,9 @@ pub(crate) const UNIMPLEMENTED: i32 = -6;
 /// The error code of a request without permission.
 pub(crate) const NOT_AUTHORIZED: i32 = -102;
 
+/// The error code of a create whose ACL is invalid, for example that of the creator in a session without authentication.
+pub(crate) const INVALID_ACL: i32 = -114;
+
 /// The number of every watch event.
 pub(crate) const EVENT_XID: i32 = -1;
 /// The number of every ping.

@@ -23,6 +23,11 @@ pub(crate) struct Frames {
 }
 
 impl Frames {
+    /// Returns whether the next byte is the first of a frame.
+    pub(crate) fn is_at_start(&self) -> bool {
+        self.partial.is_empty()
+    }
+
     /// Passes each frame that `bytes` completes to `sink`.
     ///
     /// # Errors

@@ -1,7 +1,7 @@
 //! Replaces the crate `async-net` under `zookeeper-client`: it has the one type that `zookeeper-client` uses,
 //! [`TcpStream`], on tokio.
 //!
-//! It differs from a plain socket in four ways. Two of them make a pair of requests cost one round trip instead of two:
+//! It differs from a plain socket in five ways. Two of them make a pair of requests cost one round trip instead of two:
 //!
 //! 1. `TCP_NODELAY` is set. With Nagle's algorithm, a second small request waits for the reply to the first.
 //! 2. Writes are buffered until the client has nothing more to send. `zookeeper-client` writes one request at a time and
@@ -10,6 +10,7 @@
 //! 3. Every answer of a server over a plain connection is checked, and a damaged or malicious answer fails the read. See
 //!    `checker.rs`. Our `futures-rustls` does the same with what it decrypts.
 //! 4. No two connections use the same numbers for their requests; see `numbers.rs`.
+//! 5. For servers like ClickHouse Keeper, some requests are replaced (`dialect.rs`) and some answers translated (`translator.rs`).
 
 #![forbid(unsafe_code)]
 
@@ -17,13 +18,17 @@ mod answers;
 mod checker;
 mod code;
 mod connect;
+mod dialect;
 mod fields;
 mod frames;
 mod numbers;
 mod requests;
+mod translator;
 
 use std::io::{IoSlice, Result};
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll, ready};
 
 use futures_io::{AsyncRead, AsyncWrite};
@@ -31,6 +36,7 @@ use tokio::io::{AsyncRead as _, AsyncWrite as _, ReadBuf};
 use tokio::net::ToSocketAddrs;
 
 pub use checker::Checker;
+use dialect::Dialect;
 
 /// The number of buffered bytes from which a write goes to the socket before the flush.
 const BUFFER_LIMIT: usize = 64 * 1024;
@@ -54,6 +60,17 @@ impl TcpStream {
     /// Tells the core that this crate stands in for the original (`core/src/session/wire/transport.rs`).
     pub const IS_ZKCOORD: bool = true;
 
+    /// Runs `step`. The connections that it makes, also encrypted ones, send no `create2` and no `removeWatches` if the server lacks them.
+    /// They set `is_keeper` if the server is like ClickHouse Keeper, and translate its answers if it is set.
+    pub fn with_dialect<T>(
+        lacks_create2: bool,
+        lacks_remove_watches: bool,
+        is_keeper: &Arc<AtomicBool>,
+        step: impl FnOnce() -> T,
+    ) -> T {
+        Dialect { lacks_create2, lacks_remove_watches, is_keeper: is_keeper.clone() }.scope(step)
+    }
+
     /// Connects to one of `addresses`. If the first does not accept the connection soon, the others are tried beside it, each
     /// a little later than the one before. Each call begins with another address.
     pub async fn connect<A: ToSocketAddrs>(addresses: A) -> Result<TcpStream> {
@@ -75,11 +92,10 @@ impl TcpStream {
             ready!(self.drain(cx))?;
         }
         self.yielded = false;
-        let before = self.buffer.len();
         for slice in slices {
             self.checker.send(slice, &mut self.buffer)?;
         }
-        Poll::Ready(Ok(self.buffer.len() - before))
+        Poll::Ready(Ok(slices.iter().map(|slice| slice.len()).sum()))
     }
 
     fn drain(&mut self, cx: &mut Context<'_>) -> Poll<Result<()>> {
@@ -94,10 +110,12 @@ impl TcpStream {
 }
 
 impl AsyncRead for TcpStream {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<Result<usize>> {
-        let mut buf = ReadBuf::new(buf);
-        ready!(Pin::new(&mut self.socket).poll_read(cx, &mut buf))?;
-        Poll::Ready(self.checker.receive(buf.filled_mut()))
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<Result<usize>> {
+        let TcpStream { socket, checker, .. } = self.get_mut();
+        checker.poll_read(buf, |buf| {
+            let mut buf = ReadBuf::new(buf);
+            Pin::new(&mut *socket).poll_read(cx, &mut buf).map_ok(|()| buf.filled().len())
+        })
     }
 }
 

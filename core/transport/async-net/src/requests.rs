@@ -1,8 +1,4 @@
 //! Remembers the requests that await an answer, in the order in which they were sent.
-//!
-//! It also replaces requests that some servers do not know. zookeeper-client creates nodes by `create2` in every multi.
-//! Servers like ClickHouse Keeper know only `create`, which has the same fields, and an answer without a Stat. A client that
-//! sends a lone `create` has found such a server. From then on, the creates of its multis go out as `create` too.
 
 use std::collections::VecDeque;
 
@@ -50,20 +46,18 @@ pub(crate) struct Requests {
     pings: usize,
     /// The number of events that the server may still send: each one-shot watch leads to one event at most.
     events: usize,
-    /// True if the creates of a multi must not ask for a Stat.
-    plain_creates: bool,
 }
 
 impl Requests {
     /// Removes the request that is answered by an answer with this number. The server answers in order, except for
     /// authentication (`ZooKeeperServer.processPacket`), for operations that it does not know (`ZooKeeperServer.submitRequestNow`), and for
-    /// writes without permission if `enableEagerACLCheck` is set, all of which it answers at once.
+    /// writes without permission or with an invalid ACL if `enableEagerACLCheck` is set, all of which it answers at once.
     pub(crate) fn answered(&mut self, xid: i32, error: i32) -> Option<Request> {
         let index = match self.pending.front() {
             Some(first) if first.xid == xid => 0,
             _ => self.pending.iter().position(|request| {
                 let at_once = matches!(request.code, code::AUTH | code::SASL)
-                    || matches!(error, code::UNIMPLEMENTED | code::NOT_AUTHORIZED);
+                    || matches!(error, code::UNIMPLEMENTED | code::NOT_AUTHORIZED | code::INVALID_ACL);
                 request.xid == xid && at_once
             })?,
         };
@@ -126,14 +120,6 @@ impl Requests {
         if part.sequential { is_number } else { end.is_empty() }
     }
 
-    /// Makes the creates in `request` plain if the server needs that. `request` is one whole request with its length, or is left
-    /// as it is.
-    pub(crate) fn adapt(&self, request: &mut [u8]) {
-        if self.plain_creates {
-            let _is_multi = make_plain(request);
-        }
-    }
-
     /// Remembers the parts of a request, and returns their number.
     fn add_parts(&mut self, code: i32, mut body: Fields<'_>) -> Option<usize> {
         match code {
@@ -188,7 +174,6 @@ impl Sink for Requests {
                 // The request ends with the flag that asks for a watch.
                 self.events += usize::from(frame.ends_with(&[1]));
             }
-            code::CREATE => self.plain_creates = true,
             // These watches lead to any number of events.
             code::ADD_WATCH | code::SET_WATCHES | code::SET_WATCHES2 => self.events = usize::MAX / 2,
             _ => {}
@@ -199,30 +184,8 @@ impl Sink for Requests {
     }
 }
 
-/// Makes the creates in a multi plain. `None` if `request` is another one.
-fn make_plain(request: &mut [u8]) -> Option<()> {
-    // The length and the number come first.
-    let mut at = 12;
-    if Fields(request.get(8..at)?).int()? != code::MULTI {
-        return None;
-    }
-    loop {
-        let mut rest = Fields(request.get(at..)?);
-        let (code, done, _) = (rest.int()?, rest.flag()?, rest.int()?);
-        if done {
-            return Some(());
-        }
-        part(code, &mut rest)?;
-        let next = request.len() - rest.0.len();
-        if code == code::CREATE2 {
-            request[at..at + 4].copy_from_slice(&code::CREATE.to_be_bytes());
-        }
-        at = next;
-    }
-}
-
 /// Reads one operation of a request. Returns its path too if it is a create. `None` if it is not laid out as expected.
-fn part<'a>(code: i32, body: &mut Fields<'a>) -> Option<(Part, &'a [u8])> {
+pub(crate) fn part<'a>(code: i32, body: &mut Fields<'a>) -> Option<(Part, &'a [u8])> {
     let path = body.bytes()?;
     let mut found = Part { code, sequential: false, path_length: 0 };
     match code {

@@ -11,21 +11,33 @@ use rustls::ClientConnection;
 /// An encrypted connection over `IO`, whose decrypted answers are checked.
 #[derive(Debug)]
 pub struct TlsStream<IO> {
-    io: IO,
-    tls: ClientConnection,
+    encrypted: Encrypted<IO>,
     checker: Checker,
     /// True once the end of the connection was announced to the server.
     closing: bool,
+}
+
+/// The connection below the checker.
+#[derive(Debug)]
+struct Encrypted<IO> {
+    io: IO,
+    tls: ClientConnection,
 }
 
 impl<IO: AsyncRead + AsyncWrite + Unpin> TlsStream<IO> {
     pub(crate) fn new(io: IO, mut tls: ClientConnection) -> TlsStream<IO> {
         // A write is taken as a whole, because the checker cannot take note of a part of it. The next one waits until it is handed on.
         tls.set_buffer_limit(None);
-        TlsStream { io, tls, checker: Checker::default(), closing: false }
+        TlsStream { encrypted: Encrypted { io, tls }, checker: Checker::default(), closing: false }
     }
 
     pub(crate) fn poll_handshake(&mut self, cx: &mut Context<'_>) -> Poll<Result<()>> {
+        self.encrypted.poll_handshake(cx)
+    }
+}
+
+impl<IO: AsyncRead + AsyncWrite + Unpin> Encrypted<IO> {
+    fn poll_handshake(&mut self, cx: &mut Context<'_>) -> Poll<Result<()>> {
         loop {
             ready!(self.poll_send(cx))?;
             if !self.tls.is_handshaking() {
@@ -34,6 +46,18 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> TlsStream<IO> {
             if ready!(self.poll_receive(cx))? == 0 {
                 return Poll::Ready(Err(ErrorKind::UnexpectedEof.into()));
             }
+        }
+    }
+
+    /// Reads decrypted bytes.
+    fn poll_read(&mut self, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<Result<usize>> {
+        loop {
+            match self.tls.reader().read(buf) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                outcome => return Poll::Ready(outcome),
+            }
+            // At the end of the connection, the next read fails or returns 0.
+            ready!(self.poll_receive(cx))?;
         }
     }
 
@@ -74,16 +98,8 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> TlsStream<IO> {
 
 impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for TlsStream<IO> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<Result<usize>> {
-        let stream = self.get_mut();
-        loop {
-            match stream.tls.reader().read(buf) {
-                Ok(length) => return Poll::Ready(stream.checker.receive(&mut buf[..length])),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
-                Err(error) => return Poll::Ready(Err(error)),
-            }
-            // At the end of the connection, the next read fails or returns 0.
-            ready!(stream.poll_receive(cx))?;
-        }
+        let TlsStream { encrypted, checker, .. } = self.get_mut();
+        checker.poll_read(buf, |buf| encrypted.poll_read(cx, buf))
     }
 }
 
@@ -99,26 +115,27 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsStream<IO> {
         slices: &[IoSlice<'_>],
     ) -> Poll<Result<usize>> {
         let stream = self.get_mut();
-        ready!(stream.poll_push(cx))?;
-        let mut outgoing = Vec::with_capacity(slices.iter().map(|slice| slice.len()).sum());
+        ready!(stream.encrypted.poll_push(cx))?;
+        let length = slices.iter().map(|slice| slice.len()).sum();
+        let mut outgoing = Vec::with_capacity(length);
         for slice in slices {
             stream.checker.send(slice, &mut outgoing)?;
         }
-        stream.tls.writer().write_all(&outgoing)?;
-        Poll::Ready(Ok(outgoing.len()))
+        stream.encrypted.tls.writer().write_all(&outgoing)?;
+        Poll::Ready(Ok(length))
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
-        self.get_mut().poll_send(cx)
+        self.get_mut().encrypted.poll_send(cx)
     }
 
     fn poll_close(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
         let stream = self.get_mut();
         if !std::mem::replace(&mut stream.closing, true) {
-            stream.tls.send_close_notify();
+            stream.encrypted.tls.send_close_notify();
         }
-        ready!(stream.poll_push(cx))?;
-        Pin::new(&mut stream.io).poll_close(cx)
+        ready!(stream.encrypted.poll_push(cx))?;
+        Pin::new(&mut stream.encrypted.io).poll_close(cx)
     }
 }
 

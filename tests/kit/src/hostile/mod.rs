@@ -16,7 +16,7 @@ use crate::wire::{Decoder, code, read_frame, write_frame};
 use crate::{Certificates, Error};
 use answer::Answer;
 use attacks::{After, Attack};
-use tls::TlsFront;
+pub use tls::TlsFront;
 
 /// A server that gives one forged answer and is honest otherwise. It closes its connections when it is dropped.
 #[derive(Debug)]

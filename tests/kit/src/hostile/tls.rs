@@ -16,7 +16,7 @@ use crate::{Certificates, Error};
 
 /// A TLS port in front of a plain one. It closes when it is dropped.
 #[derive(Debug)]
-pub(super) struct TlsFront {
+pub struct TlsFront {
     address: SocketAddr,
     ended: Arc<AtomicBool>,
     accepting: Option<JoinHandle<()>>,
@@ -24,7 +24,7 @@ pub(super) struct TlsFront {
 
 impl TlsFront {
     /// Starts to pass on what clients send, without its encryption, to `upstream`, and back.
-    pub(super) fn start(upstream: SocketAddr, certificates: &Certificates) -> Result<Self, Error> {
+    pub fn start(upstream: SocketAddr, certificates: &Certificates) -> Result<Self, Error> {
         let config = server_config(certificates)?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let address = listener.local_addr()?;
@@ -48,7 +48,8 @@ impl TlsFront {
     }
 
     /// Returns the address for clients. The certificate is valid for this name.
-    pub(super) fn address(&self) -> String {
+    #[must_use]
+    pub fn address(&self) -> String {
         format!("localhost:{}", self.address.port())
     }
 }

@@ -3,6 +3,7 @@
 
 mod conversation;
 mod imitation;
+mod keeper_answers;
 mod op;
 mod pipe;
 mod rules;
@@ -13,7 +14,8 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use crate::Error;
+use crate::{Error, wire};
+use keeper_answers::KeeperAnswers;
 use rules::{Active, Fired, Random, Target, When};
 use state::{Close, Shared};
 
@@ -73,6 +75,7 @@ impl Frame {
 pub struct Proxy {
     shared: Arc<Shared>,
     address: SocketAddr,
+    upstream: String,
     accepting: Option<JoinHandle<()>>,
 }
 
@@ -82,9 +85,9 @@ impl Proxy {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let address = listener.local_addr()?;
         let shared = Arc::new(Shared::new());
-        let (state, upstream) = (shared.clone(), upstream.to_owned());
-        let accepting = thread::spawn(move || pipe::accept(&state, &listener, &upstream));
-        Ok(Self { shared, address, accepting: Some(accepting) })
+        let (state, server) = (shared.clone(), upstream.to_owned());
+        let accepting = thread::spawn(move || pipe::accept(&state, &listener, &server));
+        Ok(Self { shared, address, upstream: upstream.to_owned(), accepting: Some(accepting) })
     }
 
     /// Returns the address for clients.
@@ -125,17 +128,32 @@ impl Proxy {
         self.shared.change(|state| state.closing.push(code));
     }
 
+    /// Lets an operation pass at which the connection was closed so far, as a Keeper does whose feature flag for it is set.
+    pub fn allow_operation(&self, code: i32) {
+        self.shared.change(|state| state.closing.retain(|closing| *closing != code));
+    }
+
     /// Makes the server behave as if it were another one, and answer the command `srvr` accordingly.
     pub fn imitate(&self, server: Imitation) {
         self.shared.change(|state| {
-            let lacking = if server == Imitation::Keeper { &mut state.closing } else { &mut state.hidden };
+            let lacking = if server.is_keeper() { &mut state.closing } else { &mut state.hidden };
             lacking.extend_from_slice(server.lacks());
             state.imitation = Some(server);
+            state.keeper = server.is_keeper().then(KeeperAnswers::default);
+            state.renews_sessions |= server.is_keeper();
         });
     }
 
-    /// Opens a new session for each client that connects from now on, also if it wants to continue another one. ClickHouse Keeper does
-    /// that if the other one has expired.
+    /// Stops an imitated Keeper in good order: it [refuses](Proxy::refuse) connections, and closes the sessions of those that it had.
+    pub fn stop_in_order(&self) -> Result<(), Error> {
+        let sessions: Vec<i64> =
+            self.shared.lock().connections.values().filter_map(|open| open.session_id).collect();
+        self.refuse(true);
+        let hosts = std::slice::from_ref(&self.upstream);
+        sessions.into_iter().try_for_each(|id| wire::end_session(hosts, id, &wire::password_of(id)))
+    }
+
+    /// Opens a new session for each client that connects from now on, also if it wants to continue another one.
     pub fn renew_sessions(&self) {
         self.shared.change(|state| state.renews_sessions = true);
     }

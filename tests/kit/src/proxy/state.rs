@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 
 use super::conversation::{Conversation, Summary};
 use super::imitation::{Imitation, operations};
+use super::keeper_answers::{HANDSHAKE_LENGTH, KeeperAnswers};
 use super::rules::{Active, Target, first_to_fire};
 use super::{Direction, Frame};
-use crate::wire::code;
+use crate::wire::{Decoder, code};
 
 /// An operation code that no server knows.
 const UNKNOWN_CODE: i32 = 999;
@@ -29,6 +30,8 @@ pub(super) struct State {
     /// The codes of operations at which the connection is closed.
     pub(super) closing: Vec<i32>,
     pub(super) imitation: Option<Imitation>,
+    /// Set if the imitation is one of ClickHouse Keeper.
+    pub(super) keeper: Option<KeeperAnswers>,
     pub(super) renews_sessions: bool,
     pub(super) hold_requests: bool,
     pub(super) hold_replies: bool,
@@ -48,6 +51,10 @@ pub(super) struct Connection {
     server: Arc<TcpStream>,
     pub(super) conversation: Conversation,
     half_closed: bool,
+    /// Known from the answer to the handshake on.
+    pub(super) session_id: Option<i64>,
+    /// The requests that await Keeper's answer, by their numbers.
+    requests: BTreeMap<i32, Vec<u8>>,
 }
 
 /// The way in which a connection is closed.
@@ -93,6 +100,8 @@ impl Shared {
                 server: server.clone(),
                 conversation: Conversation::default(),
                 half_closed: false,
+                session_id: None,
+                requests: BTreeMap::new(),
             };
             state.connections.insert(state.last_connection, connection);
             Some(state.last_connection)
@@ -105,7 +114,7 @@ impl Shared {
         &self,
         connection: usize,
         direction: Direction,
-        frame: &mut [u8],
+        frame: &mut Vec<u8>,
     ) -> Option<Instant> {
         let at = self.start.elapsed();
         self.change(|state| {
@@ -123,6 +132,7 @@ impl Shared {
                 // The id of the session to be continued, behind the version, the last transaction and the timeout.
                 frame[16..24].fill(0);
             }
+            state.imitate_keeper(connection, direction, code, xid, frame);
             state.frames.push(Frame { connection, direction, code, xid, path, error, passed, at });
             passed.then(|| Instant::now() + state.delay)
         })
@@ -188,6 +198,37 @@ impl State {
             fired.add();
         }
         Some((summary, loses_reply.is_none()))
+    }
+
+    /// Remembers a request, or turns its answer into Keeper's, if the proxy imitates that.
+    fn imitate_keeper(
+        &mut self,
+        connection: usize,
+        direction: Direction,
+        code: i32,
+        xid: i32,
+        frame: &mut Vec<u8>,
+    ) {
+        let (Some(keeper), Some(connection)) = (&mut self.keeper, self.connections.get_mut(&connection))
+        else {
+            return;
+        };
+        match (direction, code) {
+            (Direction::ToServer, code::CONNECT) => {}
+            (Direction::ToServer, _) => drop(connection.requests.insert(xid, frame.clone())),
+            (Direction::ToClient, code::CONNECT) => {
+                // It follows the version and the timeout.
+                connection.session_id = frame.get(8..).and_then(|rest| Decoder(rest).long());
+                frame.truncate(HANDSHAKE_LENGTH);
+            }
+            (Direction::ToClient, _) => {
+                if let Some(answer) =
+                    connection.requests.remove(&xid).and_then(|request| keeper.answer(&request, frame))
+                {
+                    *frame = answer;
+                }
+            }
+        }
     }
 
     /// Returns whether a request ends its connection.

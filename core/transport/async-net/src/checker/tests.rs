@@ -1,5 +1,7 @@
 use super::State;
 use crate::code;
+use crate::dialect::Dialect;
+use crate::translator::Translator;
 
 /// A frame of these fields.
 fn frame(fields: &[&[u8]]) -> Vec<u8> {
@@ -196,33 +198,66 @@ fn an_encrypted_connection_passes_unchecked() {
 }
 
 #[test]
-fn after_a_plain_create_the_creates_of_a_multi_are_plain_too() {
+fn a_refusal_of_the_early_check_of_acls_may_come_out_of_order() {
+    for error in [code::NOT_AUTHORIZED, code::INVALID_ACL] {
+        assert!(accepts(&[create(1, "/a", 0), create(2, "/b", 0)].concat(), &answer(2, error, &[])));
+    }
+}
+
+#[test]
+fn requests_that_the_server_lacks_are_replaced() {
     let member = |code: i32, body: &[u8]| [&int(code)[..], &[0], &int(-1), body].concat();
-    let create = |code: i32| {
-        let acl = [&int(1)[..], &int(31), &text("world"), &text("anyone")].concat();
-        member(code, &[&text("/a-")[..], &text("data"), &acl, &int(3)].concat())
-    };
     let multi = |code: i32| {
+        let create = member(code, &create(0, "/a-", 3)[12..]);
         let set = member(code::SET_DATA, &[&text("/a")[..], &text("data"), &int(-1)].concat());
         let delete = member(code::DELETE, &[&text("/a")[..], &int(-1)].concat());
-        let check = member(code::CHECK, &[&text("/a")[..], &int(-1)].concat());
-        let members = [create(code), set, delete, create(code), check].concat();
-        frame(&[&int(2), &int(code::MULTI), &members, &int(-1), &[1], &int(-1)])
+        frame(&[&int(2), &int(code::MULTI), &create, &set, &delete, &create, &int(-1), &[1], &int(-1)])
     };
-    let adapted = |checker: &State, request: &[u8]| {
-        let mut request = request.to_vec();
-        checker.adapt(&mut request);
-        request
+    let adapted = |dialect: &Dialect, request: &[u8]| {
+        let mut outgoing = [b"earlier", request].concat();
+        dialect.adapt(&mut outgoing, 7);
+        outgoing.split_off(7)
     };
-    let mut checker = connected();
-    assert_eq!(adapted(&checker, &multi(code::CREATE2)), multi(code::CREATE2));
-    let acl = [&int(1)[..], &int(31), &text("world"), &text("anyone")].concat();
-    checker.sent(&frame(&[&int(1), &int(code::CREATE), &text("/a"), &text(""), &acl, &int(0)])).unwrap();
-    assert_eq!(adapted(&checker, &multi(code::CREATE2)), multi(code::CREATE));
-    // Anything else stays as it is, also what is cut short.
-    let read = read(2, code::GET_DATA, false);
-    assert_eq!(adapted(&checker, &read), read);
-    for length in 0..multi(code::CREATE2).len() {
-        assert_eq!(adapted(&checker, &multi(code::CREATE2)[..length]).len(), length);
+    let remove = frame(&[&int(2), &int(code::REMOVE_WATCHES), &text("/a"), &int(2)]);
+    let keeper = Dialect { lacks_create2: true, lacks_remove_watches: true, ..Dialect::default() };
+    for (request, replaced) in
+        [(multi(code::CREATE2), multi(code::CREATE)), (remove, read(2, code::EXISTS, false))]
+    {
+        assert_eq!(adapted(&Dialect::default(), &request), request);
+        assert_eq!(adapted(&keeper, &request), replaced);
+        for length in 0..request.len() {
+            assert_eq!(adapted(&keeper, &request[..length]), request[..length]);
+        }
     }
+}
+
+#[test]
+fn the_results_of_keeper_are_translated_in_whatever_pieces_they_come() {
+    let member = |code: i32, error: i32, body: &[u8]| [&int(code)[..], &[0], &int(error), body].concat();
+    let (end, found) = ([&int(-1)[..], &[1], &int(-1)].concat(), [text("/a"), stat(1)].concat());
+    let answers = |failed: &dyn Fn(i32) -> Vec<u8>, container: i32| {
+        let (data, listed) =
+            (member(code::GET_DATA, 0, &found), member(code::GET_CHILDREN, 0, &names(&["b"])));
+        let read =
+            answer(1, 0, &[&failed(code::GET_DATA), &data, &listed, &failed(code::GET_CHILDREN), &end]);
+        [read, answer(2, -102, &[]), answer(3, 0, &[&member(container, 0, &found), &end])].concat()
+    };
+    let of_keeper = answers(&|code| member(code, -101, &[]), code::CREATE_CONTAINER);
+    let of_zookeeper = answers(&|_| member(code::ERROR, -101, &int(-101)), code::CREATE2);
+    for (sent, size) in
+        [&of_keeper, &of_zookeeper].into_iter().flat_map(|sent| [1, 7, 1000].map(|size| (sent, size)))
+    {
+        let (mut translator, mut translated, mut buffer) = (Translator::default(), Vec::new(), [0; 50]);
+        for (xid, code) in [(1, code::MULTI_READ), (2, code::MULTI), (3, code::MULTI)] {
+            translator.sent(&frame(&[&int(xid), &int(code)]));
+        }
+        for piece in sent.chunks(size) {
+            translator.received(piece).unwrap();
+            while let count @ 1.. = translator.take(&mut buffer) {
+                translated.extend_from_slice(&buffer[..count]);
+            }
+        }
+        assert_eq!(translated, of_zookeeper);
+    }
+    assert!(Translator::default().received(&int(i32::MAX)).is_err());
 }

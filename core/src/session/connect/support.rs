@@ -1,0 +1,190 @@
+//! Finds out what the servers support, before a connection is used.
+//!
+//! ZooKeeper refuses an operation that it lacks as unknown. ClickHouse Keeper and similar servers close the connection, which looks like any
+//! lost connection, and costs the session there. So a connection begins with questions: requests for a node whose parent is missing.
+//! A server that has the operation refuses them for that reason, and nothing changes.
+//!
+//! 1. ZooKeeper is asked for containers, once. If it does not know them, it is too old, and the client does not connect. Otherwise it has
+//!    all [operations](Operation) but perhaps the multi-read, which is tried when it is needed (`link/multi_read.rs`).
+//! 2. A server is *like Keeper* if its answer to the handshake does not say whether it is read-only, which our transport reports, if the
+//!    command `srvr` says so, or if it lacks an operation. Nothing follows from one operation for another there, nor from one server for
+//!    the next. So every connection asks for each operation that is not known to be lacking, one after the other.
+//! 3. An operation is lacking after [`MAX_CLOSED`] connections in succession have ended at its question. For a server like Keeper one is
+//!    enough, if the client loses little by an error. A lacking operation is never sent again: parents are persistent nodes, creates go
+//!    out with the probe that reports their `czxid` (`group_commit/write.rs`), reads go out one by one, and the transport replaces what
+//!    zookeeper-client sends by itself (`transport/async-net/src/dialect.rs`). Without our transport, the client does not connect.
+//! 4. A server like Keeper is asked once to resume a session, by a second handshake. Keeper opens a new one (`KeeperTCPHandler`). Then a
+//!    session ends for the client with its connection (`leftovers.rs`).
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::timeout;
+
+use super::ConnectFault;
+use super::diagnosis::{ServerKind, find_kind};
+use crate::session::config::ClientOptions;
+use crate::session::link::Features;
+use crate::session::protocol::limits::FENCE_PATH;
+use crate::session::protocol::{Fault, NodeMode, Operation, Operations, Read, Refusal};
+use crate::session::wire::{self, Client, ErrorKind};
+
+/// The number of connections in succession that have to end at a question before it counts as answered.
+const MAX_CLOSED: u8 = 3;
+
+/// The knowledge of one client about its servers. The connections of the client share it.
+#[derive(Debug, Default)]
+pub(super) struct Support {
+    /// True if the servers are like Keeper (step 2). The transport shares it.
+    pub(super) is_keeper: Arc<AtomicBool>,
+    known: Mutex<Known>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Known {
+    /// The operations that any server has answered.
+    answered: Operations,
+    lacking: Operations,
+    /// For each operation, the number of connections in succession that ended at its question.
+    closed: [u8; Operation::ALL.len()],
+    resumes_sessions: Option<bool>,
+}
+
+/// A connection that is of no use any more, because of this error at the question for this operation.
+pub(super) struct Unanswered(pub(super) Operation, pub(super) wire::Error);
+
+impl Support {
+    pub(super) fn lacking(&self) -> Operations {
+        self.known.lock().lacking
+    }
+
+    /// Returns whether step 4 is due.
+    pub(super) fn doubts_resumption(&self) -> bool {
+        self.is_keeper() && self.known.lock().resumes_sessions.is_none()
+    }
+
+    pub(super) fn note_resumption(&self, resumes: bool) {
+        if !resumes {
+            tracing::warn!(
+                "the servers resume no session, as ClickHouse Keeper does not: a lost connection loses every lock, \
+                 and only fencing tokens protect against a second holder"
+            );
+        }
+        self.known.lock().resumes_sessions = Some(resumes);
+    }
+
+    /// Asks the server of a new connection what is not known. A server that does not answer within `limit`, although it opened a
+    /// session, is asked no more on this connection.
+    pub(super) async fn ask(&self, client: &Client, limit: Duration) -> Result<Features, Unanswered> {
+        let known = *self.known.lock();
+        let mut features = Features {
+            lacking: known.lacking,
+            has_multi_read: known.lacking.contains(Operation::MultiRead).then_some(false),
+            resumes_sessions: known.resumes_sessions != Some(false),
+        };
+        let is_due = |operation: &Operation| match self.is_keeper() {
+            true => !known.lacking.contains(*operation),
+            false => *operation == Operation::CreateContainer && !known.answered.contains(*operation),
+        };
+        for operation in Operation::ALL.into_iter().filter(is_due) {
+            let Ok(answer) = timeout(limit, question(client, operation)).await else { return Ok(features) };
+            if refusal(answer).map_err(|error| Unanswered(operation, error))? == Some(Refusal::Throttled) {
+                continue;
+            }
+            let mut known = self.known.lock();
+            known.answered.insert(operation);
+            known.closed[operation as usize] = 0;
+            if operation == Operation::MultiRead {
+                features.has_multi_read = Some(true);
+            }
+        }
+        Ok(features)
+    }
+
+    /// Draws the conclusion from a connection that ended at the question for `operation` (steps 1 to 3). The command `srvr` gets `limit`.
+    pub(super) async fn conclude(
+        &self,
+        operation: Operation,
+        error: &wire::Error,
+        options: &ClientOptions,
+        limit: Duration,
+    ) -> ConnectFault {
+        let is_unknown = error.kind() == ErrorKind::Unimplemented;
+        let is_too_old = is_unknown && operation == Operation::CreateContainer;
+        let known = *self.known.lock();
+        let closed = known.closed[operation as usize] + 1;
+        if is_too_old || (closed == 1 && !self.is_keeper()) {
+            match find_kind(options, limit).await {
+                ServerKind::TooOld(server) => return ConnectFault::Unsupported(server),
+                _ if is_too_old => {
+                    let advice = "use ZooKeeper 3.5 or later";
+                    return ConnectFault::Unsupported(format!(
+                        "{} cannot create containers; {advice}",
+                        options.hosts
+                    ));
+                }
+                ServerKind::Keeper => self.is_keeper.store(true, Ordering::Relaxed),
+                ServerKind::Unknown => {}
+            }
+        }
+        // Without multi-reads there are no sums of striped counters, and few Keepers lack them.
+        let is_likely =
+            self.is_keeper() && operation != Operation::MultiRead && !known.answered.contains(operation);
+        if !(is_unknown || is_likely || closed >= MAX_CLOSED) {
+            self.known.lock().closed[operation as usize] = closed;
+        } else if wire::has_our_sockets() {
+            self.note_lacking(operation);
+        } else {
+            return ConnectFault::Unsupported(format!(
+                "{} close the connection at operations like create2, as ClickHouse Keeper does; \
+                 use ZooKeeper 3.5 or later, or {}",
+                options.hosts,
+                wire::ADD_THE_PATCH
+            ));
+        }
+        ConnectFault::Unreachable(format!(
+            "{} closed the connection at the operation {operation:?}",
+            options.hosts
+        ))
+    }
+
+    fn note_lacking(&self, operation: Operation) {
+        match operation {
+            Operation::CreateContainer => tracing::warn!(
+                "the servers have no containers: missing parents are created as persistent nodes, which stay"
+            ),
+            _ => tracing::info!(?operation, "the servers lack an operation; it is not sent again"),
+        }
+        self.is_keeper.store(true, Ordering::Relaxed);
+        self.known.lock().lacking.insert(operation);
+    }
+
+    fn is_keeper(&self) -> bool {
+        self.is_keeper.load(Ordering::Relaxed)
+    }
+}
+
+/// Sends `operation` in a form that changes nothing.
+async fn question(client: &Client, operation: Operation) -> Result<(), wire::Error> {
+    match operation {
+        Operation::CreateContainer => client.create_open(FENCE_PATH, NodeMode::Container).await,
+        Operation::Create2 => client.create_open(FENCE_PATH, NodeMode::Persistent).await,
+        Operation::MultiRead => client.multi_read(&[Read::Data(FENCE_PATH)]).await.map(drop),
+        Operation::RemoveWatches => {
+            // zookeeper-client removes a watch that is dropped. The answer to the next request comes behind that.
+            drop(client.watch_existence(FENCE_PATH).await?);
+            client.exists(FENCE_PATH).await.map(drop)
+        }
+    }
+}
+
+/// Returns the refusal in the answer to a question, if there is one. Fails if the connection has ended, or is about to.
+fn refusal(answer: Result<(), wire::Error>) -> Result<Option<Refusal>, wire::Error> {
+    let Err(error) = answer else { return Ok(None) };
+    match Fault::from(error.clone()) {
+        Fault::Refused(refusal) if refusal != Refusal::Unimplemented => Ok(Some(refusal)),
+        _ => Err(error),
+    }
+}

@@ -1,0 +1,144 @@
+//! Deletes the nodes of a session that cannot be resumed.
+//!
+//! ClickHouse Keeper opens a new session at every handshake, but keeps the old one until its timeout. Its nodes would block their locks for
+//! so long, also after a release. So:
+//!
+//! 1. When the connection is lost, the session ends for the client, and its locks are lost. Its ephemeral nodes are noted, also those
+//!    whose creates have no answer (`link/ephemerals.rs`).
+//! 2. The node of a lock that was held stays until its guards are released or the lease has ended, so that the client breaks no promise
+//!    of `lease_remaining` by itself. It also stays while handlers of the loss run, as in `lost_nodes.rs`.
+//! 3. The next session sends a fence, looks for the nodes, and deletes those that belong to the old session.
+//! 4. A client that is being closed deletes them all, as the end of a session would.
+//!
+//! A create that is still on its way behind the fence is not found. Its node goes with the old session.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+
+use super::link::KnownNode;
+use super::{Fault, Link, Session, Tenant};
+use crate::path::split;
+use crate::util::hash::FastMap;
+use crate::util::time::BootInstant;
+
+/// The time between two checks whether the nodes that stay may go.
+const CHECK_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The number of nodes that are deleted at the same time, so that heartbeats do not wait behind thousands.
+const MAX_AT_ONCE: usize = 128;
+
+/// The nodes of a client's earlier sessions that may still exist.
+#[derive(Debug, Default)]
+pub(super) struct Leftovers(Mutex<Vec<Arc<Leftover>>>);
+
+#[derive(Debug)]
+struct Leftover {
+    session_id: i64,
+    node: KnownNode,
+    /// Set if a lock was held by the node.
+    held: Option<Arc<dyn Tenant>>,
+    is_done: AtomicBool,
+}
+
+impl Leftover {
+    /// Step 2.
+    fn may_go(&self) -> bool {
+        let Some(held) = &self.held else { return true };
+        let lease = &held.session().lease;
+        let is_over = !held.has_guards() || !lease.is_valid();
+        (is_over && held.loss_handlers().are_done())
+            || BootInstant::now() > lease.end() + lease.session_timeout() * 3 / 8
+    }
+}
+
+impl Leftovers {
+    /// Notes the nodes of a session (step 1). To be called before its end is published, at which its locks are forgotten.
+    pub(super) fn add(&self, session: &Session) {
+        let tenants = session.lease_keeper.tenants().into_iter().chain(session.lost_nodes.tenants());
+        let tenants: FastMap<_, _> = tenants.map(|tenant| (tenant.node().clone(), tenant)).collect();
+        let leftover = |node: KnownNode| {
+            let held = tenants.get(&*node.path).cloned();
+            Arc::new(Leftover { session_id: session.id, node, held, is_done: AtomicBool::new(false) })
+        };
+        self.0.lock().extend(session.ephemerals.known_nodes().into_iter().map(leftover));
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.lock().is_empty()
+    }
+
+    /// Deletes each node when it may go (step 3), until none is left or the link has ended.
+    pub(super) async fn delete_in_time(self: Arc<Leftovers>, link: Arc<Link>) {
+        while !self.is_empty() && !link.has_ended() && self.delete(&link, Leftover::may_go).await.is_ok() {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    /// Deletes all nodes now (step 4).
+    pub(super) async fn delete_all(&self, link: &Link) {
+        let _left_to_the_servers = self.delete(link, |_| true).await;
+    }
+
+    /// Fails if the link has ended. The nodes that remain are left to the next one.
+    async fn delete(&self, link: &Link, may_go: fn(&Leftover) -> bool) -> Result<(), Fault> {
+        unless_refused(link.fence_once().await)?;
+        let due: Vec<_> = self.0.lock().iter().filter(|leftover| may_go(leftover)).cloned().collect();
+        let mut listings = BTreeMap::new();
+        for leftovers in due.chunks(MAX_AT_ONCE) {
+            let mut nodes = Vec::new();
+            for leftover in leftovers {
+                let paths = find(link, &leftover.node, &mut listings).await?;
+                nodes.extend(paths.into_iter().map(|path| delete_owned(link, path, leftover.session_id)));
+            }
+            join_all(nodes).await.into_iter().collect::<Result<(), Fault>>()?;
+            leftovers.iter().for_each(|leftover| leftover.is_done.store(true, Ordering::Relaxed));
+            self.0.lock().retain(|leftover| !leftover.is_done.load(Ordering::Relaxed));
+        }
+        Ok(())
+    }
+}
+
+/// Returns the paths that a node may have. Each directory is listed once, and its sorted names are kept in `listings`.
+async fn find<'a>(
+    link: &Link,
+    node: &'a KnownNode,
+    listings: &mut BTreeMap<&'a str, Vec<String>>,
+) -> Result<Vec<String>, Fault> {
+    if !node.lacks_number {
+        return Ok(vec![node.path.to_string()]);
+    }
+    let (directory, marker) = split(&node.path);
+    if !listings.contains_key(directory) {
+        let listed = link.children(if directory.is_empty() { "/" } else { directory }).await;
+        let mut names = unless_refused(listed)?.unwrap_or_default();
+        names.sort_unstable();
+        listings.insert(directory, names);
+    }
+    let names = &listings[directory];
+    let from_marker = names[names.partition_point(|name| name.as_str() < marker)..].iter();
+    Ok(from_marker
+        .take_while(|name| name.starts_with(marker))
+        .map(|name| format!("{directory}/{name}"))
+        .collect())
+}
+
+/// Deletes a node if it belongs to this session.
+async fn delete_owned(link: &Link, path: String, session_id: i64) -> Result<(), Fault> {
+    if unless_refused(link.get(&path).await)?.is_some_and(|entry| entry.owner == session_id) {
+        unless_refused(link.delete(&path).await)?;
+    }
+    Ok(())
+}
+
+/// Returns `None` for a refusal: the node is gone, or stays until the servers end its session.
+fn unless_refused<T>(outcome: Result<T, Fault>) -> Result<Option<T>, Fault> {
+    match outcome {
+        Err(Fault::Refused(_)) => Ok(None),
+        outcome => outcome.map(Some),
+    }
+}
