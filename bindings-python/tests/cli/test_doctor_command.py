@@ -1,7 +1,11 @@
+import contextlib
+
+import pytest
 import zkcoord
 from conftest import Sandbox
 from zkcoord import Client
 from zkcoord_command import Ran, call
+from zkcoord_testkit import Kit
 
 
 def _checks(ran: Ran) -> dict[str, dict[str, str]]:
@@ -31,6 +35,17 @@ def test_a_healthy_lock_passes_and_is_not_changed(sandbox: Sandbox, client: Clie
     assert checks["ensemble"]["advice"] == "run three or five servers in production"
     assert "standalone, ZooKeeper 3." in checks["server"]["message"]
     assert checks["numbers"]["message"] == "1 of 2,147,483,647 sequence numbers used"
+
+
+def test_it_warns_of_clickhouse_keeper(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ZOOKEEPER_IMITATION", "keeper-25")
+    with Kit() as kit, kit.zookeeper() as keeper, contextlib.closing(Sandbox(keeper)) as sandbox:
+        ran = call(sandbox, "doctor", "--json", "/lock")
+    checks = _checks(ran)
+    assert ran.code == 0
+    assert "standalone, ClickHouse Keeper 25.8" in checks["server"]["message"]
+    assert (checks["keeper"]["status"], checks["containers"]["status"]) == ("warn", "warn")
+    assert "fencing token" in checks["keeper"]["advice"]
 
 
 def test_text_output_has_advice(sandbox: Sandbox) -> None:

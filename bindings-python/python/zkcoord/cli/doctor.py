@@ -35,6 +35,13 @@ examples:
   zkcoord doctor --hosts zk1:2181,zk2:2181,zk3:2181/app /locks/report
   zkcoord doctor --json /locks/report | jq '.checks[] | select(.status != "ok")'
 """
+_KEEPER = (
+    "on ClickHouse Keeper, a lost connection loses every lock, and a server that is stopped gives its locks "
+    "away before their holders know; zkcoord is tested only against an imitation of it"
+)
+_KEEPER_ADVICE = (
+    "protect every write with the fencing token and keep the servers' clocks in step, or use ZooKeeper"
+)
 _ROUND_TRIPS = 7
 _SLOW = 0.1
 _LAST_NUMBER = 2**31 - 1
@@ -126,6 +133,8 @@ def _check_servers(hosts: str, timeout: float, tls: Tls | None) -> Iterator[Chec
             status: Literal["warn", "fail"] = "warn" if answering else "fail"
             advice = "start it, or remove it from --hosts; if it runs, check firewalls"
             yield Check("server", status, f"{server.name}: {server.error}", advice)
+    if any(server.is_keeper for server in servers):
+        yield Check("keeper", "warn", _KEEPER, _KEEPER_ADVICE)
     modes = [server.mode for server in answering if server.mode]
     if "standalone" in modes:
         message = "a standalone server: without it no lock can be acquired, and its disk is the only copy"
@@ -139,7 +148,8 @@ def _check_servers(hosts: str, timeout: float, tls: Tls | None) -> Iterator[Chec
 
 
 def _version(server: Server) -> str:
-    return f", ZooKeeper {server.version}" if server.version else ""
+    product = "ClickHouse Keeper" if server.is_keeper else "ZooKeeper"
+    return f", {product} {server.version}" if server.version else ""
 
 
 def _check_session(given: argparse.Namespace, client: Client, took: float) -> Iterator[Check]:

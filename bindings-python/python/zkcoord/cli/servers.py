@@ -22,12 +22,14 @@ class Server:
         error: The reason why it does not answer; ``None`` if it does.
         mode: ``"leader"``, ``"follower"``, ``"standalone"``...; ``None`` if it does not report it.
         version: The version, like ``"3.8.0"``; ``None`` if it does not report it.
+        is_keeper: Whether it calls itself ClickHouse Keeper.
     """
 
     name: str
     error: str | None = None
     mode: str | None = None
     version: str | None = None
+    is_keeper: bool = False
 
 
 def addresses(hosts: str) -> list[tuple[str, int]]:
@@ -57,7 +59,8 @@ def ask(address: tuple[str, int], timeout: float, tls: Tls | None = None) -> Ser
                 answer = ""
     except (OSError, OverflowError, UnicodeError) as error:
         return Server(name, error=str(getattr(error, "strerror", None) or error))
-    return Server(name, mode=_find(r"^Mode: (\S+)", answer), version=_find(r"version: ([\d.]+\d)", answer))
+    mode, version = _find(r"^Mode: (\S+)", answer), _find(r"version: v?([\d.]+\d)", answer)
+    return Server(name, mode=mode, version=version, is_keeper="ClickHouse Keeper" in answer)
 
 
 def _context(tls: Tls) -> ssl.SSLContext | None:
