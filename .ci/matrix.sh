@@ -50,7 +50,7 @@ skipped_in_keeper=(a_lost_reply_is_indeterminate that_waits_for_a_connection a_r
 skipped_in_keeper+=(an_acquire_sends_create_and_list lookups_and_verdicts_send a_permit_that_is_deleted_before_its_holder
     a_waiter_behind_its_own_client_watches a_start_that_is_not_confirmed_in_time)
 # These need multi-reads.
-skipped_in_keeper_22=(striped_counter all_kinds_of_objects)
+skipped_in_keeper_22=(striped_counter all_kinds_of_objects one_request_reads_many_nodes a_change_among_five_hundred_members)
 # Peers and several servers are not behind the proxy, or need what Keeper lacks.
 suites_of_keeper=(core limits)
 python_tests_of_keeper=(tests/test_{semaphore,counter}.py)
