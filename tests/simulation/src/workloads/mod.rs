@@ -2,6 +2,7 @@
 
 mod counter;
 mod digits;
+mod groups;
 mod holders;
 mod linearizability;
 mod locks;
@@ -58,6 +59,7 @@ const ALL: &[Choice] = &[
     ("value", |_| Arc::new(value::Values::new())),
     ("rate-limiter", |plan| Arc::new(rate_limiter::RateLimiters::new(plan))),
     ("miss-guard", |plan| Arc::new(miss_guard::MissGuards::new(plan))),
+    ("group", |_| Arc::new(groups::Groups::new())),
     ("once", |plan| Arc::new(once::Jobs::new(plan))),
 ];
 

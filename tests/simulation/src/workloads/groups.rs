@@ -1,0 +1,143 @@
+//! Groups: a list reflects what was confirmed, a member is out only if its session ends, and members and watches catch up.
+//!
+//! The data of a member is its number and that of its update.
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use zkcoord::{ErrorCode, Group, GroupWatch, Member};
+use zkcoord_world::{self as world, sleep};
+
+use super::Workload;
+use super::span::value;
+use crate::caller::Caller;
+use crate::random::{chance, one_of, up_to};
+
+const PATH: &str = "/groups/workers";
+
+/// The number of an update that stands for the leave.
+const LEFT: usize = usize::MAX;
+
+pub struct Groups {
+    names: usize,
+    /// The last update of each member that was confirmed.
+    confirmed: Mutex<Vec<usize>>,
+}
+
+/// A watch, and the members that it has delivered last.
+struct Watcher {
+    watch: GroupWatch,
+    seen: Vec<(usize, usize)>,
+}
+
+fn numbers(member: &Member) -> (usize, usize) {
+    let text = String::from_utf8_lossy(&member.data);
+    let parsed =
+        text.split_once(' ').and_then(|(member, update)| member.parse().ok().zip(update.parse().ok()));
+    parsed.expect("only members write")
+}
+
+impl Watcher {
+    /// Returns `false` if the client was closed.
+    async fn next(&mut self, caller: &Caller) -> bool {
+        let outcome = caller.call("next", self.watch.next()).await;
+        let is_closed = matches!(&outcome, Some(Err(error)) if error.code() == ErrorCode::Closed);
+        if let Some(members) = value(outcome, &[]) {
+            self.seen = members.iter().map(numbers).collect();
+        }
+        !is_closed
+    }
+
+    /// Waits until the watch shows this update of a member, or lacks the member. A run that never gets there lacks progress.
+    async fn await_update(&mut self, caller: &Caller, member: usize, update: Option<usize>) {
+        while self.seen.iter().find(|seen| seen.0 == member).map(|seen| seen.1) != update {
+            if !self.next(caller).await {
+                return;
+            }
+        }
+    }
+}
+
+impl Groups {
+    pub fn new() -> Groups {
+        Groups { names: one_of(&[1, 3, 100]), confirmed: Mutex::default() }
+    }
+
+    async fn list(&self, caller: &Caller, group: &Group) {
+        let confirmed = self.confirmed.lock().clone();
+        let members = value(caller.call("members", group.members()).await, &[]).unwrap_or_default();
+        for (member, update) in members.iter().map(numbers) {
+            if confirmed.get(member).is_some_and(|confirmed| update < *confirmed) {
+                world::violation("stale member", format!("{member} is listed with its update {update}"));
+            }
+        }
+    }
+
+    async fn be_member(&self, caller: &Caller, group: &Group) {
+        let mut watcher = Watcher { watch: group.watch(), seen: Vec::new() };
+        if chance(0.5) {
+            watcher.next(caller).await;
+        }
+        let member = {
+            let mut confirmed = self.confirmed.lock();
+            confirmed.push(0);
+            confirmed.len() - 1
+        };
+        let (name, session) =
+            (format!("worker-{}", fastrand::usize(..self.names)), caller.client.session_id());
+        let joined =
+            caller.call(format!("join {member} as {name}"), group.join(&name, format!("{member} 0"))).await;
+        let Some(membership) = value(joined, &[ErrorCode::WouldDeadlock]) else { return };
+        let updates = fastrand::usize(..4);
+        for update in 1..=updates {
+            sleep(up_to(caller.plan.pause)).await;
+            let updating = membership.update(format!("{member} {update}"));
+            if value(caller.call(format!("update {member} to {update}"), updating).await, &[]).is_some() {
+                self.confirmed.lock()[member] = update;
+            }
+        }
+        watcher.await_update(caller, member, Some(updates)).await;
+        if membership.rejoins() > 0 {
+            world::count("member: joined again");
+            if session.is_ok_and(|id| id != 0 && caller.client.session_id().is_ok_and(|now| now == id)) {
+                world::violation("member put out", format!("{member} was out although its session lives"));
+            }
+        }
+        // After a close the node goes with the session, which nothing confirms.
+        if chance(0.7)
+            && value(caller.call(format!("leave {member}"), membership.leave()).await, &[]).is_some()
+            && !caller.is_closing.load(std::sync::atomic::Ordering::Relaxed)
+        {
+            self.confirmed.lock()[member] = LEFT;
+        }
+        drop(membership);
+        watcher.await_update(caller, member, None).await;
+    }
+}
+
+impl Workload for Groups {
+    fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        async move {
+            let group = caller.client.group(PATH);
+            if chance(0.5) { self.list(caller, &group).await } else { self.be_member(caller, &group).await }
+        }
+        .boxed()
+    }
+
+    /// The client watches for a create that may come late for ten minutes.
+    fn settling_time(&self) -> u64 {
+        600_000
+    }
+
+    fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        async move {
+            let group = caller.client.group(PATH);
+            let _membership = caller.expect("join", group.join("worker-0", "")).await;
+            let members = caller.expect("members", group.members()).await;
+            if members.len() != 1 {
+                world::violation("wrong members", format!("{members:?}"));
+            }
+        }
+        .boxed()
+    }
+}
