@@ -31,6 +31,8 @@ scenario('nothing that belongs to a client can be sent to another thread', async
     ...limits,
     own.once('/o'),
     own.election('/e'),
+    own.group('/group'),
+    await own.group('/group').join('a'),
   ]) {
     const explained = { name: 'DataCloneError', message: /an object of zkcoord .* call connect\(\) in the worker/ }
     assert.throws(() => structuredClone(object), explained)

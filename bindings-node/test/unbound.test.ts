@@ -59,6 +59,8 @@ scenario('every other method says that it needs its object', async ({ client, ch
     own.once('/o'),
     own.value('/v'),
     own.election('/e'),
+    own.group('/group'),
+    await own.group('/group').join('a'),
   ]) {
     const { name: type } = object.constructor
     const methods = Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(object) as object))

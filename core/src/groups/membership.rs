@@ -14,10 +14,7 @@ use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op, spawned};
 use crate::path::ZnodePath;
 use crate::runtime::{ProcessBound, Subscription};
-
-/// The most bytes that a member's data can have. With the longest path, a request or response with it fits into the 1 MiB that servers
-/// and other clients accept by default.
-const MAX_DATA: usize = 1_000_000;
+use crate::session::check_data;
 
 /// A member that this client has in a group. Returned by [`Group::join`](crate::Group::join). Dropping it leaves the group, in the
 /// background.
@@ -73,7 +70,7 @@ pub(super) fn join(
         let node = OwnNode::start(context.clone(), directory, path, data);
         // From here on, a failure or a cancellation drops the state, which leaves the group.
         let state = State { context, node: node.clone(), is_detached: AtomicBool::new(false) };
-        if deadline == Deadline::Never && node.is_taken_here() {
+        if deadline == Deadline::Never && node.ahead().is_some_and(|ahead| ahead.joins > 0) {
             let message =
                 format!("{}: this client is that member, and would wait for itself", node.action("joining"));
             return Err(Error::new(ErrorCode::WouldDeadlock, message));
@@ -81,7 +78,7 @@ pub(super) fn join(
         let outcome = node.wait_for(|status| match &status.end {
             Some(end) => Some(end.clone()),
             None if status.joins > 0 => Some(Ok(())),
-            None if deadline.is_once() && (status.taken_by.is_some() || node.is_taken_here()) => {
+            None if deadline.is_once() && rival(&node, status).is_some() => {
                 Some(Err(not_joined(&node, status)))
             }
             None => None,
@@ -103,19 +100,22 @@ fn node_path(directory: &ZnodePath, name: &str) -> Result<ZnodePath> {
 }
 
 fn checked(data: &[u8]) -> Result<Arc<[u8]>> {
-    if data.len() > MAX_DATA {
-        let message = format!("data has {} bytes, and that of a member may have {MAX_DATA}", data.len());
-        return Err(Error::new(ErrorCode::InvalidArgument, message));
+    check_data(data).map(|()| data.into())
+}
+
+/// Returns the member that is known to have the name, for a message.
+fn rival(node: &OwnNode, status: &Status) -> Option<String> {
+    match node.ahead() {
+        Some(ahead) if ahead.joins > 0 => Some("a member of this client".to_owned()),
+        ahead => {
+            (ahead.as_ref().unwrap_or(status).taken_by).map(|id| format!("a member of the session {id:#x}"))
+        }
     }
-    Ok(data.into())
 }
 
 fn not_joined(node: &OwnNode, status: &Status) -> Error {
-    let reason = match status.taken_by {
-        Some(session) => format!("a member of the session {session:#x} has that name"),
-        None if node.is_taken_here() => "a member of this client has that name".to_owned(),
-        None => "the server has not answered".to_owned(),
-    };
+    let reason = rival(node, status).map(|rival| format!("{rival} has that name"));
+    let reason = reason.as_deref().unwrap_or("the server has not answered");
     Error::new(ErrorCode::Timeout, format!("timed out {}: {reason}", node.action("joining")))
 }
 

@@ -133,13 +133,12 @@ impl OwnNode {
         self.wanted.send_modify(|wanted| wanted.leaves = true);
     }
 
-    /// Returns whether another membership of this client has joined with the name, and has not been told to leave.
-    pub(super) fn is_taken_here(&self) -> bool {
-        let holder = self.name.holder.lock().upgrade().filter(|holder| !std::ptr::eq(&**holder, self));
-        holder.is_some_and(|holder| {
-            let status = holder.status.borrow().clone();
-            status.joins > 0 && status.end.is_none() && !holder.wanted.borrow().leaves
-        })
+    /// Returns the status of another membership of this client that has the turn, and has not been told to leave.
+    pub(super) fn ahead(&self) -> Option<Status> {
+        let holder = self.name.holder.lock().upgrade().filter(|holder| !std::ptr::eq(&**holder, self))?;
+        let leaves = holder.wanted.borrow().leaves;
+        let status = holder.status.borrow().clone();
+        (!leaves && status.end.is_none()).then_some(status)
     }
 
     /// Waits until `find` finds something in the status, and returns that.

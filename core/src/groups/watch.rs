@@ -62,6 +62,8 @@ struct Cache {
     link: Option<u64>,
     /// The watch of the directory, until it has fired.
     directory: Option<Watch>,
+    /// The last listing had no response.
+    is_unanswered: bool,
     /// The children whose watches are set, by name. `None` stands for a child that is no member.
     read: BTreeMap<String, Option<Member>>,
     /// The names of the other children.
@@ -155,11 +157,20 @@ impl Cache {
     async fn refresh(&mut self, session: &Session, link: &Arc<Link>, path: &ZnodePath) -> Result<(), Fault> {
         if self.link != Some(link.number()) {
             link.send_fence().await.answer().await?;
-            *self = Cache { link: Some(link.number()), ..Cache::default() };
+            *self =
+                Cache { link: Some(link.number()), is_unanswered: self.is_unanswered, ..Cache::default() };
         }
         let _has_changed = self.changed().now_or_never();
         if self.directory.is_none() {
+            // A response with too many names ends every connection. Only a listing without a watch finds that out.
+            if std::mem::replace(&mut self.is_unanswered, true) {
+                match link.children(path.as_str()).await {
+                    Ok(_) | Err(Fault::Refused(Refusal::NoNode)) => {}
+                    Err(fault) => return Err(fault),
+                }
+            }
             let (names, watch) = watch_directory(link, path.as_str()).await?;
+            self.is_unanswered = false;
             let mut names: BTreeSet<_> = names.into_iter().filter(|name| !is_reserved(name)).collect();
             self.read.retain(|name, _| names.remove(name));
             (self.unread, self.directory) = (names, Some(watch));

@@ -84,6 +84,7 @@ fn a_name_that_a_live_member_has_is_refused_or_waited_for() {
     let mut waiting = other.group("/group").join("a", "second");
     assert!(is_waiting(&mut waiting));
     assert_eq!(listed(&other), ["a=first"]);
+    assert_eq!(refusal(&other).message(), foreign.message());
     drop(first);
     let second = waiting.wait_for(TIMEOUT).unwrap().unwrap();
     assert_eq!(listed(&client), ["a=second"]);

@@ -116,6 +116,8 @@ fn a_directory_with_too_many_children_ends_as_an_error_and_not_as_a_loop() {
         let errors = [
             mutex.inspect().timeout(LONG).wait().unwrap_err(),
             mutex.acquire().timeout(LONG).wait().unwrap_err(),
+            client.group("/crowded").members().timeout(LONG).wait().unwrap_err(),
+            client.group("/crowded").watch().next().timeout(LONG).wait().unwrap_err(),
         ];
         for error in errors {
             assert_eq!(error.code(), ErrorCode::Unsupported, "{error}");
