@@ -10,6 +10,7 @@ mod miss_guard;
 mod once;
 mod permits;
 mod rate_limiter;
+mod shards;
 mod span;
 mod striped_counter;
 mod unique_numbers;
@@ -61,6 +62,7 @@ const ALL: &[Choice] = &[
     ("miss-guard", |plan| Arc::new(miss_guard::MissGuards::new(plan))),
     ("group", |_| Arc::new(groups::Groups::new())),
     ("once", |plan| Arc::new(once::Jobs::new(plan))),
+    ("shards", |plan| Arc::new(shards::Shards::new(plan))),
 ];
 
 /// Returns the workload with a name, or all.
