@@ -164,6 +164,9 @@ def keep_reading(library: Zkcoord | Kazoo, root: str, seed: str) -> None:
 def end_process(failure: threading.ExceptHookArgs) -> None:
     """Ends the process at an unexpected error in any thread, which fails the campaign."""
     threading.__excepthook__(failure)
+    if "xids do not match" in str(failure.exc_value):
+        # kazoo's connection ends for good at an unexpected response. A supervisor would restart the program.
+        os.execv(sys.executable, [sys.executable, *sys.argv])
     os._exit(1)
 
 
