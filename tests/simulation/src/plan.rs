@@ -42,6 +42,7 @@ impl Plan {
         if random.f64() < 0.3 {
             plan.has_correlated_faults = true;
             plan.faults = Kind::CORRELATED.into_iter().filter(|_| random.bool()).collect();
+            plan.servers.report_phase = random.u64(..plan.servers.tick / 2);
             plan.fault_interval = plan.fault_interval.max(plan.session_timeout);
         }
         plan
@@ -58,6 +59,7 @@ impl Plan {
             servers: Config {
                 servers: one_of(&[3, 3, 5]),
                 tick,
+                report_phase: 0,
                 sync_limit: one_of(&[2, 5, 5, 10]),
                 latency: up_to(8),
                 container_interval: one_of(&[60_000, 60_000, 1000]),

@@ -39,6 +39,8 @@ pub use tree::{Node, Tree};
 pub struct Config {
     pub servers: usize,
     pub tick: Millis,
+    /// The time by which the reports of followers come after the half ticks at which sessions expire. The two have different timers.
+    pub report_phase: Millis,
     /// The number of ticks for which leaders and followers do without each other.
     pub sync_limit: u64,
     /// The longest time that a message takes between two servers.
@@ -57,6 +59,7 @@ impl Default for Config {
         Config {
             servers: 3,
             tick: 2000,
+            report_phase: 0,
             sync_limit: 5,
             latency: 2,
             container_interval: 60_000,
@@ -123,7 +126,8 @@ enum Role {
 
 #[derive(Debug)]
 enum Timer {
-    HalfTick,
+    Reports,
+    Expiry,
     Containers,
     /// A leader may be able to commit.
     Logged,
@@ -159,7 +163,8 @@ impl Ensemble {
         };
         ensemble.peers.iter_mut().for_each(|peer| peer.server.tree.is_old = ensemble.config.is_old);
         ensemble.change_roles();
-        ensemble.set_timer(ensemble.config.tick / 2, Timer::HalfTick);
+        ensemble.set_timer(ensemble.config.tick / 2 + ensemble.config.report_phase, Timer::Reports);
+        ensemble.set_timer(ensemble.config.tick / 2, Timer::Expiry);
         ensemble.set_timer(ensemble.config.container_interval, Timer::Containers);
         ensemble
     }
@@ -184,7 +189,8 @@ impl Ensemble {
             let ((time, _), timer) = next.remove_entry();
             self.now = time;
             match timer {
-                Timer::HalfTick => self.half_tick(),
+                Timer::Reports => self.report_sessions(),
+                Timer::Expiry => self.expire_sessions(),
                 Timer::Containers => self.delete_containers(),
                 Timer::Logged => self.commit(),
                 Timer::Roles => self.change_roles(),

@@ -11,7 +11,7 @@ use crate::leader::{Leader, Outstanding};
 use crate::protocol::{Code, ConnectionId, Millis, Request, SessionId, ToClient, ToServer, User};
 use crate::server::{Connection, WaitsFor};
 use crate::tree::{Action, Transaction};
-use crate::{Ensemble, Envelope, Role, START, Timer};
+use crate::{Ensemble, Envelope, Peer, Role, START, Timer};
 
 /// The default of `jute.maxbuffer`. A server closes the connection at a larger request.
 const MAX_REQUEST: usize = 0xfffff;
@@ -239,24 +239,28 @@ impl Ensemble {
         self.truncated = applied;
     }
 
-    /// Lets followers report their sessions, and leaders close those that have expired.
-    pub(crate) fn half_tick(&mut self) {
-        self.set_timer(self.now + self.config.tick / 2, Timer::HalfTick);
+    /// Lets followers report the sessions that they have heard from.
+    pub(crate) fn report_sessions(&mut self) {
+        self.set_timer(self.now + self.config.tick / 2, Timer::Reports);
         for at in 0..self.peers.len() {
             let peer = &mut self.peers[at];
-            match &mut peer.role {
-                _ if peer.is_paused => {}
-                Role::Following { .. } if !peer.touched.is_empty() => {
-                    let touched = std::mem::take(&mut peer.touched);
-                    self.tell_leader(at, Message::Report(touched));
-                }
-                Role::Leading(_, leader) => {
-                    for session in leader.expired(self.now) {
-                        let action = Action::Request(Request::CloseSession);
-                        self.tell_leader(at, Message::Forward { session, user: None, xid: 0, action });
-                    }
-                }
-                _ => {}
+            if matches!(peer.role, Role::Following { .. }) && !peer.is_paused && !peer.touched.is_empty() {
+                let touched = std::mem::take(&mut peer.touched);
+                self.tell_leader(at, Message::Report(touched));
+            }
+        }
+    }
+
+    /// Lets leaders close the sessions that have expired.
+    pub(crate) fn expire_sessions(&mut self) {
+        self.set_timer(self.now + self.config.tick / 2, Timer::Expiry);
+        for at in 0..self.peers.len() {
+            let Peer { role: Role::Leading(_, leader), is_paused: false, .. } = &self.peers[at] else {
+                continue;
+            };
+            for session in leader.expired(self.now) {
+                let action = Action::Request(Request::CloseSession);
+                self.tell_leader(at, Message::Forward { session, user: None, xid: 0, action });
             }
         }
     }
