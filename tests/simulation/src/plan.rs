@@ -14,6 +14,8 @@ pub struct Plan {
     pub has_chroot: bool,
     /// The clients authenticate, and keep others away from their nodes.
     pub has_acl: bool,
+    /// Some steps sweep the whole tree, which must change nothing that the workload can see.
+    pub has_sweeps: bool,
     pub hosts: usize,
     pub tasks: usize,
     /// The time for which the hosts work and faults happen.
@@ -45,6 +47,7 @@ impl Plan {
             plan.servers.report_phase = random.u64(..plan.servers.tick / 2);
             plan.fault_interval = plan.fault_interval.max(plan.session_timeout);
         }
+        plan.has_sweeps = random.f64() < 0.25;
         plan
     }
 
@@ -70,6 +73,7 @@ impl Plan {
             session_timeout: tick * one_of(&[2, 5, 5, 15]),
             has_chroot: chance(0.3),
             has_acl: chance(0.1),
+            has_sweeps: false,
             hosts,
             tasks,
             duration,

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use zkcoord::{Acl, Client};
+use zkcoord::{Acl, Client, SweepOptions};
 use zkcoord_ensemble::Millis;
 use zkcoord_world::{self as world, Host};
 
@@ -67,6 +67,10 @@ pub async fn work(plan: Plan, workload: Arc<dyn Workload>, end: Millis) -> Optio
 
 async fn take_steps(caller: Caller, workload: Arc<dyn Workload>, end: Millis) {
     loop {
+        if caller.plan.has_sweeps && chance(0.1) {
+            let options = SweepOptions::new().empty_directories(chance(0.5));
+            caller.call("sweep", caller.client.sweep("/", options)).await;
+        }
         workload.step(&caller).await;
         // Tasks that wake in the same millisecond share requests, which takes other paths through the core.
         let (now, pause) = (world::now(), up_to(caller.plan.pause));

@@ -19,6 +19,8 @@ pub struct Jobs {
     clocks: Clocks,
     /// The period. Without one, the hosts move on to a new job every few seconds.
     every: Option<u64>,
+    /// A period of two minutes is given as a schedule.
+    has_schedule: bool,
     has_keys: bool,
     counted: Counted,
     forgets: bool,
@@ -48,6 +50,7 @@ impl Jobs {
         Jobs {
             clocks: Clocks::of(plan),
             every: chance(0.5).then(|| one_of(&[2000, 20_000, 120_000])),
+            has_schedule: chance(0.5),
             has_keys: chance(0.5),
             counted: one_of(&[Counted::Success, Counted::Success, Counted::Start]),
             forgets: chance(0.33),
@@ -57,6 +60,7 @@ impl Jobs {
 
     fn job(&self, caller: &Caller, number: u64) -> Once {
         let job = match self.every {
+            Some(120_000) if self.has_schedule => caller.client.once("/jobs/periodic").schedule("*/2 * * * *"),
             Some(every) => caller.client.once("/jobs/periodic").every(millis(every)),
             None if self.has_keys => caller.client.once("/jobs/keyed").key(number.to_string()),
             None => caller.client.once(format!("/jobs/{number}")),
