@@ -101,13 +101,17 @@ impl Connector {
         let candidates = candidates::resolve(&options.hosts, failures).await;
         let share = candidates::share(candidates.len(), failures, longest_silence(options, resumed));
         let mut fault = ConnectFault::Unreachable(format!("no server of {} is known by name", options.hosts));
-        let mut refusal = None;
+        let (mut refusal, mut may_be_slow) = (None, false);
         for candidate in candidates {
             let server = &candidate.endpoint;
             let connecting = self.connect_to(&candidate, tls.as_ref(), share, resumed);
             // zookeeper-client panics at answers that are too short; see `Link::distrust`.
             match AssertUnwindSafe(connecting).catch_unwind().await {
-                Ok(Err(ConnectFault::Unreachable(why))) => fault = ConnectFault::Unreachable(why),
+                Ok(Err(ConnectFault::Unreachable(why))) => {
+                    // The first shares are short, so one server's refusal does not end the attempts before the others had longer ones.
+                    may_be_slow = failures < 2;
+                    fault = ConnectFault::Unreachable(why);
+                }
                 // Each server has a JAAS file and a principal of its own.
                 Ok(Err(refused @ ConnectFault::NotAuthorized(_))) if options.sasl.is_some() => {
                     refusal = Some(refused);
@@ -116,7 +120,7 @@ impl Connector {
                 Err(_) => fault = ConnectFault::Unreachable(format!("{server} gave a damaged answer")),
             }
         }
-        Err(refusal.unwrap_or(fault))
+        Err(refusal.filter(|_| !may_be_slow).unwrap_or(fault))
     }
 
     /// Connects to one server, which has to answer within `share`.
