@@ -202,12 +202,16 @@ def parse(parser: Parser, arguments: Sequence[str] | None) -> argparse.Namespace
         at = words.index("--")
         words, command = words[:at], words[at + 1 :]
     parsed, unknown = parser.parse_known_args(words, argparse.Namespace(**_DEFAULTS, command=command))
+    has_secret = parsed.auth or parsed.sasl or parsed.tls_key_password
+    if has_secret and isinstance(paths := getattr(parsed, "path", None), list) and len(paths) > 1:
+        # The rest of a password would be shown as an invalid path.
+        unknown += [path for path in paths if not path.startswith("/")]
     if unknown:
         advice = "; put -- before the command to run" if parsed.takes_command and command is None else ""
         if unknown[0].startswith("-"):
             # Its value was taken for the next argument, so the others are not to blame.
             parsed.parser.error(f"there is no option {unknown[0].partition('=')[0]}{advice}")
-        if parsed.auth or parsed.sasl or parsed.tls_key_password:
+        if has_secret:
             parsed.parser.error(f"too many arguments; quote a password that has blanks{advice}")
         parsed.parser.error(f"unrecognized arguments: {' '.join(unknown)}{advice}")
     if command is not None and not parsed.takes_command:
