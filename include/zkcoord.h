@@ -4286,8 +4286,8 @@ ZKCOORD_API void zkcoord_children_free(zkcoord_children *children);
  * The bytes in the node at a path. The node holds nothing else, so other clients of ZooKeeper can share it.
  *
  * A change fails with ZKCOORD_STATUS_INDETERMINATE if it was sent and its outcome cannot be found out in time. After any
- * other failure, and after false, it was not applied and will not be. All functions that ask a server block for its
- * answer, and fail with ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if it refuses.
+ * other failure but ZKCOORD_STATUS_CANCELLED, and after false, it was not applied and will not be. All functions that ask
+ * a server block for its answer, and fail with ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if it refuses.
  */
 typedef struct zkcoord_value zkcoord_value;
 

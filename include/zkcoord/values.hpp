@@ -88,8 +88,8 @@ private:
  * The bytes in the node at a path. Made by Client::value(). The node holds nothing else, so other clients of ZooKeeper can
  * share it.
  *
- * A change throws Status::indeterminate if it was sent and its outcome cannot be learned in time. After any other error, and
- * after `false`, it was not applied and will not be.
+ * A change throws Status::indeterminate if it was sent and its outcome cannot be learned in time. After any other error but
+ * Status::cancelled, and after `false`, it was not applied and will not be.
  */
 class Value : public detail::AsyncHandle<zkcoord_value, zkcoord_value_free> {
 public:
