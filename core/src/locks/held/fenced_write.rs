@@ -12,7 +12,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::locks::held::hold::Hold;
 use crate::op::Deadline;
 use crate::path::ZnodePath;
-use crate::session::{Fault, NodeMode, Refusal, Session, Tenant, Write, check_data};
+use crate::session::{Fault, Loss, NodeMode, Refusal, Session, Tenant, Write, check_data};
 
 /// A write that takes effect only while a lock is held.
 #[derive(Debug)]
@@ -83,7 +83,11 @@ pub(crate) async fn run(
     let Some(outcome) = outcome else { return unknown("the timeout passed before the server answered") };
     let Err(fault) = outcome else { return Ok(()) };
     match (fault.refusal(), &fault.fault) {
-        (Some((Refusal::NoNode, member)), _) if member < holds.len() => Err(lost(member)),
+        (Some((Refusal::NoNode, member)), _) if member < holds.len() => {
+            // The node may not be watched yet, and the guard must not say that it is held after this error.
+            holds[member].held_node().give_up(Loss::NodeDeleted);
+            Err(lost(member))
+        }
         (_, Fault::Gone) => Err(lost(0)),
         (Some((refusal, _)), _) => Err(refused(refusal, path, write.version())),
         (None, _) => {

@@ -89,7 +89,11 @@ impl Hold {
 
     /// Sets what records the end of the hold.
     pub(crate) fn measure(&self, held: Held) {
-        self.callbacks.lock().measured = Some(held);
+        let mut callbacks = self.callbacks.lock();
+        match self.state() {
+            HoldState::Lost(loss) => held.lose(loss.reason()),
+            HoldState::Held | HoldState::Released => callbacks.measured = Some(held),
+        }
     }
 
     /// Changes what records the end of the hold. Returns `None` if that has come.
