@@ -37,3 +37,20 @@ async def test_the_task_of_a_shard_is_cancelled_when_the_shard_moves(client: aio
     with pytest.raises(asyncio.CancelledError):
         await running
     assert not working
+
+
+async def test_a_leave_before_the_first_run_has_begun_ends_it(client):
+    shards = client.shards("/shards", 2)
+    running = asyncio.create_task(shards.run(lambda shard, guard: asyncio.Future()))
+    shards.leave()
+    await asyncio.wait_for(running, TIMEOUT)
+
+
+async def test_a_function_that_awaits_a_cancelled_future_fails(client):
+    async def work(shard, guard):
+        future = asyncio.Future()
+        future.cancel()
+        await future
+
+    with pytest.raises(RuntimeError, match="was cancelled"):
+        await asyncio.wait_for(client.shards("/shards", 2).run(work), TIMEOUT)

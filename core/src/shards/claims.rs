@@ -80,6 +80,6 @@ impl Drop for Owned {
     fn drop(&mut self) {
         // If the session is over, that is the reason of the loss.
         self.0.held_node().lose_if_uncertain();
-        self.0.give_up_at_end(Loss::Resigned);
+        self.0.held_node().give_up(Loss::Resigned);
     }
 }

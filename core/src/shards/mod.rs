@@ -26,9 +26,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use tokio::sync::watch;
 
-use crate::context::SharedContext;
+use crate::context::{Context, SharedContext};
 use crate::error::{Error, Result};
 use crate::locks::held::HoldState;
 use crate::locks::labels::keep_error;
@@ -42,6 +41,7 @@ use crate::runtime::ProcessBound;
 
 use plan::MAX_COUNT;
 pub(crate) use plan::{describe, is_plan};
+use worker::Leaving;
 pub use worker::ShardWorker;
 
 /// The child of the path that is the group of the workers.
@@ -75,7 +75,7 @@ pub struct Shards {
     /// The model of the mutexes of all shards. It has the options, and the error of an invalid one.
     mutex: Mutex,
     /// Tells the workers of this handle and its clones to leave.
-    leaving: Arc<ProcessBound<watch::Sender<()>>>,
+    leaving: Arc<ProcessBound<Leaving>>,
 }
 
 impl Shards {
@@ -84,7 +84,7 @@ impl Shards {
             let problem = format!("must be from 1 to {MAX_COUNT}");
             keep_error(&mut path, Err(Error::invalid_argument("count", count, problem)));
         }
-        let leaving = Arc::new(ProcessBound::new(watch::Sender::new(())));
+        let leaving = Arc::new(ProcessBound::new(Leaving::new()));
         let mutex =
             Mutex::counted_in(context.instruments(Kind::Shard), context.clone(), path.clone(), Role::Mutex);
         Shards { context, path, count, mutex, leaving }
@@ -138,6 +138,7 @@ impl Shards {
 
     /// Joins as a worker, and runs `work(shard, guard)` for each shard that it gets, all within this future. The work must end when its
     /// guard is lost; an error that it returns after the loss is ignored. Work that ends earlier is started again, at most once a second.
+    /// The shard is kept until the work ends. Work that has dropped its guard cannot learn of a loss, and is dropped then.
     ///
     /// Returns after [`leave`](Shards::leave), when all work has ended.
     ///
@@ -166,7 +167,7 @@ impl Shards {
         F: Future<Output = Result<(), E>>,
         E: From<Error>,
     {
-        let worker = self.worker()?;
+        let (worker, context) = (self.worker()?, self.context.get()?);
         let (mut next, mut running, mut outcome) = (worker.next(), FuturesUnordered::new(), Ok::<(), E>(()));
         loop {
             tokio::select! {
@@ -177,7 +178,7 @@ impl Shards {
                 },
                 granted = &mut next => match granted {
                     Ok(Some((shard, guard))) => {
-                        running.push(unless_lost(&mut work, shard, guard));
+                        running.push(unless_lost(context, &mut work, shard, guard));
                         next = worker.next();
                     }
                     ended => {
@@ -207,7 +208,8 @@ impl Shards {
         ShardWorker::start(self)
     }
 
-    /// Lets all workers of this handle and its clones leave, as [`ShardWorker::leave`] does. Does not wait.
+    /// Lets all workers of this handle and its clones leave, as [`ShardWorker::leave`] does. Does not wait. If the handle has had no
+    /// worker yet, its first one leaves at once.
     ///
     /// # Examples
     /// ```no_run
@@ -220,7 +222,7 @@ impl Shards {
     /// ```
     pub fn leave(&self) {
         if let Ok(leaving) = self.leaving.get() {
-            leaving.send_replace(());
+            leaving.tell_all();
         }
     }
 
@@ -258,6 +260,7 @@ impl Shards {
 
 /// Starts the work of a shard, and ignores its error if the guard is lost.
 fn unless_lost<W, F, E>(
+    context: &Arc<Context>,
     work: &mut W,
     shard: u32,
     guard: Guard,
@@ -267,9 +270,21 @@ where
     F: Future<Output = Result<(), E>>,
 {
     let hold = guard.holds().first().cloned();
+    // The future of the work need not keep its guard.
+    let kept = hold.as_ref().and_then(|hold| hold.held_node().join()).inspect(|kept| kept.keep_after_loss());
+    let kept = kept.map(|kept| Guard::new(context.clone(), kept));
     let working = work(shard, guard);
     async move {
-        let outcome = working.await;
-        if hold.is_some_and(|hold| matches!(hold.state(), HoldState::Lost(_))) { Ok(()) } else { outcome }
+        let (Some(hold), _kept) = (hold, kept) else { return working.await };
+        let is_lost_unheard = async {
+            hold.held_node().ended().await;
+            hold.state() == HoldState::Released
+        };
+        let outcome = tokio::select! {
+            biased;
+            outcome = working => outcome,
+            true = is_lost_unheard => Ok(()),
+        };
+        if matches!(hold.held_node().state(), HoldState::Lost(_)) { Ok(()) } else { outcome }
     }
 }

@@ -48,6 +48,29 @@ struct State {
     end: OnceLock<Result<()>>,
 }
 
+/// Tells all workers of a handle to leave.
+#[derive(Debug)]
+pub(super) struct Leaving {
+    sender: watch::Sender<()>,
+    /// The first worker also hears what was told before its start, as by a signal handler or by the thread that starts it.
+    first: parking_lot::Mutex<Option<watch::Receiver<()>>>,
+}
+
+impl Leaving {
+    pub(super) fn new() -> Leaving {
+        let (sender, first) = watch::channel(());
+        Leaving { sender, first: Some(first).into() }
+    }
+
+    pub(super) fn tell_all(&self) {
+        self.sender.send_replace(());
+    }
+
+    fn subscribe(&self) -> watch::Receiver<()> {
+        self.first.lock().take().unwrap_or_else(|| self.sender.subscribe())
+    }
+}
+
 impl ShardWorker {
     pub(super) fn start(shards: &Shards) -> Result<ShardWorker> {
         shards.path()?;
@@ -64,6 +87,10 @@ impl ShardWorker {
                 _ = all_leave.changed() => Ok(()),
                 Err(error) = work(&shards, &mut membership, &grants) => Err(error),
             };
+            // Shards that the caller has not taken need not wait for any work. A caller that is waiting drops them itself.
+            if let Ok(mut untaken) = shared.grants.try_lock() {
+                while untaken.try_recv().is_ok() {}
+            }
             if let Some(membership) = membership {
                 let _in_time = membership.leave().timeout(LEAVE_LIMIT).await;
             }

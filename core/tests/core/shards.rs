@@ -281,3 +281,33 @@ fn the_metrics_count_the_shards_that_a_client_owns() {
     let _second = Worker::start(&sandbox.client(), 4);
     assert!(owns(2));
 }
+
+#[tokio::test]
+async fn work_without_its_guard_keeps_its_shard_and_is_dropped_at_the_loss() {
+    let sandbox = Sandbox::new();
+    let (shards, mut calls) = (sandbox.client().shards("/shards", 1), 0);
+    let work = |_, guard: Guard| {
+        calls += 1;
+        let (node, shards, sandbox) = (sandbox.path(guard.node()), &shards, &sandbox);
+        let released = guard.release();
+        async move {
+            released.await?;
+            assert!(sandbox.observer.exists(&node).unwrap().is_some());
+            shards.leave();
+            std::future::pending::<zkcoord::Result<()>>().await
+        }
+    };
+    shards.run(work).await.unwrap();
+    assert_eq!(calls, 1);
+    sandbox.await_children("/shards/locks/0", 0);
+}
+
+#[test]
+fn a_write_that_finds_the_node_deleted_reports_the_loss() {
+    let sandbox = Sandbox::new();
+    let worker = alone(&sandbox.client(), 1);
+    let guard = &worker.guards[&0];
+    sandbox.observer.delete(&sandbox.path(guard.node())).unwrap();
+    assert_eq!(guard.create("/data", "").wait().unwrap_err().code(), ErrorCode::LockLost);
+    assert_eq!(guard.loss().unwrap(), Some(Loss::NodeDeleted));
+}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 from zkcoord import _work, _zkcoord
@@ -14,6 +14,16 @@ from zkcoord.aio._work import finished
 from zkcoord.aio.guard import Guard
 from zkcoord.contender import Contender
 from zkcoord.errors import ZkcoordError
+
+
+async def _failing_if_cancelled_elsewhere(work: Awaitable[object]) -> None:
+    """Awaits the work. If it ends because something that it awaited was cancelled, that is a failure like any other."""
+    try:
+        await work
+    except asyncio.CancelledError as cancelled:
+        if (task := asyncio.current_task()) and task.cancelling():
+            raise
+        raise RuntimeError("the function of a shard awaited something that was cancelled") from cancelled
 
 
 class Shards(ShardsOperations):
@@ -44,7 +54,7 @@ class Shards(ShardsOperations):
             try:
                 with worker.leaving_on(Exception, native):
                     async with guard.cancel_on_loss():
-                        await finished(fn, fn(shard, guard))
+                        await _failing_if_cancelled_elsewhere(finished(fn, fn(shard, guard)))
             finally:
                 with suppress(ZkcoordError):
                     await guard.release(timeout=EXIT_TIMEOUT)

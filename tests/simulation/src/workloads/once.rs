@@ -60,7 +60,9 @@ impl Jobs {
 
     fn job(&self, caller: &Caller, number: u64) -> Once {
         let job = match self.every {
-            Some(120_000) if self.has_schedule => caller.client.once("/jobs/periodic").schedule("*/2 * * * *"),
+            Some(120_000) if self.has_schedule => {
+                caller.client.once("/jobs/periodic").schedule("*/2 * * * *")
+            }
             Some(every) => caller.client.once("/jobs/periodic").every(millis(every)),
             None if self.has_keys => caller.client.once("/jobs/keyed").key(number.to_string()),
             None => caller.client.once(format!("/jobs/{number}")),
