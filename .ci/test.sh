@@ -92,7 +92,7 @@ wait
 at_a_time 1 run_suite "${timed[@]}"
 suites=$((${#first[@]} + ${#second[@]} + ${#without_servers[@]} + ${#timed[@]}))
 if is_full; then
-    suites=$((suites + 9))
+    suites=$((suites + 10))
     in_the_gaps wheel fuzz threads docs &
     # The matrix runs the short forms.
     (ZKCOORD_FULL='' side_by_side run_suite matrix)
