@@ -16,7 +16,7 @@ use tokio::task::JoinHandle;
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::metrics::{Instruments, Kind, Registry};
-use crate::op::Retry;
+use crate::op::{Deadline, Retry};
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{ClientOptions, Moment, ServerClock, Session, Supervisor};
 use crate::util::time::BootInstant;
@@ -163,6 +163,12 @@ impl Context {
 
     pub(crate) fn supervisor(&self) -> &Arc<Supervisor> {
         &self.supervisor
+    }
+
+    /// Returns the deadline for the responses to a call. One that tries once gets the session timeout: an overloaded server can put its
+    /// requests off again and again.
+    pub(crate) fn bounded(&self, deadline: Deadline) -> Deadline {
+        deadline.once_within(self.options().session_timeout)
     }
 
     pub(crate) fn options(&self) -> &ClientOptions {

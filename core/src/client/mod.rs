@@ -216,7 +216,10 @@ impl Client {
             let context = self.context.get()?.clone();
             let node = revoke::contender_path(node.as_ref())?;
             Ok(Op::new(&context.runtime().clone(), |deadline| async move {
-                deadline.answer(revoke::request_revoke(&context, &node, deadline.retry())).await
+                context
+                    .bounded(deadline)
+                    .answer(revoke::request_revoke(&context, &node, deadline.retry()))
+                    .await
             }))
         })
     }
@@ -245,7 +248,7 @@ impl Client {
             let context = self.context.get()?.clone();
             let path = ZnodePath::parse("path", path.as_ref())?;
             Ok(Op::new(&context.runtime().clone(), |deadline| async move {
-                deadline.answer(access::access(&context, &path, deadline.retry())).await
+                context.bounded(deadline).answer(access::access(&context, &path, deadline.retry())).await
             }))
         })
     }

@@ -109,7 +109,7 @@ impl Group {
         Op::attempt(|| {
             let (context, path) = (self.context.get()?.clone(), self.path.clone()?);
             Ok(Op::new(&context.runtime().clone(), |deadline| async move {
-                deadline.answer(member::list(&context, &path, deadline.retry())).await
+                context.bounded(deadline).answer(member::list(&context, &path, deadline.retry())).await
             }))
         })
     }

@@ -388,7 +388,7 @@ impl Mutex {
         Op::attempt(|| {
             let (context, path) = self.parts()?;
             Ok(Op::new(&context.runtime().clone(), |deadline| async move {
-                deadline.answer(inspect::inspect(&context, &path, deadline.retry())).await
+                context.bounded(deadline).answer(inspect::inspect(&context, &path, deadline.retry())).await
             }))
         })
     }

@@ -102,7 +102,7 @@ impl Counter {
 
 impl Deletion {
     async fn run(mut self, deadline: Deadline) -> Result<()> {
-        let bounded = deadline.once_within(self.context.options().session_timeout);
+        let bounded = self.context.bounded(deadline);
         let outcome = bounded.run(self.remove(deadline.retry())).await;
         match outcome.unwrap_or_else(|| Err(self.error(ErrorCode::Timeout, "timed out"))) {
             Ok(true) => Ok(()),

@@ -366,7 +366,7 @@ impl Counter {
             let (context, ledger) = (context.clone(), ledger.clone());
             let runtime = context.runtime().clone();
             Ok(Op::new(&runtime, move |deadline| async move {
-                deadline.answer(read(context, ledger, deadline.retry())).await
+                context.bounded(deadline).answer(read(context, ledger, deadline.retry())).await
             }))
         })
     }

@@ -212,7 +212,7 @@ impl Source {
                 }
             }
         };
-        let outcome = deadline.once_within(context.options().session_timeout).run(waiting).await;
+        let outcome = context.bounded(deadline).run(waiting).await;
         outcome.unwrap_or_else(|| {
             let message = format!("timed out waiting for the next block of counter {}", path.as_str());
             Err(Error::new(ErrorCode::Timeout, message))

@@ -220,7 +220,7 @@ impl StripedCounter {
                 if deadline.is_once() && !adder.is_idle() {
                     context.connected_now()?;
                 }
-                let bounded = deadline.once_within(context.options().session_timeout);
+                let bounded = context.bounded(deadline);
                 let flushed = bounded.run(adder.flush()).await.ok_or_else(|| {
                     let problem =
                         "timed out waiting for a flush; the added amounts are still waiting to be written";
@@ -259,7 +259,7 @@ impl StripedCounter {
             let runtime = context.runtime().clone();
             Ok(Op::new(&runtime, move |deadline| async move {
                 let retry = deadline.retry();
-                let deadline = deadline.once_within(context.options().session_timeout);
+                let deadline = context.bounded(deadline);
                 let snapshot = deadline.answer(adder.snapshot(&context, retry)).await?;
                 if let Some(merge) = adder.merge_seen(&context, &snapshot) {
                     // The sum is known already. If the deadline passes first, the merge goes on in the background.

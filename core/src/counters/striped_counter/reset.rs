@@ -54,7 +54,7 @@ impl StripedCounter {
             Ok(Op::new(&runtime, move |deadline| async move {
                 let retry = deadline.retry();
                 let is_sent = AtomicBool::new(false);
-                let deadline = deadline.once_within(context.options().session_timeout);
+                let deadline = context.bounded(deadline);
                 let taken = deadline.run(adder.take_sum(&context, retry, &is_sent)).await;
                 taken.unwrap_or_else(|| Err(adder.sum_timed_out(is_sent.into_inner())))
             }))

@@ -170,7 +170,7 @@ impl WindowCounter {
             let (context, ledger, window) = self.parts()?;
             let runtime = context.runtime().clone();
             Ok(Op::new(&runtime, move |deadline| async move {
-                let bounded = deadline.once_within(context.options().session_timeout);
+                let bounded = context.bounded(deadline);
                 let count = count(&context, &ledger, &window, deadline.retry());
                 bounded.answer(count).await
             }))

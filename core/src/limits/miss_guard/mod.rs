@@ -422,7 +422,7 @@ impl MissGuard {
             let key = self.key(key.as_ref())?;
             Ok(Op::new(&key.context.runtime().clone(), move |deadline| async move {
                 let sent = AtomicBool::new(false);
-                let outcome = deadline.answer(key.forget(deadline.retry(), &sent)).await;
+                let outcome = key.context.bounded(deadline).answer(key.forget(deadline.retry(), &sent)).await;
                 outcome.map_err(|error| match error.code() {
                     ErrorCode::Timeout | ErrorCode::ConnectionLost if sent.load(Ordering::Relaxed) => {
                         let message =

@@ -195,7 +195,10 @@ impl Semaphore {
             let (context, path) = (self.context.get()?.clone(), self.path.clone()?);
             let (runtime, total) = (context.runtime().clone(), self.permits);
             Ok(Op::new(&runtime, move |deadline| async move {
-                deadline.answer(count::inspect(&context, &path, total, deadline.retry())).await
+                context
+                    .bounded(deadline)
+                    .answer(count::inspect(&context, &path, total, deadline.retry()))
+                    .await
             }))
         })
     }
