@@ -273,9 +273,12 @@ where
     // The future of the work need not keep its guard.
     let kept = hold.as_ref().and_then(|hold| hold.held_node().join()).inspect(|kept| kept.keep_after_loss());
     let kept = kept.map(|kept| Guard::new(context.clone(), kept));
-    let working = work(shard, guard);
+    let started = hold.zip(kept).map(|(hold, kept)| (hold, kept, work(shard, guard)));
     async move {
-        let (Some(hold), _kept) = (hold, kept) else { return working.await };
+        // Work whose shard is lost before its first step would not notice, if it drops its guard.
+        let Some((hold, _kept, working)) = started.filter(|(_, kept, _)| kept.is_held()) else {
+            return Ok(());
+        };
         let is_lost_unheard = async {
             hold.held_node().ended().await;
             hold.state() == HoldState::Released
