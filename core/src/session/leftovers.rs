@@ -34,7 +34,11 @@ const MAX_AT_ONCE: usize = 128;
 
 /// The nodes of a client's earlier sessions that may still exist.
 #[derive(Debug, Default)]
-pub(super) struct Leftovers(Mutex<Vec<Arc<Leftover>>>);
+pub(super) struct Leftovers {
+    nodes: Mutex<Vec<Arc<Leftover>>>,
+    /// One pass at a time: the second delete of a path could hit a node that another session has created since.
+    pass: tokio::sync::Mutex<()>,
+}
 
 #[derive(Debug)]
 struct Leftover {
@@ -65,11 +69,11 @@ impl Leftovers {
             let held = tenants.get(&*node.path).cloned();
             Arc::new(Leftover { session_id: session.id, node, held, is_done: AtomicBool::new(false) })
         };
-        self.0.lock().extend(session.ephemerals.known_nodes().into_iter().map(leftover));
+        self.nodes.lock().extend(session.ephemerals.known_nodes().into_iter().map(leftover));
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.lock().is_empty()
+        self.nodes.lock().is_empty()
     }
 
     /// Deletes each node when it may go (step 3), until none is left or the link has ended.
@@ -86,8 +90,9 @@ impl Leftovers {
 
     /// Fails if the link has ended. The nodes that remain are left to the next one.
     async fn delete(&self, link: &Link, may_go: fn(&Leftover) -> bool) -> Result<(), Fault> {
+        let _pass = self.pass.lock().await;
         unless_refused(link.fence_once().await)?;
-        let due: Vec<_> = self.0.lock().iter().filter(|leftover| may_go(leftover)).cloned().collect();
+        let due: Vec<_> = self.nodes.lock().iter().filter(|leftover| may_go(leftover)).cloned().collect();
         let mut listings = BTreeMap::new();
         for leftovers in due.chunks(MAX_AT_ONCE) {
             let mut nodes = Vec::new();
@@ -97,7 +102,7 @@ impl Leftovers {
             }
             join_all(nodes).await.into_iter().collect::<Result<(), Fault>>()?;
             leftovers.iter().for_each(|leftover| leftover.is_done.store(true, Ordering::Relaxed));
-            self.0.lock().retain(|leftover| !leftover.is_done.load(Ordering::Relaxed));
+            self.nodes.lock().retain(|leftover| !leftover.is_done.load(Ordering::Relaxed));
         }
         Ok(())
     }
