@@ -307,10 +307,13 @@ fn a_release_with_a_lost_answer_neither_grants_the_lock_twice_nor_keeps_it() {
     let mutex = client.mutex("/lock");
     for what in ["reply", "request"] {
         let holder = mutex.acquire().timeout(TIMEOUT).wait().unwrap();
-        let mut waiters = start_waiting(&mutex, 2);
-        sandbox.await_children("/lock", 3);
-        // The waiters have taken their seats then.
-        settle(&client);
+        // One after the other: attempts whose creates share a request need not become each other's successors.
+        let mut waiters = Vec::new();
+        for nodes in [2, 3] {
+            waiters.extend(start_waiting(&mutex, 1));
+            sandbox.await_children("/lock", nodes);
+            settle(&client);
+        }
         let rule = match what {
             "reply" => proxy.swallow_reply(Op::Multi, 1),
             _ => proxy.swallow_request(Op::Multi, 1),
