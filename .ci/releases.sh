@@ -122,6 +122,8 @@ node_types_fit() {
     tsc --project "$package" --emitDeclarationOnly || return
     # With private members, a class would fit only itself.
     sed -i -E '/^ +(#private;|private )/d' "$package"/dist/*.d.ts
+    # A new recipe adds a kind of object, as in the other languages. CHANGELOG.md lists these.
+    sed -i "s/kind: 'mutex' |/kind: 'group' | 'shards' | 'mutex' |/" "$package"/dist/*.d.ts
     {
         echo "import * as ours from 'zkcoord'; import type * as released from './dist/index.js'"
         echo "ours satisfies typeof released"

@@ -44,6 +44,7 @@ export interface ObjectInfo {
   /**
    * Its kind, by the name that all languages share. Curator's `LeaderSelector` and kazoo's `Election` are mutexes too. `'directory'`:
    * no object, but a node with children; only listed without `recursive`. `'unreadable'`: a node that this client may not read.
+   * Later releases may add kinds.
    */
   kind:
     | 'mutex'
