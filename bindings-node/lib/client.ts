@@ -25,7 +25,7 @@ import { ReentrantMutex, type ReentrantMutexOptions } from './reentrant_mutex.js
 import { RwLock, type RwLockOptions } from './rw_lock.js'
 import { Semaphore, type SemaphoreOptions } from './semaphore.js'
 import { Shards, type ShardsOptions } from './shards.js'
-import type { Subject, Tracer, Tracing } from './span.js'
+import { type Subject, tracingOf } from './span.js'
 import { StripedCounter, type StripedCounterOptions } from './striped_counter.js'
 import { type SweepOptions, type SweepReport, sweep } from './sweep.js'
 import { bindToThread } from './thread.js'
@@ -83,7 +83,6 @@ export class Client {
   readonly locks: LockManager
 
   readonly #native: NativeClient
-  readonly #tracing: Tracing = { tracer: undefined }
 
   /** @internal */
   constructor(client: NativeClient, locksPath: string) {
@@ -97,7 +96,7 @@ export class Client {
     })
     bindMethods(this, ['close'])
     this.#native = client
-    this.locks = new LockManager(client, locksPath, this.#tracing)
+    this.locks = new LockManager(client, locksPath, tracingOf(this))
   }
 
   /** The id of the current session, which ZooKeeper's own tools show in hexadecimal; `0n` if there is no session. */
@@ -566,13 +565,8 @@ export class Client {
     await settle(() => pending, signal)
   }
 
-  /** @internal */
-  setTracer(tracer: Tracer | undefined): void {
-    this.#tracing.tracer = tracer
-  }
-
   #subject(kind: string, path: string, { name }: { name?: string | undefined }): Subject {
-    return { tracing: this.#tracing, kind, name, path }
+    return { tracing: tracingOf(this), kind, name, path }
   }
 
   /** Calls {@link Client.close}, for `await using`. */

@@ -8,7 +8,7 @@ import * as check from './arguments.js'
 import type { Client } from './client.js'
 import { checkClient, total } from './exported.js'
 import type { Metric, Series } from './metrics.js'
-import type { Tracer } from './span.js'
+import { type Tracer, tracingOf } from './span.js'
 
 type Labels = Series['labels']
 type Options = { unit: string; description: string; advice?: { explicitBucketBoundaries: number[] } }
@@ -61,10 +61,10 @@ export function instrument(client: Client, providers: Providers): () => void {
   const meter = meterProvider?.getMeter('zkcoord', native.VERSION)
   const reported = meter && (reportedTo.get(meter) ?? createInstruments(meter, client.metrics().metrics))
   reported?.set(client, reported.get(client) ?? new Map())
-  if (tracerProvider) client.setTracer(tracerProvider.getTracer('zkcoord', native.VERSION))
+  if (tracerProvider) tracingOf(client).tracer = tracerProvider.getTracer('zkcoord', native.VERSION)
   return () => {
     reported?.delete(client)
-    if (tracerProvider) client.setTracer(undefined)
+    if (tracerProvider) tracingOf(client).tracer = undefined
   }
 }
 

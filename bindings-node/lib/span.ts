@@ -22,6 +22,19 @@ export interface Tracing {
   tracer: Tracer | undefined
 }
 
+const tracings = new WeakMap<object, Tracing>()
+
+/**
+ * Returns that of a client. It is no member, so that programs cannot set a tracer that was not checked.
+ *
+ * @internal
+ */
+export function tracingOf(client: object): Tracing {
+  const tracing = tracings.get(client) ?? { tracer: undefined }
+  tracings.set(client, tracing)
+  return tracing
+}
+
 /**
  * A lock, as its spans name it.
  *

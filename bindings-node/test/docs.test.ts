@@ -89,6 +89,16 @@ scenario('the lines that report metrics', async ({ hosts }) => {
   assert.deepEqual(await run(write('metrics.mjs', code), hosts).ended, prints('true\n'))
 })
 
+scenario('the worker of shards', async ({ hosts }) => {
+  const code = `
+    import { connect } from 'zkcoord'
+    const client = await connect(process.env.ZKCOORD_HOSTS)
+    const processOrders = () => shards.leave()
+    ${blocks('shards').join('')}
+    console.log('left')`
+  assert.deepEqual(await run(write('shards.mjs', code), hosts).ended, prints('left\n'))
+})
+
 scenario('the snippets between the programs', async ({ hosts }) => {
   const snippets = page.filter((block) => !block.startsWith('import '))
   assert(snippets.length >= 4)
