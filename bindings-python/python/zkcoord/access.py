@@ -19,7 +19,8 @@ class Access:
         refusals: The refused actions, each with the reason: to ``"list"`` the children, to ``"create"`` or to
             ``"delete"`` one, to create a ``"container"``, as missing parents are created. Empty if all are permitted.
         next_number: The number of children that were created so far, which the next contender of a lock gets. A lock's
-            directory is used up at 2,147,483,647. 0 if the client may not read the node, from ZooKeeper 3.8.4 and 3.9.2 on.
+            directory is used up at 2,147,483,647. 0 if the client may not read the node, from ZooKeeper 3.8.4
+            and 3.9.2 on.
     """
 
     nearest: str

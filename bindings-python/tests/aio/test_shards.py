@@ -39,16 +39,16 @@ async def test_the_task_of_a_shard_is_cancelled_when_the_shard_moves(client: aio
     assert not working
 
 
-async def test_a_leave_before_the_first_run_has_begun_ends_it(client):
+async def test_a_leave_before_the_first_run_has_begun_ends_it(client: aio.Client) -> None:
     shards = client.shards("/shards", 2)
     running = asyncio.create_task(shards.run(lambda shard, guard: asyncio.Future()))
     shards.leave()
     await asyncio.wait_for(running, TIMEOUT)
 
 
-async def test_a_function_that_awaits_a_cancelled_future_fails(client):
-    async def work(shard, guard):
-        future = asyncio.Future()
+async def test_a_function_that_awaits_a_cancelled_future_fails(client: aio.Client) -> None:
+    async def work(shard: int, guard: aio.Guard) -> None:
+        future = asyncio.Future[None]()
         future.cancel()
         await future
 
