@@ -37,23 +37,29 @@ static void changes_are_counted_under_the_name(void) {
 }
 
 /* Makes an object with the name "a", of which the text must then have a series. The last arguments are those before the options. */
-#define NAMED(object, series, ...)                                                  \
+#define NAMED(object, new_options, set_name, series, ...)                           \
     do {                                                                            \
-        zkcoord_##object##_options *options = zkcoord_##object##_options_new();     \
+        zkcoord_##object##_options *options = new_options();                        \
         zkcoord_##object *made = NULL;                                              \
-        OK(zkcoord_##object##_options_set_name(options, "a", &err));                \
+        OK(set_name(options, "a", &err));                                           \
         OK(zkcoord_##object##_new_with_options(__VA_ARGS__, options, &made, &err)); \
         CHECK(text_has(series));                                                    \
         zkcoord_##object##_free(made);                                              \
         zkcoord_##object##_options_free(options);                                   \
     } while (0)
 
+/* The functions are spelled out, because .ci/c.sh looks for a call of each. */
 static void every_name_arrives(void) {
-    NAMED(striped_counter, "kind=\"striped_counter\",name=\"a\"", client, "/a");
-    NAMED(window_counter, "kind=\"window_counter\",name=\"a\"", client, "/a", 1000, 10);
-    NAMED(rate_limiter, "kind=\"rate_limiter\",name=\"a\"", client, "/a", 10, 1000);
-    NAMED(miss_guard, "kind=\"miss_guard\",name=\"a\"", client, "/a");
-    NAMED(once, "zkcoord_job_runs_total{name=\"a\"", client, "/a");
+    NAMED(striped_counter, zkcoord_striped_counter_options_new, zkcoord_striped_counter_options_set_name,
+          "kind=\"striped_counter\",name=\"a\"", client, "/a");
+    NAMED(window_counter, zkcoord_window_counter_options_new, zkcoord_window_counter_options_set_name,
+          "kind=\"window_counter\",name=\"a\"", client, "/a", 1000, 10);
+    NAMED(rate_limiter, zkcoord_rate_limiter_options_new, zkcoord_rate_limiter_options_set_name,
+          "kind=\"rate_limiter\",name=\"a\"", client, "/a", 10, 1000);
+    NAMED(miss_guard, zkcoord_miss_guard_options_new, zkcoord_miss_guard_options_set_name,
+          "kind=\"miss_guard\",name=\"a\"", client, "/a");
+    NAMED(once, zkcoord_once_options_new, zkcoord_once_options_set_name, "zkcoord_job_runs_total{name=\"a\"", client,
+          "/a");
 }
 
 int main(void) {
