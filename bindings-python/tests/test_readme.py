@@ -37,13 +37,19 @@ def test_the_asyncio_snippet_runs(sandbox: Sandbox, client: Client) -> None:
     assert client.counter("/counters/reports").get() == 1
 
 
-def test_the_table_has_five_uses() -> None:
-    assert len(USES) == 5
+def test_the_table_has_eight_uses() -> None:
+    assert len(USES) == 8
 
 
 @pytest.mark.parametrize("use", USES)
 def test_each_use_runs(client: Client, use: str) -> None:
     calls: list[object] = []
     names = dict.fromkeys(("lead", "job", "query"), lambda *arguments: calls.append(arguments))
-    eval(use, {"client": client, "path": "/path", "key": "user-1", **names})
+    values = {"client": client, "path": "/path", "key": "user-1", "name": "worker-1", "data": b"on"}
+    if "(work)" in use:
+        # A worker runs until it leaves or its function fails.
+        with pytest.raises(ZeroDivisionError):
+            eval(use, {**values, "work": lambda shard, guard: shard / 0})
+    else:
+        eval(use, values | names)
     assert len(calls) == ("(lead)" in use or "(job)" in use or "query" in use)
