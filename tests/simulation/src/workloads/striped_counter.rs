@@ -1,5 +1,7 @@
 //! Striped counters: an add that was flushed is in every later sum exactly once, until exactly one `sum_then_reset` takes it.
 
+use std::sync::atomic::Ordering;
+
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -66,7 +68,9 @@ impl StripedCounters {
     async fn flush(&self, caller: &Caller, counter: &StripedCounter, number: usize) {
         let began = Moment::now();
         let outcome = caller.call(format!("flush at {number}"), counter.flush()).await;
-        if value(outcome, &[]).is_some() {
+        // A close cuts short the search for the outcome of a lost write, as for the other counters.
+        let is_closing = caller.is_closing.load(Ordering::Relaxed);
+        if value(outcome, if is_closing { &[ErrorCode::Indeterminate] } else { &[] }).is_some() {
             for (host, add) in &mut self.histories.lock()[number].adds {
                 if *host == caller.host && add.is_open() && add.began < began {
                     add.ended = Moment::now();
