@@ -3,7 +3,7 @@
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 build
-"${c11[@]}" "${warnings[@]}" -Iinclude tests/demo/contenders/contender.c -o "$target/debug/contender-c" \
+"${c11[@]}" "${warnings[@]}" -Iinclude tests/demo/contenders/contender.c -o "$target/debug/zkcoord-demo-contender" \
     -L"$target/debug" -lzkcoord -Wl,-rpath,"$target/debug"
 
 export DEMO_PYTHON=$PWD/.build/venv/bin/python

@@ -55,7 +55,7 @@ fn contenders() -> Result<Vec<(&'static str, Command)>> {
     let built = |variable: &str, default: PathBuf| std::env::var(variable).map_or(default, PathBuf::from);
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("contenders");
     let rust = Command::new(own.with_file_name("contender-rust"));
-    let c = Command::new(built("DEMO_CONTENDER_C", own.with_file_name("contender-c")));
+    let c = Command::new(built("DEMO_CONTENDER_C", own.with_file_name("zkcoord-demo-contender")));
     let mut python = Command::new(built("DEMO_PYTHON", "python3".into()));
     python.arg(sources.join("contender.py"));
     let mut node = Command::new(built("DEMO_NODE", "node".into()));
