@@ -49,8 +49,6 @@ skipped_in_keeper=(a_lost_reply_is_indeterminate that_waits_for_a_connection a_r
 # These count on the requests that are sent. Without create2, a lock's create goes out as a multi, which uses two sequence numbers.
 skipped_in_keeper+=(an_acquire_sends_create_and_list lookups_and_verdicts_send a_permit_that_is_deleted_before_its_holder
     a_waiter_behind_its_own_client_watches a_start_that_is_not_confirmed_in_time)
-# These take too long behind the proxy on a loaded machine: one sweeps a deep tree, and one starts an ensemble.
-skipped_in_keeper+=(empty_directories_are_deleted_on_request the_limit_holds_while_leaders_are_killed)
 # These need multi-reads.
 skipped_in_keeper_22=(striped_counter all_kinds_of_objects one_request_reads_many_nodes a_change_among_five_hundred_members
     the_stripes_of_clients_that_are_gone nodes_share_requests_and_two_sweeps)

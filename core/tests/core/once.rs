@@ -3,7 +3,8 @@
 use std::time::{Duration, SystemTime};
 
 use crate::support::{
-    DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, expire_while_cut_off, is_waiting, lose_while_cut_off,
+    DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, expire_session_while_cut_off, expire_while_cut_off,
+    is_waiting, lose_while_cut_off,
 };
 use zkcoord::{Client, Counted, ErrorCode, Once, OnceRun, State, Turn};
 use zkcoord_testkit::eventually;
@@ -224,12 +225,13 @@ fn a_turn_comes_with_a_lock_that_is_held_although_the_session_ended_on_the_way()
         let proxy = sandbox.proxy();
         let client = sandbox.client_through(&proxy);
         let job = client.once(format!("/job{nth}-{counted:?}")).every(HOUR).counted(counted);
+        let session = client.session_id().unwrap();
         proxy.refuse_new();
         let rule = proxy.swallow_reply(Op::Multi, nth);
         let mut beginning = job.begin();
         assert!(beginning.wait_for(Duration::ZERO).is_none());
         assert!(rule.wait_fired(TIMEOUT));
-        expire_while_cut_off(&client, &proxy, || assert!(is_waiting(&mut beginning)));
+        expire_session_while_cut_off(session, &proxy, || assert!(is_waiting(&mut beginning)));
         let Turn::Run(run) = beginning.wait_for(TIMEOUT).unwrap().unwrap() else {
             panic!("nobody runs the job")
         };
