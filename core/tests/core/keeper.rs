@@ -165,6 +165,28 @@ fn the_node_of_a_create_whose_answer_was_lost_is_deleted_too() {
 }
 
 #[test]
+fn members_whose_names_differ_in_a_digit_join_again_when_their_answers_were_lost() {
+    let sandbox = Sandbox::new();
+    let proxy = keeper(&sandbox, Imitation::Keeper25);
+    let client = sandbox.client_through(&proxy);
+    let group = client.group("/group");
+    let _first = group.join("first", "").timeout(TIMEOUT).wait().unwrap();
+    proxy.hold_replies(true);
+    let joins = started(["web-1", "web-2"].map(|name| group.join(name, "")));
+    assert!(eventually(TIMEOUT, || sandbox.children("/group").len() == 3));
+    let session = client.session_id().unwrap();
+    proxy.cut();
+    proxy.hold_replies(false);
+    await_next_session(&client, session);
+    let is_back = || {
+        let members = group.members().timeout(TIMEOUT).wait().unwrap();
+        members.iter().filter(|member| member.session_id != session).count() == 3
+    };
+    assert!(eventually(WITHIN_THE_LEASE, is_back));
+    drop(joins);
+}
+
+#[test]
 fn a_client_that_is_closed_deletes_what_its_earlier_session_has_left() {
     let sandbox = Sandbox::new();
     let proxy = keeper(&sandbox, Imitation::Keeper26);

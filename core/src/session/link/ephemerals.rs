@@ -127,7 +127,9 @@ impl Ephemerals {
             for (path, mode) in lasting_creates(writes) {
                 let (directory, name) = split(path);
                 let node = KnownNode { path: path.into(), lacks_number: mode.is_sequential() };
-                known.insert(key_without_number(directory, name), node);
+                // Digits at the end of a member's name are no number, and tell it from other members.
+                let key = if node.lacks_number { key_without_number(directory, name) } else { hash_of(path) };
+                known.insert(key, node);
             }
         }
         Ok(needs)
@@ -220,9 +222,10 @@ impl Ephemerals {
             let (directory, name) = split(path);
             nodes.settle(key_without_number(directory, name));
         }
-        if nodes.existing.remove(&hash_of(path)) {
+        let key = hash_of(path);
+        nodes.forget_path(key);
+        if nodes.existing.remove(&key) {
             nodes.bytes -= self.bytes_of(path);
-            nodes.forget_path(hash_of(path));
             if let Some(capacity) = smaller_capacity(nodes.existing.len(), nodes.existing.capacity()) {
                 nodes.existing.shrink_to(capacity);
             }
