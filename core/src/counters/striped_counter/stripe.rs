@@ -108,8 +108,8 @@ impl Adder {
         let indeterminate = |found: &str| {
             let name = self.name();
             let message = format!(
-                "{name}: the reply to a write was lost, and this client's part of the sum was merged, was deleted or \
-                 cannot be read; the write may or may not be in the sum ({found})"
+                "{name}: the response to a write was lost, and this client's part of the sum does not tell whether \
+                 it was applied; the write may or may not be in the sum ({found})"
             );
             Error::new(ErrorCode::Indeterminate, message)
         };
