@@ -1,5 +1,6 @@
 import json
 import os
+import re
 import signal
 from pathlib import Path
 
@@ -94,7 +95,9 @@ def test_the_status_of_a_job_with_a_schedule_is_shown_until_it_is_forgotten(sand
     assert status.pop("last_success").startswith("20")
     assert status.pop("duration") >= 0
     assert status == {"path": "/job", "last_failure": None, "by": "web-1", "running": False, "overdue": False}
-    assert "by            web-1\n" in call(sandbox, "once", "--status", "/job").out
+    text = call(sandbox, "once", "--status", "/job").out
+    assert "by            web-1\n" in text
+    assert re.search(r"^next due      \S+ \S+ [+-]\d{4}$", text, re.MULTILINE)
     assert call(sandbox, "once", "--forget", "/job") == (0, "", "")
     shown = call(sandbox, "once", "--status", "/job")
     assert (shown.code, shown.out.splitlines()[-1]) == (1, "overdue       yes")

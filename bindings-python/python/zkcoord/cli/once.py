@@ -178,4 +178,4 @@ def _describe(status: JobStatus, out: Console) -> str:
 
 
 def _local(moment: datetime | None) -> str:
-    return moment.astimezone().strftime("%Y-%m-%d %H:%M:%S") if moment else "-"
+    return moment.astimezone().strftime("%Y-%m-%d %H:%M:%S %z") if moment else "-"
