@@ -284,7 +284,8 @@ impl Client {
                 path => Some(ZnodePath::parse("path", path)?),
             };
             Ok(Op::new(&context.runtime().clone(), move |deadline| async move {
-                deadline.answer(objects::inspect_all(&context, path.as_ref(), depth, deadline.retry())).await
+                let listing = objects::inspect_all(&context, path.as_ref(), depth, deadline.retry());
+                context.bounded(deadline).answer(listing).await
             }))
         })
     }
@@ -347,7 +348,8 @@ impl Client {
             let context = self.context.get()?.clone();
             let root = ZnodePath::parse("path", path.as_ref())?;
             Ok(Op::new(&context.runtime().clone(), |deadline| async move {
-                deadline.answer(inspect::inspect_queues(&context, &root, deadline.retry())).await
+                let listing = inspect::inspect_queues(&context, &root, deadline.retry());
+                context.bounded(deadline).answer(listing).await
             }))
         })
     }

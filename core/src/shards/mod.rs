@@ -247,8 +247,8 @@ impl Shards {
             self.path()?;
             let (context, locks) = (self.context.get()?.clone(), self.path.clone()?.join(LOCKS));
             Ok(Op::new(&context.runtime().clone(), |deadline| async move {
-                let queues =
-                    deadline.answer(inspect::inspect_queues(&context, &locks, deadline.retry())).await?;
+                let listing = inspect::inspect_queues(&context, &locks, deadline.retry());
+                let queues = context.bounded(deadline).answer(listing).await?;
                 let owners = queues.into_iter().filter_map(|(name, queue)| {
                     Some((name.parse().ok()?, queue.contenders.into_iter().find(|one| one.is_holder)?))
                 });

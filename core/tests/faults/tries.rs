@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use crate::support::{ROOM, SESSION, Sandbox, TIMEOUT, start_waiting};
-use zkcoord::{AcquireOptions, Client, Error, ErrorCode, Guard, Once, Scheme};
+use crate::support::{ROOM, SESSION, Sandbox, TIMEOUT, start_waiting, started};
+use zkcoord::{AcquireOptions, Client, Depth, Error, ErrorCode, Guard, Once, Scheme, SweepOptions};
 use zkcoord_testkit::{Op, eventually};
 
 type Try = fn(&Client) -> zkcoord::Result<Option<Guard>>;
@@ -243,4 +243,18 @@ fn a_limiter_that_tries_once_returns_when_the_connection_dies() {
         proxy.refuse(false);
         assert!(eventually(TIMEOUT, || limiter.try_acquire(1).wait().is_ok_and(|granted| granted)));
     }
+}
+
+#[test]
+fn listings_and_sweeps_that_try_once_end_with_the_session_timeout() {
+    let sandbox = Sandbox::new();
+    // Each level takes a round trip, so all of them take longer than the session timeout.
+    sandbox.client().counter("/level".repeat(60)).increment().timeout(TIMEOUT).wait().unwrap();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), Duration::from_secs(4));
+    proxy.delay(Duration::from_millis(100));
+    let sweep = started([client.sweep("/", SweepOptions::new()).timeout(Duration::ZERO)]).remove(0);
+    let listing = client.inspect_all("/", Depth::All).timeout(Duration::ZERO);
+    assert_eq!(listing.wait().unwrap_err().code(), ErrorCode::Timeout);
+    assert_eq!(sweep.wait().unwrap_err().code(), ErrorCode::Timeout);
 }

@@ -9,7 +9,7 @@ use zkcoord::{Acl, Client, SweepOptions};
 use zkcoord_ensemble::Millis;
 use zkcoord_world::{self as world, Host};
 
-use crate::caller::{Caller, Patience};
+use crate::caller::Caller;
 use crate::plan::Plan;
 use crate::random::{chance, up_to};
 use crate::workloads::Workload;
@@ -69,12 +69,7 @@ async fn take_steps(caller: Caller, workload: Arc<dyn Workload>, end: Millis) {
     loop {
         if caller.plan.has_sweeps && chance(0.1) {
             let options = SweepOptions::new().empty_directories(chance(0.5));
-            // With a timeout of 0, a sweep takes as long as its work does.
-            let patience = match Patience::random() {
-                Patience::Timeout(0) => Patience::Timeout(1),
-                patience => patience,
-            };
-            caller.call_with("sweep", caller.client.sweep("/", options), patience).await;
+            caller.call("sweep", caller.client.sweep("/", options)).await;
         }
         workload.step(&caller).await;
         // Tasks that wake in the same millisecond share requests, which takes other paths through the core.

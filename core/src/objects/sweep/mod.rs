@@ -50,7 +50,7 @@ pub(crate) async fn sweep(
 ) -> Result<SweepReport> {
     let report = SweepReport { dry_run: options.dry_run, ..SweepReport::default() };
     let mut sweep = Sweep { context, root, options, deadline, report, reported: None };
-    let outcome = deadline.run(sweep.run()).await;
+    let outcome = context.bounded(deadline).run(sweep.run()).await;
     outcome.unwrap_or_else(|| Err(sweep.ended_early(ErrorCode::Timeout, "timed out")))?;
     Ok(sweep.report)
 }
