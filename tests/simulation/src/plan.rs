@@ -48,6 +48,9 @@ impl Plan {
             plan.fault_interval = plan.fault_interval.max(plan.session_timeout);
         }
         plan.has_sweeps = random.f64() < 0.25;
+        if random.f64() < 0.3 && !plan.faults.is_empty() {
+            plan.servers.backlog = random.u64(..=plan.session_timeout / 20);
+        }
         plan
     }
 
@@ -65,6 +68,7 @@ impl Plan {
                 report_phase: 0,
                 sync_limit: one_of(&[2, 5, 5, 10]),
                 latency: up_to(8),
+                backlog: 0,
                 container_interval: one_of(&[60_000, 60_000, 1000]),
                 is_old: chance(0.5),
                 seed: fastrand::u64(..),

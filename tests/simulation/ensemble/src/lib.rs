@@ -6,6 +6,7 @@
 //! - A follower answers reads from its own tree, which lags behind the leader's, and goes on for a while after it has lost the leader.
 //! - A leader that was replaced answers reads, `sync` and handshakes until it notices, but commits nothing.
 //! - Only the leader expires sessions, at its ticks. Followers tell it every half tick which sessions they have heard from.
+//! - A busy leader answers handshakes at once, ahead of the writes that wait for it.
 //! - A paused server finds old requests and handshakes in its buffers when it continues.
 //!
 //! | file | content |
@@ -45,6 +46,8 @@ pub struct Config {
     pub sync_limit: u64,
     /// The longest time that a message takes between two servers.
     pub latency: Millis,
+    /// The time for which a write waits before the leader checks it. Logging it takes as long again.
+    pub backlog: Millis,
     /// The time between two searches for empty containers.
     pub container_interval: Millis,
     /// The servers behave as 3.8.0 instead of 3.9: `exists` needs no permission, and the creates of a multi, except those of
@@ -62,6 +65,7 @@ impl Default for Config {
             report_phase: 0,
             sync_limit: 5,
             latency: 2,
+            backlog: 0,
             container_interval: 60_000,
             is_old: false,
             seed: 0,
@@ -134,6 +138,12 @@ enum Timer {
     /// A server may have to change its role.
     Roles,
     Arrival(Envelope),
+    /// A busy leader, in this incarnation, comes to the request of a server.
+    Turn {
+        leader: (usize, u64),
+        from: usize,
+        message: Message,
+    },
 }
 
 #[derive(Debug)]
@@ -195,6 +205,7 @@ impl Ensemble {
                 Timer::Logged => self.commit(),
                 Timer::Roles => self.change_roles(),
                 Timer::Arrival(envelope) => self.deliver(envelope),
+                Timer::Turn { leader, from, message } => self.take_turn(leader, from, message),
             }
         }
         self.now = now;

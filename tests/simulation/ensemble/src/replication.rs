@@ -1,7 +1,8 @@
 //! The way of a request through the ensemble.
 //!
 //! 1. A server queues the request (`server.rs`). It forwards a write, a `sync` or a handshake to its leader.
-//! 2. The leader checks the session, and proposes the write or its refusal.
+//! 2. The leader checks the session, and proposes the write or its refusal. Writes and `sync` wait for their turn
+//!    (`PrepRequestProcessor`), but the handshake of a resumed session does not (`LearnerHandler`).
 //! 3. The proposal is committed once a quorum follows that leader and can be reached.
 //! 4. Each server applies it when the commit arrives, and answers its client.
 
@@ -154,6 +155,21 @@ impl Ensemble {
     }
 
     fn handle(&mut self, from: usize, to: usize, message: Message) {
+        if self.config.backlog > 0 && matches!(message, Message::Forward { .. } | Message::Sync(_)) {
+            let leader = (to, self.peers[to].incarnation);
+            self.set_timer(self.now + self.config.backlog, Timer::Turn { leader, from, message });
+        } else {
+            self.handle_now(from, to, message);
+        }
+    }
+
+    pub(crate) fn take_turn(&mut self, (at, incarnation): (usize, u64), from: usize, message: Message) {
+        if self.peers[at].incarnation == incarnation {
+            self.handle_now(from, at, message);
+        }
+    }
+
+    fn handle_now(&mut self, from: usize, to: usize, message: Message) {
         let (now, peer) = (self.now, &mut self.peers[to]);
         match (message, &mut peer.role) {
             (Message::Commit(length), _) => self.apply(to, length),
@@ -185,7 +201,7 @@ impl Ensemble {
     /// Proposes a transaction (step 2).
     fn propose(&mut self, at: usize, session: SessionId, user: Option<User>, xid: i32, action: Action) {
         let is_replicated = !self.followers_in_reach(at).is_empty();
-        let logged = self.now + 1 + self.random.u64(..=self.config.latency);
+        let logged = self.now + 1 + self.config.backlog + self.random.u64(..=self.config.latency);
         let peer = &mut self.peers[at];
         let Role::Leading(_, leader) = &mut peer.role else { return };
         leader.last_zxid += 1;
@@ -260,7 +276,7 @@ impl Ensemble {
             };
             for session in leader.expired(self.now) {
                 let action = Action::Request(Request::CloseSession);
-                self.tell_leader(at, Message::Forward { session, user: None, xid: 0, action });
+                self.handle_now(at, at, Message::Forward { session, user: None, xid: 0, action });
             }
         }
     }

@@ -67,7 +67,10 @@ impl Groups {
         let confirmed = self.confirmed.lock().clone();
         let members = value(caller.call("members", group.members()).await, &[]).unwrap_or_default();
         for (member, update) in members.iter().map(numbers) {
-            if confirmed.get(member).is_some_and(|confirmed| update < *confirmed) {
+            let Some(&confirmed) = confirmed.get(member) else { continue };
+            // Only a busy leader can apply a lost create after the leave. The end of the run shows whether that node is deleted.
+            let may_be_late = confirmed == LEFT && caller.plan.servers.backlog > 0;
+            if update < confirmed && !may_be_late {
                 world::violation("stale member", format!("{member} is listed with its update {update}"));
             }
         }
