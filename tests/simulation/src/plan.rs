@@ -69,6 +69,7 @@ impl Plan {
                 sync_limit: one_of(&[2, 5, 5, 10]),
                 latency: up_to(8),
                 backlog: 0,
+                backlog_end: duration,
                 container_interval: one_of(&[60_000, 60_000, 1000]),
                 is_old: chance(0.5),
                 seed: fastrand::u64(..),

@@ -48,6 +48,8 @@ pub struct Config {
     pub latency: Millis,
     /// The time for which a write waits before the leader checks it. Logging it takes as long again.
     pub backlog: Millis,
+    /// The time at which the leader has caught up with that.
+    pub backlog_end: Millis,
     /// The time between two searches for empty containers.
     pub container_interval: Millis,
     /// The servers behave as 3.8.0 instead of 3.9: `exists` needs no permission, and the creates of a multi, except those of
@@ -66,6 +68,7 @@ impl Default for Config {
             sync_limit: 5,
             latency: 2,
             backlog: 0,
+            backlog_end: 0,
             container_interval: 60_000,
             is_old: false,
             seed: 0,
