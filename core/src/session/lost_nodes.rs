@@ -9,6 +9,8 @@
 //! 3. An attempt of the same client waits for the handlers like any other contender, but not for step 2. It sends the delete
 //!    itself, ahead of its own requests.
 
+use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -49,20 +51,30 @@ impl LossHandlers {
     }
 }
 
-/// The nodes of lost locks that may still exist.
+/// The nodes of lost locks that may still exist, by their paths. The end of a lease adds all that the client holds at once.
 #[derive(Debug, Default)]
-pub(crate) struct LostNodes(Mutex<Vec<Arc<dyn Tenant>>>);
+pub(crate) struct LostNodes(Mutex<BTreeMap<Arc<str>, Arc<dyn Tenant>>>);
 
 impl LostNodes {
     pub(super) fn tenants(&self) -> Vec<Arc<dyn Tenant>> {
-        self.0.lock().clone()
+        self.0.lock().values().cloned().collect()
     }
 
     /// Returns those in this directory whose handlers have returned.
     fn deletable_in(&self, directory: &ZnodePath) -> Vec<Arc<str>> {
         let lost = self.0.lock();
-        let nodes = lost.iter().filter(|lost| lost.loss_handlers().are_done()).map(|lost| lost.node());
-        nodes.filter(|node| directory_of(node) == directory.as_str()).cloned().collect()
+        if lost.is_empty() {
+            return Vec::new();
+        }
+        let prefix = directory.child("");
+        let from_prefix = lost.range::<str, _>((Bound::Included(&*prefix), Bound::Unbounded));
+        from_prefix
+            .take_while(|(node, _)| node.starts_with(&*prefix))
+            .filter(|(node, lost)| {
+                directory_of(node) == directory.as_str() && lost.loss_handlers().are_done()
+            })
+            .map(|(node, _)| node.clone())
+            .collect()
     }
 }
 
@@ -82,14 +94,14 @@ impl Session {
     pub(crate) fn delete_lost(&self, lost: Arc<dyn Tenant>) {
         // Not on the current runtime, because losses are reported on threads of callers too.
         let Some(runtime) = Runtime::get().ok().filter(|_| !self.is_gone()) else { return };
-        self.lost_nodes.0.lock().push(lost.clone());
+        self.lost_nodes.0.lock().insert(lost.node().clone(), lost.clone());
         runtime.spawn(async move {
             let (session, node) = (lost.session(), &**lost.node());
             let _in_time = tokio::time::timeout(session.timeout() * 3 / 8, lost.loss_handlers().done()).await;
             if let Err(fault) = session.delete(lost.node().clone()).await {
                 tracing::warn!(node, ?fault, "could not delete the node of a lost lock");
             }
-            session.lost_nodes.0.lock().retain(|other| !Arc::ptr_eq(other, &lost));
+            session.lost_nodes.0.lock().remove(node);
         });
     }
 }
