@@ -98,7 +98,7 @@ if is_full; then
     (ZKCOORD_FULL='' side_by_side run_suite matrix)
     wait
     # The last two replace the packages of Python and Node, which the other suites use.
-    at_a_time 1 run_suite campaign tooz "node pack" guide
+    at_a_time 1 run_suite campaign prometheus tooz "node pack" guide
 fi
 
 echo
