@@ -68,9 +68,18 @@ impl Server {
 #[test]
 fn an_inspection_of_a_long_queue_and_large_batches_leave_a_lease() {
     let name = "load::an_inspection_of_a_long_queue_and_large_batches_leave_a_lease";
-    in_own_process(name, || {
-        let (contenders, adds) = size((10_000, 2_000), (100_000, 10_000));
-        let session = size(OUTLASTING_SESSION, SHORT_SESSION);
+    inspect_beside_batches(name, 10_000, 2_000, OUTLASTING_SESSION);
+}
+
+#[test]
+#[ignore = "long"]
+fn timed_a_short_lease_outlasts_the_inspection_of_a_very_long_queue() {
+    let name = "load::timed_a_short_lease_outlasts_the_inspection_of_a_very_long_queue";
+    inspect_beside_batches(name, 100_000, 10_000, SHORT_SESSION);
+}
+
+fn inspect_beside_batches(test: &str, contenders: usize, adds: usize, session: Duration) {
+    in_own_process(test, || {
         let server = Server::start();
         server.enqueue("/long", contenders);
         let client = server.client(session);
