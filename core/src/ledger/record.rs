@@ -258,6 +258,9 @@ async fn delete_all(
         if let Some(context) = context.upgrade() {
             expiring.into_iter().flatten().for_each(|node| records.expiring.add(node));
             records.expiring.delete_expired(&context, &link, KEEP).await;
+            // The pins of the nodes that stay. The session would end before they are deleted in the background.
+            let pins: Vec<_> = records.tracked.lock().keys().cloned().collect();
+            records.delete(&link, &pins).await;
         }
     }
     Ok(())
