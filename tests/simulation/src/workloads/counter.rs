@@ -180,7 +180,7 @@ impl Handle<'_> {
         let Some(index) = self.record(what, action, span, None) else { return };
         let path = self.workload.path(self.number);
         // Nodes beside the counter are deleted too: other counters, and the records of the counter above it.
-        let has_deletes_beside = self.workload.deletes || self.number % self.workload.depth > 0;
+        let has_deletes_beside = self.workload.deletes || !self.number.is_multiple_of(self.workload.depth);
         let may_race =
             may_race_to_create(self.caller, &path) || has_deletes_beside && is_missing(self.caller, &path);
         let is_cause = || {
