@@ -4,7 +4,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::support::misses::{LONG, is_absent, strict, turn};
-use crate::support::{Sandbox, TIMEOUT, started};
+use crate::support::{Sandbox, TIMEOUT, all_at_once, started};
 use zkcoord::{Client, ErrorCode, SweepOptions, SweepReport, Turn};
 use zkcoord_testkit::{Op, Stat, eventually};
 
@@ -254,6 +254,24 @@ fn a_node_that_is_refused_is_counted_and_the_others_are_deleted() {
     assert_eq!((sandbox.children("/open").len(), tree(&sandbox, "/kept").len()), (1, 2));
     let error = client.sweep("/open/secret", SweepOptions::new()).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::NotAuthorized, "{error}");
+}
+
+#[test]
+fn limiters_that_a_closed_client_could_not_delete_are_swept() {
+    const USERS: usize = 50;
+    let sandbox = Sandbox::new();
+    let (client, tool) = (sandbox.client(), sandbox.client());
+    sandbox.observer.set_permissions(&sandbox.root, 0x17).unwrap();
+    let period = Duration::from_secs(1);
+    all_at_once(
+        (0..USERS).map(|user| client.rate_limiter(format!("/{user}"), 1, period).acquire(1)).collect(),
+    );
+    // Only a node that has expired is deleted at the close.
+    std::thread::sleep(2 * period);
+    client.close().timeout(TIMEOUT).wait().unwrap();
+    sandbox.observer.set_permissions(&sandbox.root, 0x1f).unwrap();
+    await_expiry(&tool, &SweepOptions::new(), USERS);
+    assert_eq!(sweep(&tool, SweepOptions::new()).deleted, USERS);
 }
 
 #[test]
