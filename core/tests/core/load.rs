@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::support::{OUTLASTING_SESSION, SHORT_SESSION, Sandbox, in_own_process, size};
+use crate::support::{OUTLASTING_SESSION, SHORT_SESSION, Sandbox, in_own_process};
 use zkcoord::{Client, Depth, ErrorCode, Guard, ObjectKind};
 use zkcoord_testkit::{Observer, ZooKeeper, eventually, shared};
 
