@@ -14,20 +14,42 @@ use crate::session::Loss;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-#[test]
-fn a_leader_whose_lease_has_just_ended_resigns_for_good() {
-    let _alone = ALONE.lock();
-    let proxy = Proxy::start(&shared().host(0)).unwrap();
+fn connect(proxy: &Proxy) -> Client {
     let hosts = format!("{}/late-losses-{}", proxy.address(), std::process::id());
-    let client = Client::builder(hosts).session_timeout(Duration::from_secs(2)).connect().wait().unwrap();
-    let election = client.election("/leader");
-    let guard = election.campaign().timeout(TIMEOUT).wait().unwrap();
-    // Keeps the thread busy that reports losses.
+    Client::builder(hosts).session_timeout(Duration::from_secs(2)).connect().wait().unwrap()
+}
+
+/// Keeps the thread busy that reports losses, until the result is dropped.
+fn delay_reports() -> mpsc::Sender<()> {
     let (resume, resumed) = mpsc::channel::<()>();
     let busy = async move {
         let _resumed = resumed.recv_timeout(TIMEOUT);
     };
     Runtime::for_losses().unwrap().spawn(busy).unwrap();
+    resume
+}
+
+#[test]
+fn a_guard_names_its_loss_as_soon_as_its_lease_has_ended() {
+    let _alone = ALONE.lock();
+    let proxy = Proxy::start(&shared().host(0)).unwrap();
+    let client = connect(&proxy);
+    let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
+    let _resume = delay_reports();
+    proxy.stall(true);
+    // Longer than any lease. Asking the guard whether it is held would declare the loss.
+    std::thread::sleep(client.session_timeout().unwrap() * 5 / 8 + Duration::from_millis(50));
+    assert!(guard.loss().unwrap().is_some());
+}
+
+#[test]
+fn a_leader_whose_lease_has_just_ended_resigns_for_good() {
+    let _alone = ALONE.lock();
+    let proxy = Proxy::start(&shared().host(0)).unwrap();
+    let client = connect(&proxy);
+    let election = client.election("/leader");
+    let guard = election.campaign().timeout(TIMEOUT).wait().unwrap();
+    let resume = delay_reports();
     proxy.stall(true);
     assert!(eventually(TIMEOUT, || !election.is_leader()));
     assert!(election.resign() && !election.resign());

@@ -12,8 +12,8 @@ use parking_lot::Mutex;
 
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
+use crate::locks::held::HeldNode;
 use crate::locks::held::hold::{Callback, Hold};
-use crate::locks::held::{HeldNode, HoldState};
 use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{Loss, Session, Tenant};
@@ -272,7 +272,7 @@ impl Guard {
         Ok(())
     }
 
-    /// Returns the reason of the loss, or `None` if the lock is held or was released.
+    /// Returns the reason of the loss, or `None` if the lock is certainly held or was released. Costs no round trip.
     ///
     /// # Errors
     /// `FORKED` in a child of fork().
@@ -287,12 +287,7 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn loss(&self) -> Result<Option<Loss>> {
-        let states = self.state.get()?.holds.iter().map(|hold| hold.state());
-        let mut losses = states.filter_map(|state| match state {
-            HoldState::Lost(loss) => Some(loss),
-            HoldState::Held | HoldState::Released => None,
-        });
-        Ok(losses.next())
+        Ok(self.state.get()?.holds.iter().find_map(|hold| hold.loss()))
     }
 
     /// Waits until the lock is lost, and returns the reason. Never finishes if the lock is released.

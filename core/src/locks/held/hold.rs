@@ -163,6 +163,16 @@ impl Hold {
         self.ended.get().copied().unwrap_or_else(|| self.held_node.state())
     }
 
+    /// Returns the reason if the lock is lost. Looks at the clock, because a process that was paused may ask before the loss is
+    /// reported.
+    pub(crate) fn loss(&self) -> Option<Loss> {
+        match self.state() {
+            HoldState::Held => self.held_node.lose_if_uncertain(),
+            HoldState::Released => None,
+            HoldState::Lost(loss) => Some(loss),
+        }
+    }
+
     /// Checks that the lock is certainly held at this moment.
     ///
     /// # Errors
