@@ -3,9 +3,10 @@
 use std::thread::scope;
 
 use crate::support::{Sandbox, TIMEOUT, size};
+use parking_lot::Mutex;
 use zkcoord::Client;
-use zkcoord_testkit::eventually;
 use zkcoord_testkit::wire::code;
+use zkcoord_testkit::{ZooKeeper, eventually};
 
 /// A long path, so that few children are too many for one request.
 fn path() -> String {
@@ -16,11 +17,17 @@ fn crowd() -> usize {
     size(1500, 100_000)
 }
 
-/// A sandbox with a counter that holds 5.
-fn counted() -> Sandbox {
-    let sandbox = Sandbox::new();
+/// Returns a server, and a sandbox on it with a counter that holds 5.
+///
+/// The crowds of the long form would fill the heap of the shared server, which would then stall all tests. Each of them keeps a
+/// processor busy, so one runs at a time.
+fn counted() -> (impl Sized, Sandbox) {
+    static TURN: Mutex<()> = Mutex::new(());
+    let turn = TURN.lock();
+    let server = ZooKeeper::start(1).unwrap();
+    let sandbox = Sandbox::on(&server);
     sandbox.observer.create(&sandbox.path(&path()), &5i64.to_be_bytes()).unwrap();
-    sandbox
+    ((server, turn), sandbox)
 }
 
 fn leave(sandbox: &Sandbox, names: impl Iterator<Item = String>, data: &[u8]) {
@@ -69,7 +76,7 @@ fn run_short_clients(sandbox: &Sandbox, left: usize, add: impl Fn(&Client)) -> i
 
 #[test]
 fn short_clients_delete_all_expired_records() {
-    let sandbox = counted();
+    let (_server, sandbox) = counted();
     leave_records(&sandbox, 0);
     let add = |client: &Client| assert!(client.counter(path()).add(1).timeout(TIMEOUT).wait().unwrap() > 5);
     let clients = run_short_clients(&sandbox, 0, add);
@@ -78,7 +85,7 @@ fn short_clients_delete_all_expired_records() {
 
 #[test]
 fn a_cleanup_goes_on_when_its_multi_read_has_cost_the_connection() {
-    let sandbox = counted();
+    let (_server, sandbox) = counted();
     leave_records(&sandbox, 0);
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
@@ -89,7 +96,7 @@ fn a_cleanup_goes_on_when_its_multi_read_has_cost_the_connection() {
 
 #[test]
 fn short_clients_merge_all_stripes() {
-    let sandbox = counted();
+    let (_server, sandbox) = counted();
     leave_stripes(&sandbox, 0);
     let clients = run_short_clients(&sandbox, 1, |client| client.striped_counter(path()).add(1).unwrap());
     assert_eq!(sum(&sandbox.client()), 5 + crowd() as i64 + clients);
@@ -97,7 +104,7 @@ fn short_clients_merge_all_stripes() {
 
 #[test]
 fn sums_are_exact_while_others_merge_and_the_stripes_of_the_last_hour_stay() {
-    let sandbox = counted();
+    let (_server, sandbox) = counted();
     let killed = crowd() * 3 / 4;
     leave_stripes(&sandbox, killed);
     let total = 5 + crowd() as i64;
@@ -117,7 +124,7 @@ fn sums_are_exact_while_others_merge_and_the_stripes_of_the_last_hour_stay() {
 
 #[test]
 fn a_deletion_removes_all_records_and_stripes() {
-    let sandbox = counted();
+    let (_server, sandbox) = counted();
     leave_records(&sandbox, 3600);
     leave_stripes(&sandbox, 100);
     sandbox.client().counter(path()).delete().timeout(4 * TIMEOUT).wait().unwrap();

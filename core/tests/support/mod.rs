@@ -59,23 +59,28 @@ pub(crate) fn fresh_root() -> String {
     format!("/t{}-{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed))
 }
 
-/// One test's part of the shared server: a chroot of its own, and an observer from outside.
+/// One test's part of a server, usually the shared one: a chroot of its own, and an observer from outside.
 pub(crate) struct Sandbox {
+    address: String,
     pub(crate) root: String,
     pub(crate) observer: Observer,
 }
 
 impl Sandbox {
     pub(crate) fn new() -> Sandbox {
-        let root = fresh_root();
-        let observer = Observer::connect(&shared().hosts()).unwrap();
+        Sandbox::on(shared())
+    }
+
+    pub(crate) fn on(server: &ZooKeeper) -> Sandbox {
+        let (address, root) = (server.host(0), fresh_root());
+        let observer = Observer::connect(&address).unwrap();
         observer.create_all(&root).unwrap();
-        Sandbox { root, observer }
+        Sandbox { address, root, observer }
     }
 
     /// A client of this sandbox, connected directly to the server.
     pub(crate) fn client(&self) -> Client {
-        self.client_at(&shared().hosts())
+        self.client_at(&self.address)
     }
 
     /// A client of this sandbox that connects through `proxy`.
@@ -103,7 +108,7 @@ impl Sandbox {
     }
 
     pub(crate) fn proxy(&self) -> Proxy {
-        Proxy::start(&shared().host(0)).unwrap()
+        Proxy::start(&self.address).unwrap()
     }
 
     /// The full path of a node of this sandbox.
