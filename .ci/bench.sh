@@ -58,7 +58,7 @@ versions() {
 }
 
 BENCH_COMMIT=$(git describe --always --dirty)
-BENCH_MACHINE="$(nproc) CPUs ($(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -n 1)), Linux $(uname -r)"
+BENCH_MACHINE="$(nproc) CPUs ($(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -n 1)), Linux $(uname -r | cut -d - -f 1)"
 export BENCH_COMMIT BENCH_MACHINE
 
 # run NAME COMMAND...: runs the benchmark, which writes its results to files with that name.
