@@ -10,12 +10,12 @@ function unwrap(outcome) {
 }
 
 native.openQueue(() => {})
-const options = { sessionTimeout: 10_000, connectTimeout: 10_000, auth: [], acl: 'open' }
+const options = { sessionTimeout: 10_000, connectTimeout: 10_000, auth: [], acl: 'open', wait: true }
 const client = unwrap(await unwrap(native.connect(process.argv[2], options)))
 
 await serve((verb, path) => {
   if (verb !== 'lock') throw new Error(`the addon does not ${verb}`)
-  const mutex = unwrap(client.mutex(path, 'curator', 0, 0))
+  const mutex = unwrap(client.mutex(path, 'curator', 0, 0, {}))
   return async () => {
     const guard = unwrap(await mutex.acquire())
     unwrap(await guard.release())
