@@ -16,9 +16,6 @@
 /* Longer than any call of the tests takes on a loaded machine. */
 enum { TIMEOUT_MS = 30000 };
 
-/* The usual session timeout, as in the tests of the other languages. With the default, valgrind can be too slow to keep a lease. */
-enum { SESSION_MS = 20000 };
-
 static int tests_passed, tests_failed, failed_checks;
 
 /* The error of the last call: tests pass &err, and EXPECT checks and frees it. */
@@ -116,10 +113,7 @@ static inline void set_up(const char *program) {
 
 static inline zkcoord_client *new_client(void) {
     zkcoord_client *client = NULL;
-    zkcoord_options *options = zkcoord_options_new();
-    OK(zkcoord_options_set_session_timeout(options, SESSION_MS, &err));
-    OK(zkcoord_client_connect(hosts, options, &client, &err));
-    zkcoord_options_free(options);
+    OK(zkcoord_client_connect(hosts, NULL, &client, &err));
     return client;
 }
 

@@ -26,8 +26,8 @@ static void lose(zkcoord::Guard &guard) {
 }
 
 static void a_guard_lives_for_its_scope() {
-    auto client = connected();
-    auto other = connected();
+    auto client = Client::connect(hosts);
+    auto other = Client::connect(hosts);
     auto mutex = client.mutex("/scope");
     auto theirs = other.mutex("/scope");
     std::uint64_t token = 0;
@@ -50,7 +50,7 @@ static void a_guard_lives_for_its_scope() {
 }
 
 static void errors_are_equivalent_to_the_standards() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto mutex = client.mutex("/errors");
     auto guard = mutex.acquire();
     const auto start = now_ms();
@@ -79,7 +79,7 @@ static void errors_are_equivalent_to_the_standards() {
 }
 
 static void arguments_are_checked() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     CHECK(throws(Status::invalid_argument, [&] { (void)client.mutex("no/slash"); }));
     CHECK(throws(Status::invalid_argument, [&] { (void)client.counter(""); }));
     try {
@@ -140,13 +140,13 @@ static void timeouts_are_rounded_up_and_bounded() {
     CHECK(ms(std::chrono::hours::max()) == INT64_MAX && ms(std::chrono::hours::min()) == 0);
     CHECK(ms(std::chrono::milliseconds::max()) == INT64_MAX);
     CHECK(ms(std::chrono::nanoseconds::max()) == INT64_MAX / 1000000 + 1);
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto guard = client.mutex("/huge").acquire(std::chrono::hours::max());
     guard.release(std::chrono::hours::max());
 }
 
 static void the_standards_locks_work() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mutex = client.mutex("/lockable"), theirs = other.mutex("/lockable");
     auto second = client.mutex("/lockable-2");
     {
@@ -171,7 +171,7 @@ static void the_standards_locks_work() {
 }
 
 static void threads_share_a_mutex() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto mutex = client.mutex("/threads");
     int holders = 0, done = 0;
     std::vector<std::thread> threads;
@@ -189,7 +189,7 @@ static void threads_share_a_mutex() {
 }
 
 static void a_loss_is_reported() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto mutex = client.mutex("/loss");
     auto guard = mutex.acquire(30s);
     std::atomic<int> calls{0};
@@ -212,7 +212,7 @@ static void a_loss_is_reported() {
 }
 
 static void schemes_determine_the_node_names() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     const auto named = [](zkcoord::Guard guard, const char *text) {
         return guard.node().find(text) != std::string::npos;
     };
@@ -224,7 +224,7 @@ static void schemes_determine_the_node_names() {
 }
 
 static void an_owner_acquires_again_at_once() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mine = client.reentrant_mutex("/again"), theirs = other.reentrant_mutex("/again", zkcoord::Scheme::kazoo);
     {
         auto outer = mine.acquire(30s), inner = mine.acquire(0s);
@@ -246,7 +246,7 @@ static void an_owner_acquires_again_at_once() {
 }
 
 static void readers_share_and_a_writer_does_not() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mine = client.rw_lock("/rw"), theirs = other.rw_lock("/rw");
     {
         auto reading = mine.read().acquire(30s), reading_too = theirs.read().acquire(30s);
@@ -271,7 +271,7 @@ static void readers_share_and_a_writer_does_not() {
 }
 
 static void a_mutex_is_handed_over() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto mutex = client.mutex("/handed", zkcoord::MutexOptions().handoff(10));
     std::vector<std::thread> threads;
     for (int i = 0; i < 4; i++) {
@@ -286,7 +286,7 @@ static void a_mutex_is_handed_over() {
 }
 
 static void a_mutex_stays_with_its_client() {
-    auto client = std::make_optional(connected()), other = std::make_optional(connected());
+    auto client = std::make_optional(Client::connect(hosts)), other = std::make_optional(Client::connect(hosts));
     const auto pass = [](Client &client, std::chrono::milliseconds linger) {
         auto guard = client.mutex("/linger", zkcoord::MutexOptions().linger(linger)).acquire(30s);
         guard.release(30s);
@@ -304,7 +304,7 @@ static void a_mutex_stays_with_its_client() {
 }
 
 static void a_multi_mutex_acquires_all_or_none() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     const std::vector<std::string> paths{"/multi-2", "/multi-1"};
     auto both = client.multi_mutex(paths);
     auto one = other.mutex("/multi-1");
@@ -323,7 +323,7 @@ static void a_multi_mutex_acquires_all_or_none() {
 }
 
 static void permits_are_counted() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mine = client.semaphore("/permits", 2), theirs = other.semaphore("/permits", 2);
     auto first = mine.acquire();
     CHECK(!theirs.try_acquire(2) && throws(Status::timeout, [&] { (void)theirs.acquire(2, 200ms); }));
@@ -340,7 +340,7 @@ static void permits_are_counted() {
 }
 
 static void a_guard_writes_while_it_is_held() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto guard = client.mutex("/writes").acquire(30s);
     guard.create("/written", std::string("a\0b", 3));
     guard.set_data("/written", "second", 0);
@@ -358,7 +358,7 @@ static void a_guard_writes_while_it_is_held() {
 }
 
 static void a_revoke_request_reaches_the_holder() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto guard = client.mutex("/asked").acquire(30s);
     auto owned = std::make_shared<int>(0);
     std::atomic<int> calls{0};
@@ -402,7 +402,7 @@ static void all_objects_below_a_path_are_listed() {
 }
 
 static void the_options_of_a_sweep_arrive() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     CHECK(client.once("/swept", zkcoord::OnceOptions().key("a")).run([](zkcoord::Guard &) {}));
     const auto is_called = std::make_shared<std::atomic<bool>>(false);
     zkcoord::SweepOptions options;
@@ -415,7 +415,7 @@ static void the_options_of_a_sweep_arrive() {
 }
 
 static void waits_are_counted_in_the_statistics() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto mutex = client.mutex("/waits");
     CHECK(mutex.stats().count() == 0 && mutex.stats().mean() == 0s);
     for (int i = 0; i < 3; i++) {
@@ -430,7 +430,7 @@ static void waits_are_counted_in_the_statistics() {
 }
 
 static void a_release_does_not_call_on_lost() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto owned = std::make_shared<int>(0);
     std::atomic<int> calls{0};
     {
@@ -445,7 +445,7 @@ static void a_release_does_not_call_on_lost() {
 }
 
 static void calls_in_a_child_are_refused() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto mutex = client.mutex("/forked");
     auto guard = mutex.acquire(30s);
     const auto child = fork();
@@ -454,12 +454,12 @@ static void calls_in_a_child_are_refused() {
         bool good = throws(Status::forked, [&] { (void)mutex.acquire(); });
         good = good && throws(Status::forked, [&] { guard.on_lost([] {}); });
         { auto freed = std::move(guard); }
-        _exit(good && !connected().mutex("/forked").try_acquire() ? 0 : 1);
+        _exit(good && !Client::connect(hosts).mutex("/forked").try_acquire() ? 0 : 1);
     }
     int status = 0;
     CHECK(waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == 0);
     guard.check();
-    CHECK(!connected().mutex("/forked").try_acquire());
+    CHECK(!Client::connect(hosts).mutex("/forked").try_acquire());
 }
 
 int main() {

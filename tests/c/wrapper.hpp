@@ -9,10 +9,6 @@ extern "C" {
 #include "support.h"
 }
 
-static inline zkcoord::Client connected() {
-    return zkcoord::Client::connect(hosts, zkcoord::Options().session_timeout(std::chrono::milliseconds(SESSION_MS)));
-}
-
 // Returns whether the body throws an Error of this status.
 template <class Body> static bool throws(zkcoord::Status status, Body body) {
     try {

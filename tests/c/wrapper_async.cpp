@@ -26,7 +26,7 @@ template <class T> static bool fails(Status status, std::future<T> future) {
 }
 
 static void a_callback_gets_the_outcome() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mutex = client.mutex("/callback"), theirs = other.mutex("/callback");
     std::promise<Guard> promise;
     auto owned = std::make_unique<int>(7);  // a callback need not be copyable
@@ -54,7 +54,7 @@ static void a_callback_gets_the_outcome() {
 }
 
 static void a_cancelled_call_leaves_no_node() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mutex = client.mutex("/cancelled"), theirs = other.mutex("/cancelled");
     auto guard = mutex.acquire(30s);
     std::atomic<int> cancelled{0};
@@ -69,7 +69,7 @@ static void a_cancelled_call_leaves_no_node() {
 }
 
 static void options_bound_the_queue_and_the_hold() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mutex = client.mutex("/bounded"), theirs = other.mutex("/bounded");
     std::atomic<std::int64_t> position{0};
     auto hanging = mutex.acquire(30s, AcquireOptions().max_hold(1h));
@@ -92,7 +92,7 @@ static void options_bound_the_queue_and_the_hold() {
 }
 
 static void callbacks_are_destroyed_and_may_throw() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto counter = client.counter("/owned");
     auto owned = std::make_shared<int>(0);
     counter.add_async(1, {}, [owned](Outcome<std::int64_t>) { throw std::runtime_error("from a callback"); }).wait();
@@ -115,7 +115,7 @@ static void callbacks_are_destroyed_and_may_throw() {
 }
 
 static void a_thousand_adds_are_counted() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto counter = client.counter("/thousand");
     std::vector<std::future<std::int64_t>> values;
     std::int64_t sum = 0;
@@ -186,7 +186,7 @@ static void every_waiting_call_has_an_asynchronous_one() {
 }
 
 static void states_values_and_the_log_are_reported() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto counter = client.counter("/followed");
     auto owned = std::make_shared<int>(0);
     std::atomic<std::int64_t> last{-1};
@@ -219,7 +219,7 @@ static void states_values_and_the_log_are_reported() {
 }
 
 static void tasks_of_one_thread_exclude_each_other() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto lock = client.rw_lock("/tasks");
     auto guard = lock.write().acquire_async(30s, use_future).get();
     CHECK(fails(Status::timeout, lock.write().acquire_async(200ms, use_future)));
@@ -246,7 +246,7 @@ struct Watcher {
 };
 
 static void a_class_may_own_a_subscription() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto counter = client.counter("/owned");
     for (int i = 0; i < 100 || Watcher::calls == 0; i++) {
         const auto watcher = std::make_unique<Watcher>(counter);
@@ -265,7 +265,7 @@ static void a_class_may_own_a_subscription() {
 }
 
 static void a_shared_lock_shares() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mine = client.rw_lock("/shared"), theirs = other.rw_lock("/shared");
     {
         std::shared_lock reading{mine}, reading_too{theirs, 30s};
@@ -280,7 +280,7 @@ static void a_shared_lock_shares() {
 }
 
 static void a_scoped_lock_acquires_several_in_any_order() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto first = client.mutex("/scoped-1"), second = client.mutex("/scoped-2");
     int done = 0;
     std::vector<std::thread> threads;
@@ -307,14 +307,14 @@ static void a_scoped_lock_acquires_several_in_any_order() {
 #if defined(__cpp_lib_jthread)
 
 static void a_thread_owns_what_it_acquires_with_a_stop_token() {
-    auto mutex = connected().reentrant_mutex("/stop-owner");
+    auto mutex = Client::connect(hosts).reentrant_mutex("/stop-owner");
     const std::stop_source source;
     auto outer = mutex.acquire(source.get_token(), 30s), inner = mutex.acquire(30s);
     CHECK(mutex.acquire(source.get_token(), 30s).token() == outer.token() && inner.token() == outer.token());
 }
 
 static void a_stop_request_ends_a_wait() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mutex = client.mutex("/stop"), theirs = other.mutex("/stop");
     auto guard = mutex.acquire(30s);
     std::stop_source source;
@@ -338,7 +338,7 @@ static void a_stop_request_ends_a_wait() {
 }
 
 static void a_jthread_is_stopped_in_every_wait() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto guard = client.mutex("/j").acquire();
     auto permits = client.semaphore("/j-permits", 1);
     auto permit = permits.acquire();
@@ -369,7 +369,7 @@ static void a_jthread_is_stopped_in_every_wait() {
 }
 
 static void a_wait_with_a_stop_token_in_a_callback_is_refused() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto mutex = client.mutex("/callback-stop");
     std::promise<bool> refused;
     std::stop_source source;

@@ -7,6 +7,7 @@
 #include <vector>
 
 using namespace std::chrono_literals;
+using zkcoord::Client;
 using zkcoord::CounterFormat;
 using zkcoord::CounterOptions;
 using zkcoord::Status;
@@ -16,7 +17,7 @@ static_assert(std::is_nothrow_move_constructible_v<zkcoord::Counter> &&
 static_assert(std::is_move_assignable_v<zkcoord::StripedCounter> && std::is_move_assignable_v<zkcoord::WindowCounter>);
 
 static void counters_count() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto counter = client.counter("/count");
     CHECK(counter.get() == 0);
     CHECK(counter.add() == 1 && counter.add(5) == 6 && counter.add(-2, 30s) == 4);
@@ -30,7 +31,7 @@ static void counters_count() {
 }
 
 static void counters_have_options() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto counter =
         client.counter("/options", CounterOptions().format(CounterFormat::text).default_value(7).min(5).max(8));
     CHECK(counter.get() == 7 && counter.increment() == 8 && observe("holds", "/options", "8") == 0);
@@ -44,7 +45,7 @@ static void counters_have_options() {
 }
 
 static void counters_are_read_in_several_ways() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto counter = client.counter("/read");
     CHECK(counter.versioned().value == 0 && counter.versioned(30s).version == -1);
     counter.set(5);
@@ -54,7 +55,7 @@ static void counters_are_read_in_several_ways() {
 }
 
 static void reserved_numbers_are_unique() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto counter = client.counter("/ids");
     const auto numbers = counter.reserve(3);
     CHECK(numbers.first() == 1 && numbers.last() == 3 && numbers.size() == 3);
@@ -69,7 +70,7 @@ static void reserved_numbers_are_unique() {
 }
 
 static void a_source_hands_out_each_number_once() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto counter = client.counter("/blocks");
     auto numbers = counter.block(10);
     std::vector<std::vector<std::int64_t>> taken(4);
@@ -89,7 +90,7 @@ static void a_source_hands_out_each_number_once() {
 }
 
 static void counters_are_removed_and_repaired() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto counter = client.counter("/removed");
     CHECK(observe("create", "/removed", "abc") == 0);
     CHECK(throws(Status::bad_data, [&] { counter.remove(); }));
@@ -99,7 +100,7 @@ static void counters_are_removed_and_repaired() {
 }
 
 static void a_watch_follows_the_value() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto theirs = other.counter("/watched");
     auto watch = client.counter("/watched").watch();
     CHECK(watch.next() == 0 && !watch.next(200ms) && !watch.next(0s));
@@ -111,7 +112,7 @@ static void a_watch_follows_the_value() {
 }
 
 static void flushed_adds_are_in_every_sum() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto theirs = other.striped_counter("/striped");
     {
         auto mine = client.striped_counter("/striped", 1h);
@@ -128,7 +129,7 @@ static void flushed_adds_are_in_every_sum() {
 }
 
 static void events_of_the_window_are_counted() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto counter = client.window_counter("/window");
     CHECK(counter.count() == 0 && counter.add() == 1 && counter.add(4, 30s) == 5 && counter.count(30s) == 5);
     CHECK(client.window_counter("/window", 60s, 60).count() == 5);
@@ -142,7 +143,7 @@ static void events_of_the_window_are_counted() {
 
 static void values_are_set_read_and_watched() {
     using zkcoord::use_future;
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto value = client.value("/config/a");
     auto watch = value.watch();
     const std::string bytes("a\0b", 3);
@@ -164,7 +165,7 @@ static void values_are_set_read_and_watched() {
 }
 
 static void members_join_update_and_leave() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     const auto group = client.group("/group");
     auto watch = group.watch();
     CHECK(watch.next().empty());

@@ -27,7 +27,7 @@ using zkcoord::use_future;
 static_assert(std::is_nothrow_move_constructible_v<zkcoord::MissGuard> && std::is_move_assignable_v<zkcoord::LoadTurn>);
 
 static void permits_are_for_all_clients_together() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mine = client.rate_limiter("/limit", 3, 1h), theirs = other.rate_limiter("/limit", 3, 60min);
     mine.acquire();
     CHECK(theirs.try_acquire(2) && !mine.try_acquire());
@@ -39,7 +39,7 @@ static void permits_are_for_all_clients_together() {
 }
 
 static void a_limiter_decides_refunds_and_changes() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto limiter = client.rate_limiter("/decisions", 3, 1h, {}, zkcoord::OnUnreachable::allow);
     CHECK(limiter.peek().remaining() == 3);
     auto decision = limiter.check(3);
@@ -57,7 +57,7 @@ static void a_limiter_decides_refunds_and_changes() {
 }
 
 static void missing_keys_are_not_loaded_again() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     MissGuardOptions options;
     options.threshold(2).window(1min).hold(1h);
     auto mine = client.miss_guard("/misses", options), theirs = other.miss_guard("/misses", options);
@@ -76,7 +76,7 @@ static void missing_keys_are_not_loaded_again() {
 }
 
 static void a_loader_may_throw() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto misses = client.miss_guard("/throws", MissGuardOptions().threshold(1));
     bool thrown = false;
     try {
@@ -88,7 +88,7 @@ static void a_loader_may_throw() {
 }
 
 static void a_value_is_returned_although_it_cannot_be_reported() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto misses = client.miss_guard("/kept");
     misses.load("key", [] { return std::optional<int>(); });
     const auto closing = [&] {
@@ -106,7 +106,7 @@ static bool is_asleep(pid_t thread) {
 }
 
 static void waiting_callers_share_a_found_value() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto misses = client.miss_guard("/shared", MissGuardOptions().share(true).load_timeout(1min));
     std::atomic<pid_t> thread{0};
     std::future<std::optional<std::string>> waiter;
@@ -128,7 +128,7 @@ static void waiting_callers_share_a_found_value() {
 }
 
 static void a_miss_guard_goes_on_without_servers() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     const auto guard = [&](zkcoord::OnUnreachable choice) {
         return client.miss_guard("/unreachable", MissGuardOptions().on_unreachable(choice));
     };
@@ -138,7 +138,7 @@ static void a_miss_guard_goes_on_without_servers() {
 }
 
 static void one_caller_loads_at_a_time() {
-    auto client = connected(), other = connected();
+    auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mine = client.miss_guard("/turns"), theirs = other.miss_guard("/turns");
     {
         auto turn = mine.begin("");
@@ -153,7 +153,7 @@ static void one_caller_loads_at_a_time() {
 }
 
 static void the_future_of_a_job_is_part_of_the_job() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto job = client.once("/future");
     const auto fail = [] { throw zkcoord::Error(Status::timeout, "failed"); };
     for (auto launch : {std::launch::deferred, std::launch::async})
@@ -189,7 +189,7 @@ struct Task {
 };
 
 static void a_job_that_is_suspended_does_not_count() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto job = client.once("/coroutine");
     const auto is_refused = [&](auto work) { return throws(Status::invalid_argument, [&] { job.run(work); }); };
     CHECK(is_refused([](Guard &) -> Coroutine<std::suspend_always> { co_return; }));
@@ -201,7 +201,7 @@ static void a_job_that_is_suspended_does_not_count() {
 #endif
 
 static void a_job_runs_once_unless_it_throws() {
-    auto client = connected(), other = Client::connect(hosts, zkcoord::Options().identity("other"));
+    auto client = Client::connect(hosts), other = Client::connect(hosts, zkcoord::Options().identity("other"));
     auto mine = client.once("/job", OnceOptions().every(24h)), theirs = other.once("/job", OnceOptions().every(24h));
     CHECK(throws(Status::timeout, [&] { mine.run([](Guard &) { throw zkcoord::Error(Status::timeout, "failed"); }); }));
     {
@@ -243,7 +243,7 @@ static void a_job_runs_once_unless_it_throws() {
 }
 
 static void one_candidate_leads() {
-    auto client = connected(), other = Client::connect(hosts, zkcoord::Options().identity("other"));
+    auto client = Client::connect(hosts), other = Client::connect(hosts, zkcoord::Options().identity("other"));
     auto mine = client.election("/leader", zkcoord::Scheme::kazoo), theirs = other.election("/leader");
     auto leaders = mine.watch();
     CHECK(!leaders.next() && !mine.leader());
@@ -273,7 +273,7 @@ static void one_candidate_leads() {
 }
 
 static void workers_share_shards() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     auto shards = client.shards("/shards", 4, zkcoord::MutexOptions().identity("10.0.0.7").name("orders"));
     std::atomic<int> working{0};
     auto running = std::async(std::launch::async, [&] {
@@ -299,7 +299,7 @@ static void workers_share_shards() {
 }
 
 static void arguments_are_checked() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     CHECK(throws(Status::invalid_argument, [&] { (void)client.rate_limiter("no/slash", 1); }));
     CHECK(throws(Status::invalid_argument, [&] { (void)client.rate_limiter("/l", 0); }));
     CHECK(throws(Status::invalid_argument, [&] { (void)client.rate_limiter("/l", 1, -1ms); }));
@@ -312,7 +312,7 @@ static void arguments_are_checked() {
 }
 
 static void names_arrive_in_the_metrics() {
-    auto client = connected();
+    auto client = Client::connect(hosts);
     client.counter("/named/counter", zkcoord::CounterOptions().name("a")).add(1);
     client.window_counter("/named/window", 1min, 60, "a").add(1);
     auto striped = client.striped_counter("/named/striped", 1min, "a");
