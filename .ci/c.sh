@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Compiles and runs the programs of tests/c with the debug build of libzkcoord, against a real server.
 #
-#     .ci/c.sh            checks the headers, and runs all programs with the sanitizers; in the full tier also plain, and under valgrind
+#     .ci/c.sh            checks the headers, and runs all programs with the sanitizers; in the full tier also plain
 #     .ci/c.sh NAME...    runs only these programs
+#     .ci/c.sh valgrind   runs the plain programs under valgrind, which needs the processors for itself
 #     .ci/c.sh --list     prints the names of the programs
 #     .ci/c.sh --compile  only compiles them, which needs no library
 #
@@ -160,6 +161,7 @@ run_with_valgrind() {
     fork* | wrapper) leaks=no ;;
     *) leaks=full ;;
     esac
+    link "$1.plain"
     # The long forms would take hours. Valgrind runs one thread at a time, and by default a busy one can starve the one that renews leases.
     ZKCOORD_FULL='' run_test "$1.plain" valgrind --quiet --fair-sched=yes --error-exitcode=99 --leak-check=$leaks \
         --show-leak-kinds=definite --errors-for-leak-kinds=definite --suppressions=tests/c/valgrind.supp
@@ -172,32 +174,39 @@ run_all_with_valgrind() {
     side_by_side run_with_valgrind "${names[@]}"
 }
 
+has_server=no
+[ "${1:-}" != --with-server ] || { has_server=yes && shift; }
+arguments=("$@")
 mode=
 case ${1:-} in
 --list) exec printf '%s\n' "${all_tests[@]}" ;;
---compile | --with-server) mode=$1 && shift ;;
+--compile) mode=$1 && shift ;;
+valgrind) mode=$1 && shift && export ZKCOORD_FULL=1 ;;
 esac
 check_names "$@"
 mapfile -t chosen < <(programs_of "${@:-${all_tests[@]}}")
 
-if [ "$mode" != --with-server ]; then
+if [ $has_server = no ]; then
     compile_all "${chosen[@]}"
     [ "$mode" != --compile ] || exit 0
     build
     # The script calls itself within the test kit, which provides a server. TLS takes time to set up, and few programs need it.
     tls=()
     [[ ${chosen[*]} != *tls.* ]] || tls=(--tls)
-    exec "$kit" run "${tls[@]}" -- bash .ci/c.sh --with-server "$@"
+    exec "$kit" run "${tls[@]}" -- bash .ci/c.sh --with-server "${arguments[@]}"
 fi
 
 export ZKCOORD_TESTKIT=$kit
 export ZKCOORD_OBSERVER="python3 tests/c/observer.py"
 export TSAN_OPTIONS=suppressions=tests/c/tsan.supp
 export LD_LIBRARY_PATH=$libraries # for dlopen: with a sanitizer it is the sanitizer that loads, and it ignores our rpath
-side_by_side link_and_run "${chosen[@]}"
-if [ $# = 0 ]; then
-    check_headers
-    count "every function is called" all_functions_are_called
-    ! is_full || run_all_with_valgrind
+if [ "$mode" = valgrind ]; then
+    run_all_with_valgrind
+else
+    side_by_side link_and_run "${chosen[@]}"
+    if [ $# = 0 ]; then
+        check_headers
+        count "every function is called" all_functions_are_called
+    fi
 fi
 finish c

@@ -7,7 +7,7 @@
 # 1. Build. The C programs are compiled beside it.
 # 2. Run the suites with servers side by side, since they wait for much of their time: first those in Rust, which have most bounds on
 #    time, beside two that mostly compile; then those in the other languages. The suites without servers run at a low priority in the gaps.
-# 3. Run the timed tests alone.
+# 3. Run the timed tests alone, and likewise those under valgrind: there a program that waits for a processor loses its leases.
 # 4. In the full tier, run what needs builds or servers of its own.
 #
 # Each suite writes to .build/logs, and ends with a line "<name>: N passed, M failed". One without that line has failed.
@@ -19,6 +19,7 @@ first=(rust libzkcoord releases)
 second=(python c node plain contention demo)
 without_servers=("plain build" lint simulation rustdoc house)
 timed=("rust timed" "python timed")
+! is_full || timed+=("c valgrind")
 
 results=$logs/results
 limit=()
