@@ -11,7 +11,7 @@ mod real;
 mod script;
 
 use std::collections::BTreeSet;
-use std::sync::Mutex;
+use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 use std::{env, thread};
 
@@ -129,9 +129,13 @@ fn compare(servers: usize, short: u64, long: u64) -> BTreeSet<&'static str> {
     let config = &Config { container_interval: 1 << 40, ..config(&zookeeper) };
     let answers = Mutex::new(BTreeSet::new());
     thread::scope(|scope| {
+        let (running, scripts) = mpsc::channel();
+        let real = Real::new(&zookeeper);
+        scope.spawn(move || real.ping(&scripts));
         for first in 0..THREADS {
-            let (seeds, zookeeper, answers) = (seeds.clone(), &zookeeper, &answers);
+            let (seeds, zookeeper, answers, running) = (seeds.clone(), &zookeeper, &answers, running.clone());
             scope.spawn(move || {
+                let _running = running;
                 let mut real = Real::new(zookeeper);
                 for seed in seeds.skip(first).step_by(THREADS) {
                     let history;

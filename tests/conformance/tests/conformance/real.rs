@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::io::BufReader;
 use std::net::TcpStream;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use zkcoord_ensemble::{ConnectionId, Mode, Read, Request, Response, SessionId, ToClient, ToServer, User};
@@ -45,6 +46,18 @@ impl Real {
             real.receive(OWN - server);
         }
         real
+    }
+
+    /// Pings each server, without waiting for it, until all senders of `scripts` are dropped.
+    ///
+    /// From 3.6.0 to 3.8.0 a server of a quorum can miss that requests are queued, until the next one arrives (ZOOKEEPER-4537).
+    /// The scripts send no pings while they wait, so their sessions would expire.
+    pub(crate) fn ping(mut self, scripts: &Receiver<()>) {
+        while scripts.recv_timeout(Duration::from_millis(100)) == Err(RecvTimeoutError::Timeout) {
+            for server in 0..self.hosts.len() {
+                self.send(server, OWN - server, ToServer::Request { xid: 0, request: Request::Ping });
+            }
+        }
     }
 
     fn call(&mut self, connection: ConnectionId, request: Request) -> Option<Response> {
