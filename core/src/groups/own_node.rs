@@ -10,7 +10,8 @@
 //! 4. If the data is not what the caller wants, write it, on condition of the version that was read.
 //! 5. Wait until the caller wants other data, and go to 4; or until the watch fires or the connection ends, and go to 2. So the member
 //!    joins again after an expiry or a delete, and undoes what others, or a paused server, have written.
-//! 6. When the caller leaves or gives up, read the node, and delete it if this session owns it. Then pass the turn on.
+//! 6. When the caller leaves or gives up, read the node, and delete it if this session owns it. If an earlier session may own it,
+//!    wait until it does not: a leader that was replaced calls a session expired that it has never heard of. Then pass the turn on.
 //! 7. A paused server may still apply a create whose response was lost (`session/late_creates.rs`). If there was one, watch for the node
 //!    for as long as that can happen, and repeat step 6 whenever it exists.
 
@@ -28,7 +29,7 @@ use crate::path::{ZnodePath, name_of};
 use crate::runtime::{restarted, spawn};
 use crate::session::parents::{ParentsError, make_directory};
 use crate::session::{
-    Entry, Fault, Link, MAX_CREATE_DELAY, NodeMode, Refusal, Session, Watch, WatchEvent, Write,
+    Entry, Fault, Link, MAX_CREATE_DELAY, NodeMode, Refusal, Session, Supervisor, Watch, WatchEvent, Write,
 };
 use crate::util::weak_map::WeakMap;
 
@@ -109,9 +110,11 @@ impl OwnNode {
         let node = Arc::new(OwnNode { directory, path, name, wanted, status: watch::Sender::default() });
         let task = Arc::new(Mutex::new(Task {
             node: node.clone(),
+            supervisor: context.supervisor().clone(),
             context: Some(context),
             turn: None,
             session: None,
+            earlier: Vec::new(),
             unanswered: None,
             czxid: None,
             update: 0,
@@ -182,6 +185,26 @@ impl OwnNode {
         }
     }
 
+    /// Waits until none of these sessions owns the node (step 6), or until the client is closed.
+    ///
+    /// A delete could hit the next member of that name, because such a session may end just before it.
+    async fn wait_until_not_owned(&self, supervisor: &Supervisor, sessions: &[i64]) {
+        while let Ok(session) = supervisor.session().await {
+            let Ok(link) = session.settled_link().await else { continue };
+            let turn = session.turn_to_watch().await;
+            let read = link.watch_entry(self.path.as_str()).await;
+            drop(turn);
+            match read {
+                Ok((entry, mut watch)) if sessions.contains(&entry.owner) => {
+                    watch.wait().await;
+                }
+                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
+                Err(Fault::Gone) => {}
+                _ => return,
+            }
+        }
+    }
+
     /// Does step 7, until the session ends or a server refuses.
     async fn delete_late(&self, session: &Session) {
         while let Ok(link) = session.link().await {
@@ -203,12 +226,15 @@ impl OwnNode {
 /// The state of the task. It outlives a panic, after which the task goes on with step 2 or 6.
 struct Task {
     node: Arc<OwnNode>,
+    supervisor: Arc<Supervisor>,
     /// Keeps the client open, until step 6.
     context: Option<Arc<Context>>,
     turn: Option<OwnedMutexGuard<()>>,
     /// The session that may own the node.
     session: Option<Arc<Session>>,
-    /// The first link of that session over which a create has had no response.
+    /// The sessions that have ended for the client since the node was last its own. The servers may still have them.
+    earlier: Vec<i64>,
+    /// The first link of `session` over which a create has had no response.
     unanswered: Option<u64>,
     /// The transaction that created the member's last node.
     czxid: Option<i64>,
@@ -252,6 +278,12 @@ impl Task {
         if let (Err(error), Some(_)) = (&deleted, self.czxid) {
             tracing::warn!(%error, "the member is listed until its session ends");
         }
+        if let (Ok(None), Some(session)) = (&deleted, &self.session) {
+            self.earlier.push(session.id());
+        }
+        if !self.earlier.is_empty() {
+            node.wait_until_not_owned(&self.supervisor, &self.earlier).await;
+        }
         // A server answers the requests of one link in order, so nothing that went over the link of step 6 is still to come.
         let may_come_late =
             matches!((self.unanswered, &deleted), (Some(sent), Ok(Some(told))) if sent != *told);
@@ -271,8 +303,10 @@ impl Task {
         loop {
             let session = context.session(Retry::UntilDone).await?;
             let Ok(link) = session.settled_link().await else { continue };
-            let is_new = self.session.replace(session.clone()).is_none_or(|last| last.id() != session.id());
+            let last = self.session.replace(session.clone()).map(|last| last.id());
+            let is_new = last != Some(session.id());
             if is_new {
+                self.earlier.extend(last);
                 self.unanswered = None;
             }
             let Err(stop) = self.stay_over(&session, &link, is_new).await;
@@ -428,6 +462,7 @@ impl Task {
                 "a member was out of its group, and has joined again"
             );
         }
+        self.earlier.clear();
         self.stored = self.data.clone();
         self.node.status.send_modify(|status| {
             status.set_joined(true);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::support::{DEADLINE, Sandbox, TIMEOUT, expire_while_cut_off, is_waiting};
 use zkcoord::{Client, ErrorCode, Member, Membership};
-use zkcoord_testkit::{Op, eventually};
+use zkcoord_testkit::{Op, eventually, shared};
 
 fn join(client: &Client, name: &str, data: &str) -> Membership {
     client.group("/group").join(name, data).timeout(TIMEOUT).wait().unwrap()
@@ -111,6 +111,30 @@ fn after_an_expiry_a_member_joins_again_when_its_name_is_free_and_a_watch_catche
     updating.wait_for(TIMEOUT).unwrap().unwrap();
     assert_eq!(listed(&other), ["c=5", "a=4", "b=6"]);
     assert!(taken.is_joined() && taken.rejoins() == 1);
+}
+
+/// A leader that was replaced calls a session expired that it has never heard of. Here the proxy ends it for the client alone.
+#[test]
+fn a_leave_waits_for_the_node_of_a_session_that_has_ended_only_for_its_client() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let (client, other) = (sandbox.client_through(&proxy), sandbox.client());
+    let (before, after) = (join(&client, "a", "1"), join(&client, "b", "2"));
+    let session = client.session_id().unwrap();
+    proxy.refuse(true);
+    let mut leaving_before = before.leave();
+    assert!(is_waiting(&mut leaving_before));
+    proxy.renew_sessions();
+    proxy.refuse(false);
+    assert!(eventually(TIMEOUT, || client.session_id().is_ok_and(|id| id != 0 && id != session)));
+    assert_eq!(listed(&client), ["a=1", "b=2"]);
+    let mut leaving_after = after.leave();
+    assert_eq!((is_waiting(&mut leaving_before), is_waiting(&mut leaving_after)), (true, true));
+
+    shared().expire(session).unwrap();
+    leaving_before.wait_for(TIMEOUT).unwrap().unwrap();
+    leaving_after.wait_for(TIMEOUT).unwrap().unwrap();
+    assert!(listed(&other).is_empty());
 }
 
 #[test]
