@@ -30,7 +30,7 @@ guide: setup  ## Type the commands of README and docs as a reader would, and run
 	@.ci/guide.sh
 
 ##@ One suite
-house:        ## Check the house rules: English, links, names in documents, parity of the languages
+house:        ## Check the house rules: links, names in documents, parity of the languages
 rust:         ## Test the core, the C ABI and the test kit, and run their examples
 rustdoc:      ## Build the reference of the crate, and test its examples
 c:            ## Test the C and C++ headers, with sanitizers

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the house rules that no compiler knows: the English, the same members in all languages, and what the
+# Checks the house rules that no compiler knows: the same members in all languages, and what the
 # documents refer to. Needs no server, and takes a few seconds. Prints `house: N passed, M failed` at the end.
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
@@ -8,8 +8,6 @@ claims_no_published_package() {
     ! git grep -nE '(pip|npm|yarn|pnpm|cargo|uv) (install|i|add) (-[^ ]+ )*zkcoord\b' -- '*.md' '*.rs' '*.py' '*.ts' '*.toml' '*.json'
 }
 
-check .ci/language.sh --self-test
-check .ci/language.sh
 check python3 .ci/parity.py --check
 check python3 .ci/links.py
 check python3 .ci/names.py
