@@ -1,17 +1,17 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c libzkcoord python tooz node packages releases plain contention prometheus threads simulation
+suites := house rust rustdoc c libzkcoord python tooz node packages releases plain languages prometheus threads simulation
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix simulate faults fuzz clean
 
 ##@ Start here
 help:         ## List the targets
-	@awk -f .ci/help.awk $(MAKEFILE_LIST)
+	@awk -f .ci/tools/help.awk $(MAKEFILE_LIST)
 setup:        ## Install what building and testing need, as far as it is missing
 	@.ci/setup.sh
 demo:         ## Start a real ZooKeeper, and let four languages contend for one lock
-	@.ci/demo.sh
+	@.ci/suites/demo.sh
 test: setup   ## Test every behaviour once, in all languages; the last line is "N passed, M failed"
 	@.ci/test.sh
 test-full: setup ## The same, with long runs, valgrind, the optimized packages, other servers and the guide
@@ -19,15 +19,15 @@ test-full: setup ## The same, with long runs, valgrind, the optimized packages, 
 
 ##@ Source
 lint: setup   ## Check format, lints and types in all languages
-	@.ci/lint.sh
+	@.ci/suites/lint.sh
 format: setup ## Format the sources in all languages
-	@.ci/lint.sh --fix
+	@.ci/suites/lint.sh --fix
 
 docs: setup   ## Build the site with search and all API references into .build/site/book
-	@.ci/docs.sh
+	@.ci/suites/docs.sh
 
 guide: setup  ## Type the commands of README and docs as a reader would, and run all their code
-	@.ci/guide.sh
+	@.ci/suites/guide.sh
 
 ##@ One suite
 house:        ## Check the house rules: links, names in documents, parity of the languages
@@ -41,12 +41,12 @@ node:         ## Test the Node package
 packages:     ## Build the packages of a release for x64 with glibc, and install and use each
 releases:     ## Check that programs of earlier releases still compile and run, and that formats keep their versions
 plain:        ## Test the crate as a plain dependency, without the patch and beside smol
-contention:   ## Let programs of four languages contend, be killed and elect leaders
+languages:    ## Let programs of four languages contend, be killed and elect leaders
 prometheus:   ## Test the metrics, the alerts and the dashboard with a real Prometheus
 threads:      ## Run the threads of the core in many orders, under shuttle
 simulation:   ## Run the core under the faults of fixed seeds, on virtual time
 $(suites): setup
-	@.ci/$@.sh
+	@.ci/suites/$@.sh
 
 ##@ C library
 lib:          ## Build libzkcoord (TLS=yes|no)
@@ -65,14 +65,14 @@ bench-quick: setup ## Measure speed beside Curator, kazoo and the limit (BENCH="
 bench-counts: setup ## Count the instructions and allocations of each operation
 	@.ci/bench.sh counts
 matrix: setup ## Test against ZooKeeper 3.5, 3.6, 3.8, 3.9 and imitations of ClickHouse Keeper (VERSIONS="3.5.9 keeper-25" for some of it)
-	@.ci/matrix.sh $(VERSIONS)
+	@.ci/suites/matrix.sh $(VERSIONS)
 simulate:     ## Search for faults on virtual time (MINUTES=30 WORKLOAD=), or print the history of one run (SEED= WORKLOAD= MESSAGES=yes)
-	@.ci/simulation.sh $(if $(WORKLOAD),--workload $(WORKLOAD)) $(if $(MESSAGES),--messages) \
+	@.ci/suites/simulation.sh $(if $(WORKLOAD),--workload $(WORKLOAD)) $(if $(MESSAGES),--messages) \
 		$(if $(SEED),--seed $(SEED),--from $$(date +%s)000 --seconds $$((60 * $(or $(MINUTES),30))))
 faults: setup ## Kill, pause and partition real servers under zkcoord, kazoo and Curator, and check the histories (MINUTES=30 SEED=)
-	@.ci/campaign.sh --minutes $(or $(MINUTES),30) $(if $(SEED),--seed $(SEED))
+	@.ci/suites/campaign.sh --minutes $(or $(MINUTES),30) $(if $(SEED),--seed $(SEED))
 fuzz: setup   ## Run each fuzz target of the parsers (MINUTES=5, TARGETS="path job" for some of them)
-	@.ci/fuzz.sh $(or $(MINUTES),5) $(TARGETS)
+	@.ci/suites/fuzz.sh $(or $(MINUTES),5) $(TARGETS)
 clean:        ## Remove everything that was built
 	cargo clean
 	rm -rf .build dist

@@ -8,7 +8,7 @@
 #     .ci/bench.sh profile ...         see "Profiling" in benches/README.md
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-source .ci/jars.sh
+source .ci/tools/jars.sh
 
 out=.build/bench
 jars=/usr/share/java

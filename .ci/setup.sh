@@ -14,7 +14,7 @@ PYTHON_AT_LEAST=3.11
 NODE_AT_LEAST=20.19
 
 venv=.build/venv
-requirements=.ci/requirements.txt
+requirements=.ci/tools/requirements.txt
 node_package=bindings-node
 
 say() { echo "setup: $*" >&2; }

@@ -16,7 +16,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 # A suite is a script of this folder with its arguments. The longest come first.
 first=(rust libzkcoord releases)
-second=(python c node plain contention demo)
+second=(python c node plain languages demo)
 without_servers=("plain build" lint simulation rustdoc house)
 timed=("rust timed" "python timed")
 ! is_full || timed+=("c valgrind")
@@ -35,7 +35,7 @@ fi
 run_suite() {
     local name=${1// /-} words started=$SECONDS status=0 result='^[a-z]+: ([0-9]+) passed, ([0-9]+) failed'
     read -ra words <<<"$1"
-    ZKCOORD_TIMES=$results/$name.times "${limit[@]}" .ci/"${words[0]}".sh "${words[@]:1}" \
+    ZKCOORD_TIMES=$results/$name.times "${limit[@]}" .ci/suites/"${words[0]}".sh "${words[@]:1}" \
         </dev/null >"$logs/$name.log" 2>&1 || status=$?
     if [[ $(grep -E "$result" "$logs/$name.log" | tail -n 1) =~ $result ]]; then add "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"; fi
     [ "$failed" != 0 ] || { [ "$status" = 0 ] && [ "$passed" != 0 ]; } || add 0 1
@@ -72,7 +72,7 @@ mkdir -p "$results"
 
 echo "==> building"
 # The suite c reports what does not compile.
-nice -n 19 .ci/c.sh --compile >/dev/null 2>&1 &
+nice -n 19 .ci/suites/c.sh --compile >/dev/null 2>&1 &
 if ! .ci/build.sh --tests >"$logs/build.log" 2>&1; then
     cat "$logs/build.log"
     echo "0 passed, 1 failed"

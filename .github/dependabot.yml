@@ -7,7 +7,7 @@ updates:
     directory: /bindings-node
     schedule: { interval: monthly }
   - package-ecosystem: pip
-    directory: /.ci
+    directory: /.ci/tools
     schedule: { interval: monthly }
   - package-ecosystem: github-actions
     directory: /

@@ -72,7 +72,7 @@ jobs:
           java-version: 17
       - run: python -m pip install .
       - run: npm ci
-      - run: cmake -S tests/packages -B .build/c && cmake --build .build/c --config Release
+      - run: cmake -S tests/distribution/packages -B .build/c && cmake --build .build/c --config Release
       - run: |
           curl --fail --silent --show-error --location \
             "https://archive.apache.org/dist/zookeeper/zookeeper-$ZOOKEEPER/apache-zookeeper-$ZOOKEEPER-bin.tar.gz" | tar -xz -C .build
@@ -83,6 +83,6 @@ jobs:
             [ $SECONDS -lt 300 ] || { cat .build/server.log && exit 1; }
             sleep 1
           done
-          python tests/packages/lock.py
-          node tests/packages/lock.mjs
+          python tests/distribution/packages/lock.py
+          node tests/distribution/packages/lock.mjs
           .build/c/lock

@@ -29,7 +29,7 @@ jobs:
       - run: cargo install --locked cargo-deny@0.19.0 && cargo deny check
       - run: cargo publish --dry-run --locked -p zkcoord-at-exit -p zkcoord-any-host-name -p zkcoord-sasl -p zkcoord
       - run: make dist
-      - run: .ci/packages.sh --built
+      - run: .ci/suites/packages.sh --built
       - uses: actions/upload-artifact@v4
         with:
           name: dist
@@ -59,7 +59,7 @@ jobs:
           for pair in python=python:3.11 node=node:22 c=rust:1.95; do
             target/debug/zkcoord-testkit run --tls -- docker run --rm --network host --volume /tmp:/tmp --volume "$PWD:/zkcoord:ro" \
               --env ZKCOORD_TLS_HOSTS --env ZKCOORD_TLS_CA --env ZKCOORD_TLS_CERT --env ZKCOORD_TLS_KEY \
-              "${pair#*=}-$SYSTEM" /zkcoord/tests/packages/try.sh "${pair%=*}" "$TARGET"
+              "${pair#*=}-$SYSTEM" /zkcoord/tests/distribution/packages/try.sh "${pair%=*}" "$TARGET"
           done
 
   # It skips what is published already, so that it can be run again.

@@ -62,7 +62,7 @@ mod op;
 pub mod parsers;
 mod path;
 #[allow(clippy::disallowed_methods, reason = "the one place for threads and tasks")]
-#[cfg_attr(simulation, path = "../../tests/simulation/seam/runtime.rs")]
+#[cfg_attr(simulation, path = "../../tests/verification/simulation/seam/runtime.rs")]
 mod runtime;
 mod session;
 mod shards;

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compares include/zkcoord.h with the header of every release (tests/releases/releases.txt), by abidiff (Debian: abigail-tools):
+# Compares include/zkcoord.h with the header of every release (tests/distribution/releases/releases.txt), by abidiff (Debian: abigail-tools):
 #
 #     ffi/abi/check.sh [HEADERS]       fails if a change would break programs that are already compiled
 #
@@ -38,4 +38,4 @@ while read -r release; do
         echo "abi: this change breaks programs that were compiled with the release $release" >&2
         exit 1
     }
-done <../../tests/releases/releases.txt
+done <../../tests/distribution/releases/releases.txt

@@ -1,4 +1,4 @@
-/* Runs the example at the top of zkcoord.h. .ci/c.sh copies its text out of the header. */
+/* Runs the example at the top of zkcoord.h. .ci/suites/c.sh copies its text out of the header. */
 #include "support.h"
 
 static uint64_t written;

@@ -48,7 +48,7 @@ static void changes_are_counted_under_the_name(void) {
         zkcoord_##object##_options_free(options);                                   \
     } while (0)
 
-/* The functions are spelled out, because .ci/c.sh looks for a call of each. */
+/* The functions are spelled out, because .ci/suites/c.sh looks for a call of each. */
 static void every_name_arrives(void) {
     NAMED(striped_counter, zkcoord_striped_counter_options_new, zkcoord_striped_counter_options_set_name,
           "kind=\"striped_counter\",name=\"a\"", client, "/a");

@@ -104,7 +104,7 @@ static inline int repetitions(int count) { return is_full() ? count : (count + 9
 static inline void set_up(const char *program) {
     const char *servers = getenv("ZKCOORD_HOSTS");
     if (servers == NULL) {
-        fprintf(stderr, "ZKCOORD_HOSTS is not set; see .ci/c.sh\n");
+        fprintf(stderr, "ZKCOORD_HOSTS is not set; see .ci/suites/c.sh\n");
         exit(2);
     }
     snprintf(chroot_path, sizeof chroot_path, "/c-%.20s-%ld-%" PRId64, program, (long)getpid(), now_ms());

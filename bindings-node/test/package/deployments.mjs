@@ -1,4 +1,4 @@
-// Takes a lock from Jest, from bundles and from a route of Next.js. Runs in a project with the package and .ci/node-deployments.
+// Takes a lock from Jest, from bundles and from a route of Next.js. Runs in a project with the package and .ci/tools/node-deployments.
 
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'

@@ -1,4 +1,4 @@
-//! One property for each parser. It is only built for the seeded tests (`tests.rs`) and for the fuzz targets (`tests/fuzz`).
+//! One property for each parser. It is only built for the seeded tests (`tests.rs`) and for the fuzz targets (`tests/verification/fuzz`).
 //!
 //! A property takes any bytes, and returns the parser's error if they are refused. Otherwise it checks that the value encodes to bytes
 //! that decode alike, and uses the value as its recipe would. It panics if something is wrong; an overflow does so too.

@@ -350,7 +350,7 @@ async fn set_watch(tenant: &dyn Tenant) -> Option<Result<Watch, WatchEvent>> {
     }
 }
 
-/// For `tests/threads`, which has no server.
+/// For `tests/verification/threads`, which has no server.
 #[cfg(threads)]
 impl Session {
     /// Returns a session that has just lost its connection.

@@ -30,7 +30,7 @@ mod loss;
 mod lost_nodes;
 mod protocol;
 mod supervisor;
-#[cfg_attr(simulation, path = "../../../tests/simulation/seam/wire.rs")]
+#[cfg_attr(simulation, path = "../../../tests/verification/simulation/seam/wire.rs")]
 mod wire;
 
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The nodes that each release has stored open with their values. tests/releases/README.md describes the fixtures.
+//! The nodes that each release has stored open with their values. tests/distribution/releases/README.md describes the fixtures.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use crate::support::{TIMEOUT, fresh_root, shifted_clock};
 use zkcoord::{Client, CounterFormat, Depth, Library, Lookup, Scheme, Turn};
 use zkcoord_testkit::{Observer, ZooKeeper};
 
-const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/releases");
+const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/distribution/releases");
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// The nodes of one release, and a server whose clock shows a minute after they were stored. So they do not age.
@@ -28,7 +28,7 @@ enum Writer {
 impl Fixture {
     fn start(release: &str) -> Fixture {
         let text = fs::read_to_string(Path::new(RELEASES).join(format!("stored/{release}.txt")));
-        let text = text.expect("each release needs a fixture: run tests/releases/store.sh");
+        let text = text.expect("each release needs a fixture: run tests/distribution/releases/store.sh");
         let (stored_at, nodes) = text.split_once('\n').unwrap();
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() as i64;
         let shift = stored_at.parse::<i64>().unwrap() + 60 - now;

@@ -1,4 +1,4 @@
-# Builds the examples as a project of a user would: with find_package. See .ci/libzkcoord.sh.
+# Builds the examples as a project of a user would: with find_package. See .ci/suites/libzkcoord.sh.
 cmake_minimum_required(VERSION 3.16)
 project(consumer LANGUAGES C CXX)
 

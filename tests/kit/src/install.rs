@@ -3,7 +3,7 @@
 //! They are those of Debian's package, unless the environment names others: `ZOOKEEPER_CLASSPATH` is a class path, and
 //! `ZOOKEEPER_PACKAGE` is the Java package of the server's classes, for jars that carry ZooKeeper under another name.
 //! `ZOOKEEPER_IMITATION` places a proxy in front of each server that imitates another one; see `Imitation::from_name`. See
-//! `.ci/matrix.sh`, which runs the suites against several versions.
+//! `.ci/suites/matrix.sh`, which runs the suites against several versions.
 
 use std::env;
 use std::path::{Path, PathBuf};

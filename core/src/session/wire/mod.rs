@@ -2,7 +2,7 @@
 //!
 //! The exports below are all that the core knows of them. They take and return the types of `protocol/`, and decide nothing: no
 //! function here retries, waits for a time or draws a random number. So a module with the same exports can stand in for this one, as
-//! `tests/simulation/seam/wire.rs` does. It has to keep these rules:
+//! `tests/verification/simulation/seam/wire.rs` does. It has to keep these rules:
 //!
 //! - A request is sent at the first poll of its future, and the responses come in the order of the requests.
 //! - The session is closed when the last [`Client`] of a connection is dropped.

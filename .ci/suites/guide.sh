@@ -1,0 +1,5 @@
+#!/usr/bin/env bash
+# Runs every command and code block of the documents as a reader would; .ci/docs/guide.py says how. A reader has none of the pinned tools.
+cd "$(dirname "${BASH_SOURCE[0]}")/../.." || exit
+PATH=${PATH//"$PWD/.build/venv/bin:"/}
+exec .build/venv/bin/python .ci/docs/guide.py "$@"

@@ -1,0 +1,66 @@
+#!/usr/bin/env bash
+# Runs the tests and the examples in Node against real servers, packs the package, and tries the tarball.
+#
+#     .ci/suites/node.sh                       all of that, with the debug build
+#     .ci/suites/node.sh test mutex            only bindings-node/test/mutex.test.ts
+#     .ci/suites/node.sh test mutex timeout    of that file only the tests whose names match the pattern
+source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
+
+package=bindings-node
+report=$logs/node-tests.xml
+
+say() { echo "node: $*" >&2; }
+# Runs a tool of the package, in the package.
+tool() { (cd $package && "node_modules/.bin/$1" "${@:2}"); }
+
+# run_tests NODE_ARGUMENT...: the files share one server.
+run_tests() {
+    local status=0
+    rm -f "$report"
+    (cd $package && "$kit" run -- node --test --test-concurrency=2 --test-reporter=spec --test-reporter-destination=stdout \
+        --test-reporter=junit --test-reporter-destination="$report" "$@") || status=$?
+    read -r ok bad < <(python3 .ci/tools/junit.py "$report")
+    add "$ok" "$bad"
+    [ "$status" = 0 ] || [ "$bad" != 0 ] || count "node --test: exit code $status" false
+}
+
+# Fails before anything is built if there is no such test.
+check_test_name() {
+    [ -e "$package/test/${1:-}.test.ts" ] || {
+        say "no test '${1:-}'; there are: $(cd $package/test && echo *.test.ts | sed 's/\.test\.ts//g')"
+        exit 2
+    }
+}
+
+# Packs the debug build, and tries it in an empty project outside of the repository.
+try_package() {
+    local tarball project=$scratch/project program
+    (cd $package && npm pack --silent --pack-destination "$scratch" --ignore-scripts) >&2
+    tarball=$(echo "$scratch"/zkcoord-*.tgz)
+    say "$(basename "$tarball"): $(du -h "$tarball" | cut -f1)"
+    check tool publint run "$tarball" --strict
+    check tool attw "$tarball"
+    mkdir "$project"
+    cp $package/test/package/*js "$project"
+    echo '{ "private": true }' >"$project/package.json"
+    (cd "$project" && npm install --offline --no-audit --no-fund --loglevel=error "$tarball") >&2
+    for program in import.mjs require.cjs; do check timeout 60 "$kit" run -- node "$project/$program"; done
+}
+
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+[ "${1:-}" != test ] || check_test_name "${2:-}"
+build
+rm -rf $package/dist-test
+tool tsc --project test
+case ${1:-} in
+test) run_tests ${3:+--test-name-pattern="$3"} "dist-test/$2.test.js" ;;
+'')
+    run_tests "$PWD/$package"/dist-test/*.test.js
+    check npm --prefix $package run --silent test:types
+    check python3 .ci/docs/guide.py --tested js
+    run_examples examples/*.mjs
+    try_package
+    ;;
+esac
+finish node

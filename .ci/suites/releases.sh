@@ -1,0 +1,175 @@
+#!/usr/bin/env bash
+# Checks that programs of every release (tests/distribution/releases/releases.txt) keep working with this build. tests/distribution/releases/README.md describes
+# the checks. The tests of a release in Rust, C and C++ are compiled only in the full tier.
+#
+#     .ci/suites/releases.sh [PART]...     PART is rust, c, python, node or formats; the default is all of them
+source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
+
+PATH=$PWD/bindings-node/node_modules/.bin:$PATH
+libraries=$target/debug
+headers=.build/releases/include
+link=(-L"$libraries" "-Wl,-rpath,$libraries" -lzkcoord)
+mapfile -t releases <tests/distribution/releases/releases.txt
+
+# The functions below check the release whose sources are in $sources.
+
+# runs COMMAND...: runs an example against the server, and shows its output only if it fails.
+runs() {
+    local output
+    output=$(timeout 60 "$@" 2>&1) || { echo "$output" >&2 && return 1; }
+}
+
+keeps_members() { count "$release: the members in $1" python3 .ci/api/released_members.py "$1" "$sources"; }
+
+# Rust -----------------------------------------------------------------------------------------------------------------
+
+# Notes the options with which rustc finds the core and its dependencies in the debug build. Cargo would compile all of them again
+# for the workspace of a release.
+prepare_rust() {
+    mapfile -t crates < <(sed -nE 's#.*"([^"]*/lib(\w+)-[0-9a-f]+)\.rmeta".*#--extern=\2=\1.rlib#p' "$artifacts" | sort -u -t = -k 2,2)
+}
+
+# rust_compiles FILE OPTION...
+rust_compiles() {
+    CARGO=cargo CARGO_MANIFEST_DIR=$sources/core CARGO_PKG_VERSION=0.0.0 CARGO_TARGET_TMPDIR=$sources \
+        nice rustc --edition 2024 --cap-lints allow --cfg 'feature="tls"' -L "$libraries/deps" "${crates[@]}" "$@"
+}
+
+rust_test() { count "$1 compiles" rust_compiles "$1" --test --emit metadata -o "$1.rmeta"; }
+
+rust_example() { rust_compiles "$1" -o "$1.out" && runs "$1.out"; }
+
+# The two members that the first two releases declare in ways that exclude each other. tests/distribution/releases/README.md names them.
+upgrade_first_release() {
+    sed -i 's/\.inspect_all(/.inspect_queues(/' "$sources/core/tests/inspect.rs"
+    sed -i -E 's/LoadTurn::(found|missed),/|turn: LoadTurn| turn.\1(),/' "$sources/ffi/src/load_turn.rs"
+}
+
+check_rust() {
+    local crates=("${crates[@]}") core example
+    keeps_members rust
+    for example in "$sources"/examples/*.rs; do count "$example" rust_example "$example"; done
+    [ "$release" != 065587a ] || upgrade_first_release
+    core=$(printf '%s\n' "${crates[@]}" | sed -n 's/^--extern=zkcoord=//p')
+    count "$release: ffi compiles" rust_compiles "$sources/ffi/src/lib.rs" --extern zkcoord_core="$core" \
+        --crate-type lib --emit metadata -o "$sources/libffi.rmeta"
+    is_full || return 0
+    # The tests need the kit of their own release.
+    rust_compiles "$sources/tests/kit/src/lib.rs" --crate-type lib --crate-name zkcoord_testkit --emit metadata -o "$sources/libkit.rmeta"
+    crates=("${crates[@]/#--extern=zkcoord_testkit=*/--extern=zkcoord_testkit=$sources/libkit.rmeta}")
+    side_by_side rust_test "$sources"/core/tests/{*.rs,*/main.rs}
+}
+
+# C and C++ ------------------------------------------------------------------------------------------------------------
+
+# Precompiles a copy of zkcoord.hpp, which would otherwise take most of the time of each program.
+prepare_c() {
+    mkdir -p $headers
+    cp -r include/. $headers
+    "${cpp20[@]}" $headers/zkcoord.hpp
+}
+
+# c_compiles FILE OPTION...: a new warning breaks no program, except for those that older compilers give for what C forbids.
+c_compiles() {
+    case $1 in
+    *.c) "${c11[@]}" -D_GNU_SOURCE -Wno-unused-result -Werror={implicit-function-declaration,incompatible-pointer-types,int-conversion} "$@" ;;
+    *) "${cpp20[@]}" -w -include zkcoord.hpp "$@" ;;
+    esac
+}
+
+# The suite c compiles the tests that are still the same.
+c_test() { cmp -s "$1" "${1#"$sources"/}" || count "$1 compiles" c_compiles "$1" -I$headers -fsyntax-only; }
+
+# c_runs FILE HEADERS
+c_runs() { c_compiles "$1" -I"$2" -o "$1.out" "${link[@]}" && runs "$1.out"; }
+
+c_example() {
+    count "$1" c_runs "$1" $headers
+    [[ $1 != *.c ]] || count "$1 with the header of its release" c_runs "$1" "$sources/include"
+}
+
+check_c() {
+    keeps_members cpp
+    # It includes a file that the suite c generates.
+    rm "$sources/tests/c/header_example.c"
+    ! is_full || side_by_side c_test "$sources"/tests/c/*.{c,cpp}
+    side_by_side c_example "$sources"/examples/*.{c,cpp}
+}
+
+# Python ---------------------------------------------------------------------------------------------------------------
+
+python_example() { count "$1" runs python "$1"; }
+
+check_python() {
+    count "$release: the Python API" python .ci/api/released_python.py "$sources"
+    side_by_side python_example "$sources"/examples/*.py
+}
+
+# Node -----------------------------------------------------------------------------------------------------------------
+
+node_example() { count "$1" runs node "$1"; }
+
+# Checks the tests of the release with today's declarations. An error that a test expects may have gone (TS2578).
+node_tests_compile() {
+    local errors
+    errors=$(tsc --project "$sources/bindings-node/test" --noEmit --pretty false) && return
+    ! grep -v 'error TS2578' <<<"$errors" >&2
+}
+
+# Checks that everything that the release exports, and all that it leads to, can be replaced by today's.
+node_types_fit() {
+    local package=$sources/bindings-node
+    tsc --project "$package" --emitDeclarationOnly || return
+    # With private members, a class would fit only itself.
+    sed -i -E '/^ +(#private;|private )/d' "$package"/dist/*.d.ts
+    # A new recipe adds a kind of object, as in the other languages. CHANGELOG.md lists these.
+    sed -i "s/kind: 'mutex' |/kind: 'group' | 'shards' | 'mutex' |/" "$package"/dist/*.d.ts
+    {
+        echo "import * as ours from 'zkcoord'; import type * as released from './dist/index.js'"
+        echo "ours satisfies typeof released"
+        sed -n 's/^export type \({.*}\) from .*/export type \1 from "zkcoord"/p' "$package/dist/index.d.ts"
+    } >"$package/fit.ts"
+    echo '{ "extends": "./tsconfig.json", "compilerOptions": { "rootDir": "." }, "include": ["fit.ts"] }' >"$package/fit.json"
+    tsc --project "$package/fit.json" --noEmit
+}
+
+check_node() {
+    keeps_members node
+    # Without its name the release is no longer the package `zkcoord`, so its programs find this build.
+    echo '{ "type": "module" }' >"$sources/bindings-node/package.json"
+    ln -sfn "$PWD/bindings-node/node_modules" "$sources/bindings-node/node_modules"
+    count "$release: the Node declarations" node_types_fit
+    count "$release: the Node tests compile" node_tests_compile
+    side_by_side node_example "$sources"/examples/*.mjs
+}
+
+# Stored formats -------------------------------------------------------------------------------------------------------
+
+prepare_formats() {
+    "${cpp17[@]}" -Iinclude tests/distribution/releases/store.cpp -o "$libraries/store" "${link[@]}"
+}
+
+# Only the last release counts: core/tests/core/stored.rs opens the nodes of all.
+check_formats() {
+    [ "$release" = "${releases[-1]}" ] || return 0
+    count "formats change with their versions only" "$kit" run -- \
+        python tests/distribution/releases/stored.py "$libraries/store" "tests/distribution/releases/stored/$release.txt"
+}
+
+# The script calls itself within the test kit, which provides a server.
+if [ "${1:-}" != --with-server ]; then
+    [ $# -gt 0 ] || set -- rust c python node formats
+    build
+    exec "$kit" run -- bash .ci/suites/releases.sh --with-server "$@"
+fi
+
+shopt -s nullglob
+for part in "${@:2}"; do
+    ! declare -F "prepare_$part" >/dev/null || "prepare_$part"
+    for release in "${releases[@]}"; do
+        echo "--- $part of $release"
+        sources=$(unpack "$release")
+        "check_$part"
+    done
+done
+finish releases

@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# Runs the core under seeded faults on virtual time (tests/verification/simulation). Needs no server.
+#
+#     .ci/suites/simulation.sh                 the seeds that once failed, and fixed seeds twice each; in the full tier also random ones, and clippy
+#     .ci/suites/simulation.sh ARGUMENT...     the optimized simulator with these arguments; --help lists them
+source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
+
+# Cargo takes the flags of the simulation from the folder in which it runs.
+cd tests/verification/simulation
+export CARGO_TARGET_DIR=$target/simulation
+
+if [ $# -gt 0 ]; then
+    cargo build --quiet --locked --release
+    exec "$CARGO_TARGET_DIR/release/zkcoord-simulation" "$@"
+fi
+
+simulate() { "$CARGO_TARGET_DIR/debug/zkcoord-simulation" "$@"; }
+
+cargo build --quiet --locked
+while read -r workload seed _; do
+    check simulate --workload "$workload" --from "$seed" --seeds 1
+done < <(grep -v '^#' seeds.txt)
+check simulate --seeds 15 --twice
+check simulate --from 15 --seeds 60
+if is_full; then
+    check cargo clippy --quiet --locked --workspace --exclude zkcoord-seam --no-deps -- -D warnings
+    check ../../../.ci/suites/simulation.sh --from "$(date +%s)000" --seconds 300
+fi
+finish simulation

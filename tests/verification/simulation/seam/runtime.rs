@@ -1,0 +1,100 @@
+//! Stands in for `core/src/runtime/`: whatever would run on a thread of the process is a task of its host.
+
+#[path = "../../../../core/src/runtime/guarded.rs"]
+mod guarded;
+#[path = "../../../../core/src/runtime/log.rs"]
+pub mod log;
+#[path = "../../../../core/src/runtime/monitor.rs"]
+mod monitor;
+#[path = "../../../../core/src/runtime/owned_task.rs"]
+mod owned_task;
+#[path = "../../../../core/src/runtime/process.rs"]
+mod process;
+#[path = "../../../../core/src/runtime/subscription.rs"]
+mod subscription;
+
+use std::task::{Context, Poll};
+
+use tokio::task::JoinHandle;
+use zkcoord_world::Host;
+
+use crate::error::Result;
+use crate::util::time::Instant;
+
+pub(crate) use guarded::{Task, guarded, restarted};
+pub(crate) use owned_task::OwnedTask;
+pub(crate) use process::{Process, ProcessBound};
+pub use subscription::Subscription;
+
+#[derive(Clone)]
+pub(crate) struct Runtime(Host, Process);
+
+impl Runtime {
+    pub(crate) fn get() -> Result<Runtime> {
+        Ok(Runtime(Host::current(), Process::current()))
+    }
+
+    pub(crate) fn for_losses() -> Result<Runtime> {
+        Runtime::get()
+    }
+
+    pub(crate) fn process(&self) -> &Process {
+        &self.1
+    }
+
+    /// Returns at once, because no time would pass. Only the end of the process calls it.
+    pub(crate) fn wait_until(
+        &self,
+        _until: Option<Instant>,
+        _poll: &mut dyn FnMut(&mut Context<'_>) -> Poll<()>,
+    ) {
+    }
+
+    pub(crate) fn spawn<F>(&self, future: F) -> Option<JoinHandle<F::Output>>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        Some(self.0.spawn(future))
+    }
+}
+
+pub(crate) fn spawn(future: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
+    Host::current().spawn(future)
+}
+
+pub(crate) async fn compute<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    tokio::task::yield_now().await;
+    work()
+}
+
+pub mod callback {
+    use crate::error::Result;
+
+    pub fn dispatch(callback: impl FnOnce() + Send + 'static) {
+        super::spawn(async move { callback() });
+    }
+
+    pub(crate) fn try_dispatch(callback: impl FnOnce() + Send + 'static) -> bool {
+        dispatch(callback);
+        true
+    }
+
+    pub fn start() -> Result<()> {
+        Ok(())
+    }
+
+    pub(crate) fn stop() {}
+
+    pub(super) fn is_current_thread() -> bool {
+        false
+    }
+
+    /// Refuses to wait, because the thread of a simulation runs everything.
+    pub fn check_may_wait() -> Result<()> {
+        Err(crate::error::Error::internal("a blocking call in a simulation"))
+    }
+}
+
+pub(crate) mod urgent {
+    pub(crate) use super::callback::dispatch as dispatch_at_once;
+}
