@@ -11,7 +11,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source .ci/tools/jars.sh
 
 out=.build/bench
-jars=/usr/share/java
+jars=$PWD/.build/jars
 export BENCH_PYTHON=$PWD/.build/venv/bin/python BENCH_C=$PWD/$out/zkcoord_peer
 mkdir -p "$out/classes"
 

@@ -34,7 +34,7 @@ install_node() {
 
 targets=(--lib --bins --examples "$@")
 if [ "${1:-}" = --demo ]; then
-    .ci/setup.sh --demo
+    .ci/setup.sh demo
     # With an example, the dependencies have the features that they have in the tests, which can then use this build.
     targets=(--lib --bin zkcoord-demo --bin contender-rust --example lock)
 else

@@ -22,7 +22,7 @@ kit=$target/debug/zkcoord-testkit
 # Cargo's messages about the debug build, which name its files.
 artifacts=$target/debug/artifacts.json
 # The pinned tools, and the Python that has the package.
-PATH=$PWD/.build/venv/bin:$PATH
+PATH=$PWD/.build/venv/bin:$PWD/.build/bin:$PATH
 
 passed=0
 failed=0

@@ -6,6 +6,7 @@
 #     .ci/suites/libzkcoord.sh         does all of that
 #     .ci/suites/libzkcoord.sh docs    only compiles the code of the docs
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
+.ci/setup.sh abidiff
 
 work=$target/installed
 prefix=$work/zkcoord

@@ -12,7 +12,7 @@
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 source .ci/tools/jars.sh
 
-debian=/usr/share/java
+debian=$PWD/.build/jars
 logs+=/matrix
 versions=("$@")
 [ $# -gt 0 ] && [ "$1" != --table ] || versions=(3.5.9 3.6.3 3.8 3.9.4 3.9.5 keeper-22 keeper-25 keeper-26)
@@ -65,7 +65,7 @@ python_tests_of_keeper=(tests/test_{semaphore,counter}.py)
 # use VERSION: lets the test kit start servers of this version.
 use() {
     local logging=$debian/slf4j-api.jar:$debian/slf4j-simple.jar
-    unset ZOOKEEPER_CLASSPATH ZOOKEEPER_PACKAGE ZOOKEEPER_IMITATION
+    unset ZOOKEEPER_HOME ZOOKEEPER_CLASSPATH ZOOKEEPER_PACKAGE ZOOKEEPER_IMITATION
     case $1 in
     3.8) ;;
     keeper-*) export ZOOKEEPER_IMITATION=$1 ;;

@@ -137,7 +137,8 @@ check_other() {
         fetch_arm64
         cpu=aarch64 run=(qemu-aarch64-static -L "$arm64")
     fi
-    .ci/setup.sh --other-targets
+    .ci/setup.sh other-targets
+    [ "$name" != linux-x64-musl ] || run=("$(find "$PWD/.build/debian/musl" -name libc.so)")
     check python -m ziglang cc -target "$cpu-linux-${name##*-}" -dynamic "$programs/lock.c" -I"${root[0]}/include" \
         "${root[0]}/lib/libzkcoord.so" -Wl,-rpath,"${root[0]}/lib" -o "$folder/lock"
     timed with_server "${run[@]}" "$folder/lock"

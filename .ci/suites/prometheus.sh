@@ -2,8 +2,7 @@
 # Tests the files of contrib/ with Debian's Prometheus, and lets it scrape programs. See tests/integrations/prometheus/test_prometheus.py.
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
-.ci/setup.sh --prometheus
-PATH=$PWD/.build/prometheus/usr/bin:$PATH
+.ci/setup.sh prometheus
 
 check promtool check rules contrib/prometheus/alerts.yml
 check promtool test rules contrib/prometheus/alerts.test.yml

@@ -33,6 +33,8 @@ LATENESS = 5.0
 
 # Tests start hundreds of interpreters. Each takes three times as long if it has to compile the package.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+# For the servers of zkcoord.testing.
+os.environ.setdefault("ZOOKEEPER_HOME", str(Path(__file__).parents[2] / ".build/zookeeper"))
 
 _numbers = itertools.count()
 

@@ -42,7 +42,7 @@ class Peer:
 # The peer of Curator takes seconds to compile.
 @pytest.fixture(params=["curator", "kazoo"] if FULL else ["kazoo"])
 def peer(request: pytest.FixtureRequest, sandbox: Sandbox) -> Iterator[tuple[str, Peer]]:
-    class_path = ":".join(f"/usr/share/java/{jar}.jar" for jar in JARS + MORE_JARS)
+    class_path = ":".join(f"{PEERS.parents[1]}/.build/jars/{jar}.jar" for jar in JARS + MORE_JARS)
     fast = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
     programs = {
         "curator": ["java", *fast, "-cp", class_path, str(PEERS / "java/CuratorPeer.java")],

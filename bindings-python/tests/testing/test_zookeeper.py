@@ -124,6 +124,7 @@ def test_an_unreachable_server_object_ends_its_server_silently() -> None:
 
 
 def test_missing_software_is_named(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.delenv("ZOOKEEPER_CLASSPATH", raising=False)
     monkeypatch.setenv("ZOOKEEPER_HOME", str(tmp_path))
     with pytest.raises(NotInstalled, match=f"there are no jars in {tmp_path}/lib"):
         ZooKeeper()
@@ -138,14 +139,13 @@ def test_missing_software_is_named(monkeypatch: pytest.MonkeyPatch, tmp_path: Pa
         ZooKeeper()
 
 
-def test_a_release_is_found_by_zookeeper_home(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    from zkcoord.testing import installation
-
-    (tmp_path / "lib").mkdir()
-    for jar in installation.class_path().split(":"):
-        (tmp_path / "lib" / Path(jar).name).symlink_to(jar)
-    monkeypatch.setenv("ZOOKEEPER_HOME", str(tmp_path))
-    monkeypatch.setattr("zkcoord.testing.installation._DEBIAN", tmp_path)
+def test_debians_jars_are_the_default(monkeypatch: pytest.MonkeyPatch) -> None:
+    jars = Path(__file__).parents[3] / ".build/jars"
+    if not jars.exists():
+        pytest.skip("make setup has not unpacked Debian's jars")
+    monkeypatch.delenv("ZOOKEEPER_HOME")
+    monkeypatch.delenv("ZOOKEEPER_CLASSPATH", raising=False)
+    monkeypatch.setattr("zkcoord.testing.installation._DEBIAN", jars)
     with ZooKeeper() as server, zkcoord.connect(server.hosts):
         pass
 

@@ -17,13 +17,16 @@ use super::exclusion::{self, record};
 /// command.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-const JARS: [&str; 10] = [
+const JARS: [&str; 13] = [
     "curator-client.jar",
     "curator-framework.jar",
     "curator-recipes.jar",
     "zookeeper.jar",
     "zookeeper-jute.jar",
     "guava.jar",
+    "jackson-annotations.jar",
+    "jackson-core.jar",
+    "jackson-databind.jar",
     "metrics-core.jar",
     "slf4j-api.jar",
     "slf4j-simple.jar",
@@ -152,7 +155,7 @@ fn class_path() -> String {
     if let Some(given) = env::var("CURATOR_CLASSPATH").ok().filter(|given| !given.is_empty()) {
         return given;
     }
-    let jars = JARS.map(|jar| format!("/usr/share/java/{jar}"));
+    let jars = JARS.map(|jar| format!("{}/.build/jars/{jar}", repository().display()));
     if let Some(jar) = jars.iter().find(|jar| !Path::new(jar).is_file()) {
         panic!("{jar} is missing: run .ci/setup.sh");
     }

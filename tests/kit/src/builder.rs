@@ -127,7 +127,7 @@ impl Builder {
             fs::create_dir(&data)?;
             fs::write(data.join("myid"), (node + 1).to_string())?;
             fs::write(&config, self.config(&data.display().to_string(), node, &all, certificates.as_ref()))?;
-            let arguments = install::arguments(&config, self.nodes > 1, self.tls, &java_options)?;
+            let arguments = install::arguments(&config, self.nodes > 1, &java_options)?;
             nodes.push(Node::new(all[node].client, all[node].secure, arguments));
         }
         let zookeeper = ZooKeeper::new(keeper, nodes, reservations, network, certificates, sasl)?;

@@ -1,9 +1,8 @@
-# shellcheck shell=sh disable=SC2154 # sasl.rs sets port
+# shellcheck shell=sh disable=SC2154 # sasl.rs sets port and build
 # Makes a realm of MIT Kerberos in the folder sasl, and becomes its KDC. It needs no root, and reads nothing in /etc.
 
 set -e
 cd sasl
-PATH=$PATH:/usr/sbin
 export KRB5_CONFIG="$PWD/krb5.conf" KRB5_KDC_PROFILE="$PWD/kdc.conf"
 
 cat >krb5.conf <<END
@@ -36,6 +35,10 @@ cat >kdc.conf <<END
 [logging]
     default = STDERR
 END
+# An unpacked KDC would look for its database module in /usr.
+for modules in "$build"/debian/krb5-kdc/usr/lib/*/krb5/plugins/kdb; do
+    [ ! -d "$modules" ] || printf '[dbmodules]\n    db_module_dir = %s\n' "$modules" >>kdc.conf
+done
 
 kdb5_util create -s -P master
 # Each ktadd makes a new key.

@@ -85,17 +85,18 @@ impl SaslFiles {
 
     /// Returns when the users have their first tickets.
     fn start_kdc(&self, keeper: &mut Keeper, port: u16) -> Result<(), Error> {
-        if !["krb5kdc", "kadmin.local"].iter().all(|program| Path::new("/usr/sbin").join(program).exists()) {
-            return Err(Error::new(
-                "the tests need a KDC; install it with `apt-get install krb5-kdc krb5-admin-server`",
-            ));
+        let build = install::BUILD;
+        let path = format!("{build}/bin:{}:/usr/sbin", install::given("PATH").unwrap_or_default());
+        if !std::env::split_paths(&path).any(|folder| folder.join("krb5kdc").exists()) {
+            return Err(Error::new("the tests need a KDC; run `make setup`"));
         }
-        keeper.start_script(KDC, &format!("port={port}\n{KDC_SCRIPT}"))?;
+        keeper.start_script(KDC, &format!("port={port} build={build:?} PATH={path:?}\n{KDC_SCRIPT}"))?;
         let log_in = |user: &str| {
             let mut kinit = Command::new("kinit");
             kinit.args(["-k", "-t", &format!("{user}.keytab"), "-c", &format!("{user}.cache"), user]);
             kinit
                 .current_dir(&self.folder)
+                .env("PATH", &path)
                 .env("KRB5_CONFIG", "krb5.conf")
                 .output()
                 .is_ok_and(|ran| ran.status.success())
