@@ -569,8 +569,8 @@ export declare function errorTable(): Array<ErrorRow>
 export interface Event {
   /** The number of the listener. */
   listener: number
-  /** The description of the event; its meaning depends on the listener. */
-  text: string
+  /** The description of the event; its meaning depends on the listener. Missing if its subscription has ended. */
+  text?: string
   /** The leader, in the events of an election. */
   leader?: Contender
 }

@@ -2,7 +2,7 @@
 // the value or throws an InvalidArgumentError.
 
 import { inspect } from 'node:util'
-import { isGeneratorFunction, isGeneratorObject, isUint8Array } from 'node:util/types'
+import { isDate, isGeneratorFunction, isGeneratorObject, isMap, isPromise, isUint8Array } from 'node:util/types'
 
 import { type ArgumentKind, argumentError, type InvalidArgumentError } from './error.js'
 
@@ -34,7 +34,7 @@ function shown(value: unknown): string {
 
 /**
  * Checks that an options object has no other properties than `names`. A call with a misspelt `timeout` should not wait
- * forever.
+ * forever. A bare `AbortSignal` stands for `{ signal }`.
  *
  * @internal
  */
@@ -45,6 +45,10 @@ export function options<T extends object>(
 ): T | Record<keyof T, undefined> {
   if (value === undefined) return {} as Record<keyof T, undefined>
   if (typeof value !== 'object' || value === null) throw invalid(argument, value, 'must be an object')
+  if (value instanceof AbortSignal) return options({ signal: value } as T, names, argument)
+  // These have no properties to refuse, so they would pass for empty options.
+  if (isDate(value) || isMap(value) || isPromise(value))
+    throw invalid(argument, value.constructor, 'must be a plain object')
   for (const [name, given] of Object.entries(value)) {
     if (given === undefined || names.includes(name as never)) continue
     // The message does not show the value, which may be a password.

@@ -16,7 +16,10 @@ function openRegistry(): Registry {
   const listeners = new Map<number, Listener>()
   // One function for all events, because each function that other threads can call makes every wake-up of the event loop slower.
   native.openQueue((events) => {
-    for (const { listener, text, leader } of events) listeners.get(listener)?.(text, leader)
+    for (const { listener, text, leader } of events) {
+      if (text === undefined) listeners.delete(listener)
+      else listeners.get(listener)?.(text, leader)
+    }
   })
   return { listeners, latest: 0 }
 }
@@ -48,7 +51,8 @@ export function unlisten(number: number): void {
 }
 
 /**
- * Passes the events of a subscription on. An exception of `notify` is uncaught, and does not stop other events.
+ * Passes the events of a subscription on. An exception of `notify` is uncaught, and does not stop other events. `notify` is
+ * released after the last event, at the latest when the client is closed.
  *
  * @param begin - makes the native subscription, for the number of a listener
  * @returns a function that ends the subscription

@@ -1,7 +1,7 @@
 // Web Locks (https://w3c.github.io/web-locks/), shared by all clients of the ensemble. Each name is a read/write lock.
 
 import type { Client as NativeClient } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, tryForGuard, waitForGuard } from './acquire_options.js'
+import { acquireOptions, lockedWork, type RunOptions, tryForGuard, waitForGuard } from './acquire_options.js'
 import * as check from './arguments.js'
 import { formatSession } from './json.js'
 import { call, unwrap } from './op.js'
@@ -14,10 +14,10 @@ import { bindToThread } from './thread.js'
 export type LockMode = 'exclusive' | 'shared'
 
 /**
- * Options of {@link LockManager.request}. `maxHold`, `maxWaiters` and `onQueued` are additions to Web Locks; with `ifAvailable`, which
- * never waits in the queue, the last two have no effect.
+ * Options of {@link LockManager.request}. `throwOnLoss`, `maxHold`, `maxWaiters` and `onQueued` are additions to Web Locks; with
+ * `ifAvailable`, which never waits in the queue, the last two have no effect.
  */
-export interface LockOptions extends AcquireOptions {
+export interface LockOptions extends RunOptions {
   /** The mode of the lock. Default `'exclusive'`. */
   mode?: LockMode | undefined
   /** With `true`, calls back with `null` if the lock is not free, instead of waiting. Not together with `signal`. */
@@ -89,7 +89,7 @@ export class LockManager {
    *
    * @param name - any string that does not begin with `-`
    * @param options - `mode`, `ifAvailable`, `signal`, `timeout` in milliseconds, and limits of the hold and of the queue: see
-   *   {@link AcquireOptions}
+   *   {@link RunOptions}
    * @param callback - receives the lock, or `null` if `ifAvailable` is set and the lock is not free
    * @returns the result of the callback
    * @throws the exception of the callback. A `DOMException` called `NotSupportedError` for `steal`, for `ifAvailable`
@@ -118,6 +118,11 @@ export class LockManager {
     const [options, callback] = last === undefined ? [undefined, given] : [given as LockOptions, last]
     check.callable('callback', callback)
     const { mode, ifAvailable, wait } = requestOptions(options)
+    const work = lockedWork(async ({ token, signal }) => {
+      const lock = { name, mode, token, signal }
+      bindToThread(lock)
+      return check.finished('callback', await (callback as (lock: Lock) => T)(Object.freeze(lock)))
+    }, options)
     const path = `${this.#path}/${toNode(name)}`
     const sides = unwrap(this.#native.rwLock(path, 'curator', {}))
     const side = mode === 'shared' ? sides.read() : sides.write()
@@ -132,11 +137,7 @@ export class LockManager {
       : await waitForGuard(subject, wait, (timeout, given) => side.acquire(timeout, undefined, given))
     if (!guard) return await (callback as (lock: null) => T)(null)
     if (ifAvailable && wait.native?.maxHold !== undefined) guard.maxHold(wait.native.maxHold)
-    const lock = { name, mode, token: guard.token, signal: guard.signal }
-    bindToThread(lock)
-    return await runHolding(guard, async () =>
-      check.finished('callback', await (callback as (lock: Lock) => T)(Object.freeze(lock))),
-    )
+    return await runHolding(guard, work)
   }
 
   /**
@@ -168,7 +169,7 @@ export class LockManager {
 }
 
 function requestOptions(given: LockOptions | null | undefined) {
-  const wait = acquireOptions(given ?? undefined, 'mode', 'ifAvailable', 'steal')
+  const wait = acquireOptions(given ?? undefined, 'mode', 'ifAvailable', 'steal', 'throwOnLoss')
   const { mode = 'exclusive', ifAvailable = false, steal = false } = given ?? {}
   const checked = {
     mode: check.word('mode', mode, ['exclusive', 'shared']),

@@ -1,9 +1,15 @@
 // Several mutexes acquired as one: all or none.
 
 import type { MultiMutex as NativeMultiMutex } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, tryForGuard, waitForGuard } from './acquire_options.js'
+import {
+  type AcquireOptions,
+  acquireOptions,
+  lockedWork,
+  type RunOptions,
+  tryForGuard,
+  waitForGuard,
+} from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
-import * as check from './arguments.js'
 import type { Guard } from './guard.js'
 import type { MutexOptions } from './mutex.js'
 import { type CallOptions, callOptions } from './options.js'
@@ -48,7 +54,11 @@ export class MultiMutex {
    * @throws the errors of {@link Mutex.acquire}
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await waitForGuard(this.#subject, acquireOptions(options), (timeout, given) =>
+    return await this.#acquire(options)
+  }
+
+  #acquire(options: RunOptions | undefined, ...more: (keyof RunOptions)[]): Promise<Guard> {
+    return waitForGuard(this.#subject, acquireOptions(options, ...more), (timeout, given) =>
       this.#native.acquire(timeout, currentOwner(), given),
     )
   }
@@ -57,13 +67,13 @@ export class MultiMutex {
    * Waits for all the locks, calls `fn` with the guard, and releases them when the result of `fn` is settled. See {@link Mutex.run}.
    *
    * @param fn - the function to call; its argument is the guard
-   * @param options - the options of `acquire`
+   * @param options - the options of `acquire`, and {@link RunOptions.throwOnLoss | throwOnLoss}
    * @returns the result of `fn`
    * @throws the exception of `fn`; otherwise the errors of `acquire`
    */
-  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: AcquireOptions): Promise<T> {
-    check.callable('fn', fn)
-    return await runHolding(await this.acquire(options), fn)
+  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions): Promise<T> {
+    const work = lockedWork(fn, options)
+    return await runHolding(await this.#acquire(options, 'throwOnLoss'), work)
   }
 
   /**

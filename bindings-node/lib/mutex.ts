@@ -1,9 +1,15 @@
 // A mutual exclusion lock: at most one holder among all clients of the ensemble, served in order of arrival.
 
 import type { Mutex as NativeMutex } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, tryForGuard, waitForGuard } from './acquire_options.js'
+import {
+  type AcquireOptions,
+  acquireOptions,
+  lockedWork,
+  type RunOptions,
+  tryForGuard,
+  waitForGuard,
+} from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
-import * as check from './arguments.js'
 import type { Guard } from './guard.js'
 import { type Queue, toQueue } from './inspect.js'
 import { call } from './op.js'
@@ -77,7 +83,11 @@ export class Mutex {
    * ```
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await waitForGuard(this.#subject, acquireOptions(options), (timeout, given) =>
+    return await this.#acquire(options)
+  }
+
+  #acquire(options: RunOptions | undefined, ...more: (keyof RunOptions)[]): Promise<Guard> {
+    return waitForGuard(this.#subject, acquireOptions(options, ...more), (timeout, given) =>
       this.#native.acquire(timeout, currentOwner(), given),
     )
   }
@@ -87,7 +97,7 @@ export class Mutex {
    * the lock does not end `fn`: pass `guard.signal` to what it calls.
    *
    * @param fn - the function to call; its argument is the guard
-   * @param options - the options of `acquire`
+   * @param options - the options of `acquire`, and {@link RunOptions.throwOnLoss | throwOnLoss}
    * @returns the result of `fn`
    * @throws the exception of `fn`; otherwise the errors of `acquire`
    *
@@ -96,9 +106,9 @@ export class Mutex {
    * await mutex.run(async (guard) => writeReport(guard.token, { signal: guard.signal }), { timeout: 5_000 })
    * ```
    */
-  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: AcquireOptions): Promise<T> {
-    check.callable('fn', fn)
-    return await runHolding(await this.acquire(options), fn)
+  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions): Promise<T> {
+    const work = lockedWork(fn, options)
+    return await runHolding(await this.#acquire(options, 'throwOnLoss'), work)
   }
 
   /**

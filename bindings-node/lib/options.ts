@@ -100,13 +100,19 @@ export function callOptions<T extends CallOptions>(
 
 /**
  * Checks the options of a method that programs pass as a callback, as in `work().then(guard.release)`. The value of a promise or an
- * event is not meant for it. So everything but a plain object with a `timeout` or a `signal` is ignored.
+ * event is not meant for it. So only an `AbortSignal`, or a plain object with nothing but `timeout` and `signal`, counts.
  *
  * @internal
  */
 export function callbackOptions(given: CallOptions | undefined): CheckedCallOptions {
-  const isMeant = isPlainObject(given) && (Object.hasOwn(given, 'timeout') || Object.hasOwn(given, 'signal'))
+  const isMeant = given instanceof AbortSignal || (isPlainObject(given) && Object.entries(given).every(isCallOption))
   return callOptions(isMeant ? given : undefined)
+}
+
+function isCallOption([name, value]: [string, unknown]): boolean {
+  // The `signal` in the result of a child process is a name or null.
+  if (name === 'signal') return value !== null && typeof value !== 'string'
+  return name === 'timeout' || value === undefined
 }
 
 function isPlainObject(value: unknown): value is object {

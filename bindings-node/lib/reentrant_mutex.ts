@@ -1,9 +1,15 @@
 // A mutex that its owner may acquire several times.
 
 import type { ReentrantMutex as NativeReentrantMutex } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, tryForGuard, waitForGuard } from './acquire_options.js'
+import {
+  type AcquireOptions,
+  acquireOptions,
+  lockedWork,
+  type RunOptions,
+  tryForGuard,
+  waitForGuard,
+} from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
-import * as check from './arguments.js'
 import type { Guard } from './guard.js'
 import { type Queue, toQueue } from './inspect.js'
 import type { MutexOptions } from './mutex.js'
@@ -52,7 +58,7 @@ export class ReentrantMutex {
    * and everything that it starts, the lock is acquired again at once.
    *
    * @param fn - the function to call; its argument is the guard
-   * @param options - the options of `acquire`
+   * @param options - the options of `acquire`, and {@link RunOptions.throwOnLoss | throwOnLoss}
    * @returns the result of `fn`
    * @throws the exception of `fn`; {@link WouldDeadlockError} if the owner holds the lock in another way; otherwise the
    *   errors of {@link Mutex.acquire}
@@ -65,9 +71,9 @@ export class ReentrantMutex {
    * })
    * ```
    */
-  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: AcquireOptions): Promise<T> {
-    check.callable('fn', fn)
-    const runLocked = async () => runHolding(await this.acquire(options), fn)
+  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions): Promise<T> {
+    const work = lockedWork(fn, options)
+    const runLocked = async () => runHolding(await this.#acquire(options, 'throwOnLoss'), work)
     return currentOwner() === undefined ? asOwner(runLocked) : runLocked()
   }
 
@@ -81,7 +87,11 @@ export class ReentrantMutex {
    *   {@link Mutex.acquire}
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await waitForGuard(this.#subject, acquireOptions(options), (timeout, given) =>
+    return await this.#acquire(options)
+  }
+
+  #acquire(options: RunOptions | undefined, ...more: (keyof RunOptions)[]): Promise<Guard> {
+    return waitForGuard(this.#subject, acquireOptions(options, ...more), (timeout, given) =>
       this.#native.acquire(callingOwner(), timeout, given),
     )
   }

@@ -1,9 +1,15 @@
 // A semaphore: a number of permits, granted in order of arrival.
 
 import type { Semaphore as NativeSemaphore } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, tryForGuard, waitForGuard } from './acquire_options.js'
+import {
+  type AcquireOptions,
+  acquireOptions,
+  lockedWork,
+  type RunOptions,
+  tryForGuard,
+  waitForGuard,
+} from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
-import * as check from './arguments.js'
 import type { Guard } from './guard.js'
 import { type Queue, toQueue } from './inspect.js'
 import { call } from './op.js'
@@ -56,22 +62,26 @@ export class Semaphore {
    * ```
    */
   async acquire(options?: AcquireOptions & PermitOptions): Promise<Guard> {
-    const checked = acquireOptions(options, 'permits')
+    return await this.#acquire(options)
+  }
+
+  #acquire(options: (RunOptions & PermitOptions) | undefined, ...more: (keyof RunOptions)[]): Promise<Guard> {
+    const checked = acquireOptions(options, 'permits', ...more)
     const permits = permitCount(options)
-    return await waitForGuard(this.#subject, checked, (timeout, given) => this.#native.acquire(permits, timeout, given))
+    return waitForGuard(this.#subject, checked, (timeout, given) => this.#native.acquire(permits, timeout, given))
   }
 
   /**
    * Waits for permits, calls `fn` with the guard, and releases them when the result of `fn` is settled. See {@link Mutex.run}.
    *
    * @param fn - the function to call; its argument is the guard
-   * @param options - the options of `acquire`
+   * @param options - the options of `acquire`, and {@link RunOptions.throwOnLoss | throwOnLoss}
    * @returns the result of `fn`
    * @throws the exception of `fn`; otherwise the errors of `acquire`
    */
-  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: AcquireOptions & PermitOptions): Promise<T> {
-    check.callable('fn', fn)
-    return await runHolding(await this.acquire(options), fn)
+  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions & PermitOptions): Promise<T> {
+    const work = lockedWork(fn, options)
+    return await runHolding(await this.#acquire(options, 'throwOnLoss'), work)
   }
 
   /**

@@ -8,7 +8,7 @@ use crate::access::Access;
 use crate::counter::{Counter, CounterOptions};
 use crate::election::Election;
 use crate::error::Outcome;
-use crate::event::{Listener, Subscription};
+use crate::event::{Subscriber, Subscription};
 use crate::exit::close_at_exit;
 use crate::group::Group;
 use crate::inspect::{NamedQueue, ObjectInfo, Queue};
@@ -180,7 +180,7 @@ impl Client {
     /// Core's `Client::on_state`, with the names of the states.
     #[napi(catch_unwind, ts_return_type = "Outcome<Subscription>")]
     pub fn on_state(&self, env: &Env, listener: u32) -> napi::Result<Outcome<Subscription>> {
-        let listener = Listener::new(env, listener)?;
+        let listener = Subscriber::new(env, listener)?;
         let subscription = self.0.on_state(move |state| _ = listener.notify(state.name()));
         Ok(Outcome(subscription.map(Subscription::from)))
     }

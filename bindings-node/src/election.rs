@@ -5,7 +5,7 @@ use napi_derive::napi;
 use zkcoord::ErrorCode;
 
 use crate::error::Outcome;
-use crate::event::{Listener, Subscription};
+use crate::event::{Subscriber, Subscription};
 use crate::guard::Guard;
 use crate::inspect::Contender;
 use crate::promise::Pending;
@@ -48,7 +48,7 @@ impl Election {
     /// Core's `Election::on_change`. An error arrives as its message, except that the client was closed.
     #[napi(catch_unwind, ts_return_type = "Outcome<Subscription>")]
     pub fn on_change(&self, env: &Env, listener: u32) -> napi::Result<Outcome<Subscription>> {
-        let listener = Listener::new(env, listener)?;
+        let listener = Subscriber::new(env, listener)?;
         let subscription = self.0.on_change(move |leader| {
             _ = match leader {
                 Ok(leader) => listener.notify_leader(leader.map(Contender::from)),

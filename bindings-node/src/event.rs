@@ -1,5 +1,6 @@
 //! Events of the core for listeners in JavaScript.
 
+use std::ops::Deref;
 use std::sync::Arc;
 
 use napi::bindgen_prelude::Env;
@@ -13,8 +14,8 @@ use crate::inspect::Contender;
 pub struct Event {
     /// The number of the listener.
     pub listener: u32,
-    /// The description of the event; its meaning depends on the listener.
-    pub text: String,
+    /// The description of the event; its meaning depends on the listener. Missing if its subscription has ended.
+    pub text: Option<String>,
     /// The leader, in the events of an election.
     pub leader: Option<Contender>,
 }
@@ -34,12 +35,39 @@ impl Listener {
 
     /// Has the listener called on its own thread, soon. Returns `false` if that thread has ended.
     pub(crate) fn notify(&self, text: impl Into<String>) -> bool {
-        self.outbox.put(Delivery::Event(Event { listener: self.number, text: text.into(), leader: None }))
+        self.send(Some(text.into()), None)
     }
 
     /// Has the listener called with the leader of an election, in the same way.
     pub(crate) fn notify_leader(&self, leader: Option<Contender>) -> bool {
-        self.outbox.put(Delivery::Event(Event { listener: self.number, text: String::new(), leader }))
+        self.send(Some(String::new()), leader)
+    }
+
+    fn send(&self, text: Option<String>, leader: Option<Contender>) -> bool {
+        self.outbox.put(Delivery::Event(Event { listener: self.number, text, leader }))
+    }
+}
+
+/// The listener of a subscription. The core drops it after the last event, which tells JavaScript to release the function.
+pub(crate) struct Subscriber(Listener);
+
+impl Subscriber {
+    pub(crate) fn new(env: &Env, number: u32) -> napi::Result<Subscriber> {
+        Listener::new(env, number).map(Subscriber)
+    }
+}
+
+impl Deref for Subscriber {
+    type Target = Listener;
+
+    fn deref(&self) -> &Listener {
+        &self.0
+    }
+}
+
+impl Drop for Subscriber {
+    fn drop(&mut self) {
+        self.send(None, None);
     }
 }
 

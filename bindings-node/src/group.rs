@@ -4,7 +4,7 @@ use napi::bindgen_prelude::{Buffer, Env, Uint8Array, i64n};
 use napi_derive::napi;
 
 use crate::error::Outcome;
-use crate::event::{Listener, Subscription};
+use crate::event::{Subscriber, Subscription};
 use crate::inspect::since_1970;
 use crate::promise::Pending;
 
@@ -78,7 +78,7 @@ impl Membership {
     /// Core's `Membership::on_change`, with the texts `true` and `false`.
     #[napi(catch_unwind, ts_return_type = "Outcome<Subscription>")]
     pub fn on_change(&self, env: &Env, listener: u32) -> napi::Result<Outcome<Subscription>> {
-        let listener = Listener::new(env, listener)?;
+        let listener = Subscriber::new(env, listener)?;
         let subscription = self.0.on_change(move |is_joined| _ = listener.notify(is_joined.to_string()));
         Ok(Outcome(subscription.map(Subscription::from)))
     }

@@ -338,8 +338,6 @@ scenario('unknown options are refused', async ({ client, hosts }) => {
     () => guard.setData('/a', '', options),
     () => own.semaphore('/s', { permits: 1 }).acquire(options),
     () => own.counter('/c').get(options),
-    () => guard.release(options),
-    () => own.close(options),
     () => own.requestRevoke('/lock/x', options),
     () => own.missGuard('/misses').load('key', () => 1, options),
   ]) {

@@ -547,8 +547,8 @@ impl Client {
     pub fn on_state(&self, callback: impl Fn(State) + Send + Sync + 'static) -> Result<Subscription> {
         let context = self.context.get()?;
         let mut states = context.supervisor().states();
-        states.mark_unchanged();
-        let states = stream::unfold(Some(states), |states| async {
+        let is_open = *states.borrow_and_update() != State::Closed;
+        let states = stream::unfold(is_open.then_some(states), |states| async {
             let mut states = states?;
             states.changed().await.ok()?;
             let state = *states.borrow_and_update();
