@@ -70,6 +70,7 @@ mod stats;
 #[allow(clippy::disallowed_methods, reason = "the one place for clocks, random numbers and uuids")]
 mod util;
 mod values;
+mod work;
 
 pub use client::{Access, Client, ClientBuilder, WeakClient, close_all, close_at_exit, shutdown};
 pub use counters::{
@@ -92,6 +93,7 @@ pub use session::{Acl, Loss, Sasl, State, Tls};
 pub use shards::{ShardWorker, Shards};
 pub use stats::{HoldStats, WaitStats};
 pub use values::{Stored, Value, ValueWatch};
+pub use work::{OnError, RunLoop, Verdict, Work, WorkOutcome};
 
 /// The Rust code in the READMEs and in `docs/`, which is compiled together with the examples of this crate.
 #[cfg(doctest)]

@@ -3,6 +3,7 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 
@@ -13,6 +14,8 @@ use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op};
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::Supervisor;
+use crate::work::future::current_owners;
+use crate::work::running::Running;
 
 /// A reference to a client that does not keep it open. Returned by [`Client::downgrade`].
 ///
@@ -60,7 +63,7 @@ impl WeakClient {
         self.parts.get().is_ok_and(|parts| parts.supervisor.strong_count() > 0)
     }
 
-    fn context(&self) -> Option<Arc<Context>> {
+    pub(super) fn context(&self) -> Option<Arc<Context>> {
         self.parts.get().ok()?.context.upgrade()
     }
 
@@ -69,9 +72,13 @@ impl WeakClient {
     }
 
     /// Returns the work of closing the client. One that is out of use closes by itself, and is only waited for.
-    fn closing(&self, deadline: Deadline) -> Pin<Box<dyn Future<Output = Result<()>> + Send>> {
+    fn closing(
+        &self,
+        callers: &[u64],
+        deadline: Deadline,
+    ) -> Pin<Box<dyn Future<Output = Result<()>> + Send>> {
         if let Some(context) = self.context() {
-            return Box::pin(closing(context, deadline));
+            return Box::pin(closing(context, callers, deadline));
         }
         let supervisor = self.supervisor();
         Box::pin(async move {
@@ -101,23 +108,30 @@ impl WeakClient {
 /// ```
 pub fn close_all(clients: impl IntoIterator<Item = WeakClient>) -> Op<()> {
     let clients: Vec<_> = clients.into_iter().collect();
+    let callers = current_owners();
     Op::attempt(|| {
         Ok(Op::new(&Runtime::get()?, move |deadline| {
-            let closing = join_all(clients.iter().map(|client| client.closing(deadline)));
+            let closing = join_all(clients.iter().map(|client| client.closing(&callers, deadline)));
             async move { closing.await.into_iter().collect() }
         }))
     })
 }
 
-/// Flushes the striped counters of a client, and ends its session. The close begins at the latest when the future is dropped.
+/// Waits for the running functions of a client other than `callers`, flushes its striped counters, and ends its session. The close
+/// begins at the latest when the future is dropped.
 pub(super) fn closing(
     context: Arc<Context>,
+    callers: &[u64],
     deadline: Deadline,
-) -> impl Future<Output = Result<()>> + Send + 'static {
+) -> impl Future<Output = Result<()>> + Send + use<> {
     // Made before the future, which may be dropped before it runs: a cancelled close still closes.
     let begun = (!context.supervisor().is_closing()).then(|| BeginOnDrop(context.clone()));
+    context.shared::<Running>().begin_drain(|function| callers.contains(&function.owner));
     async move {
         let deadline = deadline.once_within(ONE_ANSWER);
+        // The rest of the time is for the flush and for the end of the session.
+        let time = deadline.remaining().map_or(Duration::MAX, |remaining| remaining * 3 / 4);
+        drain(&context, grace(&context).min(time)).await;
         let flushed = if begun.is_some() {
             let limit = context.options().session_timeout;
             let mut flushed = None;
@@ -136,6 +150,21 @@ pub(super) fn closing(
             Err(Error::new(ErrorCode::Timeout, message))
         })?;
         closed
+    }
+}
+
+/// Returns the grace period of a client. Without a session it has no lock that others would have to wait for.
+pub(super) fn grace(context: &Context) -> Duration {
+    context.supervisor().session_now().map_or(Duration::ZERO, |session| session.grace())
+}
+
+/// Waits for the running functions, unless another close has stopped waiting for them.
+pub(super) async fn drain(context: &Context, grace: Duration) {
+    let running = context.shared::<Running>();
+    tokio::select! {
+        biased;
+        () = context.closing() => {}
+        () = running.drain(grace) => {}
     }
 }
 

@@ -42,6 +42,7 @@ use crate::op::Op;
 use crate::path::ZnodePath;
 use crate::runtime::{Runtime, Subscription};
 use crate::session::{State, Supervisor};
+use crate::work::future::current_owners;
 
 pub use access::Access;
 pub use builder::ClientBuilder;
@@ -577,7 +578,9 @@ impl Client {
 
     /// Closes the client: writes what was added to its striped counters, and ends its session, which releases all its locks.
     ///
-    /// Pending operations fail with `CLOSED`. May be called again.
+    /// Functions that `run` has started for an election, shards or a job first get the grace period to end: 3/8 of the session timeout,
+    /// and at most 3/4 of the operation's timeout. A function that calls `close` itself is not waited for. Then pending operations fail
+    /// with `CLOSED`. May be called again.
     ///
     /// # Errors
     /// `TIMEOUT` if the close takes longer than the operation's timeout (with 0: a quarter of a second), or the
@@ -596,9 +599,21 @@ impl Client {
     /// # Ok(()) }
     /// ```
     pub fn close(&self) -> Op<()> {
+        self.close_from(current_owners())
+    }
+
+    /// Like [`close`](Client::close), for a caller inside the functions that were [started](crate::Work::start) with these owners. It
+    /// does not wait for them. `close` finds out by itself for `run`, and for functions whose owner is their thread.
+    ///
+    /// # Errors
+    /// As for [`close`](Client::close).
+    ///
+    /// # Cancel safety
+    /// As for [`close`](Client::close).
+    pub fn close_from(&self, owners: Vec<u64>) -> Op<()> {
         Op::attempt(|| {
             let context = self.context.get()?.clone();
-            Ok(Op::new(&context.runtime().clone(), |deadline| closing(context, deadline)))
+            Ok(Op::new(&context.runtime().clone(), move |deadline| closing(context, &owners, deadline)))
         })
     }
 }

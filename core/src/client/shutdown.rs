@@ -2,8 +2,9 @@
 //!
 //! 1. Every client registers here when it has connected.
 //! 2. When the process ends, no further callback begins: what it would use may be destroyed.
-//! 3. All clients are closed at the same time. That includes those that are out of use, whose close is under way.
-//! 4. The process waits for that, but no longer than half a second. Half of this time is left for the release of the locks if the
+//! 3. Running functions get their grace period (`work/running.rs`), except those of the exiting thread, which will never continue.
+//! 4. All clients are closed at the same time. That includes those that are out of use, whose close is under way.
+//! 5. The process waits for that, but no longer than half a second. Half of this time is left for the release of the locks if the
 //!    flush of striped counters takes longer.
 //!
 //! Python and Node close their clients earlier, while their own exit handlers run; then nothing is left to do here. A child of
@@ -13,11 +14,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use futures_util::future::join_all;
 use zkcoord_at_exit::at_exit;
 
-use super::close::{WeakClient, close_all};
+use super::close::{WeakClient, close_all, drain, grace};
+use crate::locks::thread_owner;
 use crate::op::Op;
 use crate::runtime::callback;
+use crate::work::running::Running;
 
 /// The time that the end of a process waits until the servers have released its locks.
 const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -38,7 +42,7 @@ pub(super) fn register(client: WeakClient) {
 
 /// Closes all clients of the process at the same time, as [`Client::close`](crate::Client::close) does.
 ///
-/// A program that returns from `main` or calls [`std::process::exit`] does so by itself, and waits for half a second at most.
+/// A program that returns from `main` or calls [`std::process::exit`] does so by itself, and waits half a second at most for the servers.
 /// Call this function to wait longer, to learn of errors, or before the process ends in another way.
 ///
 /// # Errors
@@ -68,6 +72,7 @@ pub fn shutdown() -> Op<()> {
 /// ```
 pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
     let clients = clients.unwrap_or_else(take_open);
+    drain_at_exit(&clients);
     let half = EXIT_TIMEOUT / 2;
     // The second call waits for what the first has begun.
     for _ in 0..2 {
@@ -80,6 +85,22 @@ pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
             return;
         }
     }
+    tracing::warn!(
+        "no server confirmed the close before the process ended; its locks may stay until its session expires"
+    );
+}
+
+/// Does step 3.
+fn drain_at_exit(clients: &[WeakClient]) {
+    let thread = thread_owner();
+    let mut busy: Vec<_> = clients.iter().filter_map(WeakClient::context).collect();
+    busy.retain(|context| context.shared::<Running>().begin_drain(|function| function.thread == thread));
+    let Some(slowest) = busy.iter().max_by_key(|context| grace(context)).cloned() else { return };
+    let mut draining = Op::new(slowest.runtime(), |_| async move {
+        join_all(busy.iter().map(|context| drain(context, grace(context)))).await;
+        Ok(())
+    });
+    let _bounded = draining.wait_anywhere(grace(&slowest) + EXIT_TIMEOUT);
 }
 
 fn take_open() -> Vec<WeakClient> {

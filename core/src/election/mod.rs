@@ -5,7 +5,9 @@
 //!    there is no candidate (`watch.rs`).
 //! 3. A leader that resigns loses its lock, as at the end of its lease. The loss is reported at once. The node is deleted when the
 //!    guard is released, because the leader may work until then, or when a handler of the loss would have had to return.
+//! 4. `run` campaigns again after each loss, until its function ends while it leads (`candidacy.rs`).
 
+mod candidacy;
 mod watch;
 
 use std::sync::{Arc, Weak};
@@ -23,6 +25,7 @@ use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
 use crate::runtime::{ProcessBound, Subscription};
 use crate::session::{Loss, Tenant};
+use crate::work::Loops;
 
 pub use watch::LeaderWatch;
 
@@ -52,11 +55,13 @@ pub struct Election {
     mutex: Mutex,
     /// The hold by which this handle or a clone leads, or led last.
     led_by: Arc<ProcessBound<Lock<Weak<Hold>>>>,
+    loops: Arc<ProcessBound<Loops>>,
 }
 
 impl Election {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>, mutex: Mutex) -> Election {
-        Election { context, path, mutex, led_by: Arc::new(ProcessBound::new(Lock::default())) }
+        let loops = Arc::new(ProcessBound::new(Loops::default()));
+        Election { context, path, mutex, led_by: Arc::new(ProcessBound::new(Lock::default())), loops }
     }
 
     /// Sets the naming scheme of the candidates' nodes, as for [`Mutex::scheme`]. Default [`Scheme::Curator`].
@@ -182,6 +187,8 @@ impl Election {
     /// Stops leading. The guard is lost with [`Loss::Resigned`], which is reported as every loss. The next candidate leads when the
     /// guard has been released or dropped, and after 3/8 of the session timeout at the latest.
     ///
+    /// It also ends every [`run`](Election::run) of this handle and its clones, but not a [`campaign`](Election::campaign) that waits.
+    ///
     /// Returns whether this client led by this handle or a clone of it, also if its lease has just ended and no loss was reported yet.
     ///
     /// # Examples
@@ -196,7 +203,11 @@ impl Election {
     /// ```
     pub fn resign(&self) -> bool {
         // Not only if it certainly leads: if the lease has just ended, an answer that is under way may renew it.
-        self.leading().filter(|hold| hold.held_node().is_current()).is_some_and(|hold| {
+        let leading = self.leading().filter(|hold| hold.held_node().is_current());
+        if let Ok(loops) = self.loops.get() {
+            loops.end_current();
+        }
+        leading.is_some_and(|hold| {
             hold.give_up_at_end(Loss::Resigned);
             hold.state() == HoldState::Lost(Loss::Resigned)
         })

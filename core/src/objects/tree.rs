@@ -122,7 +122,7 @@ impl Node {
     fn next(&self, mut names: Vec<String>, all: bool, is_listed: bool) -> Vec<String> {
         if let Data::Shards(_) = self.data {
             // There may be thousands of locks, which add nothing to the object.
-            names.retain(|name| name != LOCKS);
+            names.retain(|name| name != LOCKS && name != shards::DRAINING);
         }
         let may_be_group = is_listed && self.queue.is_none() && matches!(self.data, Data::Other);
         let member = names.iter().filter(|name| may_be_group && may_be_member(name)).min().cloned();

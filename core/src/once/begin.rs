@@ -33,6 +33,7 @@ use crate::locks::{Guard, Mutex};
 use crate::op::Deadline;
 use crate::op::deadline::ONE_ANSWER;
 use crate::util::time::Instant;
+use crate::work::running::Running;
 
 /// The pause before a client that found the mutex taken looks again, if the holder has not decided yet whether it runs.
 const DECIDING_PAUSE: Duration = Duration::from_millis(10);
@@ -232,12 +233,12 @@ impl Call {
 
     /// Does step 4, in a task that outlives the call.
     async fn start(&mut self, guard: Guard, node: RecordNode, start: Start) -> Result<OnceRun> {
+        self.nodes.context.shared::<Running>().check_open()?;
         self.unused = Some(start.clone());
         let (sender, started) = oneshot::channel();
         let starting = self.nodes.context.spawn(async move {
-            if let Err(Ok(unused)) = sender.send(OnceRun::start(guard, node, start).await) {
-                let _nobody_waits = unused.withdraw().await;
-            }
+            // A turn that nobody receives withdraws itself.
+            drop(sender.send(OnceRun::record(guard, node, start).await));
         });
         starting.ok_or_else(Error::forked)?;
         started.await.map_err(|_| Error::internal("the task that starts a run ended early"))?

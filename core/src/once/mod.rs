@@ -4,12 +4,14 @@
 //! | --- | --- |
 //! | `begin.rs` | the algorithm |
 //! | `run.rs` | the turn to run the job, and its end |
+//! | `function.rs` | a function as the job |
 //! | `status.rs` | the past and the next run |
 //! | `recurrence.rs`, `schedule.rs` | when a run is due |
 //! | `nodes.rs`, `record_node.rs` | the requests without the mutex, and the writes under it |
 //! | `record.rs`, `history.rs`, `key.rs` | what is stored |
 
 mod begin;
+mod function;
 mod history;
 mod key;
 mod nodes;
@@ -303,8 +305,7 @@ impl Once {
     /// written by another program; `INVALID_ARGUMENT`, `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
-    /// Safe: a turn that is granted at that moment is given up, and the next client that asks gets it. With [`Counted::Start`] it
-    /// may count.
+    /// Safe: a turn that is granted at that moment is [withdrawn](OnceRun::withdraw), and the next client that asks gets it.
     ///
     /// # Examples
     /// ```no_run
@@ -333,7 +334,12 @@ impl Once {
             let span = tracing::Span::current();
             let turn =
                 move |deadline| Call::new(nodes, mutex, rule, counted, deadline).turn().instrument(span);
-            Ok(Op::new(&runtime, turn).counted(&self.instruments, |counts, outcome| match outcome {
+            let asking = Op::new(&runtime, turn).observed(|outcome, _| {
+                if let Ok(Turn::Run(run)) = outcome {
+                    run.deliver();
+                }
+            });
+            Ok(asking.counted(&self.instruments, |counts, outcome| match outcome {
                 // It is counted at its end.
                 Ok(Turn::Run(_)) => {}
                 Ok(Turn::Running { .. } | Turn::Done { .. }) => counts.count_run(Run::Skipped),

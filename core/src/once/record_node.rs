@@ -21,7 +21,7 @@ use crate::session::{Connection, Fault, NodeMode, Refusal, Tenant, Write};
 pub(super) struct RecordNode {
     pub(super) nodes: Nodes,
     /// The hold on the mutex.
-    lock: Arc<Hold>,
+    pub(super) lock: Arc<Hold>,
     /// The version of the node, or `None` if it is missing.
     version: Option<i32>,
     /// `true` if the history's node exists, as far as is known.
@@ -31,7 +31,7 @@ pub(super) struct RecordNode {
 impl RecordNode {
     /// Returns the node that was read as `stored` while the guard was held.
     pub(super) fn new(nodes: Nodes, guard: &Guard, stored: &Stored) -> Result<RecordNode> {
-        let lock = guard.holds().first().ok_or_else(Error::forked)?.clone();
+        let lock = guard.hold()?.clone();
         Ok(RecordNode { nodes, lock, version: stored.version, has_history: stored.has_history })
     }
 
@@ -113,7 +113,7 @@ impl RecordNode {
         let held_node = self.lock.held_node();
         tokio::select! {
             biased;
-            link = held_node.session().link() => link.ok().filter(|_| self.lock.check_state().is_ok()),
+            link = held_node.session().link() => link.ok().filter(|_| self.lock.check_writable().is_ok()),
             _ = held_node.ended() => None,
         }
     }

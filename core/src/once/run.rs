@@ -15,6 +15,7 @@ use crate::op::{Deadline, Op};
 use crate::runtime::ProcessBound;
 use crate::stats::Held;
 use crate::util::time::BootInstant;
+use crate::work::running::Registration;
 
 /// The turn to run a job. While it lasts, no other client runs the job.
 ///
@@ -55,6 +56,8 @@ struct Report {
     node: RecordNode,
     start: Start,
     began: BootInstant,
+    /// Set until the caller has received the turn. One that is dropped before then is withdrawn.
+    undelivered: Option<Registration>,
 }
 
 /// The ways in which a run ends that are written. A failure is not: it shows in a record whose mutex is free.
@@ -80,14 +83,53 @@ impl Report {
 
 impl OnceRun {
     /// Records the start of a run.
-    pub(super) async fn start(guard: Guard, mut node: RecordNode, start: Start) -> Result<OnceRun> {
+    pub(super) async fn record(guard: Guard, mut node: RecordNode, start: Start) -> Result<OnceRun> {
+        let undelivered = Some(Registration::write(&node.nodes.context));
         node.write_run(&start.record, &start.history).await?;
         guard.with_measured(Held::start_run);
         // The write may have been applied just before the session ended.
         guard.check()?;
-        let report =
-            parking_lot::Mutex::new(Some(Box::new(Report { node, start, began: BootInstant::now() })));
+        let report = parking_lot::Mutex::new(Some(Box::new(Report {
+            node,
+            start,
+            began: BootInstant::now(),
+            undelivered,
+        })));
         Ok(OnceRun { guard: Arc::new(guard), report: ProcessBound::new(report) })
+    }
+
+    /// Notes that the caller has received the turn.
+    pub(super) fn deliver(&self) {
+        if let Ok(report) = self.report.get() {
+            report.lock().iter_mut().for_each(|report| report.undelivered = None);
+        }
+    }
+
+    /// Announces that the job is about to run on this thread, so that closing the client waits for it until its guard is released.
+    /// [`Once::run`](crate::Once::run) does that by itself. `owner` is as for [`Work::start`](crate::Work::start).
+    ///
+    /// A close lets a job finish undisturbed for two thirds of the grace period. If the job `can_stop`, because it watches its guard, the
+    /// guard is then lost. Otherwise the job has the whole period.
+    ///
+    /// # Errors
+    /// `CLOSED` if the client is being closed; the turn is then withdrawn. `LOCK_LOST` if the turn is over; `FORKED`. The job must not
+    /// run after any of them.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(run: zkcoord::OnceRun) -> zkcoord::Result<()> {
+    /// run.start(zkcoord::thread_owner(), false)?;
+    /// println!("working");
+    /// run.succeed().wait()
+    /// # }
+    /// ```
+    pub fn start(&self, owner: u64, can_stop: bool) -> Result<()> {
+        self.guard.check()?;
+        let context = self.report.get()?.lock().as_ref().ok_or_else(ended)?.node.nodes.context.clone();
+        let hold = self.guard.hold()?;
+        let registration = Registration::function(&context, hold, owner, can_stop);
+        hold.attach(Box::new(registration.inspect_err(|_| drop(self.withdraw()))?));
+        Ok(())
     }
 
     /// Returns the guard of the job's mutex, with the fencing token. The job must stop when it is lost.
@@ -111,7 +153,7 @@ impl OnceRun {
     /// `INVALID_ARGUMENT` if it was called before; `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
-    /// Not safe: a cancelled report may or may not be made.
+    /// Safe: the report begins with this call and goes on in the background. Closing the client waits for it.
     ///
     /// # Examples
     /// ```no_run
@@ -131,7 +173,7 @@ impl OnceRun {
     /// As for [`succeed`](OnceRun::succeed). After `LOCK_LOST` the run has failed.
     ///
     /// # Cancel safety
-    /// Not safe: a cancelled report may or may not be made.
+    /// Safe: the report begins with this call and goes on in the background. Closing the client waits for it.
     ///
     /// # Examples
     /// ```no_run
@@ -147,32 +189,32 @@ impl OnceRun {
 
     fn end(&self, end: End) -> Op<()> {
         Op::attempt(|| {
-            let taken = self.report.get()?.lock().take();
-            let report = taken.ok_or_else(|| {
-                Error::new(
-                    ErrorCode::InvalidArgument,
-                    "run: its success was reported before, or it was withdrawn",
-                )
-            })?;
-            // After a reported loss the lock's node may exist for a moment, so the server would accept the record.
-            let (guard, held) = (self.guard.clone(), self.guard.check());
-            let nodes = report.node.nodes.clone();
+            let mut report = self.report.get()?.lock().take().ok_or_else(ended)?;
+            let (nodes, guard) = (report.node.nodes.clone(), self.guard.clone());
+            let session = guard.session().ok_or_else(Error::forked)?;
+            let registration = Registration::write(&nodes.context);
+            // A caller that is cancelled releases its guard, so the report needs one of its own.
+            let own = guard.check().ok().and_then(|()| guard.share());
+            // A job that was told to stop may not have finished, although the server would still accept its record.
+            let held = guard.check();
+            if let Some(own) = &own {
+                report.node.lock = own.hold()?.clone();
+            }
+            let instruments = guard.with_measured(Held::take_run).flatten();
+            let (sender, written) = oneshot::channel();
+            let releasing = nodes.context.spawn(async move {
+                let written = if held.is_ok() { report.write(end).await } else { held };
+                instruments.inspect(|instruments| instruments.count_run(end.result(&written)));
+                drop((sender.send(written), own, registration));
+                guard.release().await
+            });
+            let releasing = releasing.ok_or_else(Error::forked)?;
             Ok(Op::new(&nodes.context.runtime().clone(), move |deadline| async move {
                 // If no server has answered for so long, the lock is lost.
-                let session = guard.session().ok_or_else(Error::forked)?;
                 let deadline = match deadline {
                     Deadline::Never => Deadline::after(Some(session.timeout())),
                     deadline => deadline.once_within(ONE_ANSWER),
                 };
-                let (sender, written) = oneshot::channel();
-                let releasing = nodes.context.spawn(async move {
-                    let instruments = guard.with_measured(Held::take_run).flatten();
-                    let written = if held.is_ok() { report.write(end).await } else { held };
-                    instruments.inspect(|instruments| instruments.count_run(end.result(&written)));
-                    drop(sender.send(written));
-                    guard.release().await
-                });
-                let releasing = releasing.ok_or_else(Error::forked)?;
                 let written =
                     deadline.run(written).await.ok_or_else(|| end.unconfirmed(nodes.record.as_str()))?;
                 let written =
@@ -183,6 +225,19 @@ impl OnceRun {
             }))
         })
     }
+}
+
+impl Drop for OnceRun {
+    fn drop(&mut self) {
+        let Ok(report) = self.report.get_mut() else { return };
+        if report.get_mut().as_ref().is_some_and(|report| report.undelivered.is_some()) {
+            drop(self.withdraw());
+        }
+    }
+}
+
+fn ended() -> Error {
+    Error::new(ErrorCode::InvalidArgument, "run: its success was reported before, or it was withdrawn")
 }
 
 impl End {

@@ -362,6 +362,7 @@ impl Session {
             lease,
             ephemerals: Arc::default(),
             link_state: tokio::sync::watch::Sender::new(super::LinkState::Unlinked),
+            is_closed: AtomicBool::new(false),
             lease_keeper: LeaseKeeper::default(),
             lost_nodes: Default::default(),
             late_creates: Default::default(),

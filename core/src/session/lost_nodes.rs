@@ -97,7 +97,7 @@ impl Session {
         self.lost_nodes.0.lock().insert(lost.node().clone(), lost.clone());
         runtime.spawn(async move {
             let (session, node) = (lost.session(), &**lost.node());
-            let _in_time = tokio::time::timeout(session.timeout() * 3 / 8, lost.loss_handlers().done()).await;
+            let _in_time = tokio::time::timeout(session.grace(), lost.loss_handlers().done()).await;
             if let Err(fault) = session.delete(lost.node().clone()).await {
                 tracing::warn!(node, ?fault, "could not delete the node of a lost lock");
             }

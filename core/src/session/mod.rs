@@ -34,6 +34,7 @@ mod supervisor;
 mod wire;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
@@ -92,6 +93,7 @@ pub(crate) struct Session {
     lease: Arc<Lease>,
     ephemerals: Arc<Ephemerals>,
     link_state: watch::Sender<LinkState>,
+    is_closed: AtomicBool,
     lease_keeper: LeaseKeeper,
     lost_nodes: LostNodes,
     late_creates: LateCreates,
@@ -109,6 +111,7 @@ impl Session {
             lease: link.lease().clone(),
             ephemerals: link.ephemerals().clone(),
             link_state: watch::Sender::new(LinkState::Linked(link.clone())),
+            is_closed: AtomicBool::new(false),
             lease_keeper: LeaseKeeper::default(),
             lost_nodes: LostNodes::default(),
             late_creates: LateCreates::default(),
@@ -129,6 +132,16 @@ impl Session {
     /// Returns the session timeout that the server granted last.
     pub(crate) fn timeout(&self) -> Duration {
         self.lease.session_timeout()
+    }
+
+    /// Returns the grace period: how long the node of a lost lock stays while its holder winds down (`lost_nodes.rs`).
+    pub(crate) fn grace(&self) -> Duration {
+        self.timeout() * 3 / 8
+    }
+
+    /// Returns whether the client itself has ended the session.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::Acquire)
     }
 
     pub(crate) fn ephemerals(&self) -> &Ephemerals {
@@ -339,6 +352,11 @@ impl Session {
         if let Some(link) = self.linked_now() {
             link.cut();
         }
+        self.set_link_state(LinkState::Gone);
+    }
+
+    fn set_closed(&self) {
+        self.is_closed.store(true, Ordering::Release);
         self.set_link_state(LinkState::Gone);
     }
 

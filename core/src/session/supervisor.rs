@@ -336,7 +336,7 @@ impl Supervisor {
                 },
                 () = self.close_requested() => {
                     // Set first, so that no waiter mistakes the end of this session's own locks for its turn.
-                    session.set_link_state(LinkState::Gone);
+                    session.set_closed();
                     self.close(&link).await;
                     return SessionEnd::Closed;
                 }
@@ -349,10 +349,12 @@ impl Supervisor {
             let reconnected = tokio::select! {
                 link = &mut reconnecting => link,
                 () = self.close_requested() => {
-                    session.set_link_state(LinkState::Gone);
+                    session.set_closed();
                     // Without a connection, the session's locks would stay until its timeout.
-                    if let Ok(Some(link)) = tokio::time::timeout(CLOSE_TIMEOUT, reconnecting).await {
-                        close(&link).await;
+                    match tokio::time::timeout(CLOSE_TIMEOUT, reconnecting).await {
+                        Ok(Some(link)) => close(&link).await,
+                        Ok(None) => {}
+                        Err(_) => log_unconfirmed_close(session.id()),
                     }
                     return SessionEnd::Closed;
                 }
@@ -459,9 +461,17 @@ impl Supervisor {
 /// Closes the session of a link, and its connection. If no server receives the close request in time, the session ends by its
 /// timeout.
 async fn close(link: &Link) {
-    let _bounded = tokio::time::timeout(CLOSE_TIMEOUT, link.close()).await;
+    let end = tokio::time::timeout(CLOSE_TIMEOUT, link.close()).await;
+    if !matches!(end, Ok(LinkEnd::Closed | LinkEnd::Expired)) {
+        log_unconfirmed_close(link.session_id());
+    }
     // Otherwise the connection would stay open for as long as the server answers pings.
     link.cut();
+}
+
+fn log_unconfirmed_close(session: i64) {
+    let session = hexadecimal(session);
+    tracing::warn!(%session, "no server confirmed the close; the session's locks may stay until it expires");
 }
 
 /// The reason why a session ended.

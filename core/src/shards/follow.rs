@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::plan::Plan;
-use super::{LOCKS, WORKERS};
+use super::{DRAINING, LOCKS, WORKERS, roll_call};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::locks::queue::inspect::inspect_queues;
@@ -33,6 +33,9 @@ pub(super) struct Follower<'a> {
     /// The name of the worker in the group. It begins with the count, so that no plan has a worker with another count. It is new in each
     /// session, so that a worker gets shards only by a write of the plan, which excludes the write of step 4.
     pub(super) name: String,
+    /// The worker has answered a roll call, by which the others know that it answers them.
+    has_answered: bool,
+    has_logged_wait: bool,
 }
 
 /// The reason why a round has ended early.
@@ -55,12 +58,13 @@ impl From<Error> for Failure {
 
 impl<'a> Follower<'a> {
     pub(super) fn new(context: &'a Context, path: &'a ZnodePath, count: u32) -> Follower<'a> {
-        Follower { context, path, count, name: format!("{count}-{}", context.uuids().next().simple()) }
+        let name = format!("{count}-{}", context.uuids().next().simple());
+        Follower { context, path, count, name, has_answered: false, has_logged_wait: false }
     }
 
     /// Sends the worker's shards to `own` after each change. Ends only with an error; after the end of the session it waits to be dropped.
     pub(super) async fn follow(
-        &self,
+        &mut self,
         session: &Session,
         own: &watch::Sender<BTreeSet<u32>>,
     ) -> Result<Infallible> {
@@ -80,14 +84,17 @@ impl<'a> Follower<'a> {
     }
 
     /// Does steps 2 to 4 once. Returns when there may be something new to read.
-    async fn round(&self, link: &Link, own: &watch::Sender<BTreeSet<u32>>) -> Result<(), Failure> {
+    async fn round(&mut self, link: &Link, own: &watch::Sender<BTreeSet<u32>>) -> Result<(), Failure> {
         let path = self.path.as_str();
         let (entry, mut plan_changed) = link.watch_entry(path).await?;
         // Not the watch of the group, whose list may be older than the plan.
         let (members, mut workers_changed) = link.watch_children(&self.path.child(WORKERS)).await?;
         let plan = match Plan::decode(path, &entry.data)? {
             Some(plan) if plan.count == self.count => plan,
-            Some(other) if !self.may_replace(&other, &members).await? => {
+            Some(other) if !self.may_replace(link, &other, &members).await? => {
+                if !std::mem::replace(&mut self.has_logged_wait, true) {
+                    tracing::info!(path, "waiting for the functions of workers with the old count to end");
+                }
                 own.send_replace(BTreeSet::new());
                 sleep(POLL).await;
                 return Ok(());
@@ -97,11 +104,13 @@ impl<'a> Follower<'a> {
         own.send_replace(plan.workers.get(&self.name).cloned().unwrap_or_default());
         let workers: BTreeSet<_> = members.into_iter().filter(|name| self.is_colleague(name)).collect();
         let rank = workers.iter().position(|name| *name == self.name);
-        if let Some(rank) = rank.filter(|_| !plan.workers.keys().eq(&workers)) {
+        if let Some(rank) = rank
+            && let Some(next) = self.next_plan(link, &plan, &workers).await?
+        {
             if rank > 0 && timeout(TURN * rank.min(MAX_TURNS) as u32, plan_changed.wait()).await.is_ok() {
                 return Ok(());
             }
-            let data = plan.next(&workers).encode();
+            let data = next.encode();
             let write = Write::Set { path, data: &data, version: Some(entry.version) };
             link.multi(&[write]).await.map_err(|failed| failed.fault)?;
         }
@@ -113,6 +122,21 @@ impl<'a> Follower<'a> {
         Ok(())
     }
 
+    /// Returns the plan of step 3, or `None` if there is nothing to write.
+    async fn next_plan(
+        &mut self,
+        link: &Link,
+        plan: &Plan,
+        workers: &BTreeSet<String>,
+    ) -> Result<Option<Plan>, Fault> {
+        if self.has_answered && plan.next(workers) == *plan {
+            return Ok(None);
+        }
+        let silent = roll_call::silent(link, &self.path.join(WORKERS), workers, &self.name).await?;
+        self.has_answered = true;
+        Ok(Some(plan.next_with_silent(workers, &silent)).filter(|next| next != plan))
+    }
+
     /// Returns whether a member of the group is a worker with the same count.
     fn is_colleague(&self, name: &str) -> bool {
         let uuid = name.strip_prefix(&format!("{}-", self.count));
@@ -120,13 +144,20 @@ impl<'a> Follower<'a> {
     }
 
     /// Step 4. Workers that have left may still be at work, and their shards divide the work in another way.
-    async fn may_replace(&self, other: &Plan, members: &[String]) -> Result<bool> {
+    async fn may_replace(&self, link: &Link, other: &Plan, members: &[String]) -> Result<bool, Failure> {
         if members.iter().any(|name| other.workers.contains_key(name)) {
             let (path, count) = (self.path.as_str(), other.count);
             let problem = format!(
                 "the live workers of {path} have {count} shards; give that count, or stop them all first"
             );
-            return Err(Error::invalid_argument("count", self.count, problem));
+            return Err(Error::invalid_argument("count", self.count, problem).into());
+        }
+        let draining = match link.children(&self.path.child(DRAINING)).await {
+            Err(Fault::Refused(Refusal::NoNode)) => Vec::new(),
+            names => names?,
+        };
+        if !draining.is_empty() {
+            return Ok(false);
         }
         Ok(inspect_queues(self.context, &self.path.join(LOCKS), Retry::UntilDone).await?.is_empty())
     }

@@ -3,14 +3,16 @@
 //! 1. A worker joins the group `<path>/workers`, under a new name in each session (`worker.rs`).
 //! 2. The data of `<path>` is the plan, which assigns each shard to one worker. Every worker reads it, then lists the workers, and does so
 //!    again after each change of either (`follow.rs`).
-//! 3. If the plan is for other workers, compute the next one, which moves as few shards as possible (`plan.rs`). Write it on condition of
-//!    the version that was read. The list is newer than the plan, so no plan goes back to an older list. Workers wait with the write
-//!    in the order of their names, so that most often only the first one writes.
-//! 4. If the plan has another count, fail if one of its workers is alive. Otherwise wait until no shard is held, and replace it.
-//! 5. Acquire the mutex `<path>/locks/<shard>` of each own shard, and pass its guard to the caller. Acquire it again when it is lost
-//!    or released (`claims.rs`).
+//! 3. If the plan is uneven or for other workers, find out which workers are alive (`roll_call.rs`), and compute the next plan, which
+//!    moves as few shards as possible (`plan.rs`). Write it on condition of the version that was read. The list is newer than the plan,
+//!    so no plan goes back to an older list. Workers wait with the write in the order of their names, so that usually only one writes.
+//! 4. If the plan has another count, fail if one of its workers is alive. Otherwise wait until no shard is held and no worker is
+//!    draining, and replace it.
+//! 5. Acquire the mutex `<path>/locks/<shard>` of each own shard, and offer it to the caller. Acquire it again when it is lost
+//!    or released, but only after this client's last function for that shard has ended (`claims.rs`).
 //! 6. Give up each shard that the plan has taken away: leave its queue, or report the loss of its guard. The node is deleted when the
 //!    guard is released, or after 3/8 of the session timeout.
+//! 7. A worker that leaves while functions still run joins the group `<path>/draining` first, and stays there until they have ended.
 //!
 //! Only the mutexes keep a shard from having two owners, so a worker with an old plan does no harm. Workers never wait for each other
 //! in a circle: all come to read the last plan, and step 6 waits for no other worker.
@@ -20,16 +22,15 @@ mod follow;
 mod plan;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
+mod roll_call;
 mod worker;
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::sync::Arc;
 
-use futures_util::stream::{FuturesUnordered, StreamExt};
-
-use crate::context::{Context, SharedContext};
+use crate::context::SharedContext;
 use crate::error::{Error, Result};
-use crate::locks::held::HoldState;
 use crate::locks::labels::keep_error;
 use crate::locks::owner::role::Role;
 use crate::locks::queue::inspect::{self, Contender};
@@ -38,14 +39,17 @@ use crate::metrics::Kind;
 use crate::op::Op;
 use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
+use crate::work::{Loops, OnError, RunLoop, WorkOutcome, future};
 
 use plan::MAX_COUNT;
 pub(crate) use plan::{describe, is_plan};
-use worker::Leaving;
 pub use worker::ShardWorker;
 
 /// The child of the path that is the group of the workers.
 pub(crate) const WORKERS: &str = "workers";
+
+/// The child of the path that is the group of the workers that have left, but whose functions still run.
+pub(crate) const DRAINING: &str = "draining";
 
 /// The child of the path that has a mutex for each shard.
 const LOCKS: &str = "locks";
@@ -74,8 +78,7 @@ pub struct Shards {
     count: u32,
     /// The model of the mutexes of all shards. It has the options, and the error of an invalid one.
     mutex: Mutex,
-    /// Tells the workers of this handle and its clones to leave.
-    leaving: Arc<ProcessBound<Leaving>>,
+    loops: Arc<ProcessBound<Loops>>,
 }
 
 impl Shards {
@@ -84,10 +87,10 @@ impl Shards {
             let problem = format!("must be from 1 to {MAX_COUNT}");
             keep_error(&mut path, Err(Error::invalid_argument("count", count, problem)));
         }
-        let leaving = Arc::new(ProcessBound::new(Leaving::new()));
+        let loops = Arc::new(ProcessBound::new(Loops::default()));
         let mutex =
             Mutex::counted_in(context.instruments(Kind::Shard), context.clone(), path.clone(), Role::Mutex);
-        Shards { context, path, count, mutex, leaving }
+        Shards { context, path, count, mutex, loops }
     }
 
     /// Sets the text by which [`owners`](Shards::owners) names its workers, such as an address. Otherwise as
@@ -162,35 +165,56 @@ impl Shards {
     /// client.shards("/orders/partitions", 64).run(work).await
     /// # }
     /// ```
-    pub async fn run<F, E>(&self, mut work: impl FnMut(u32, Guard) -> F) -> Result<(), E>
+    pub async fn run<F, E>(&self, work: impl FnMut(u32, Guard) -> F) -> Result<(), E>
     where
         F: Future<Output = Result<(), E>>,
         E: From<Error>,
     {
-        let (worker, context) = (self.worker()?, self.context.get()?);
-        let (mut next, mut running, mut outcome) = (worker.next(), FuturesUnordered::new(), Ok::<(), E>(()));
-        loop {
-            tokio::select! {
-                biased;
-                Some(ended) = running.next() => if let Err(error) = ended {
-                    worker.leave();
-                    outcome = outcome.and(Err(error));
-                },
-                granted = &mut next => match granted {
-                    Ok(Some((shard, guard))) => {
-                        running.push(unless_lost(context, &mut work, shard, guard));
-                        next = worker.next();
-                    }
-                    ended => {
-                        running.count().await;
-                        return outcome.and(ended.map(drop).map_err(E::from));
-                    }
-                },
-            }
-        }
+        // `E` need not be printable, so the log can only name its type, and any error after a loss may be the loss itself.
+        let classify = |_: &E, _: &Guard| WorkOutcome::Interrupted(std::any::type_name::<E>().to_owned());
+        future::run(self.run_loop(OnError::Stop)?, work, classify, |_, _| ()).await.map(drop)
     }
 
-    /// Starts a worker, which joins in the background. For programs that give each shard a thread or a task of its own.
+    /// Like [`run`](Shards::run), but an error of the work goes to `on_error(shard, error)`. That shard is retried after a
+    /// [back-off](OnError::Retry), while the others go on.
+    ///
+    /// # Errors
+    /// Those of [`ShardWorker::next`].
+    ///
+    /// # Cancel safety
+    /// As for [`run`](Shards::run).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn work(shard: u32, guard: zkcoord::Guard) -> zkcoord::Result<()> { Ok(()) }
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// let shards = client.shards("/orders/partitions", 64);
+    /// shards.run_retrying(work, |shard, error| eprintln!("shard {shard}: {error}")).await
+    /// # }
+    /// ```
+    pub async fn run_retrying<F, E>(
+        &self,
+        work: impl FnMut(u32, Guard) -> F,
+        on_error: impl FnMut(u32, E),
+    ) -> Result<(), E>
+    where
+        F: Future<Output = Result<(), E>>,
+        E: From<Error> + Debug,
+    {
+        future::run(self.run_loop(OnError::Retry)?, work, future::classify, on_error).await.map(drop)
+    }
+
+    /// Starts the loop behind [`run`](Shards::run), which joins in the background. For programs that give each shard a thread or a task
+    /// of its own. [`RunLoop`] has an example.
+    ///
+    /// # Errors
+    /// Those of [`path`](Shards::path).
+    pub fn run_loop(&self, on_error: OnError) -> Result<RunLoop> {
+        worker::start(self, on_error)
+    }
+
+    /// Starts a worker, which joins in the background and hands out plain guards. Unlike a [`run_loop`](Shards::run_loop), it knows
+    /// nothing of the caller's functions, so neither a close nor the next grant of a lost shard waits for them.
     ///
     /// # Errors
     /// Those of [`path`](Shards::path).
@@ -205,7 +229,7 @@ impl Shards {
     /// # Ok(()) }
     /// ```
     pub fn worker(&self) -> Result<ShardWorker> {
-        ShardWorker::start(self)
+        self.run_loop(OnError::Stop).map(ShardWorker)
     }
 
     /// Lets all workers of this handle and its clones leave, as [`ShardWorker::leave`] does. Does not wait. If the handle has had no
@@ -221,8 +245,8 @@ impl Shards {
     /// # Ok(()) }
     /// ```
     pub fn leave(&self) {
-        if let Ok(leaving) = self.leaving.get() {
-            leaving.tell_all();
+        if let Ok(loops) = self.loops.get() {
+            loops.leave();
         }
     }
 
@@ -255,39 +279,5 @@ impl Shards {
                 Ok(owners.collect())
             }))
         })
-    }
-}
-
-/// Starts the work of a shard, and ignores its error if the guard is lost.
-fn unless_lost<W, F, E>(
-    context: &Arc<Context>,
-    work: &mut W,
-    shard: u32,
-    guard: Guard,
-) -> impl Future<Output = Result<(), E>> + use<W, F, E>
-where
-    W: FnMut(u32, Guard) -> F,
-    F: Future<Output = Result<(), E>>,
-{
-    let hold = guard.holds().first().cloned();
-    // The future of the work need not keep its guard.
-    let kept = hold.as_ref().and_then(|hold| hold.held_node().join()).inspect(|kept| kept.keep_after_loss());
-    let kept = kept.map(|kept| Guard::new(context.clone(), kept));
-    let started = hold.zip(kept).map(|(hold, kept)| (hold, kept, work(shard, guard)));
-    async move {
-        // Work whose shard is lost before its first step would not notice, if it drops its guard.
-        let Some((hold, _kept, working)) = started.filter(|(_, kept, _)| kept.is_held()) else {
-            return Ok(());
-        };
-        let is_lost_unheard = async {
-            hold.held_node().ended().await;
-            hold.state() == HoldState::Released
-        };
-        let outcome = tokio::select! {
-            biased;
-            outcome = working => outcome,
-            true = is_lost_unheard => Ok(()),
-        };
-        if matches!(hold.held_node().state(), HoldState::Lost(_)) { Ok(()) } else { outcome }
     }
 }

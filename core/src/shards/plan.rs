@@ -1,7 +1,7 @@
 //! The plan, which assigns each shard to one worker: its bytes, and the plan that follows it when the workers change.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
 use crate::error::Result;
 use crate::format::{Format, Spelling};
@@ -40,6 +40,35 @@ impl Plan {
         for (rank, (_, shards)) in workers.iter_mut().enumerate() {
             let missing = share(rank) - shards.len();
             shards.extend(free.by_ref().take(missing));
+        }
+        Plan { count: self.count, workers: workers.into_iter().collect() }
+    }
+
+    /// Returns the plan for these workers, of which the `silent` ones may be dead.
+    ///
+    /// A silent worker without shards gets none. While a silent one has shards, no worker has to give any up, so a crash loop never
+    /// holds more than one share.
+    pub(super) fn next_with_silent(&self, workers: &BTreeSet<String>, silent: &BTreeSet<String>) -> Plan {
+        let has_none = |name: &&String| self.workers.get(*name).is_none_or(BTreeSet::is_empty);
+        let idle: BTreeSet<_> = silent.iter().filter(has_none).cloned().collect();
+        let active = workers - &idle;
+        let mut next = if idle == *silent { self.next(&active) } else { self.assign_free(&active) };
+        // A worker of 0.1.0 replaces any plan that does not list all workers.
+        next.workers.extend(idle.into_iter().map(|name| (name, BTreeSet::new())));
+        next
+    }
+
+    /// Returns the plan in which these workers keep their shards, and each other shard goes to the worker that has the fewest.
+    fn assign_free(&self, workers: &BTreeSet<String>) -> Plan {
+        let of = |name: &String| (name.clone(), self.workers.get(name).cloned().unwrap_or_default());
+        let mut workers: Vec<_> = workers.iter().map(of).collect();
+        let kept: BTreeSet<u32> = workers.iter().flat_map(|(_, shards)| shards).copied().collect();
+        let mut loads: BinaryHeap<_> =
+            workers.iter().map(|(_, shards)| shards.len()).zip(0..).map(Reverse).collect();
+        for shard in (0..self.count).filter(|shard| !kept.contains(shard)) {
+            let Some(Reverse((load, index))): Option<Reverse<(usize, usize)>> = loads.pop() else { break };
+            workers[index].1.insert(shard);
+            loads.push(Reverse((load + 1, index)));
         }
         Plan { count: self.count, workers: workers.into_iter().collect() }
     }
@@ -168,6 +197,27 @@ mod tests {
             }
             plan = next;
         }
+    }
+
+    #[test]
+    fn a_crash_loop_holds_one_share() {
+        let mut plan = Plan::empty(60).next(&names(0..3));
+        for newest in 3..40_usize {
+            // Each dead worker is listed until eight more have started.
+            let dead = names(newest.saturating_sub(8).max(3)..newest);
+            let workers = &names([0, 1, 2, newest]) | &dead;
+            plan = plan.next_with_silent(&workers, &dead);
+            assert!(plan.workers.keys().eq(&workers));
+            assert_eq!(["w0", "w1", "w2"].map(|name| share(&plan, name)), [15; 3]);
+            assert_eq!(plan.workers.values().flatten().count(), 60);
+            assert_eq!(plan.next_with_silent(&workers, &dead), plan);
+        }
+    }
+
+    #[test]
+    fn a_silent_worker_does_not_hold_up_the_shards_of_one_that_left() {
+        let plan = Plan::empty(12).next(&names(0..3)).next_with_silent(&names(1..4), &names([1]));
+        assert_eq!(["w1", "w2", "w3"].map(|name| share(&plan, name)), [4; 3]);
     }
 
     #[test]

@@ -1,22 +1,22 @@
-//! A worker: its handle, and the task that works for it in one session after another (step 1 of the [recipe](super)).
+//! A worker: its handle, and the task that works for it in one session after another (steps 1 and 7 of the [recipe](super)).
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::fmt;
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{oneshot, watch};
+use tokio::time::timeout;
 
-use super::claims::{self, Grants};
+use super::claims::Claims;
 use super::follow::Follower;
-use super::{LOCKS, Shards, WORKERS};
-use crate::error::{Error, ErrorCode, Result};
+use super::{DRAINING, Shards, WORKERS};
+use crate::error::Result;
 use crate::groups::{Group, Membership};
 use crate::locks::Guard;
 use crate::op::{Op, Retry};
-use crate::runtime::{ProcessBound, Runtime, guarded};
+use crate::runtime::spawn;
 use crate::session::Session;
+use crate::work::{OnError, Recipe, RunLoop};
 
 /// The time for which a worker waits for the servers when it leaves. Then the rest goes on in the background.
 const LEAVE_LIMIT: Duration = Duration::from_secs(1);
@@ -34,73 +34,10 @@ const LEAVE_LIMIT: Duration = Duration::from_secs(1);
 /// # Ok(()) }
 /// ```
 #[must_use = "a worker that is dropped leaves"]
-pub struct ShardWorker {
-    runtime: Runtime,
-    state: ProcessBound<Arc<State>>,
-}
-
-/// The state that a worker shares with its task.
-struct State {
-    leaving: Notify,
-    /// Closed when the task has ended.
-    grants: tokio::sync::Mutex<mpsc::UnboundedReceiver<(u32, Guard)>>,
-    /// Set before the task ends, unless it panics.
-    end: OnceLock<Result<()>>,
-}
-
-/// Tells all workers of a handle to leave.
 #[derive(Debug)]
-pub(super) struct Leaving {
-    sender: watch::Sender<()>,
-    /// The first worker also hears what was told before its start, as by a signal handler or by the thread that starts it.
-    first: parking_lot::Mutex<Option<watch::Receiver<()>>>,
-}
-
-impl Leaving {
-    pub(super) fn new() -> Leaving {
-        let (sender, first) = watch::channel(());
-        Leaving { sender, first: Some(first).into() }
-    }
-
-    pub(super) fn tell_all(&self) {
-        self.sender.send_replace(());
-    }
-
-    fn subscribe(&self) -> watch::Receiver<()> {
-        self.first.lock().take().unwrap_or_else(|| self.sender.subscribe())
-    }
-}
+pub struct ShardWorker(pub(super) RunLoop);
 
 impl ShardWorker {
-    pub(super) fn start(shards: &Shards) -> Result<ShardWorker> {
-        shards.path()?;
-        let (runtime, mut all_leave) =
-            (shards.context.get()?.runtime().clone(), shards.leaving.get()?.subscribe());
-        let (grants, receiver) = mpsc::unbounded_channel();
-        let state = Arc::new(State { leaving: Notify::new(), grants: receiver.into(), end: OnceLock::new() });
-        let (shards, shared) = (shards.clone(), state.clone());
-        let task = async move {
-            let mut membership = None;
-            let end = tokio::select! {
-                biased;
-                () = shared.leaving.notified() => Ok(()),
-                _ = all_leave.changed() => Ok(()),
-                Err(error) = work(&shards, &mut membership, &grants) => Err(error),
-            };
-            // Shards that the caller has not taken need not wait for any work. A caller that is waiting drops them itself.
-            if let Ok(mut untaken) = shared.grants.try_lock() {
-                while untaken.try_recv().is_ok() {}
-            }
-            if let Some(membership) = membership {
-                let _in_time = membership.leave().timeout(LEAVE_LIMIT).await;
-            }
-            drop(shared.end.set(end));
-        };
-        // A panic drops the membership, the claims and the channel, which tells everybody.
-        runtime.spawn(guarded(Box::pin(task), Box::new(|| ())));
-        Ok(ShardWorker { runtime, state: ProcessBound::new(state) })
-    }
-
     /// Waits until the worker gets a shard, and returns its number and its guard. Returns `None` when the worker has left.
     ///
     /// Work on the shard until the guard is lost, and drop the guard when the work has ended. A shard whose guard is released or lost
@@ -123,17 +60,7 @@ impl ShardWorker {
     /// # Ok(()) }
     /// ```
     pub fn next(&self) -> Op<Option<(u32, Guard)>> {
-        Op::attempt(|| {
-            let state = self.state.get()?.clone();
-            Ok(Op::new(&self.runtime, |deadline| async move {
-                let timed_out = || Error::new(ErrorCode::Timeout, "timed out waiting for another shard");
-                deadline
-                    .once_within(Duration::ZERO)
-                    .run(state.next())
-                    .await
-                    .unwrap_or_else(|| Err(timed_out()))
-            }))
-        })
+        self.0.next_as(|(work, guard)| (work.shard().unwrap_or(0), guard))
     }
 
     /// Lets the worker leave, in the background: its guards are lost with [`Loss::Resigned`](crate::Loss::Resigned), and other workers get
@@ -147,45 +74,36 @@ impl ShardWorker {
     /// # Ok(()) }
     /// ```
     pub fn leave(&self) {
-        if let Ok(state) = self.state.get() {
-            state.leaving.notify_one();
-        }
+        self.0.leave();
     }
 }
 
-impl Drop for ShardWorker {
-    fn drop(&mut self) {
-        self.leave();
-    }
-}
-
-impl fmt::Debug for ShardWorker {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ShardWorker").finish_non_exhaustive()
-    }
-}
-
-impl State {
-    async fn next(&self) -> Result<Option<(u32, Guard)>> {
-        let mut grants = self.grants.lock().await;
-        while let Some((shard, guard)) = grants.recv().await {
-            if guard.is_held() {
-                return Ok(Some((shard, guard)));
+/// Starts the task of a worker.
+pub(super) fn start(shards: &Shards, on_error: OnError) -> Result<RunLoop> {
+    shards.path()?;
+    Ok(shards.loops.get()?.start(shards.context.get()?, Recipe::Shards, on_error, |dispatcher| {
+        let claims = Claims { shards: shards.clone(), dispatcher, in_use: watch::Sender::new(()) };
+        async move {
+            let mut membership = None;
+            let end = claims.dispatcher.run(work(&claims, &mut membership)).await;
+            if let Some(membership) = membership {
+                let (left, has_left) = oneshot::channel();
+                spawn(leave(claims.shards, membership, claims.in_use, left));
+                let _in_time = timeout(LEAVE_LIMIT, has_left).await;
             }
+            end
         }
-        let panicked = || Err(Error::internal("the task of a worker panicked"));
-        self.end.get().cloned().unwrap_or_else(panicked).map(|()| None)
-    }
+    }))
 }
 
 /// Works in one session after another. The caller keeps the membership, to wait for its end.
-async fn work(shards: &Shards, membership: &mut Option<Membership>, grants: &Grants) -> Result<Infallible> {
+async fn work(claims: &Claims, membership: &mut Option<Membership>) -> Result<Infallible> {
     loop {
-        let session = shards.context.get()?.session(Retry::UntilDone).await?;
+        let session = claims.shards.context.get()?.session(Retry::UntilDone).await?;
         tokio::select! {
             biased;
             () = session.gone() => {}
-            failed = work_in(&session, shards, membership, grants) => return failed,
+            failed = work_in(&session, claims, membership) => return failed,
         }
         *membership = None;
     }
@@ -193,19 +111,34 @@ async fn work(shards: &Shards, membership: &mut Option<Membership>, grants: &Gra
 
 async fn work_in(
     session: &Session,
-    shards: &Shards,
+    claims: &Claims,
     membership: &mut Option<Membership>,
-    grants: &Grants,
 ) -> Result<Infallible> {
-    let (context, path) = (shards.context.get()?, shards.path.clone()?);
-    let follower = Follower::new(context, &path, shards.count);
-    let group = Group::new(shards.context.clone(), Ok(path.join(WORKERS)));
-    *membership = Some(group.join(&follower.name, &*shards.mutex.labels().identity(context)).await?);
-    let mutex_of = |shard: u32| shards.mutex.at(path.join(&format!("{LOCKS}/{shard}")));
+    let shards = &claims.shards;
+    let path = shards.path.clone()?;
+    let mut follower = Follower::new(shards.context.get()?, &path, shards.count);
+    *membership = Some(join(shards, WORKERS, &follower.name).await?);
     let own = watch::Sender::new(BTreeSet::new());
     tokio::select! {
         biased;
         failed = follower.follow(session, &own) => failed,
-        failed = claims::hold_all(own.subscribe(), mutex_of, grants) => failed,
+        failed = claims.hold_all(own.subscribe()) => failed,
     }
+}
+
+async fn join(shards: &Shards, group: &str, name: &str) -> Result<Membership> {
+    let group = Group::new(shards.context.clone(), Ok(shards.path.clone()?.join(group)));
+    group.join(name, &*shards.mutex.labels().identity(shards.context.get()?)).await
+}
+
+/// Does step 7. Drops `left` when the worker is out of the group of workers.
+async fn leave(shards: Shards, membership: Membership, in_use: watch::Sender<()>, left: oneshot::Sender<()>) {
+    let _draining = tokio::select! {
+        biased;
+        () = in_use.closed() => None,
+        joined = join(&shards, DRAINING, membership.name()) => joined.ok(),
+    };
+    let _in_time = membership.leave().timeout(LEAVE_LIMIT).await;
+    drop(left);
+    in_use.closed().await;
 }

@@ -42,6 +42,7 @@ mod once;
 mod once_schedule;
 mod reentrant_mutex;
 mod revocation;
+mod run_loops;
 mod rw_lock;
 mod sasl;
 mod scenarios;

@@ -1,6 +1,7 @@
 //! Keeps the nodes of a lost lock while the program reacts to the loss.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Guard;
 use crate::error::Result;
@@ -20,6 +21,12 @@ pub struct LossHandler {
 struct HandledNodes(Vec<Arc<HeldNode>>);
 
 impl Guard {
+    /// Returns the grace period, for which a [`LossHandler`] keeps the nodes at most. Zero in a child of fork().
+    #[doc(hidden)]
+    pub fn grace(&self) -> Duration {
+        self.session().map_or(Duration::ZERO, |session| session.grace())
+    }
+
     /// Registers a [`LossHandler`].
     ///
     /// # Errors

@@ -79,6 +79,16 @@ impl Guard {
         self.state.get().map_or(&[], |state| &state.holds)
     }
 
+    /// Returns the hold of a guard of one lock.
+    pub(crate) fn hold(&self) -> Result<&Arc<Hold>> {
+        self.holds().first().ok_or_else(Error::forked)
+    }
+
+    /// Returns a second guard of one lock, which stays held until both are released. Returns `None` if it is no longer held.
+    pub(crate) fn share(&self) -> Option<Guard> {
+        Some(Guard::new(self.state.get().ok()?.context.clone(), self.hold().ok()?.held_node().join()?))
+    }
+
     /// Sets what records the end of the guard. If there are several nodes, the first counts.
     pub(crate) fn measure(&self, held: Held) {
         if let Some(hold) = self.holds().first() {

@@ -8,7 +8,8 @@ use crate::path::ZnodePath;
 
 impl Guard {
     /// Sets the data of the node at `path`, below the client's chroot, if the lock is still held. With a `version`, only if the
-    /// node is at that version.
+    /// node is at that version. After [`Loss::Resigned`](crate::Loss::Resigned) the write still succeeds until the guard is released or
+    /// the grace period ends, so the holder can store its last checkpoint.
     ///
     /// # Errors
     /// `LOCK_LOST` if the lock's node is gone; nothing was written. `INVALID_ARGUMENT` if the node does not exist or is at
@@ -74,7 +75,7 @@ impl Guard {
             write.check()?;
             let path = ZnodePath::parse("path", path)?;
             // After a release, the lock's node may still exist for a moment.
-            state.holds.iter().try_for_each(|hold| hold.check_state())?;
+            state.holds.iter().try_for_each(|hold| hold.check_writable())?;
             Ok((state, path))
         });
         Op::attempt(|| {

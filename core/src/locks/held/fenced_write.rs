@@ -3,7 +3,7 @@
 //! 1. One `multi` checks that the lock's node exists, and makes the write. The server applies both or neither, in the order
 //!    of all transactions: once the lock is granted to the next holder, the node is gone and the write is refused.
 //! 2. If the lock's node is gone, the write fails with `LOCK_LOST`, and nothing was written. The same holds after a reported loss, when the
-//!    node may still exist for a moment.
+//!    node may still exist for a moment. The exception is a planned hand-over: the next holder waits for the node, so step 1 alone decides.
 //! 3. If the connection is lost, the write may have been applied. It fails with `INDETERMINATE` and is not tried again.
 
 use std::sync::Arc;
@@ -47,7 +47,7 @@ impl FencedWrite {
     }
 }
 
-/// Writes `path` if the nodes of all `holds` exist, and no loss was reported.
+/// Writes `path` if the nodes of all `holds` exist, and no unplanned loss was reported.
 ///
 /// # Errors
 /// Those of [`Guard::set_data`](crate::Guard::set_data).
@@ -73,7 +73,7 @@ pub(crate) async fn run(
         false => deadline.run(session.link()).await.ok_or_else(timed_out)?.map_err(|_| lost(0))?,
     };
     // The loss may have been reported while there was no connection.
-    holds.iter().try_for_each(|hold| hold.check_state())?;
+    holds.iter().try_for_each(|hold| hold.check_writable())?;
     let checks = holds.iter().map(|hold| Write::Check { path: hold.held_node().node() });
     let writes: Vec<_> = checks.chain([write.request(path)]).collect();
     let outcome = deadline.run(link.multi(&writes)).await;

@@ -19,6 +19,9 @@ use crate::stats::Held;
 
 pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
 
+/// A value that is kept only to be dropped at the right moment.
+pub(crate) type Attachment = Box<dyn Any + Send + Sync>;
+
 /// The options of the handle that acquired a lock, as far as they concern the end of its guard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct HandoffOptions {
@@ -53,6 +56,7 @@ pub(crate) struct Hold {
     successor: OnceLock<(Arc<dyn Successor>, HandoffOptions)>,
     /// `true` while the hold counts as a handler of its node's loss.
     handles_loss: AtomicBool,
+    attachment: Mutex<Option<Attachment>>,
 }
 
 #[derive(Default)]
@@ -75,6 +79,7 @@ impl Hold {
             limit: Mutex::default(),
             successor: OnceLock::new(),
             handles_loss: AtomicBool::new(false),
+            attachment: Mutex::default(),
         }
     }
 
@@ -87,11 +92,19 @@ impl Hold {
         drop(self.owner.set(owner));
     }
 
+    /// Keeps a value until the guard ends the hold, even after a loss. Replaces an earlier one.
+    pub(crate) fn attach(&self, value: Attachment) {
+        let mut attachment = self.attachment.lock();
+        if !self.has_ended() {
+            *attachment = Some(value);
+        }
+    }
+
     /// Sets what records the end of the hold.
     pub(crate) fn measure(&self, held: Held) {
         let mut callbacks = self.callbacks.lock();
         match self.state() {
-            HoldState::Lost(loss) => held.lose(loss.reason()),
+            HoldState::Lost(loss) => held.lose(self.held_node.reason_of(loss)),
             HoldState::Held | HoldState::Released => callbacks.measured = Some(held),
         }
     }
@@ -197,6 +210,14 @@ impl Hold {
         }
     }
 
+    /// Checks that a write may be sent on condition that the node exists. A holder that has resigned may still write.
+    pub(crate) fn check_writable(&self) -> Result<()> {
+        match self.state() {
+            HoldState::Lost(Loss::Resigned) if !self.has_ended() => Ok(()),
+            _ => self.check_state(),
+        }
+    }
+
     /// Returns how much longer the lock is certainly held if no server answers any more.
     pub(crate) fn lease_remaining(&self) -> Duration {
         match self.state() {
@@ -242,6 +263,7 @@ impl Hold {
             self.held_node.loss_handlers().remove();
         }
         self.held_node.leave(self);
+        drop(self.attachment.lock().take());
         true
     }
 
@@ -250,7 +272,7 @@ impl Hold {
         self.held_node.log_loss(loss);
         let mut callbacks = self.callbacks.lock();
         // Counted under the lock: a release that follows the loss then returns after the count.
-        callbacks.measured.take().into_iter().for_each(|held| held.lose(loss.reason()));
+        callbacks.measured.take().into_iter().for_each(|held| held.lose(self.held_node.reason_of(loss)));
         let Callbacks { on_lost, on_revoke, .. } = std::mem::take(&mut *callbacks);
         drop(callbacks);
         drop(on_revoke);

@@ -2,7 +2,8 @@
 //!
 //! Holding a node ends in one order, whatever ends it:
 //!
-//! 1. Its state changes, once. From then on nobody can use it: no guard, downgrade, guarded write or hand-over.
+//! 1. Its state changes, once. From then on nobody can use it: no guard, downgrade or hand-over. Guarded writes go on
+//!    only if the holder resigned (`fenced_write.rs`).
 //! 2. The lease keeper forgets it.
 //! 3. A node that was released is recorded as passed on, so that the client's next attempt need not list the queue
 //!    (`locks/succession.rs`), and is deleted. A node that was lost is never recorded. Its loss is reported, and it is deleted when the
@@ -21,6 +22,7 @@ use tokio::sync::Notify;
 
 use crate::error::Result;
 use crate::locks::succession::OwnPosition;
+use crate::metrics::labels::Reason;
 use crate::session::{Loss, LossHandlers, Session, Tenant};
 use crate::util::few::Few;
 use crate::util::time::Instant;
@@ -239,13 +241,20 @@ impl HeldNode {
         self.holds().iter().for_each(|hold| hold.notify_lost(loss));
     }
 
+    /// Returns the reason of a loss in metrics, or `None` if the program asked for it.
+    fn reason_of(&self, loss: Loss) -> Option<Reason> {
+        // The watch of a node may report the close before the lease keeper does.
+        let is_close = !loss.leaves_node() && self.session.is_closed();
+        loss.reason().filter(|_| !is_close)
+    }
+
     /// Logs the loss, once. Each hold calls this, also one that is released before the report reaches it. A lock that only stays with
     /// its client (`handoff/linger.rs`) has no hold, and its loss is no news.
     fn log_loss(&self, loss: Loss) {
         match loss {
             _ if self.is_loss_logged.swap(true, Ordering::AcqRel) => {}
             // Nothing is wrong, and thousands of shards may move at once.
-            Loss::Resigned => tracing::debug!(node = &*self.node, "lock given up"),
+            _ if self.reason_of(loss).is_none() => tracing::debug!(node = &*self.node, "lock given up"),
             _ => tracing::warn!(node = &*self.node, %loss, "lock lost"),
         }
     }

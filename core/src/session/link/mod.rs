@@ -195,10 +195,10 @@ impl Link {
         Fault::Unknown
     }
 
-    /// Closes the session, so that the server deletes its ephemeral nodes. Returns when the close request is sent.
-    pub(crate) async fn close(&self) {
+    /// Closes the session, so that the server deletes its ephemeral nodes. Returns how the link ended.
+    pub(crate) async fn close(&self) -> LinkEnd {
         drop(self.client.swap(None));
-        self.ended().await;
+        self.ended().await
     }
 
     /// Publishes the end of the link, then aborts the client's task. Only the first end counts. A watcher must look at the

@@ -39,6 +39,7 @@ pub(crate) struct Entry {
     pub(crate) data: Vec<u8>,
     pub(crate) version: i32,
     pub(crate) czxid: i64,
+    pub(crate) mzxid: i64,
     /// The time at which the node was created: milliseconds since 1970, by the server's clock.
     pub(crate) ctime: i64,
     /// The time of its last change, likewise.

@@ -62,8 +62,8 @@ impl From<&zk::Stat> for Children {
 impl From<(Vec<u8>, zk::Stat)> for Entry {
     fn from((data, stat): (Vec<u8>, zk::Stat)) -> Entry {
         let children = Children::from(&stat);
-        let zk::Stat { version, czxid, ctime, mtime, ephemeral_owner: owner, .. } = stat;
-        Entry { data, version, czxid, ctime, mtime, owner, children }
+        let zk::Stat { version, czxid, mzxid, ctime, mtime, ephemeral_owner: owner, .. } = stat;
+        Entry { data, version, czxid, mzxid, ctime, mtime, owner, children }
     }
 }
 

@@ -291,8 +291,17 @@ fn existence(response: Result<Response, Error>) -> Result<Option<Children>, Erro
 
 fn found(response: Response) -> Found {
     match response {
-        Response::Data(Data(data), stat @ Stat { version, czxid, ctime, mtime, owner, .. }) => {
-            Found::Entry(Entry { data, version, czxid, ctime, mtime, owner, children: children(&stat) })
+        Response::Data(Data(data), stat @ Stat { version, czxid, mzxid, ctime, mtime, owner, .. }) => {
+            Found::Entry(Entry {
+                data,
+                version,
+                czxid,
+                mzxid,
+                ctime,
+                mtime,
+                owner,
+                children: children(&stat),
+            })
         }
         Response::Children(mut names) => {
             // A server keeps them in a hash set.

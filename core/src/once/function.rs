@@ -1,0 +1,51 @@
+//! Runs a function as the job.
+
+use std::time::Duration;
+
+use super::{Once, Turn};
+use crate::error::{Error, Result};
+use crate::locks::{Guard, unique_owner};
+use crate::work::RELEASE_TIMEOUT;
+use crate::work::future::Called;
+
+impl Once {
+    /// Runs `job(guard)` if a run is due, records its success, and returns its result. Returns `None` if the job is done, or if another
+    /// client is still running it after `timeout`, which is that of [`begin`](Once::begin).
+    ///
+    /// The job must stop when its guard is lost. If it has dropped its guard, it cannot learn of a loss, and is dropped then.
+    ///
+    /// # Errors
+    /// The error of `job`, after which the run has failed; those of [`begin`](Once::begin) and [`succeed`](crate::OnceRun::succeed).
+    ///
+    /// # Cancel safety
+    /// Dropping the future fails a job that is running. One that has not started is withdrawn, and one that has finished is recorded.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # async fn write_report(guard: zkcoord::Guard) -> zkcoord::Result<()> { Ok(()) }
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// client.once("/jobs/report").schedule("0 2 * * *").run(write_report, Duration::ZERO).await?;
+    /// # Ok(()) }
+    /// ```
+    pub async fn run<F, T, E>(&self, job: impl FnOnce(Guard) -> F, timeout: Duration) -> Result<Option<T>, E>
+    where
+        F: Future<Output = Result<T, E>>,
+        E: From<Error>,
+    {
+        let Turn::Run(run) = self.begin().timeout(timeout).await? else { return Ok(None) };
+        let owner = unique_owner();
+        run.start(owner, true)?;
+        let result = match Called::new(run.guard(), owner, job) {
+            Some(called) => called.finish().await,
+            None => None,
+        };
+        if let Some(Err(_)) = result {
+            let _logged = run.guard().release().timeout(RELEASE_TIMEOUT).await;
+        } else {
+            // Without a result the lock is lost, and this says so.
+            run.succeed().await?;
+        }
+        result.transpose()
+    }
+}

@@ -1,0 +1,132 @@
+//! Calls functions that return futures: the part of `run` that is specific to Rust.
+
+use std::cell::RefCell;
+use std::fmt::Debug;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+
+use futures_util::stream::{FuturesUnordered, StreamExt};
+
+use super::{RunLoop, Verdict, WorkOutcome};
+use crate::error::Error;
+use crate::locks::held::HoldState;
+use crate::locks::held::hold::Hold;
+use crate::locks::{Guard, thread_owner, unique_owner};
+use crate::path::name_of;
+
+thread_local! {
+    /// The owners of the functions that this thread is inside of.
+    static ENTERED: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Returns the owners of all functions that the caller is a part of.
+pub(crate) fn current_owners() -> Vec<u64> {
+    // An exit handler may run after the thread's storage is destroyed.
+    let mut owners = ENTERED.try_with(|owners| owners.borrow().clone()).unwrap_or_default();
+    owners.push(thread_owner());
+    owners
+}
+
+fn enter<T>(owner: u64, body: impl FnOnce() -> T) -> T {
+    struct Exit;
+    impl Drop for Exit {
+        fn drop(&mut self) {
+            ENTERED.with_borrow_mut(Vec::pop);
+        }
+    }
+    ENTERED.with_borrow_mut(|owners| owners.push(owner));
+    let _exit = Exit;
+    body()
+}
+
+/// The future of a function, which has a guard of its own: dropping that guard does not release the lock.
+pub(crate) struct Called<F> {
+    owner: u64,
+    hold: Arc<Hold>,
+    future: F,
+}
+
+impl<F: Future> Called<F> {
+    /// Calls `function`, unless the lock is lost.
+    pub(crate) fn new(guard: &Guard, owner: u64, function: impl FnOnce(Guard) -> F) -> Option<Called<F>> {
+        let guard = guard.share()?;
+        Some(Called { owner, hold: guard.hold().ok()?.clone(), future: enter(owner, || function(guard)) })
+    }
+
+    /// Awaits the function. One that has dropped its guard cannot learn of a loss, and is dropped then.
+    pub(crate) async fn finish(self) -> Option<F::Output> {
+        let (mut future, node) = (pin!(self.future), self.hold.held_node());
+        // The lock may have been lost before the first poll.
+        if node.lose_if_uncertain().is_some() || node.state() != HoldState::Held {
+            return None;
+        }
+        let is_lost_unheard = async {
+            node.ended().await;
+            self.hold.state() == HoldState::Released
+        };
+        tokio::select! {
+            biased;
+            output = poll_fn(|cx| enter(self.owner, || future.as_mut().poll(cx))) => Some(output),
+            true = is_lost_unheard => None,
+        }
+    }
+}
+
+/// Returns the outcome of a function that failed with `error`.
+///
+/// No trait leads from every error type to its source: `anyhow::Error` and `Box<dyn Error>` do not implement `Error`. But wrappers
+/// print their source, and each `LOCK_LOST` names its node, which is unique.
+pub(crate) fn classify<E: Debug>(error: &E, guard: &Guard) -> WorkOutcome {
+    let text = format!("{error:?}");
+    if text.contains(name_of(guard.node())) {
+        WorkOutcome::Interrupted(text)
+    } else {
+        WorkOutcome::Failed(text)
+    }
+}
+
+/// Runs all functions of a loop within this future.
+pub(crate) async fn run<F, T, E>(
+    run_loop: RunLoop,
+    mut function: impl FnMut(u32, Guard) -> F,
+    classify: fn(&E, &Guard) -> WorkOutcome,
+    mut on_error: impl FnMut(u32, E),
+) -> Result<Option<T>, E>
+where
+    F: Future<Output = Result<T, E>>,
+    E: From<Error>,
+{
+    let (mut next, mut running, mut end) = (run_loop.next(), FuturesUnordered::new(), None);
+    loop {
+        tokio::select! {
+            biased;
+            Some(ended) = running.next() => match ended {
+                (shard, Verdict::Report, Some(Err(error))) => on_error(shard, error),
+                (_, Verdict::Return | Verdict::Raise, result) => end = end.or(result),
+                _ => {}
+            },
+            offer = &mut next => {
+                let (work, guard) = match offer {
+                    Ok(Some(offer)) => offer,
+                    Err(error) if end.is_none() => return Err(error.into()),
+                    _ => return end.transpose(),
+                };
+                next = run_loop.next();
+                let (shard, owner) = (work.shard().unwrap_or(0), unique_owner());
+                if work.start(owner)
+                    && let Some(called) = Called::new(&guard, owner, |guard| function(shard, guard))
+                {
+                    running.push(async move {
+                        let result = called.finish().await;
+                        let outcome = match &result {
+                            Some(Err(error)) => classify(error, &guard),
+                            _ => WorkOutcome::Returned,
+                        };
+                        (shard, work.complete(outcome), result)
+                    });
+                }
+            }
+        }
+    }
+}

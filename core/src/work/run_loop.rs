@@ -1,0 +1,246 @@
+//! The loop behind `run`: the caller's handle, and the side of the recipe's task (steps 1, 5 and 6 of the [overview](super)).
+
+use std::convert::Infallible;
+use std::fmt;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use tokio::sync::{Mutex, mpsc, oneshot};
+
+use super::call::{Call, Control, Work};
+use super::running::Running;
+use super::verdict::{Backoff, OnError, Recipe, Verdict};
+use crate::context::Context;
+use crate::error::{Error, ErrorCode, Result};
+use crate::locks::Guard;
+use crate::locks::held::hold::{Attachment, Hold};
+use crate::op::Op;
+use crate::runtime::{ProcessBound, Runtime, guarded};
+use crate::session::Loss;
+use crate::util::time::Instant;
+
+/// The loop behind [`Election::run`](crate::Election::run) and [`Shards::run`](crate::Shards::run), for programs that call their
+/// functions themselves, for example on threads. It leaves when it is dropped.
+///
+/// # Examples
+/// ```no_run
+/// use zkcoord::{OnError, WorkOutcome};
+///
+/// # fn lead(_: &zkcoord::Guard) -> std::io::Result<()> { Ok(()) }
+/// # fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+/// let candidacy = client.election("/leader").run_loop(OnError::Retry)?;
+/// while let Some((work, guard)) = candidacy.next().wait()? {
+///     if work.start(zkcoord::thread_owner()) {
+///         work.complete(match lead(&guard) {
+///             Ok(()) => WorkOutcome::Returned,
+///             Err(error) => WorkOutcome::Failed(error.to_string()),
+///         });
+///     }
+/// }
+/// # Ok(()) }
+/// ```
+#[must_use = "a loop that is dropped leaves"]
+pub struct RunLoop {
+    runtime: Runtime,
+    state: ProcessBound<Arc<State>>,
+}
+
+/// The state that a loop shares with its task.
+struct State {
+    control: Arc<Control>,
+    /// Closed when the task has ended.
+    offers: Mutex<mpsc::UnboundedReceiver<(Work, Guard)>>,
+    /// Set before the task ends, unless it panics.
+    end: OnceLock<Result<()>>,
+}
+
+impl RunLoop {
+    /// Waits for the next piece of work, and returns it with the guard for its function. Returns `None` once the loop has ended and
+    /// all work that was started is complete.
+    ///
+    /// # Errors
+    /// `TIMEOUT` if nothing comes before the deadline. Any other error takes the place of `None`: `CLOSED` if closing the client
+    /// ended the loop, and the errors of [`Election::campaign`](crate::Election::campaign) or
+    /// [`ShardWorker::next`](crate::ShardWorker::next).
+    ///
+    /// # Cancel safety
+    /// Safe: work that a cancelled call did not deliver is offered again.
+    pub fn next(&self) -> Op<Option<(Work, Guard)>> {
+        self.next_as(|offer| offer)
+    }
+
+    pub(crate) fn next_as<T: Send + 'static>(&self, convert: fn((Work, Guard)) -> T) -> Op<Option<T>> {
+        Op::attempt(|| {
+            let state = self.state.get()?.clone();
+            Ok(Op::new(&self.runtime, move |deadline| async move {
+                let next = deadline.once_within(Duration::ZERO).run(state.next()).await;
+                let message = match state.control.recipe {
+                    Recipe::Election => "timed out waiting to lead",
+                    Recipe::Shards => "timed out waiting for another shard",
+                };
+                Ok(next.ok_or_else(|| Error::new(ErrorCode::Timeout, message))??.map(convert))
+            }))
+        })
+    }
+
+    /// Returns the next piece of work if one is ready. Does not wait.
+    pub fn try_next(&self) -> Option<(Work, Guard)> {
+        self.state.get().ok()?.try_next()
+    }
+
+    /// Ends the loop, in the background: no further work starts, and the guards are lost with [`Loss::Resigned`]. May be called again.
+    pub fn leave(&self) {
+        if let Ok(state) = self.state.get() {
+            state.control.leave();
+        }
+    }
+}
+
+impl Drop for RunLoop {
+    fn drop(&mut self) {
+        self.leave();
+    }
+}
+
+impl fmt::Debug for RunLoop {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RunLoop").finish_non_exhaustive()
+    }
+}
+
+impl State {
+    async fn next(&self) -> Result<Option<(Work, Guard)>> {
+        let mut offers = self.offers.lock().await;
+        while let Some((work, guard)) = offers.recv().await {
+            if guard.is_held() {
+                return Ok(Some((work, guard)));
+            }
+        }
+        self.control.active.closed().await;
+        let panicked = || Err(Error::internal("the task of a run loop panicked"));
+        self.end.get().cloned().unwrap_or_else(panicked).map(|()| None)
+    }
+
+    fn try_next(&self) -> Option<(Work, Guard)> {
+        self.offers.try_lock().ok()?.try_recv().ok()
+    }
+}
+
+/// The loops of a handle and its clones.
+#[derive(Debug, Default)]
+pub(crate) struct Loops(parking_lot::Mutex<Started>);
+
+#[derive(Debug, Default)]
+struct Started {
+    /// Empty only before the first loop.
+    loops: Vec<Weak<Control>>,
+    first_leaves: bool,
+}
+
+impl Loops {
+    /// Starts a loop, with the task that `task` returns.
+    pub(crate) fn start<F>(
+        &self,
+        context: &Arc<Context>,
+        recipe: Recipe,
+        on_error: OnError,
+        task: impl FnOnce(Dispatcher) -> F,
+    ) -> RunLoop
+    where
+        F: Future<Output = Result<()>> + Send + 'static,
+    {
+        let (is_leaving, active) = Default::default();
+        let control = Arc::new(Control { recipe, on_error, is_leaving, active });
+        self.add(&control);
+        let (offers, receiver) = mpsc::unbounded_channel();
+        let state = Arc::new(State { control, offers: receiver.into(), end: OnceLock::new() });
+        let dispatcher = Dispatcher { context: context.clone(), state: state.clone(), offers };
+        let task = task(dispatcher.clone());
+        // A panic drops the locks and the channel, which tells everybody.
+        context.spawn(guarded(Box::pin(async move { dispatcher.end(task.await).await }), Box::new(|| ())));
+        RunLoop { runtime: context.runtime().clone(), state: ProcessBound::new(state) }
+    }
+
+    fn add(&self, control: &Arc<Control>) {
+        let mut started = self.0.lock();
+        if started.first_leaves && started.loops.is_empty() {
+            control.leave();
+        }
+        started.loops.retain(|other| other.strong_count() > 0);
+        started.loops.push(Arc::downgrade(control));
+    }
+
+    /// Ends the loops that have started.
+    pub(crate) fn end_current(&self) {
+        self.0.lock().loops.iter().filter_map(Weak::upgrade).for_each(|control| control.leave());
+    }
+
+    /// Also ends the first loop if it has not started yet, since a signal may arrive just before.
+    pub(crate) fn leave(&self) {
+        self.0.lock().first_leaves = true;
+        self.end_current();
+    }
+}
+
+/// Passes the locks that a recipe acquires to the caller.
+#[derive(Clone)]
+pub(crate) struct Dispatcher {
+    context: Arc<Context>,
+    state: Arc<State>,
+    offers: mpsc::UnboundedSender<(Work, Guard)>,
+}
+
+impl Dispatcher {
+    /// Runs a recipe until it fails, the loop leaves, or the client is being closed.
+    pub(crate) async fn run(&self, recipe: impl Future<Output = Result<Infallible>>) -> Result<()> {
+        let (running, mut is_leaving) =
+            (self.context.shared::<Running>(), self.state.control.is_leaving.subscribe());
+        let end = tokio::select! {
+            biased;
+            _ = is_leaving.wait_for(|is_leaving| *is_leaving) => Ok(()),
+            () = running.draining() => Err(Error::closed()),
+            Err(error) = recipe => Err(error),
+        };
+        // Locks that the caller has not taken need no grace. A caller that is waiting drops them itself.
+        while self.state.try_next().is_some() {}
+        end
+    }
+
+    /// Offers a lock, and waits until its work is complete and the lock is no longer held. Returns the time before which the work
+    /// must not be retried. `kept` lives as long as the work. Dropping the future gives the lock up.
+    pub(crate) async fn offer(
+        &self,
+        shard: Option<u32>,
+        guard: Guard,
+        kept: Attachment,
+        backoff: &mut Backoff,
+    ) -> Result<Instant> {
+        let (hold, (verdict, completed), since) = (guard.hold()?.clone(), oneshot::channel(), Instant::now());
+        let (context, control, owned) =
+            (self.context.clone(), self.state.control.clone(), Owned(hold.clone()));
+        let call = Call { context, control, hold, started: None, _kept: kept, verdict };
+        drop(self.offers.send((Work::new(shard, call), guard)));
+        let verdict = completed.await.unwrap_or(Verdict::Continue);
+        owned.0.held_node().ended().await;
+        Ok(Instant::now() + backoff.after(verdict, since.elapsed()))
+    }
+
+    async fn end(self, end: Result<()>) {
+        // The error may well end the process, so it waits until the client's other functions have had their grace.
+        if end.as_ref().is_err_and(|error| error.code() == ErrorCode::Closed) {
+            self.context.closing().await;
+        }
+        drop(self.state.end.set(end));
+    }
+}
+
+/// A lock that the caller has. Dropping it gives the lock up.
+struct Owned(Arc<Hold>);
+
+impl Drop for Owned {
+    fn drop(&mut self) {
+        // If the session is over, that is the reason for the loss.
+        self.0.held_node().lose_if_uncertain();
+        self.0.give_up_at_end(Loss::Resigned);
+    }
+}
