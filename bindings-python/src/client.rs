@@ -298,8 +298,8 @@ impl Client {
         Ok(Shards { core: labelled!(self.core.shards(path, count), labels).checked(py)? })
     }
 
-    fn close(&self, timeout: Option<f64>) -> Op {
-        Op::new(self.core.close(), timeout, none)
+    fn close(&self, timeout: Option<f64>, callers: Vec<u64>) -> Op {
+        Op::new(self.core.close_from(callers), timeout, none)
     }
 }
 

@@ -9,9 +9,9 @@ use crate::callback;
 use crate::client::Subscription;
 use crate::contender::contender;
 use crate::error::{OrRaise, exception};
-use crate::guard::{Guard, Options};
 use crate::mutex::owner_or_thread;
 use crate::op::Op;
+use crate::run_loop::{RunLoop, on_error};
 
 /// An election at a path.
 #[pyclass(frozen)]
@@ -21,9 +21,13 @@ pub(crate) struct Election {
 
 #[pymethods]
 impl Election {
-    fn campaign(&self, owner: Option<u64>) -> Op {
-        let core = self.core.clone().owned_by(owner_or_thread(owner));
-        Guard::acquire(core.campaign(), None, Options::default()).interruptible()
+    fn run_loop(&self, py: Python<'_>, retries: bool, owner: Option<u64>) -> PyResult<RunLoop> {
+        let election = self.core.clone().owned_by(owner_or_thread(owner));
+        Ok(RunLoop { core: election.run_loop(on_error(retries)).or_raise(py)? })
+    }
+
+    fn leave(&self) {
+        self.core.leave();
     }
 
     fn is_leader(&self) -> bool {

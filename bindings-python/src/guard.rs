@@ -117,6 +117,11 @@ impl Guard {
         self.core.on_lost(move |_| callback::call(&callback, ())).or_raise(py)
     }
 
+    /// The grace period in seconds.
+    fn grace(&self) -> f64 {
+        self.core.grace().as_secs_f64()
+    }
+
     fn loss_handler(&self, py: Python<'_>) -> PyResult<LossHandler> {
         Ok(LossHandler { _core: self.core.loss_handler().or_raise(py)? })
     }

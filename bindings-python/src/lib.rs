@@ -24,6 +24,7 @@ mod pipe;
 mod rate_limiter;
 mod recipe;
 mod reentrant_mutex;
+mod run_loop;
 mod semaphore;
 mod shards;
 mod shutdown;
@@ -71,8 +72,9 @@ fn add_classes(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<op::Op>()?;
     module.add_class::<rate_limiter::RateLimiter>()?;
     module.add_class::<reentrant_mutex::ReentrantMutex>()?;
+    module.add_class::<run_loop::RunLoop>()?;
+    module.add_class::<run_loop::Work>()?;
     module.add_class::<semaphore::Semaphore>()?;
-    module.add_class::<shards::ShardWorker>()?;
     module.add_class::<shards::Shards>()?;
     module.add_class::<striped_counter::StripedCounter>()?;
     module.add_class::<value::Value>()?;

@@ -1,11 +1,13 @@
 //! A job that runs once per period or per key.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use pyo3::prelude::*;
 use zkcoord::{Counted, Turn};
 
+use crate::error::OrRaise;
 use crate::guard::Guard;
 use crate::op::{Op, none, seconds};
 
@@ -31,7 +33,7 @@ pub(crate) struct Once {
 impl Once {
     fn begin(&self, timeout: Option<f64>) -> Op {
         Op::new(self.core.begin(), timeout, |turn| match turn {
-            Turn::Run(run) => Answer::Run(OnceRun { core: Arc::new(run) }),
+            Turn::Run(run) => Answer::Run(OnceRun { core: Arc::new(run), is_received: false.into() }),
             Turn::Running { by, since } => Answer::NoTurn("running", by, since),
             Turn::Done { by, since } => Answer::NoTurn("done", by, since),
         })
@@ -61,12 +63,27 @@ enum Answer {
 #[pyclass(frozen)]
 pub(crate) struct OnceRun {
     core: Arc<zkcoord::OnceRun>,
+    is_received: AtomicBool,
+}
+
+impl Drop for OnceRun {
+    fn drop(&mut self) {
+        // A signal handler may raise after the core has delivered the turn, and before Python has it.
+        if !*self.is_received.get_mut() {
+            drop(self.core.withdraw());
+        }
+    }
 }
 
 #[pymethods]
 impl OnceRun {
     fn guard(&self) -> Guard {
+        self.is_received.store(true, Ordering::Relaxed);
         Guard::of_run(self.core.clone())
+    }
+
+    fn start(&self, py: Python<'_>, owner: u64, can_stop: bool) -> PyResult<()> {
+        self.core.start(owner, can_stop).or_raise(py)
     }
 
     /// Reports that the run has succeeded, and releases the guard.

@@ -1,4 +1,4 @@
-//! Shards, and their workers.
+//! Shards.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +6,8 @@ use pyo3::prelude::*;
 
 use crate::contender::contender;
 use crate::error::OrRaise;
-use crate::guard::Guard;
 use crate::op::Op;
+use crate::run_loop::{RunLoop, on_error};
 
 /// The shards at a path.
 #[pyclass(frozen)]
@@ -17,8 +17,8 @@ pub(crate) struct Shards {
 
 #[pymethods]
 impl Shards {
-    fn worker(&self, py: Python<'_>) -> PyResult<ShardWorker> {
-        Ok(ShardWorker { core: self.core.worker().or_raise(py)? })
+    fn run_loop(&self, py: Python<'_>, retries: bool) -> PyResult<RunLoop> {
+        Ok(RunLoop { core: self.core.run_loop(on_error(retries)).or_raise(py)? })
     }
 
     fn leave(&self) {
@@ -29,22 +29,5 @@ impl Shards {
         Op::new(self.core.owners(), timeout, |owners| {
             owners.into_iter().map(|(shard, owner)| (shard, contender(owner))).collect::<BTreeMap<_, _>>()
         })
-    }
-}
-
-/// One worker. It leaves when it is dropped.
-#[pyclass(frozen)]
-pub(crate) struct ShardWorker {
-    core: zkcoord::ShardWorker,
-}
-
-#[pymethods]
-impl ShardWorker {
-    fn next(&self) -> Op {
-        Op::new(self.core.next(), None, |granted| granted.map(|(shard, guard)| (shard, Guard::new(guard))))
-    }
-
-    fn leave(&self) {
-        self.core.leave();
     }
 }

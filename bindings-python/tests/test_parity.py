@@ -39,7 +39,7 @@ NOT_AWAITED = {
     },
     "Counter": {"block", "stats", "watch"},
     "CounterWatch": {"close"},
-    "Election": {"on_change", "resign", "watch"},
+    "Election": {"leave", "on_change", "resign", "watch"},
     "Group": {"watch"},
     "GroupWatch": {"close"},
     "Guard": {"cancel_on_loss", "check", "max_hold", "on_lost", "on_revoke"},

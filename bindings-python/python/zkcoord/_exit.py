@@ -1,6 +1,6 @@
 """The policy for the end of the interpreter: release everything that clients hold, and run no callback afterwards.
 
-1. Close all clients at the same time, so that their locks are free at once and not a session timeout later. The core
+1. Give the functions on other threads their grace period, and close all clients, which frees their locks. The core
    does this in the same way for all languages (core/src/client/shutdown.rs). From then on, daemon threads that wait do
    not print ``ClosedError``.
 2. Refuse further callbacks, and wait for one that is running.

@@ -8,9 +8,9 @@ from typing import TypeVar
 from zkcoord import _work
 from zkcoord._operations.election import ElectionOperations
 from zkcoord._operations.owner import current_greenlet
+from zkcoord._operations.run_loop import Run
 from zkcoord._watch import Watch
 from zkcoord.contender import Contender
-from zkcoord.errors import Cancelled, LockLost
 from zkcoord.guard import Guard
 
 _T = TypeVar("_T")
@@ -30,17 +30,21 @@ class Election(ElectionOperations):
         client.election("/services/billing/leader").run(lead)
     """
 
-    def run(self, fn: Callable[[Guard], _T]) -> _T | None:
+    def run(
+        self, fn: Callable[[Guard], _T], *, on_error: Callable[[Exception], object] | None = None
+    ) -> _T | None:
         """Waits until this client leads, and calls ``fn(guard)``.
 
         - If ``fn`` ends while it leads, the next candidate leads, and this method ends as ``fn`` did. That is what
           ``Election.run()`` of kazoo and ``LeaderSelector`` of Curator do.
-        - If the leadership is lost, ``fn`` must return, or raise the :class:`~zkcoord.LockLost` of ``guard.check()``.
-          This method then waits until it leads again, and calls ``fn`` again.
-        - :meth:`resign`, called by another thread or by ``fn``, ends it. If it leads, the guard is lost first.
+        - If the leadership is lost, ``fn`` must return, or raise the :class:`~zkcoord.LockLost` of ``guard.check()``,
+          which may be wrapped. This method then waits until it leads again, and calls ``fn`` again.
+        - :meth:`resign` or :meth:`leave`, called by any thread, ends it. If it leads, the guard is lost first.
 
         Args:
             fn: The work of a leader. It should watch ``guard.lost``, and pass ``guard.token`` along with its writes.
+            on_error: Gets each exception of ``fn``, which then does not end this method: the candidate steps down, waits
+                for 1 to 30 seconds, and campaigns again. If the handler raises, so does this method.
 
         Returns:
             The result of ``fn``, or ``None`` after :meth:`resign`.
@@ -52,22 +56,16 @@ class Election(ElectionOperations):
             ZkcoordError: Otherwise as :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
         """
         _work.function(fn)
-        for campaign in self._candidacy(current_greenlet()):
-            try:
-                guard = Guard(campaign.wait(), self._client)
-            except Cancelled:
-                break
-            try:
-                with guard:
-                    if not self._is_standing(campaign):
-                        break
-                    result = _work.finished(fn, fn(guard))
-                    if not guard.lost.is_set():
-                        return result
-            except LockLost:
-                if not guard.lost.is_set():
-                    raise  # that of another lock
-        return None
+        handler = None if on_error is None else _work.callback("on_error", on_error)
+        run = Run[_T](self._native.run_loop(handler is not None, current_greenlet()), self._client)
+        with run:
+            while offer := run.native.next().wait():
+                if call := run.start(offer, Guard):
+                    with call:
+                        call.result = _work.finished(fn, fn(call.guard))
+                    if handler and call.error is not None:
+                        handler(call.error)
+        return run.result()
 
     def leader(self, timeout: float | None = None) -> Contender | None:
         """Returns the leader, or ``None`` if there is no candidate. Two round trips.

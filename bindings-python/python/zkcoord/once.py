@@ -55,8 +55,12 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             client.once("/jobs/migrations", key="2026-add-invoices").run(migrate)
         """
         _work.function(fn)
-        with self.begin(timeout) as turn:
-            return _work.finished(fn, fn()) if turn else None
+        turn = self.begin(timeout)
+        if not turn:
+            return None
+        turn._can_stop = False  # ``fn`` gets no guard
+        with turn:
+            return _work.finished(fn, fn())
 
     def begin(self, timeout: float | None = 0) -> Turn | NoTurn:
         """Asks for the turn to run the job. One round trip if it is done, and about five otherwise.
@@ -162,10 +166,11 @@ class Turn(TurnOperations[Guard]):
         self._withdraw(timeout).wait()
 
     def __enter__(self) -> Self:
-        self.guard.__enter__()
+        self._start()
         return self
 
     def __exit__(self, kind: object, exception: object = None, *_: object) -> None:
+        self._scope.exit()
         try:
             if not self._is_withdrawn and is_success(kind, exception):
                 with reporting_success(kind):

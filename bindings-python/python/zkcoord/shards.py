@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
+import _thread
 import contextvars
 import threading
 from collections.abc import Callable
-from contextlib import suppress
 
 from zkcoord import _work, _zkcoord
-from zkcoord._operations.block_exit import EXIT_TIMEOUT
-from zkcoord._operations.shards import ShardsOperations, Worker
+from zkcoord._operations.run_loop import Run
+from zkcoord._operations.shards import ShardsOperations
 from zkcoord.contender import Contender
-from zkcoord.errors import ZkcoordError
 from zkcoord.guard import Guard
 
 
@@ -29,19 +28,25 @@ class Shards(ShardsOperations):
         client.shards("/orders/partitions", count=64).run(work)
     """
 
-    def run(self, fn: Callable[[int, Guard], object]) -> None:
+    def run(
+        self,
+        fn: Callable[[int, Guard], object],
+        *,
+        on_error: Callable[[int, Exception], object] | None = None,
+    ) -> None:
         """Joins as a worker, and calls ``fn(shard, guard)`` for each shard that it gets, each on a thread of its own.
 
-        - If the shard moves or is lost, ``guard.lost`` is set. ``fn`` must return, or raise the
-          :class:`~zkcoord.LockLost` of ``guard.check()``. The next owner waits for that, for 3/8 of the session timeout
-          at most.
+        - If the shard moves or is lost, ``guard.lost`` is set. ``fn`` must end, and an exception is then only logged.
+          The next owner waits for that, for 3/8 of the session timeout at most. During a move, guarded writes still succeed.
         - If ``fn`` returns earlier, it is called again with a new guard, at most once a second.
-        - If ``fn`` raises anything else, this worker leaves, so that others take its shards, and this method raises it.
+        - If ``fn`` raises earlier, this worker leaves, so that others take its shards, and this method raises it.
         - :meth:`leave` ends it. Whatever ends it, it waits until all calls of ``fn`` have returned.
 
         Args:
             fn: The work on one shard, whose number is from 0 to ``count - 1``. It should pass ``guard.token`` along
                 with its writes.
+            on_error: Gets the shard and each exception of ``fn``, which then does not end the worker: that shard is
+                retried after 1 to 30 seconds, and the others go on. If the handler raises, so does this method.
 
         Raises:
             InvalidArgument: Live workers of the path have another ``count``; or ``fn`` is invalid, as for
@@ -50,29 +55,35 @@ class Shards(ShardsOperations):
             ZkcoordError: Otherwise as :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
         """
         _work.function(fn)
-        worker, threads = Worker(self._native), set[threading.Thread]()
+        handler = None if on_error is None else _work.callback("on_error", on_error)
+        run = Run[None](self._native.run_loop(handler is not None), self._client)
+        threads = set[threading.Thread]()
 
-        def work(shard: int, native: _zkcoord.Guard) -> None:
-            guard = Guard(native, self._client)
-            with worker.leaving_on(BaseException, native):
-                _work.finished(fn, fn(shard, guard))
-            with suppress(ZkcoordError):
-                guard.release(timeout=EXIT_TIMEOUT)
+        def work(offer: tuple[_zkcoord.Work, _zkcoord.Guard]) -> None:
+            threads.add(threading.current_thread())
+            with run.catching():
+                if call := run.start(offer, Guard):
+                    with call:
+                        _work.finished(fn, fn(call.shard, call.guard))
+                    if handler and call.error is not None:
+                        handler(call.shard, call.error)
             threads.discard(threading.current_thread())
 
-        try:
-            while granted := worker.native.next().wait():
-                run, name = contextvars.copy_context().run, f"zkcoord shard {granted[0]}"
+        def launch(offer: tuple[_zkcoord.Work, _zkcoord.Guard]) -> None:
+            context, name = contextvars.copy_context(), f"zkcoord shard {offer[0].shard}"
+            with run.catching():
                 # A daemon, so that a second Ctrl-C ends the process even if a function hangs.
-                thread = threading.Thread(target=run, args=(work, *granted), name=name, daemon=True)
-                threads.add(thread)
-                thread.start()
+                threading.Thread(target=context.run, args=(work, offer), name=name, daemon=True).start()
+
+        try:
+            with run:
+                while offer := run.native.try_next() or run.native.next().wait():
+                    # Thread.start() waits for its thread, and then has to win the GIL back from all busy functions.
+                    _thread.start_new_thread(contextvars.copy_context().run, (launch, offer))
         finally:
-            worker.native.leave()
             for thread in threads.copy():
-                if thread.is_alive():
-                    thread.join()
-        worker.raise_failure()
+                thread.join()
+        run.result()
 
     def owners(self, timeout: float | None = None) -> dict[int, Contender]:
         """Returns the owner of each shard that has one. It reads the queue of every shard, and is no snapshot.

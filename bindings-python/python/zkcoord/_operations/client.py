@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from zkcoord import _arguments, _work, _zkcoord
 from zkcoord._operations import PublicObject, log, public_name
 from zkcoord._operations.listeners import Subscriptions
+from zkcoord._operations.owner import enclosing_functions
 from zkcoord._operations.spans import StartSpan
 from zkcoord.access import Access, access
 from zkcoord.errors import ForkedError, InvalidArgument
@@ -174,7 +175,7 @@ class ClientOperations(PublicObject):
         return operation.then(sweep_report)
 
     def _close(self, timeout: float | None = None) -> _zkcoord.Op[None]:
-        operation = self._native.close(timeout)
+        operation = self._native.close(timeout, enclosing_functions.get())
         self._closed = True  # even if waiting for the operation fails
         return operation
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Protocol
 
 from zkcoord import _arguments, _zkcoord
@@ -23,8 +23,6 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
         super().__init__(native, client, name)
         # They keep the functions: an election may be gone after `client.election(path).on_change(fn)`.
         self._subscriptions = client._subscriptions
-        self._campaigns: set[_zkcoord.Op[_zkcoord.Guard]] = set()
-        self._resignations = 0
 
     @property
     def is_leader(self) -> bool:
@@ -40,32 +38,14 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
         Returns:
             ``True`` if this object led.
         """
-        self._resignations += 1
-        campaigns, self._campaigns = self._campaigns, set()
-        for campaign in list(campaigns):
-            campaign.cancel()
         return self._native.resign()
 
-    def _candidacy(self, owner: int | None) -> Iterator[_zkcoord.Op[_zkcoord.Guard]]:
-        """Yields one campaign after another until :meth:`resign` is called, which cancels the current one.
+    def leave(self) -> None:
+        """Like :meth:`resign`, but if no :meth:`run` of this object has started yet, the first one ends at once.
 
-        Args:
-            owner: The number of the task or greenlet that campaigns. ``None``: the calling thread.
+        Use it to shut down, since a signal may arrive before :meth:`run` starts.
         """
-        resignations = self._resignations
-        while True:
-            campaign = self._native.campaign(owner)
-            self._campaigns.add(campaign)
-            try:
-                if self._resignations != resignations:
-                    return
-                yield campaign
-            finally:
-                self._campaigns.discard(campaign)
-
-    def _is_standing(self, campaign: _zkcoord.Op[_zkcoord.Guard]) -> bool:
-        """Returns whether :meth:`resign` has not ended the campaign, which may have succeeded at the same moment."""
-        return campaign in self._campaigns
+        self._native.leave()
 
     def _leader(self, timeout: float | None) -> _zkcoord.Op[Contender | None]:
         return self._native.leader(_arguments.timeout(timeout)).then(_contender)

@@ -149,6 +149,10 @@ class GuardOperations(PublicObject):
         self._released = True  # even if waiting for the operation fails
         return operation
 
+    def _note_released(self) -> None:
+        """Notes that the core has released the lock at the end of a function."""
+        self._released = True
+
     def __del__(self) -> None:
         self._finalize()
 

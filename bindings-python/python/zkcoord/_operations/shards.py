@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from typing import Generic, TypeVar
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations.recipe import Recipe
 from zkcoord.contender import Contender
-from zkcoord.errors import LockLost
 
 _Shards = TypeVar("_Shards")
 
@@ -60,26 +58,3 @@ class ShardsOperations(Recipe[_zkcoord.Shards]):
     def _owners(self, timeout: float | None) -> _zkcoord.Op[dict[int, Contender]]:
         owners = self._native.owners(_arguments.timeout(timeout))
         return owners.then(lambda found: {shard: Contender(*owner) for shard, owner in found.items()})
-
-
-class Worker:
-    """One call of ``run``: its native worker, and the failure of its functions."""
-
-    def __init__(self, shards: _zkcoord.Shards) -> None:
-        self.native = shards.worker()
-        self._failures: list[BaseException] = []
-
-    @contextmanager
-    def leaving_on(self, kind: type[BaseException], guard: _zkcoord.Guard) -> Iterator[None]:
-        """Surrounds the function of a shard. Keeps its exception and leaves, unless it tells of the guard's loss."""
-        try:
-            yield
-        except kind as failure:
-            if not (isinstance(failure, LockLost) and guard.is_lost()):
-                self._failures.append(failure)
-                self.native.leave()
-
-    def raise_failure(self) -> None:
-        """Raises the first exception of the functions, if there is one."""
-        if self._failures:
-            raise self._failures[0]

@@ -6,6 +6,7 @@ from typing import Generic, Literal, TypeVar
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations import PublicObject, public_name
+from zkcoord._operations.owner import FunctionScope
 
 _Guard = TypeVar("_Guard")
 
@@ -17,10 +18,16 @@ class TurnOperations(PublicObject, Generic[_Guard]):
         self._native = native
         self.guard: _Guard = guard
         self._is_withdrawn = False
+        self._scope = FunctionScope()
+        self._can_stop = True
         # Those of a NoTurn, for code that has not asked which of them it has.
         self.why: None = None
         self.by: None = None
         self.since: None = None
+
+    def _start(self) -> None:
+        self._native.start(self._scope.owner, self._can_stop)
+        self._scope.enter()
 
     def _withdraw(self, timeout: float | None) -> _zkcoord.Op[None]:
         operation = self._native.withdraw(_arguments.timeout(timeout))

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
-from collections.abc import AsyncGenerator, Awaitable, Coroutine
+from collections.abc import AsyncGenerator, Awaitable, Coroutine, Iterator
+from contextlib import contextmanager
 from typing import Any, TypeVar, cast
 
 from zkcoord import _work
@@ -22,6 +24,17 @@ async def finished(fn: object, result: Awaitable[_T] | _T) -> _T:
         value = _work.finished(fn, value)
     # Any other awaitable is a value: a connection, a row of an ORM, or a task that was started to outlast the function.
     return cast("_T", value)
+
+
+@contextmanager
+def failing_if_cancelled_elsewhere() -> Iterator[None]:
+    """Surrounds a function. If it ends because something that it awaited was cancelled, that is a failure like any other."""
+    try:
+        yield
+    except asyncio.CancelledError as cancelled:
+        if (task := asyncio.current_task()) and task.cancelling():
+            raise
+        raise RuntimeError("the function awaited something that was cancelled") from cancelled
 
 
 async def _replay(items: list[_T]) -> AsyncGenerator[_T, None]:

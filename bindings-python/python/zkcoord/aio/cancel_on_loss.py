@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from types import TracebackType
 from typing import Any
 
@@ -11,13 +12,17 @@ from zkcoord.aio._bridge import LossListener
 from zkcoord.aio._owner import current_task
 from zkcoord.errors import ZkcoordError
 
+# The seconds between two looks at a task that still runs after the loss.
+_INTERVAL = 0.25
+
 
 class CancelOnLoss:
     """Cancels the task of the block if a lock is lost. Made by ``guard.cancel_on_loss()``, for one block.
 
     1. On entering, record how many others have cancelled the task.
-    2. On the loss, cancel the task.
-    3. On leaving, take this cancellation back. If nobody else has cancelled the task in the meantime, its
+    2. On the loss, cancel the task, unless it is being cancelled already: that would cut its cleanup short.
+    3. After the grace period, cancel it until it ends. ``asyncio.wait_for`` and others can swallow a cancellation.
+    4. On leaving, take these cancellations back. If nobody else has cancelled the task in the meantime, its
        ``CancelledError`` comes from here, and becomes a ``LockLost``.
     """
 
@@ -26,7 +31,8 @@ class CancelOnLoss:
         self._task: asyncio.Task[Any] | None = None
         self._listener: LossListener | None = None
         self._cancelled_before = 0
-        self._has_cancelled = False
+        self._cancellations = 0
+        self._timer: asyncio.TimerHandle | None = None
 
     async def __aenter__(self) -> None:
         if self._task is not None:
@@ -34,12 +40,22 @@ class CancelOnLoss:
         self._native.check()
         self._task = current_task()
         self._cancelled_before = self._task.cancelling()
-        self._listener = LossListener(self._native, self._cancel)
+        self._listener = LossListener(self._native, partial(self._on_loss, self._task))
 
-    def _cancel(self) -> None:
-        self._has_cancelled = True
-        if self._task is not None:
-            self._task.cancel()
+    def _on_loss(self, task: asyncio.Task[Any]) -> None:
+        self._cancel(task, task.get_loop().time() + self._native.grace())
+
+    def _cancel(self, task: asyncio.Task[Any], grace_end: float) -> None:
+        loop = task.get_loop()
+        is_cleaning_up = self._cancellations > 0 or task.cancelling() > self._cancelled_before
+        if not is_cleaning_up or loop.time() >= grace_end:
+            self._cancellations += 1
+            task.cancel()
+        if not task.done():
+            left = grace_end - loop.time()
+            self._timer = loop.call_later(
+                left if 0 < left < _INTERVAL else _INTERVAL, self._cancel, task, grace_end
+            )
 
     async def __aexit__(
         self,
@@ -50,8 +66,12 @@ class CancelOnLoss:
         if self._listener is None or self._task is None:
             return
         self._listener.stop()
+        if self._timer is not None:
+            self._timer.cancel()
+        for _ in range(self._cancellations):
+            self._task.uncancel()
         # A cancellation by others must stay in effect.
-        is_ours = self._has_cancelled and self._task.uncancel() <= self._cancelled_before
+        is_ours = self._cancellations > 0 and self._task.cancelling() <= self._cancelled_before
         is_interrupted = is_ours and kind is not None and issubclass(kind, asyncio.CancelledError)
         if is_interrupted or (kind is None and self._native.is_lost()):
             try:

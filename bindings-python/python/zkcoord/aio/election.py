@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextlib import nullcontext
 from typing import TypeVar, overload
 
-from zkcoord import _work
+from zkcoord import _arguments, _work
 from zkcoord._operations.election import ElectionOperations
+from zkcoord._operations.run_loop import Run
 from zkcoord.aio._bridge import in_loop, result_of
 from zkcoord.aio._owner import owner
 from zkcoord.aio._watch import Watch
-from zkcoord.aio._work import finished
+from zkcoord.aio._work import failing_if_cancelled_elsewhere, finished
 from zkcoord.aio.guard import Guard
 from zkcoord.contender import Contender
-from zkcoord.errors import Cancelled, LockLost
 
 _T = TypeVar("_T")
 
@@ -35,32 +36,39 @@ class Election(ElectionOperations):
     """
 
     @overload
-    async def run(self, fn: Callable[[Guard], Awaitable[_T]]) -> _T | None: ...
+    async def run(
+        self, fn: Callable[[Guard], Awaitable[_T]], *, on_error: Callable[[Exception], object] | None = None
+    ) -> _T | None: ...
 
     @overload
-    async def run(self, fn: Callable[[Guard], _T]) -> _T | None: ...
+    async def run(
+        self, fn: Callable[[Guard], _T], *, on_error: Callable[[Exception], object] | None = None
+    ) -> _T | None: ...
 
-    async def run(self, fn: Callable[[Guard], Awaitable[_T]] | Callable[[Guard], _T]) -> _T | None:
+    async def run(
+        self,
+        fn: Callable[[Guard], Awaitable[_T]] | Callable[[Guard], _T],
+        *,
+        on_error: Callable[[Exception], object] | None = None,
+    ) -> _T | None:
         """Waits until this client leads, and awaits ``fn(guard)``. As :meth:`zkcoord.Election.run`.
 
         If the leadership is lost, ``fn`` is cancelled, and called again when this client leads again. Cancelling this
-        method withdraws the candidate, or ends the leadership.
+        method withdraws the candidate, or ends the leadership. ``on_error`` may be async.
         """
         _work.async_function(fn)
-        for campaign in self._candidacy(owner()):
-            try:
-                guard = Guard(await result_of(campaign), self._client)
-            except Cancelled:
-                break
-            try:
-                async with guard, guard.cancel_on_loss():
-                    if not self._is_standing(campaign):
-                        break
-                    return await finished(fn, fn(guard))
-            except LockLost:
-                if not guard.lost.is_set():
-                    raise  # that of another lock
-        return None
+        handler = None if on_error is None else _arguments.function("on_error", on_error)
+        run = Run[_T](self._native.run_loop(handler is not None, owner()), self._client)
+        with run:
+            while offer := await result_of(run.native.next()):
+                if call := run.start(offer, Guard):
+                    with call:
+                        async with call.guard.cancel_on_loss():
+                            with nullcontext() if handler is None else failing_if_cancelled_elsewhere():
+                                call.result = await finished(fn, fn(call.guard))
+                    if handler is not None and call.error is not None:
+                        await finished(handler, handler(call.error))
+        return run.result()
 
     async def leader(self, timeout: float | None = None) -> Contender | None:
         """Returns the leader, or ``None`` if there is no candidate. As :meth:`zkcoord.Election.leader`."""

@@ -44,7 +44,8 @@ class Guard(GuardOperations):
 
         It works like ``asyncio.timeout()``: the body gets a ``CancelledError`` where it awaits, and may clean up. If
         the body ends normally although the lock is lost, the statement raises ``LockLost`` too, so that a loss is never
-        mistaken for a success. Other exceptions, and cancellations by others, pass through.
+        mistaken for a success. Other exceptions, and cancellations by others, pass through. A body that still runs
+        3/8 of the session timeout after the loss is cancelled again, until it ends.
 
         Raises:
             LockLost: From the block: the lock was lost. On entering: it is not held.
@@ -113,6 +114,10 @@ class Guard(GuardOperations):
             await result_of(operation)
         finally:
             self._stop_listening()
+
+    def _note_released(self) -> None:
+        super()._note_released()
+        self._stop_listening()
 
     def _stop_listening(self) -> None:
         """Stops the callbacks of a lock that was released. A loss before the release is still reported."""

@@ -101,10 +101,11 @@ class Turn(TurnOperations[Guard]):
         await result_of(self._withdraw(timeout))
 
     async def __aenter__(self) -> Self:
-        await self.guard.__aenter__()
+        self._start()
         return self
 
     async def __aexit__(self, kind: object = None, exception: object = None, *_: object) -> None:
+        self._scope.exit()
         try:
             if not self._is_withdrawn and is_success(kind, exception):
                 with reporting_success(kind):

@@ -3,27 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from contextlib import suppress
 
-from zkcoord import _work, _zkcoord
-from zkcoord._operations.block_exit import EXIT_TIMEOUT
-from zkcoord._operations.shards import ShardsOperations, Worker
+from zkcoord import _arguments, _work, _zkcoord
+from zkcoord._operations.run_loop import Run
+from zkcoord._operations.shards import ShardsOperations
 from zkcoord.aio._bridge import result_of
-from zkcoord.aio._work import finished
+from zkcoord.aio._work import failing_if_cancelled_elsewhere, finished
 from zkcoord.aio.guard import Guard
 from zkcoord.contender import Contender
-from zkcoord.errors import ZkcoordError
-
-
-async def _failing_if_cancelled_elsewhere(work: Awaitable[object]) -> None:
-    """Awaits the work. If it ends because something that it awaited was cancelled, that is a failure like any other."""
-    try:
-        await work
-    except asyncio.CancelledError as cancelled:
-        if (task := asyncio.current_task()) and task.cancelling():
-            raise
-        raise RuntimeError("the function of a shard awaited something that was cancelled") from cancelled
 
 
 class Shards(ShardsOperations):
@@ -40,35 +29,46 @@ class Shards(ShardsOperations):
         await client.shards("/orders/partitions", count=64).run(work)
     """
 
-    async def run(self, fn: Callable[[int, Guard], object]) -> None:
+    async def run(
+        self,
+        fn: Callable[[int, Guard], object],
+        *,
+        on_error: Callable[[int, Exception], object] | None = None,
+    ) -> None:
         """Joins as a worker, and awaits ``fn(shard, guard)`` for each of its shards, each in a task of its own.
 
-        If a shard moves or is lost, its task is cancelled. If this method is cancelled, the worker leaves, and waits
-        for its tasks. Otherwise as :meth:`zkcoord.Shards.run`.
+        If a shard moves or is lost, its task is cancelled, and again if it still runs after the grace period. If this
+        method is cancelled, the worker leaves, and waits for its tasks. ``on_error`` may be async. Otherwise as
+        :meth:`zkcoord.Shards.run`.
         """
         _work.async_function(fn)
-        worker, tasks = Worker(self._native), set[asyncio.Task[None]]()
+        handler = None if on_error is None else _arguments.function("on_error", on_error)
+        run = Run[None](self._native.run_loop(handler is not None), self._client)
+        tasks = set[asyncio.Task[None]]()
 
-        async def work(shard: int, native: _zkcoord.Guard) -> None:
-            guard = Guard(native, self._client)
-            try:
-                with worker.leaving_on(Exception, native):
-                    async with guard.cancel_on_loss():
-                        await _failing_if_cancelled_elsewhere(finished(fn, fn(shard, guard)))
-            finally:
-                with suppress(ZkcoordError):
-                    await guard.release(timeout=EXIT_TIMEOUT)
+        async def work(offer: tuple[_zkcoord.Work, _zkcoord.Guard]) -> None:
+            if call := run.start(offer, Guard):
+                # Cancelling the task of one shard ends only that call.
+                with call, suppress(asyncio.CancelledError):
+                    async with call.guard.cancel_on_loss():
+                        with failing_if_cancelled_elsewhere():
+                            await finished(fn, fn(call.shard, call.guard))
+                if handler is not None and call.error is not None:
+                    with run.catching():
+                        await finished(handler, handler(call.shard, call.error))
 
         try:
-            while granted := await result_of(worker.native.next()):
-                task = asyncio.create_task(work(*granted), name=f"zkcoord shard {granted[0]}")
-                tasks.add(task)
-                task.add_done_callback(tasks.discard)
+            with run:
+                while offer := await result_of(run.native.next()):
+                    task = asyncio.create_task(work(offer), name=f"zkcoord shard {offer[0].shard}")
+                    tasks.add(task)
+                    task.add_done_callback(tasks.discard)
+                    # If the task is cancelled before its first step, the work must be dropped with it.
+                    del offer, task
         finally:
-            worker.native.leave()
             if tasks:
                 await asyncio.wait(tasks)
-        worker.raise_failure()
+        run.result()
 
     async def owners(self, timeout: float | None = None) -> dict[int, Contender]:
         """Returns the owner of each shard that has one. As :meth:`zkcoord.Shards.owners`."""

@@ -1,0 +1,115 @@
+"""Reports to the core how a function ended, and keeps the result or exception that the core picks for ``run``."""
+
+from __future__ import annotations
+
+import sys
+import traceback
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Generic, Self, TypeVar
+
+from zkcoord import _zkcoord
+from zkcoord._operations.guard import GuardOperations
+from zkcoord._operations.owner import FunctionScope
+from zkcoord.errors import LockLost, ZkcoordError
+
+_T = TypeVar("_T")
+_Guard = TypeVar("_Guard", bound=GuardOperations)
+
+
+class Run(Generic[_T]):
+    """One call of ``run``. Its ``with`` block surrounds the loop, which leaves at the end of the block."""
+
+    def __init__(self, native: _zkcoord.RunLoop, client: object) -> None:
+        self.native = native
+        self._client = client
+        self._results: list[_T | None] = []
+        self._failures: list[BaseException] = []
+
+    def start(
+        self,
+        offer: tuple[_zkcoord.Work, _zkcoord.Guard],
+        guard_class: Callable[[_zkcoord.Guard, object], _Guard],
+    ) -> Call[_T, _Guard] | None:
+        """Starts a piece of work. Returns ``None`` if its function must not be called."""
+        (work, guard), scope = offer, FunctionScope()
+        return Call(self, work, guard_class(guard, self._client), scope) if work.start(scope.owner) else None
+
+    @contextmanager
+    def catching(self) -> Iterator[None]:
+        """Ends the run with any exception of the block, which runs on another thread or in another task."""
+        try:
+            yield
+        except BaseException as error:
+            self._failures.append(error)
+            self.native.leave()
+
+    def result(self) -> _T | None:
+        """Returns the result of the run, or raises its exception."""
+        if self._failures:
+            raise self._failures[0]
+        return self._results[0] if self._results else None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, *_: object) -> bool:
+        self.native.leave()
+        # An error of the loop must not hide how a function ended.
+        return isinstance(error, ZkcoordError) and bool(self._results or self._failures)
+
+
+class Call(Generic[_T, _Guard]):
+    """One call of a function. Its ``with`` block surrounds the function, and catches its exception.
+
+    Attributes:
+        result: Set by the block.
+        error: After the block, the exception to pass to ``on_error``.
+    """
+
+    def __init__(self, run: Run[_T], work: _zkcoord.Work, guard: _Guard, scope: FunctionScope) -> None:
+        self._run, self._work, self._scope = run, work, scope
+        self.shard = work.shard
+        self.guard = guard
+        self.result: _T | None = None
+        self.error: Exception | None = None
+
+    def __enter__(self) -> None:
+        self._scope.enter()
+
+    def __exit__(self, kind: object, error: BaseException | None, *_: object) -> bool:
+        verdict = self._work.complete(_outcome(error), "" if error is None else _describe(error))
+        self._scope.exit()
+        self.guard._note_released()
+        if verdict == "return":
+            self._run._results.append(self.result)
+        elif verdict == "raise" and error is not None:
+            self._run._failures.append(error)
+        elif verdict == "report" and isinstance(error, Exception):
+            self.error = error
+        return not isinstance(error, GeneratorExit)
+
+
+def _outcome(error: BaseException | None) -> _zkcoord._WorkOutcome:
+    if error is None:
+        return "returned"
+    if not isinstance(error, Exception):
+        return "aborted"
+    return "interrupted" if _is_interruption(error) else "failed"
+
+
+def _is_interruption(error: BaseException | None, depth: int = 16) -> bool:
+    """Returns ``True`` for a loss or a cancellation, even a wrapped one. ``depth`` ends a cycle of causes."""
+    if error is None or depth == 0:
+        return False
+    if isinstance(error, BaseExceptionGroup):
+        return all(_is_interruption(member, depth - 1) for member in error.exceptions)
+    # asyncio is slow to import, and cannot have cancelled anything unless the program has imported it.
+    cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", LockLost)
+    return isinstance(error, LockLost | cancelled) or _is_interruption(error.__cause__, depth - 1)
+
+
+def _describe(error: BaseException) -> str:
+    # Unlike str(), this survives a broken __str__. The core takes no lone surrogates.
+    text = "".join(traceback.format_exception_only(error)).strip()
+    return text.encode(errors="backslashreplace").decode()
