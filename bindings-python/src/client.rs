@@ -1,11 +1,10 @@
 //! A client, and the function that connects it.
 
-use std::path::PathBuf;
 use std::sync::{Mutex as Lock, PoisonError};
 use std::time::SystemTime;
 
 use pyo3::prelude::*;
-use zkcoord::{Acl, CounterFormat, Depth, OnUnreachable, Sasl, Scheme, Tls};
+use zkcoord::{Acl, CounterFormat, Depth, OnUnreachable, Scheme};
 
 use crate::callback;
 use crate::counter::Counter;
@@ -17,8 +16,9 @@ use crate::metrics;
 use crate::miss_guard::MissGuard;
 use crate::multi_mutex::MultiMutex;
 use crate::mutex::{Caller, Mutex};
-use crate::once::{self, Once, OnceOptions};
+use crate::once::Once;
 use crate::op::{Op, none, seconds};
+use crate::options::{OnceOptions, SaslOptions, SweepOptions, TlsOptions};
 use crate::rate_limiter::RateLimiter;
 use crate::recipe::Recipe;
 use crate::reentrant_mutex::ReentrantMutex;
@@ -35,25 +35,6 @@ pub(crate) struct Client {
     core: zkcoord::Client,
 }
 
-/// The files of the authorities, of the certificate and of its key, the password of the key, and whether to verify host names.
-type Files = (Option<PathBuf>, Option<PathBuf>, Option<PathBuf>, Option<Vec<u8>>, bool);
-
-fn tls_of((ca, cert, key, password, verify_hostname): Files) -> Tls {
-    type Set = fn(Tls, PathBuf) -> Tls;
-    let files = [(ca, Tls::ca as Set), (cert, Tls::cert), (key, Tls::key)];
-    let present = files.into_iter().filter_map(|(file, set)| Some((file?, set)));
-    let tls = password.into_iter().fold(Tls::new().verify_hostname(verify_hostname), Tls::key_password);
-    present.fold(tls, |tls, (file, set)| set(tls, file))
-}
-
-/// `digest` with the user and the password, or `kerberos` with the service and the host.
-fn sasl_of((mechanism, first, second): (String, String, Option<String>)) -> Sasl {
-    match mechanism.as_str() {
-        "digest" => Sasl::digest(first, second.unwrap_or_default()),
-        _ => Sasl::kerberos(first, second.as_deref()),
-    }
-}
-
 /// Connects. Times are in seconds; `auth` is pairs of scheme and credentials.
 #[pyfunction]
 #[allow(clippy::too_many_arguments, reason = "keyword arguments of the Python side")]
@@ -64,9 +45,9 @@ pub(crate) fn connect(
     connect_timeout: f64,
     identity: Option<&str>,
     auth: Vec<(String, Vec<u8>)>,
-    sasl: Option<(String, String, Option<String>)>,
+    sasl: Option<SaslOptions>,
     acl: &str,
-    tls: Option<Files>,
+    tls: Option<TlsOptions>,
     max_ephemeral_bytes: usize,
     wait: bool,
 ) -> PyResult<Op> {
@@ -83,10 +64,10 @@ pub(crate) fn connect(
         builder = builder.auth(scheme, credentials);
     }
     if let Some(sasl) = sasl {
-        builder = builder.sasl(sasl_of(sasl));
+        builder = builder.sasl(sasl.into());
     }
-    if let Some(files) = tls {
-        builder = builder.tls(tls_of(files));
+    if let Some(tls) = tls {
+        builder = builder.tls(tls.into());
     }
     Ok(Op::new(builder.connect(), None, |core| Client { core }))
 }
@@ -180,8 +161,8 @@ impl Client {
         Op::new(self.core.access(path), timeout, access)
     }
 
-    fn sweep(&self, path: &str, options: sweep::Options, timeout: Option<f64>) -> Op {
-        Op::new(self.core.sweep(path, sweep::options(options)), timeout, sweep::report)
+    fn sweep(&self, path: &str, options: SweepOptions, timeout: Option<f64>) -> Op {
+        Op::new(self.core.sweep(path, options.into()), timeout, sweep::Report::from)
     }
 
     fn inspect_all(&self, path: &str, recursive: bool, timeout: Option<f64>) -> Op {
@@ -266,11 +247,12 @@ impl Client {
         threshold: u32,
         window: f64,
         hold: f64,
-        loads: (bool, f64, String),
+        share: bool,
+        load_timeout: f64,
+        on_unreachable: &str,
         name: Option<String>,
     ) -> PyResult<MissGuard> {
-        let (share, load_timeout, on_unreachable) = loads;
-        let choice = OnUnreachable::from_name(&on_unreachable).or_raise(py)?;
+        let choice = OnUnreachable::from_name(on_unreachable).or_raise(py)?;
         let core =
             self.core.miss_guard(path).threshold(threshold).window(seconds(window)).hold(seconds(hold));
         let core = name.into_iter().fold(core, zkcoord::MissGuard::name);
@@ -280,7 +262,7 @@ impl Client {
     }
 
     fn once(&self, py: Python<'_>, path: &str, options: OnceOptions, name: Option<String>) -> PyResult<Once> {
-        let core = once::with_options(self.core.once(path), options);
+        let core = options.apply(self.core.once(path));
         Ok(Once { core: name.into_iter().fold(core, zkcoord::Once::name).checked(py)? })
     }
 

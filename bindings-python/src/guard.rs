@@ -4,11 +4,12 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use pyo3::prelude::*;
-use zkcoord::{AcquireOptions, ErrorCode};
+use zkcoord::ErrorCode;
 
 use crate::callback;
 use crate::error::OrRaise;
 use crate::op::{Op, none, seconds};
+use crate::options::AcquireOptions;
 
 /// A guard, which holds a lock. Dropped without a release, it releases the lock in the background.
 #[pyclass(frozen)]
@@ -21,10 +22,6 @@ pub(crate) struct Guard {
 pub(crate) struct LossHandler {
     _core: zkcoord::LossHandler,
 }
-
-/// The seconds for which the lock may be held, the number of callers that may wait already, and a function that gets the position in
-/// the queue.
-pub(crate) type Options = (Option<f64>, Option<usize>, Option<Py<PyAny>>);
 
 /// A guard of the core, which may belong to the run of a job.
 enum Core {
@@ -54,13 +51,12 @@ impl Guard {
     }
 
     /// The operation of a recipe that acquires.
-    pub(crate) fn acquire(op: zkcoord::Op<zkcoord::Guard>, timeout: Option<f64>, options: Options) -> Op {
-        let (max_hold, max_waiters, on_queued) = options;
-        let mut options = AcquireOptions::new().max_hold(max_hold.map(seconds)).max_waiters(max_waiters);
-        if let Some(callback) = on_queued {
-            options = options.on_queued(move |position| callback::call(&callback, (position,)));
-        }
-        Op::new(op.options(options), timeout, Guard::new)
+    pub(crate) fn acquire(
+        op: zkcoord::Op<zkcoord::Guard>,
+        timeout: Option<f64>,
+        options: AcquireOptions,
+    ) -> Op {
+        Op::new(op.options(options.into()), timeout, Guard::new)
     }
 
     /// The operation of a recipe that acquires only if it is free.

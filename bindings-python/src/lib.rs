@@ -20,6 +20,7 @@ mod multi_mutex;
 mod mutex;
 mod once;
 mod op;
+mod options;
 mod pipe;
 mod rate_limiter;
 mod recipe;

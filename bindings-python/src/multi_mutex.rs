@@ -2,9 +2,10 @@
 
 use pyo3::prelude::*;
 
-use crate::guard::{Guard, Options};
+use crate::guard::Guard;
 use crate::mutex::owner_or_thread;
 use crate::op::Op;
+use crate::options::AcquireOptions;
 use crate::recipe::Measured;
 use crate::stats::StatsTuple;
 
@@ -22,7 +23,7 @@ impl MultiMutex {
 
 #[pymethods]
 impl MultiMutex {
-    fn acquire(&self, timeout: Option<f64>, options: Options, owner: Option<u64>) -> Op {
+    fn acquire(&self, timeout: Option<f64>, options: AcquireOptions, owner: Option<u64>) -> Op {
         Guard::acquire(self.asked_by(owner).acquire(), timeout, options)
     }
 

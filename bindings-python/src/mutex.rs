@@ -3,8 +3,9 @@
 use pyo3::prelude::*;
 
 use crate::contender::queue;
-use crate::guard::{Guard, Options};
+use crate::guard::Guard;
 use crate::op::Op;
+use crate::options::AcquireOptions;
 use crate::recipe::Measured;
 use crate::stats::StatsTuple;
 
@@ -36,7 +37,7 @@ impl Mutex {
 
 #[pymethods]
 impl Mutex {
-    fn acquire(&self, timeout: Option<f64>, options: Options, owner: Option<u64>) -> Op {
+    fn acquire(&self, timeout: Option<f64>, options: AcquireOptions, owner: Option<u64>) -> Op {
         Guard::acquire(self.called_by(owner).acquire(), timeout, options)
     }
 

@@ -5,23 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use pyo3::prelude::*;
-use zkcoord::{Counted, Turn};
+use zkcoord::Turn;
 
 use crate::error::OrRaise;
 use crate::guard::Guard;
-use crate::op::{Op, none, seconds};
-
-/// The period in seconds, the schedule, its time zone, the key, and whether a run counts from its start.
-pub(crate) type OnceOptions = (Option<f64>, Option<String>, Option<String>, Option<String>, bool);
-
-pub(crate) fn with_options(job: zkcoord::Once, options: OnceOptions) -> zkcoord::Once {
-    let (every, schedule, tz, key, counts_from_start) = options;
-    let job = every.map(seconds).into_iter().fold(job, zkcoord::Once::every);
-    let job = schedule.iter().fold(job, zkcoord::Once::schedule);
-    let job = tz.iter().fold(job, zkcoord::Once::tz);
-    let job = key.iter().fold(job, zkcoord::Once::key);
-    job.counted(if counts_from_start { Counted::Start } else { Counted::Success })
-}
+use crate::op::{Op, none};
 
 /// A job at a path.
 #[pyclass(frozen)]

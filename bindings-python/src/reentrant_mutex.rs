@@ -3,9 +3,10 @@
 use pyo3::prelude::*;
 
 use crate::contender::queue;
-use crate::guard::{Guard, Options};
+use crate::guard::Guard;
 use crate::mutex::owner_or_thread;
 use crate::op::Op;
+use crate::options::AcquireOptions;
 use crate::recipe::Measured;
 use crate::stats::StatsTuple;
 
@@ -23,7 +24,7 @@ impl ReentrantMutex {
 
 #[pymethods]
 impl ReentrantMutex {
-    fn acquire(&self, timeout: Option<f64>, options: Options, owner: Option<u64>) -> Op {
+    fn acquire(&self, timeout: Option<f64>, options: AcquireOptions, owner: Option<u64>) -> Op {
         Guard::acquire(self.owned_by(owner).acquire(), timeout, options)
     }
 

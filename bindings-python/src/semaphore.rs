@@ -3,8 +3,9 @@
 use pyo3::prelude::*;
 
 use crate::contender::queue;
-use crate::guard::{Guard, Options};
+use crate::guard::Guard;
 use crate::op::Op;
+use crate::options::AcquireOptions;
 use crate::recipe::Measured;
 use crate::stats::StatsTuple;
 
@@ -16,7 +17,7 @@ pub(crate) struct Semaphore {
 
 #[pymethods]
 impl Semaphore {
-    fn acquire(&self, permits: usize, timeout: Option<f64>, options: Options) -> Op {
+    fn acquire(&self, permits: usize, timeout: Option<f64>, options: AcquireOptions) -> Op {
         Guard::acquire(self.core.acquire(permits), timeout, options)
     }
 

@@ -1,40 +1,38 @@
-//! The options and the report of a sweep.
+//! The report of a sweep.
 
 use pyo3::prelude::*;
-use zkcoord::{SweepOptions, SweepReport};
+use zkcoord::SweepReport;
 
-use crate::callback;
-use crate::op::seconds;
-
-/// `dry_run`, `once_older_than` in seconds, `empty_directories` and `on_progress`.
-pub(crate) type Options = (bool, Option<f64>, bool, Option<Py<PyAny>>);
-
-/// `dry_run`, and the counts in the order of the fields of the Python class.
-type Report = (bool, [usize; 10]);
-
-pub(crate) fn options((dry_run, age, empty_directories, on_progress): Options) -> SweepOptions {
-    let options = SweepOptions::new().dry_run(dry_run).once_older_than(age.map(seconds));
-    let options = options.empty_directories(empty_directories);
-    match on_progress {
-        Some(function) => options.on_progress(move |so_far| callback::call(&function, (report(so_far),))),
-        None => options,
-    }
+/// The keyword arguments of `zkcoord.SweepReport`.
+#[derive(IntoPyObject)]
+pub(crate) struct Report {
+    dry_run: bool,
+    examined: usize,
+    deleted: usize,
+    rate_limiters: usize,
+    window_counters: usize,
+    miss_keys: usize,
+    once_keys: usize,
+    records: usize,
+    stripes: usize,
+    directories: usize,
+    refused: usize,
 }
 
-pub(crate) fn report(report: SweepReport) -> Report {
-    (
-        report.dry_run,
-        [
-            report.examined,
-            report.deleted,
-            report.rate_limiters,
-            report.window_counters,
-            report.miss_keys,
-            report.once_keys,
-            report.records,
-            report.stripes,
-            report.directories,
-            report.refused,
-        ],
-    )
+impl From<SweepReport> for Report {
+    fn from(report: SweepReport) -> Report {
+        Report {
+            dry_run: report.dry_run,
+            examined: report.examined,
+            deleted: report.deleted,
+            rate_limiters: report.rate_limiters,
+            window_counters: report.window_counters,
+            miss_keys: report.miss_keys,
+            once_keys: report.once_keys,
+            records: report.records,
+            stripes: report.stripes,
+            directories: report.directories,
+            refused: report.refused,
+        }
+    }
 }

@@ -1,5 +1,7 @@
 """Argument checks. Each raises an ``InvalidArgument`` that names the argument and its value, or returns the value."""
 
+from __future__ import annotations
+
 import math
 import numbers
 import operator
@@ -8,6 +10,7 @@ from collections.abc import Callable, Iterable
 from datetime import timedelta
 from typing import Literal, TypeAlias, TypeVar
 
+from zkcoord import _zkcoord
 from zkcoord.errors import InvalidArgument, shown
 
 Kind: TypeAlias = Literal["type", "range", "value"]
@@ -192,6 +195,6 @@ def function(name: str, value: _Function) -> _Function:
     return value
 
 
-def labels(identity: str | None, name: str | None) -> tuple[str | None, str | None]:
+def labels(identity: str | None, name: str | None) -> _zkcoord._Labels:
     """Checks the identity and the name of a lock."""
-    return optional(text, "identity", identity), optional(text, "name", name)
+    return {"identity": optional(text, "identity", identity), "name": optional(text, "name", name)}

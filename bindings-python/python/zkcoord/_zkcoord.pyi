@@ -3,7 +3,7 @@
 
 from collections.abc import Callable
 from datetime import datetime
-from typing import Any, Generic, Literal, TypeAlias, TypeVar, final
+from typing import Any, Generic, Literal, TypeAlias, TypedDict, TypeVar, final
 
 from zkcoord.literals import Library, ObjectKind, State
 
@@ -60,18 +60,12 @@ _Contender: TypeAlias = tuple[
 ]
 # Name, data, since, session id.
 _Member: TypeAlias = tuple[str, bytes, datetime, int]
-# The seconds for which the lock may be held, the number of callers that may wait already, and a function that gets the
-# position in the queue.
-_AcquireOptions: TypeAlias = tuple[float | None, int | None, Callable[[int], object] | None]
 # The labels, the value, the sum and the buckets.
 _Series: TypeAlias = tuple[list[tuple[str, str]], int, float, list[tuple[float, int]]]
 # The names in OpenTelemetry and in Prometheus, the type, the unit, the description and the series.
 _Metric: TypeAlias = tuple[str, str, Literal["counter", "gauge", "histogram"], str, str, list[_Series]]
-# The identity and the name of a lock.
-_Labels: TypeAlias = tuple[str | None, str | None]
 # Why it is not the caller's turn, the identity of the client that runs or ran the job, and since when.
 _NoTurn: TypeAlias = tuple[Literal["running", "done"], str, datetime]
-_OnceOptions: TypeAlias = tuple[float | None, str | None, str | None, str | None, bool]
 _JobStatus: TypeAlias = tuple[
     datetime | None, datetime | None, float | None, str | None, bool, datetime | None, bool
 ]
@@ -85,10 +79,42 @@ _WaitStats: TypeAlias = tuple[
 _Access: TypeAlias = tuple[str, int, str | None, str | None, str | None, str | None]
 # Path, kind, holder, since, waiters, detail.
 _Object: TypeAlias = tuple[str, ObjectKind, str | None, datetime | None, int, str]
-# Whether it is a dry run, and the counts in the order of the fields of SweepReport.
-_SweepReport: TypeAlias = tuple[bool, list[int]]
-# dry_run, once_older_than, empty_directories, on_progress.
-_SweepOptions: TypeAlias = tuple[bool, float | None, bool, Callable[[_SweepReport], object] | None]
+# The keyword arguments of SweepReport.
+_SweepReport: TypeAlias = dict[str, Any]
+
+class _AcquireOptions(TypedDict):
+    max_hold: float | None
+    max_waiters: int | None
+    on_queued: Callable[[int], object] | None
+
+class _Labels(TypedDict):
+    identity: str | None
+    name: str | None
+
+class _OnceOptions(TypedDict):
+    every: float | None
+    schedule: str | None
+    tz: str | None
+    key: str | None
+    counts_from_start: bool
+
+class _SaslOptions(TypedDict):
+    name: str
+    password: str | None
+    host: str | None
+
+class _SweepOptions(TypedDict):
+    dry_run: bool
+    once_older_than: float | None
+    empty_directories: bool
+    on_progress: Callable[[_SweepReport], object] | None
+
+class _TlsOptions(TypedDict):
+    ca: str | None
+    cert: str | None
+    key: str | None
+    key_password: bytes | None
+    verify_hostname: bool
 
 @final
 class Op(Generic[_T]):
@@ -144,7 +170,9 @@ class Client:
         threshold: int,
         window: float,
         hold: float,
-        loads: tuple[bool, float, str],
+        share: bool,
+        load_timeout: float,
+        on_unreachable: str,
         name: str | None,
     ) -> MissGuard: ...
     def once(self, path: str, options: _OnceOptions, name: str | None) -> Once: ...
@@ -366,9 +394,9 @@ def connect(
     connect_timeout: float,
     identity: str | None,
     auth: list[tuple[str, bytes]],
-    sasl: tuple[str, str, str | None] | None,
+    sasl: _SaslOptions | None,
     acl: str,
-    tls: tuple[str | None, str | None, str | None, bytes | None, bool] | None,
+    tls: _TlsOptions | None,
     max_ephemeral_bytes: int,
     wait: bool,
 ) -> Op[Client]: ...

@@ -232,7 +232,7 @@ class Client(
             report = client.sweep("/limits")
             print("deleted", report.deleted, "of", report.examined)
         """
-        return self._sweep(path, (dry_run, once_older_than, empty_directories), on_progress, timeout).wait()
+        return self._sweep(path, dry_run, once_older_than, empty_directories, on_progress, timeout).wait()
 
     def close(self) -> None:
         """Writes the pending additions of striped counters, and ends the session, which releases all its locks.

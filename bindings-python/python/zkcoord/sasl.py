@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import final
 
+from zkcoord import _zkcoord
 from zkcoord.errors import InvalidArgument
 
 
@@ -20,7 +21,7 @@ class Sasl:
     """
 
     __slots__ = ("_native",)
-    _native: tuple[str, str, str | None]
+    _native: _zkcoord._SaslOptions
 
     def __init__(self) -> None:
         raise TypeError("use Sasl.digest(user, password) or Sasl.kerberos()")
@@ -36,7 +37,7 @@ class Sasl:
         Raises:
             InvalidArgument: An argument is not a string. Other problems are raised by :func:`connect`.
         """
-        return _made("digest", _text("sasl.user", user), _text("sasl.password", password))
+        return _made(_text("sasl.user", user), password=_text("sasl.password", password))
 
     @staticmethod
     def kerberos(service: str = "zookeeper", host: str | None = None) -> Sasl:
@@ -51,19 +52,18 @@ class Sasl:
         Raises:
             InvalidArgument: An argument is not a string. Other problems are raised by :func:`connect`.
         """
-        return _made(
-            "kerberos", _text("sasl.service", service), None if host is None else _text("sasl.host", host)
-        )
+        return _made(_text("sasl.service", service), host=None if host is None else _text("sasl.host", host))
 
     def __repr__(self) -> str:
-        mechanism, service, host = self._native
+        service, host = self._native["name"], self._native["host"]
+        is_digest = self._native["password"] is not None
         # Without the user too, in case the arguments are swapped.
-        return "Sasl.digest(...)" if mechanism == "digest" else f"Sasl.kerberos({service=}, {host=})"
+        return "Sasl.digest(...)" if is_digest else f"Sasl.kerberos({service=}, {host=})"
 
 
-def _made(mechanism: str, first: str, second: str | None) -> Sasl:
+def _made(name: str, *, password: str | None = None, host: str | None = None) -> Sasl:
     sasl = object.__new__(Sasl)
-    sasl._native = (mechanism, first, second)
+    sasl._native = {"name": name, "password": password, "host": host}
     return sasl
 
 
@@ -76,7 +76,7 @@ def _text(name: str, value: object) -> str:
     return value
 
 
-def native(sasl: object) -> tuple[str, str, str | None] | None:
+def native(sasl: object) -> _zkcoord._SaslOptions | None:
     """Returns the argument ``sasl`` in the form that the native module takes."""
     if sasl is None:
         return None

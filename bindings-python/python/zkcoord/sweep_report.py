@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from zkcoord import _zkcoord
-
 
 @dataclass(frozen=True, slots=True)
 class SweepReport:
@@ -36,9 +34,3 @@ class SweepReport:
     stripes: int
     directories: int
     refused: int
-
-
-def sweep_report(report: _zkcoord._SweepReport) -> SweepReport:
-    """Returns the counts with names."""
-    dry_run, counts = report
-    return SweepReport(dry_run, *counts)

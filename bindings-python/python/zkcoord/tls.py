@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from dataclasses import dataclass
 
-from zkcoord import _arguments
+from zkcoord import _arguments, _zkcoord
 from zkcoord.errors import InvalidArgument
 
 
@@ -56,7 +56,7 @@ def _shown(file: str | os.PathLike[str] | None) -> str:
     return repr(file) if file is None or os.path.exists(file) else "..."
 
 
-def native(tls: object) -> tuple[str | None, str | None, str | None, bytes | None, bool] | None:
+def native(tls: object) -> _zkcoord._TlsOptions | None:
     """Returns the argument ``tls`` in the form that the native module takes."""
     if tls is None:
         return None
@@ -66,4 +66,10 @@ def native(tls: object) -> tuple[str | None, str | None, str | None, bytes | Non
         raise InvalidArgument(message, name="tls", kind="type")
     ca, cert, key = (None if file is None else os.fspath(file) for file in (tls.ca, tls.cert, tls.key))
     password = _arguments.optional(_arguments.secret, "tls.key_password", tls.key_password)
-    return ca, cert, key, password, tls.verify_hostname
+    return {
+        "ca": ca,
+        "cert": cert,
+        "key": key,
+        "key_password": password,
+        "verify_hostname": tls.verify_hostname,
+    }

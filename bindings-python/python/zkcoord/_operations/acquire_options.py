@@ -22,8 +22,8 @@ def checked(
     max_hold: float | None, max_waiters: int | None, on_queued: Callable[[int], object] | None
 ) -> _zkcoord._AcquireOptions:
     """Returns the options as the native module takes them."""
-    return (
-        _arguments.optional(_arguments.period, "max_hold", max_hold),
-        _arguments.optional(_arguments.count, "max_waiters", max_waiters),
-        None if on_queued is None else _work.callback("on_queued", on_queued),
-    )
+    return {
+        "max_hold": _arguments.optional(_arguments.period, "max_hold", max_hold),
+        "max_waiters": _arguments.optional(_arguments.count, "max_waiters", max_waiters),
+        "on_queued": None if on_queued is None else _work.callback("on_queued", on_queued),
+    }

@@ -18,7 +18,7 @@ from zkcoord.metrics import Metrics, metrics
 from zkcoord.object_info import ObjectInfo, objects
 from zkcoord.sasl import Sasl
 from zkcoord.sasl import native as native_sasl
-from zkcoord.sweep_report import SweepReport, sweep_report
+from zkcoord.sweep_report import SweepReport
 from zkcoord.tls import Tls, native
 
 
@@ -157,22 +157,23 @@ class ClientOperations(PublicObject):
     def _sweep(
         self,
         path: str,
-        options: tuple[bool, float | None, bool],
+        dry_run: bool,
+        once_older_than: float | None,
+        empty_directories: bool,
         on_progress: Callable[[SweepReport], object] | None,
         timeout: float | None,
         deliver: Callable[[Callable[..., None]], Callable[..., None]] = lambda call: call,
     ) -> _zkcoord.Op[SweepReport]:
         """``deliver`` returns what the callback thread calls in place of ``on_progress``."""
-        dry_run, once_older_than, empty_directories = options
         call = None if on_progress is None else deliver(_work.callback("on_progress", on_progress))
-        checked: _zkcoord._SweepOptions = (
-            _arguments.boolean("dry_run", dry_run),
-            _arguments.optional(_arguments.seconds, "once_older_than", once_older_than),
-            _arguments.boolean("empty_directories", empty_directories),
-            None if call is None else lambda report: call(sweep_report(report)),
-        )
+        checked: _zkcoord._SweepOptions = {
+            "dry_run": _arguments.boolean("dry_run", dry_run),
+            "once_older_than": _arguments.optional(_arguments.seconds, "once_older_than", once_older_than),
+            "empty_directories": _arguments.boolean("empty_directories", empty_directories),
+            "on_progress": None if call is None else lambda report: call(SweepReport(**report)),
+        }
         operation = self._native.sweep(_arguments.text("path", path), checked, _arguments.timeout(timeout))
-        return operation.then(sweep_report)
+        return operation.then(lambda report: SweepReport(**report))
 
     def _close(self, timeout: float | None = None) -> _zkcoord.Op[None]:
         operation = self._native.close(timeout, enclosing_functions.get())

@@ -71,13 +71,13 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             hits = client.counter("/counters/hits").increment()
         """
         native = self._native.counter(
-            _arguments.text("path", path),
-            _arguments.text("format", format),
-            _arguments.integer("default", default),
-            _arguments.optional(_arguments.integer, "min", min),
-            _arguments.optional(_arguments.integer, "max", max),
-            _arguments.boolean("exactly_once", exactly_once),
-            _arguments.optional(_arguments.text, "name", name),
+            path=_arguments.text("path", path),
+            format=_arguments.text("format", format),
+            default=_arguments.integer("default", default),
+            min=_arguments.optional(_arguments.integer, "min", min),
+            max=_arguments.optional(_arguments.integer, "max", max),
+            exactly_once=_arguments.boolean("exactly_once", exactly_once),
+            name=_arguments.optional(_arguments.text, "name", name),
         )
         return self._counters.counter(native, self, path)
 
@@ -101,9 +101,9 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             requests.add()
         """
         native = self._native.striped_counter(
-            _arguments.text("path", path),
-            _arguments.seconds("flush_interval", flush_interval),
-            _arguments.optional(_arguments.text, "name", name),
+            path=_arguments.text("path", path),
+            flush_interval=_arguments.seconds("flush_interval", flush_interval),
+            name=_arguments.optional(_arguments.text, "name", name),
         )
         return self._counters.striped_counter(native, self, path)
 
@@ -131,10 +131,10 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
                 sound_the_alarm()
         """
         native = self._native.window_counter(
-            _arguments.text("path", path),
-            _arguments.period("window", window),
-            _arguments.count("buckets", buckets),
-            _arguments.optional(_arguments.text, "name", name),
+            path=_arguments.text("path", path),
+            window=_arguments.period("window", window),
+            buckets=_arguments.count("buckets", buckets),
+            name=_arguments.optional(_arguments.text, "name", name),
         )
         return self._counters.window_counter(native, self, path)
 
@@ -177,12 +177,12 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             call_api()
         """
         native = self._native.rate_limiter(
-            _arguments.text("path", path),
-            _arguments.number("permits", permits),
-            _arguments.period("per", per),
-            _arguments.optional(_arguments.count, "burst", burst),
-            _arguments.text("on_unreachable", on_unreachable),
-            _arguments.optional(_arguments.text, "name", name),
+            path=_arguments.text("path", path),
+            permits=_arguments.number("permits", permits),
+            per=_arguments.period("per", per),
+            burst=_arguments.optional(_arguments.count, "burst", burst),
+            on_unreachable=_arguments.text("on_unreachable", on_unreachable),
+            name=_arguments.optional(_arguments.text, "name", name),
         )
         return self._counters.rate_limiter(native, self, f"{path} permits={permits} per={per}")
 
@@ -227,15 +227,13 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             user = users.load("user-42", query)
         """
         native = self._native.miss_guard(
-            _arguments.text("path", path),
-            _arguments.count("threshold", threshold),
-            _arguments.period("window", window),
-            _arguments.period("hold", hold),
-            (
-                _arguments.boolean("share", share),
-                _arguments.period("load_timeout", load_timeout),
-                _arguments.text("on_unreachable", on_unreachable),
-            ),
-            _arguments.optional(_arguments.text, "name", name),
+            path=_arguments.text("path", path),
+            threshold=_arguments.count("threshold", threshold),
+            window=_arguments.period("window", window),
+            hold=_arguments.period("hold", hold),
+            share=_arguments.boolean("share", share),
+            load_timeout=_arguments.period("load_timeout", load_timeout),
+            on_unreachable=_arguments.text("on_unreachable", on_unreachable),
+            name=_arguments.optional(_arguments.text, "name", name),
         )
         return self._counters.miss_guard(native, self, path)

@@ -69,13 +69,13 @@ class SingletonFactory(Generic[_Once, _Election]):
         if on not in ("success", "start"):
             raise _arguments.invalid("on", on, 'must be "success" or "start"', "value")
         path = _arguments.text("path", path)
-        options = (
-            _arguments.optional(_arguments.period, "every", every),
-            _arguments.optional(_arguments.text, "schedule", schedule),
-            _arguments.optional(_arguments.text, "tz", tz),
-            _arguments.optional(_arguments.text, "key", key),
-            on == "start",
-        )
+        options: _zkcoord._OnceOptions = {
+            "every": _arguments.optional(_arguments.period, "every", every),
+            "schedule": _arguments.optional(_arguments.text, "schedule", schedule),
+            "tz": _arguments.optional(_arguments.text, "tz", tz),
+            "key": _arguments.optional(_arguments.text, "key", key),
+            "counts_from_start": on == "start",
+        }
         native = self._native.once(path, options, _arguments.optional(_arguments.text, "name", name))
         return self._singletons.once(native, self, path if key is None else f"{path} key={key}")
 

@@ -62,15 +62,15 @@ class Lock(LockAdvice, Block[Guard]):
         begin: Callable[[_zkcoord._AcquireOptions], _zkcoord.Op[_zkcoord.Guard]],
     ) -> Awaiting[Guard]:
         """Returns a coroutine in which the awaiting task calls ``begin``, because that task becomes the owner."""
-        max_hold, max_waiters, on_queued = options
 
         async def acquire() -> Guard:
-            given = max_hold, max_waiters, None if on_queued is None else in_loop(on_queued)
+            if (on_queued := options["on_queued"]) is not None:
+                options["on_queued"] = in_loop(on_queued)
             start_span = cast("Traced", self._client)._start_span
             if start_span is None:
-                return Guard(await result_of(begin(given)), self._client)
+                return Guard(await result_of(begin(options)), self._client)
             with start_span(self._subject) as span:
-                native = await result_of(begin(span.watch_queue(given)))
+                native = await result_of(begin(span.watch_queue(options)))
                 span.set_result(native)
             return Guard(native, self._client)
 

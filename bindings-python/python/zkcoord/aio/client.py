@@ -130,8 +130,8 @@ class Client(
         timeout: float | None = None,
     ) -> SweepReport:
         """Deletes what counts no more. As :meth:`zkcoord.Client.sweep`, but the event loop calls ``on_progress``."""
-        options = dry_run, once_older_than, empty_directories
-        return await result_of(self._sweep(path, options, on_progress, timeout, in_loop))
+        sweep = self._sweep(path, dry_run, once_older_than, empty_directories, on_progress, timeout, in_loop)
+        return await result_of(sweep)
 
     async def close(self) -> None:
         """Writes the pending additions of striped counters, and ends the session, which releases all its locks.

@@ -24,14 +24,14 @@ class AcquireSpan:
         """Returns options with which the span learns the position in the queue, if it is sampled."""
         if not self._span.is_recording():
             return options
-        max_hold, max_waiters, on_queued = options
+        on_queued = options["on_queued"]
 
         def note(position: int) -> None:
             self.position = self.position or position
             if on_queued is not None:
                 on_queued(position)
 
-        return max_hold, max_waiters, note
+        return {**options, "on_queued": note}
 
     def set_result(self, guard: _zkcoord.Guard | None) -> None:
         """Notes the result of a call that has not failed."""

@@ -1,0 +1,102 @@
+//! Options from Python, which passes them as the typed dictionaries of `_zkcoord.pyi`. Times are in seconds.
+
+use std::path::PathBuf;
+
+use pyo3::prelude::*;
+use zkcoord::{Counted, Once, Sasl, Tls};
+
+use crate::callback;
+use crate::op::seconds;
+use crate::sweep::Report;
+
+#[derive(Default, FromPyObject)]
+#[pyo3(from_item_all)]
+pub(crate) struct AcquireOptions {
+    max_hold: Option<f64>,
+    max_waiters: Option<usize>,
+    on_queued: Option<Py<PyAny>>,
+}
+
+impl From<AcquireOptions> for zkcoord::AcquireOptions {
+    fn from(given: AcquireOptions) -> Self {
+        let options = Self::new().max_hold(given.max_hold.map(seconds)).max_waiters(given.max_waiters);
+        let Some(function) = given.on_queued else { return options };
+        options.on_queued(move |position| callback::call(&function, (position,)))
+    }
+}
+
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+pub(crate) struct OnceOptions {
+    every: Option<f64>,
+    schedule: Option<String>,
+    tz: Option<String>,
+    key: Option<String>,
+    counts_from_start: bool,
+}
+
+impl OnceOptions {
+    pub(crate) fn apply(self, job: Once) -> Once {
+        let job = self.every.map(seconds).into_iter().fold(job, Once::every);
+        let job = self.schedule.iter().fold(job, Once::schedule);
+        let job = self.tz.iter().fold(job, Once::tz);
+        let job = self.key.iter().fold(job, Once::key);
+        job.counted(if self.counts_from_start { Counted::Start } else { Counted::Success })
+    }
+}
+
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+pub(crate) struct SweepOptions {
+    dry_run: bool,
+    once_older_than: Option<f64>,
+    empty_directories: bool,
+    on_progress: Option<Py<PyAny>>,
+}
+
+impl From<SweepOptions> for zkcoord::SweepOptions {
+    fn from(given: SweepOptions) -> Self {
+        let options = Self::new().dry_run(given.dry_run).empty_directories(given.empty_directories);
+        let options = options.once_older_than(given.once_older_than.map(seconds));
+        let Some(function) = given.on_progress else { return options };
+        options.on_progress(move |so_far| callback::call(&function, (Report::from(so_far),)))
+    }
+}
+
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+pub(crate) struct TlsOptions {
+    ca: Option<PathBuf>,
+    cert: Option<PathBuf>,
+    key: Option<PathBuf>,
+    key_password: Option<Vec<u8>>,
+    verify_hostname: bool,
+}
+
+impl From<TlsOptions> for Tls {
+    fn from(given: TlsOptions) -> Tls {
+        let tls = Tls::new().verify_hostname(given.verify_hostname);
+        let tls = given.ca.into_iter().fold(tls, Tls::ca);
+        let tls = given.cert.into_iter().fold(tls, Tls::cert);
+        let tls = given.key.into_iter().fold(tls, Tls::key);
+        given.key_password.into_iter().fold(tls, Tls::key_password)
+    }
+}
+
+/// DIGEST-MD5 for the user `name` if there is a password, and otherwise Kerberos for the service `name`.
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+pub(crate) struct SaslOptions {
+    name: String,
+    password: Option<String>,
+    host: Option<String>,
+}
+
+impl From<SaslOptions> for Sasl {
+    fn from(given: SaslOptions) -> Sasl {
+        match given.password {
+            Some(password) => Sasl::digest(given.name, password),
+            None => Sasl::kerberos(given.name, given.host.as_deref()),
+        }
+    }
+}
