@@ -81,6 +81,11 @@ impl CompletionQueue {
         descriptor(&self.shared.reader)
     }
 
+    /// Adds a number that belongs to no operation, to wake the loop from another thread.
+    fn push(&self, number: u64) {
+        self.shared.push(number);
+    }
+
     /// Removes and returns up to `max` numbers of operations that are done, in order. Does not wait.
     fn drain(&self, max: usize) -> Vec<u64> {
         self.shared.drain(max)

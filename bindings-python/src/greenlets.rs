@@ -6,19 +6,16 @@ use pyo3::sync::PyOnceLock;
 use pyo3::types::PyCFunction;
 
 use crate::error::OrRaise;
-use crate::op::Op;
 
-/// Returns whether `select.select` is not Python's own any more, but one that lets other greenlets run.
-pub(crate) fn replace_threads(py: Python<'_>) -> PyResult<bool> {
+/// Returns the `Dispatcher` of `cooperative.py` if the caller is a greenlet that must wait through it.
+pub(crate) fn dispatcher(py: Python<'_>) -> PyResult<Option<Bound<'_, PyAny>>> {
     static SELECT: PyOnceLock<Py<PyModule>> = PyOnceLock::new();
     let module = SELECT.get_or_try_init(py, || py.import("select").map(Bound::unbind))?;
-    Ok(!module.bind(py).getattr(pyo3::intern!(py, "select"))?.is_instance_of::<PyCFunction>())
-}
-
-/// Waits for the operation while other greenlets run.
-pub(crate) fn wait(operation: &Bound<'_, Op>) -> PyResult<Py<PyAny>> {
-    let py = operation.py();
+    // Both libraries replace this function, so other programs need no call into Python.
+    if module.bind(py).getattr(pyo3::intern!(py, "select"))?.is_instance_of::<PyCFunction>() {
+        return Ok(None);
+    }
     zkcoord::callback::check_may_wait().or_raise(py)?;
-    let cooperative = py.import("zkcoord._operations.cooperative")?;
-    cooperative.call_method1("wait", (operation,)).map(Bound::unbind)
+    let dispatcher = py.import("zkcoord._operations.cooperative")?.call_method0("dispatcher")?;
+    Ok((!dispatcher.is_none()).then_some(dispatcher))
 }

@@ -185,8 +185,8 @@ impl Op {
     /// Blocks until the operation is done. Raises its error, or the exception of a signal handler.
     fn wait(slf: &Bound<'_, Op>) -> PyResult<Py<PyAny>> {
         let py = slf.py();
-        if greenlets::replace_threads(py)? {
-            return greenlets::wait(slf);
+        if let Some(dispatcher) = greenlets::dispatcher(py)? {
+            return dispatcher.call_method1("wait", (slf,)).map(Bound::unbind);
         }
         slf.get().block(py)
     }

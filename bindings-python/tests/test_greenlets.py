@@ -108,3 +108,112 @@ def test_a_loss_wakes_a_greenlet(sandbox: Sandbox, library: str) -> None:
             print("lost")
     """
     assert _run(sandbox, library, program) == "True\nlost\n"
+
+
+def test_waits_share_one_pipe_whose_descriptor_may_be_high(sandbox: Sandbox, library: str) -> None:
+    program = """
+        import os, resource
+        client.close()
+        resource.setrlimit(resource.RLIMIT_NOFILE, (1200, 1200))
+        files = [os.dup(1) for _ in range(1100)]
+        if os.fork() == 0:
+            counter = zkcoord.connect(sys.argv[1]).counter("/n")
+            run(*[counter.increment] * 300)
+            print(counter.get(), flush=True)
+            os._exit(0)
+        os.wait()
+    """
+    assert _run(sandbox, library, program) == "300\n"
+
+
+def test_callbacks_and_the_log_run_on_the_main_thread(sandbox: Sandbox, library: str) -> None:
+    program = """
+        import logging
+        threads, events = set(), []
+        def note():
+            events.append(event := threading.Event())
+            return lambda *_: (threads.add(threading.get_native_id()), event.set())
+        def called():
+            assert events.pop().wait(20)
+        client.close()
+        client = zkcoord.connect(sys.argv[1], session_timeout=60)
+        logging.getLogger("zkcoord").addFilter(note())
+        client.election("/leader").on_change(note()), called()
+        membership = client.group("/group").join("a")
+        membership.on_change(note()), called()
+        guard = client.mutex("/lock").acquire()
+        guard.on_revoke(note()), client.request_revoke(guard.node), called()
+        guard.on_lost(note())
+        queued = note()
+        run(
+            lambda: client.mutex("/lock").acquire(on_queued=queued).release(),
+            lambda: (called(), guard.max_hold(0), called()),
+        )
+        client.on_state(note()), client.close(), called()
+        called()
+        print(threads == {threading.get_native_id()})
+    """
+    assert _run(sandbox, library, program) == "True\n"
+
+
+def test_a_lost_lock_stays_until_its_callback_has_returned(sandbox: Sandbox, library: str) -> None:
+    program = """
+        guard = client.mutex("/lock").acquire()
+        guard.on_lost(lambda: (time.sleep(0.2), print("stopped")))
+        guard.max_hold(0)
+        run(lambda: (client.mutex("/lock").acquire().release(), print("next")))
+    """
+    assert _run(sandbox, library, program) == "stopped\nnext\n"
+
+
+def test_a_loss_is_reported_once_although_the_hub_is_blocked(sandbox: Sandbox, library: str) -> None:
+    program = """
+        losses = []
+        guard = client.mutex("/lock").acquire()
+        guard.on_lost(lambda: losses.append("lost"))
+        guard.max_hold(0)
+        while not losses:
+            pass
+        client.counter("/n").get()
+        print(losses)
+    """
+    assert _run(sandbox, library, program) == "['lost']\n"
+
+
+def test_a_child_of_fork_leaves_the_results_of_its_parent_alone(sandbox: Sandbox, library: str) -> None:
+    program = """
+        import os
+        child = os.fork()
+        counter = (client if child else zkcoord.connect(sys.argv[1])).counter("/n")
+        for _ in range(30):
+            counter.increment()
+        while counter.get() < 60:
+            time.sleep(0.01)
+        if not child:
+            os._exit(0)
+        os.waitpid(child, 0)
+        print(counter.get())
+    """
+    assert _run(sandbox, library, program) == "60\n"
+
+
+def test_a_signal_handler_can_wait(sandbox: Sandbox, library: str) -> None:
+    program = """
+        import signal
+        counts = []
+        signal.signal(signal.SIGALRM, lambda *_: counts.append(client.counter("/n").increment()))
+        signal.setitimer(signal.ITIMER_REAL, 0.05)
+        while not counts:
+            time.sleep(0.2)
+        print(counts)
+    """
+    assert _run(sandbox, library, program) == "[1]\n"
+
+
+def test_an_idle_client_does_not_keep_the_loop_of_gevent_alive(sandbox: Sandbox) -> None:
+    program = """
+        import gevent
+        gevent.spawn(lambda: print(client.counter("/n").increment()))
+        gevent.wait()
+    """
+    assert _run(sandbox, "gevent", program) == "1\n"

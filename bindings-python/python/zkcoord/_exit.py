@@ -12,13 +12,16 @@ import atexit
 import os
 
 from zkcoord import _zkcoord
+from zkcoord._operations import cooperative
 
 
 def _at_exit() -> None:
     try:
         _zkcoord.shut_down()
     finally:
+        cooperative.flush()  # a thread may be waiting for its callback of a loss
         _zkcoord.stop_callbacks()
+        cooperative.flush()
 
 
 def install() -> None:

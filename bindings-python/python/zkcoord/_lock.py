@@ -9,6 +9,7 @@ from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
 from zkcoord import _zkcoord
 from zkcoord._block import Block
 from zkcoord._locked import Locked
+from zkcoord._operations import cooperative
 from zkcoord._operations.acquire_options import AcquireOptions
 from zkcoord._operations.advice import LockAdvice
 from zkcoord._operations.spans import Subject, Traced
@@ -68,6 +69,8 @@ class Lock(LockAdvice, Block[Guard]):
         options: _zkcoord._AcquireOptions,
         begin: Callable[[_zkcoord._AcquireOptions], _zkcoord.Op[_zkcoord.Guard]],
     ) -> Guard:
+        if (on_queued := options["on_queued"]) is not None:
+            options["on_queued"] = cooperative.callback(on_queued)
         start_span = cast("Traced", self._client)._start_span
         if start_span is None:
             return Guard(begin(options).wait(), self._client)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Self
 
+from zkcoord._operations import cooperative
 from zkcoord._operations.block_exit import exiting_block
 from zkcoord._operations.client import ClientOperations, connect_operation
 from zkcoord._operations.counters import CounterClasses, CounterFactory
@@ -130,7 +131,9 @@ class Client(
 
             unsubscribe = client.on_state(lambda state: log.warning("ZooKeeper: %s", state))
         """
-        return self._subscriptions.add(fn, self._native.on_state)
+        return self._subscriptions.add(
+            fn, lambda listener: self._native.on_state(cooperative.callback(listener))
+        )
 
     def request_revoke(self, node: str, timeout: float | None = None) -> bool:
         """Asks the owner of a lock's node to release the lock, as Curator's ``Revoker`` does. The owner decides.

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from zkcoord import _work
+from zkcoord._operations import cooperative
 from zkcoord._operations.election import ElectionOperations
 from zkcoord._operations.owner import current_greenlet
 from zkcoord._operations.run_loop import Run
@@ -103,7 +104,7 @@ class Election(ElectionOperations):
 
             unsubscribe = election.on_change(lambda leader: log.info("leader: %s", leader and leader.identity))
         """
-        return self._subscribe(fn, lambda listener: listener)
+        return self._subscribe(fn, cooperative.callback)
 
     def watch(self) -> LeaderWatch:
         """Returns an iterator over the current leader and then each new one. Makes no request.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Self
 
+from zkcoord._operations import cooperative
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.group import GroupOperations, MembershipOperations
 from zkcoord._watch import Watch
@@ -132,7 +133,7 @@ class Membership(MembershipOperations):
 
             unsubscribe = membership.on_change(lambda is_joined: log.info("in the group: %s", is_joined))
         """
-        return self._subscribe(fn, lambda listener: listener)
+        return self._subscribe(fn, cooperative.callback)
 
     def __enter__(self) -> Self:
         return self

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Self
+from typing import Self, cast
 
 from zkcoord import _work
+from zkcoord._operations import cooperative
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
+from zkcoord._operations.client import ClientOperations
 from zkcoord._operations.guard import GuardOperations, LostOperations
 from zkcoord.errors import AcquireTimeout, WouldDeadlock
 
@@ -50,7 +52,10 @@ class Guard(GuardOperations):
             stop = threading.Event()
             guard.on_lost(stop.set)
         """
-        self._native.on_lost(self._listeners.add(_work.callback("fn", fn)))
+        listener = self._listeners.add(_work.callback("fn", fn))
+        # A third of the time between a loss and the next holder.
+        patience = cast("ClientOperations", self._client).session_timeout / 8
+        self._native.on_lost(cooperative.loss_callback(listener, patience))
 
     def on_revoke(self, fn: Callable[[], object]) -> None:
         """Calls ``fn()`` once if another client asks for the lock. Otherwise as :meth:`on_lost`.
@@ -60,7 +65,7 @@ class Guard(GuardOperations):
             stop = threading.Event()
             guard.on_revoke(stop.set)
         """
-        self._native.on_revoke(self._listeners.add(_work.callback("fn", fn)))
+        self._native.on_revoke(cooperative.callback(self._listeners.add(_work.callback("fn", fn))))
 
     def set_data(
         self, path: str, data: bytes | bytearray | memoryview, version: int = -1, timeout: float | None = None

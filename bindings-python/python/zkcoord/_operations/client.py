@@ -7,7 +7,7 @@ import warnings
 from collections.abc import Callable, Sequence
 
 from zkcoord import _arguments, _work, _zkcoord
-from zkcoord._operations import PublicObject, log, public_name
+from zkcoord._operations import PublicObject, cooperative, log, public_name
 from zkcoord._operations.listeners import Subscriptions
 from zkcoord._operations.owner import enclosing_functions
 from zkcoord._operations.spans import StartSpan
@@ -162,7 +162,7 @@ class ClientOperations(PublicObject):
         empty_directories: bool,
         on_progress: Callable[[SweepReport], object] | None,
         timeout: float | None,
-        deliver: Callable[[Callable[..., None]], Callable[..., None]] = lambda call: call,
+        deliver: Callable[[Callable[..., None]], Callable[..., None]] = cooperative.callback,
     ) -> _zkcoord.Op[SweepReport]:
         """``deliver`` returns what the callback thread calls in place of ``on_progress``."""
         call = None if on_progress is None else deliver(_work.callback("on_progress", on_progress))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import select
+import selectors
 import signal
 import socket
 from contextlib import suppress
@@ -53,7 +53,10 @@ class Wakeups:
 
     def wait(self, seconds: float | None) -> list[int]:
         """Waits for a wake-up, for at most that many seconds. Returns the signals to forward."""
-        select.select([self._reader], [], [], seconds)
+        with selectors.PollSelector() as selector:
+            selector.register(self._reader, selectors.EVENT_READ)
+            # poll() takes milliseconds in 32 bits, and callers tolerate an early wake-up.
+            selector.select(None if seconds is None else min(seconds, 86_400))
         with suppress(BlockingIOError):
             received = self._reader.recv(256)
             self.asked_to_end |= any(number in _ENDING for number in received)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-import select
+import selectors
 import signal
 import subprocess
 import time
@@ -56,8 +56,9 @@ class ServerProcess:
 
     def has_ended(self) -> bool:
         """Returns ``True`` if the command has ended by itself."""
-        readable, _, _ = select.select([self._stdout], [], [], 0)
-        return bool(readable)
+        with selectors.DefaultSelector() as selector:
+            selector.register(self._stdout, selectors.EVENT_READ)
+            return bool(selector.select(0))
 
     def pause(self) -> None:
         """Stops the command. Where ``/proc`` shows it, returns only when it has stopped."""
