@@ -3,7 +3,6 @@ import http
 import math
 import traceback
 from collections.abc import Callable
-from datetime import timedelta
 from decimal import Decimal
 from fractions import Fraction
 from pathlib import Path
@@ -386,14 +385,6 @@ def test_everything_that_is_an_integer_counts(client: Client, number: Any, value
         pass
     with pytest.raises(zkcoord.InvalidArgument, match="permits"):
         client.semaphore("/semaphore", type("Zero", (int,), {})())
-
-
-def test_a_timedelta_is_answered_by_its_seconds(client: Client) -> None:
-    day: Any = timedelta(days=1)
-    with pytest.raises(
-        zkcoord.InvalidArgument, match=r"must be a number of seconds, such as \.total_seconds\(\)"
-    ):
-        client.once("/job", every=day)
 
 
 def test_a_bool_as_a_timeout_is_explained(client: Client) -> None:

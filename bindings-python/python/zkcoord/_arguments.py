@@ -37,13 +37,13 @@ def seconds(
     name: str, value: object, expected: str = "a number of seconds", bound: str = "at least 0 seconds"
 ) -> float:
     """Returns a number of seconds. A number too large for a float becomes infinity."""
-    if isinstance(value, bool) or not isinstance(value, numbers.Real):
-        advice = ", such as .total_seconds() of it" if isinstance(value, timedelta) else ""
-        raise invalid(name, value, f"must be {expected}{advice}")
+    given: object = value.total_seconds() if isinstance(value, timedelta) else value
+    if isinstance(given, bool) or not isinstance(given, numbers.Real):
+        raise invalid(name, value, f"must be {expected}, or a timedelta")
     try:
-        result = float(value)
+        result = float(given)
     except OverflowError:
-        result = -math.inf if value < 0 else math.inf
+        result = -math.inf if given < 0 else math.inf
     if not result >= 0:  # also refuses NaN
         raise invalid(name, value, f"must be {bound}", "range")
     return result

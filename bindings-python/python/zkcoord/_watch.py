@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import Self, TypeVar
 
 from zkcoord._operations.watch import WatchOperations
@@ -22,7 +23,7 @@ class Watch(WatchOperations[_T]):
         except Cancelled:
             raise StopIteration from None
 
-    def next(self, timeout: float | None = None) -> _T:
+    def next(self, timeout: float | timedelta | None = None) -> _T:
         """Returns the next value, as iterating does, but with a timeout.
 
         Args:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from datetime import timedelta
 from typing import Self
 
 from zkcoord._operations import cooperative
@@ -40,8 +41,8 @@ from zkcoord.window_counter import WindowCounter
 def connect(
     hosts: str,
     *,
-    session_timeout: float = 10.0,
-    connect_timeout: float = 10.0,
+    session_timeout: float | timedelta = 10.0,
+    connect_timeout: float | timedelta = 10.0,
     identity: str | None = None,
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None = None,
     sasl: Sasl | None = None,
@@ -135,7 +136,7 @@ class Client(
             fn, lambda listener: self._native.on_state(cooperative.callback(listener))
         )
 
-    def request_revoke(self, node: str, timeout: float | None = None) -> bool:
+    def request_revoke(self, node: str, timeout: float | timedelta | None = None) -> bool:
         """Asks the owner of a lock's node to release the lock, as Curator's ``Revoker`` does. The owner decides.
 
         It replaces the data of the node by ``__REVOKE__``. It refuses a node whose name is not that of a contender;
@@ -160,7 +161,7 @@ class Client(
         """
         return self._request_revoke(node, timeout).wait()
 
-    def access(self, path: str, timeout: float | None = None) -> Access:
+    def access(self, path: str, timeout: float | timedelta | None = None) -> Access:
         """Returns what this client may do at ``path``, tried by requests that change nothing.
 
         Args:
@@ -178,7 +179,7 @@ class Client(
         return self._access(path, timeout).wait()
 
     def inspect_all(
-        self, path: str, *, recursive: bool = False, timeout: float | None = None
+        self, path: str, *, recursive: bool = False, timeout: float | timedelta | None = None
     ) -> list[ObjectInfo]:
         """Lists the locks, counters and other objects at ``path`` and below it, whichever library made them, by path.
 
@@ -206,10 +207,10 @@ class Client(
         path: str,
         *,
         dry_run: bool = False,
-        once_older_than: float | None = None,
+        once_older_than: float | timedelta | None = None,
         empty_directories: bool = False,
         on_progress: Callable[[SweepReport], object] | None = None,
-        timeout: float | None = None,
+        timeout: float | timedelta | None = None,
     ) -> SweepReport:
         """Deletes what counts no more at ``path`` and below it, and never a value that does.
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord._operations.counter import CounterOperations
 from zkcoord.counter_watch import CounterWatch
 from zkcoord.unique_numbers import UniqueNumbers
@@ -32,7 +34,7 @@ class Counter(CounterOperations):
         print("visitor number", hits.increment())
     """
 
-    def add(self, n: int = 1, *, saturate: bool = False, timeout: float | None = None) -> int:
+    def add(self, n: int = 1, *, saturate: bool = False, timeout: float | timedelta | None = None) -> int:
         """Adds ``n``, which may be negative, and returns the new value. One round trip if no other client writes.
 
         Args:
@@ -43,15 +45,15 @@ class Counter(CounterOperations):
         """
         return self._add(n, saturate, timeout).wait()
 
-    def increment(self, *, timeout: float | None = None) -> int:
+    def increment(self, *, timeout: float | timedelta | None = None) -> int:
         """Adds 1 and returns the new value."""
         return self.add(1, timeout=timeout)
 
-    def decrement(self, *, timeout: float | None = None) -> int:
+    def decrement(self, *, timeout: float | timedelta | None = None) -> int:
         """Subtracts 1 and returns the new value."""
         return self.add(-1, timeout=timeout)
 
-    def get(self, stale: bool = False, *, timeout: float | None = None) -> int:
+    def get(self, stale: bool = False, *, timeout: float | timedelta | None = None) -> int:
         """Returns the value, with every change that was acknowledged before the call. One round trip.
 
         It makes a write that changes nothing, which the calls of one moment share, so that no outdated server can
@@ -64,19 +66,19 @@ class Counter(CounterOperations):
         """
         return self._get(stale, timeout).wait()
 
-    def set(self, value: int, *, timeout: float | None = None) -> None:
+    def set(self, value: int, *, timeout: float | timedelta | None = None) -> None:
         """Sets the value."""
         self._set(value, timeout).wait()
 
-    def get_and_set(self, value: int, *, timeout: float | None = None) -> int:
+    def get_and_set(self, value: int, *, timeout: float | timedelta | None = None) -> int:
         """Sets the value and returns the previous one."""
         return self._get_and_set(value, timeout).wait()
 
-    def compare_and_set(self, expected: int, new: int, *, timeout: float | None = None) -> bool:
+    def compare_and_set(self, expected: int, new: int, *, timeout: float | timedelta | None = None) -> bool:
         """Sets the value to ``new`` if it equals ``expected``. Returns ``True`` if it did."""
         return self._compare_and_set(expected, new, timeout).wait()
 
-    def versioned(self, *, timeout: float | None = None) -> Versioned:
+    def versioned(self, *, timeout: float | timedelta | None = None) -> Versioned:
         """Returns the value, as :meth:`get` does, with the version of its node.
 
         Example::
@@ -85,7 +87,7 @@ class Counter(CounterOperations):
         """
         return self._versioned(timeout).wait()
 
-    def reserve(self, n: int, *, timeout: float | None = None) -> range:
+    def reserve(self, n: int, *, timeout: float | timedelta | None = None) -> range:
         """Reserves ``n`` consecutive numbers that no other caller gets, neither here nor from :meth:`increment`.
 
         The value increases by ``n``; the numbers are the values that it passes, including the new one. They are unique
@@ -120,7 +122,7 @@ class Counter(CounterOperations):
         """
         return UniqueNumbers(self._block(size), self._client, self._name)
 
-    def delete(self, *, timeout: float | None = None) -> None:
+    def delete(self, *, timeout: float | timedelta | None = None) -> None:
         """Deletes the counter: it has its default value again, and its node is removed. The next change creates it.
 
         Changes that are made after the deletion are never lost. The node stays, with the default, if it has children
@@ -133,7 +135,7 @@ class Counter(CounterOperations):
         """
         self._delete(timeout).wait()
 
-    def repair(self, value: int, *, timeout: float | None = None) -> bool:
+    def repair(self, value: int, *, timeout: float | timedelta | None = None) -> bool:
         """Sets the value if the node does not hold a counter, and returns whether it did.
 
         Every other method raises :class:`~zkcoord.BadData` for such a node; its message shows the bytes, which the

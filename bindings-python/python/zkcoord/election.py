@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import TypeVar
 
 from zkcoord import _work
@@ -68,7 +69,7 @@ class Election(ElectionOperations):
                         handler(call.error)
         return run.result()
 
-    def leader(self, timeout: float | None = None) -> Contender | None:
+    def leader(self, timeout: float | timedelta | None = None) -> Contender | None:
         """Returns the leader, or ``None`` if there is no candidate. Two round trips.
 
         Args:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Self
 
 from zkcoord._operations import cooperative
@@ -26,7 +27,7 @@ class Group(GroupOperations):
     """
 
     def join(
-        self, name: str, data: bytes | bytearray | memoryview = b"", timeout: float | None = None
+        self, name: str, data: bytes | bytearray | memoryview = b"", timeout: float | timedelta | None = None
     ) -> Membership:
         """Joins the group. One round trip.
 
@@ -46,7 +47,7 @@ class Group(GroupOperations):
         """
         return Membership(self._join(name, data, timeout).wait(), self._client, self._name)
 
-    def members(self, timeout: float | None = None) -> list[Member]:
+    def members(self, timeout: float | timedelta | None = None) -> list[Member]:
         """Returns the members, in the order in which they joined. Two round trips.
 
         The list reflects every join, update and leave that was confirmed before the call.
@@ -87,7 +88,7 @@ class Membership(MembershipOperations):
             membership.update(b"ready")
     """
 
-    def update(self, data: bytes | bytearray | memoryview, timeout: float | None = None) -> None:
+    def update(self, data: bytes | bytearray | memoryview, timeout: float | timedelta | None = None) -> None:
         """Replaces the member's data. The member keeps its place in the order. One round trip.
 
         While the member is out, this waits until it has joined again.
@@ -103,7 +104,7 @@ class Membership(MembershipOperations):
         """
         self._update(data, timeout).wait()
 
-    def leave(self, timeout: float | None = None) -> None:
+    def leave(self, timeout: float | timedelta | None = None) -> None:
         """Leaves the group, and waits until the server has confirmed it. May be called again. Two round trips.
 
         Args:

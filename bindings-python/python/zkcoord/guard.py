@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Self, cast
 
 from zkcoord import _work
@@ -68,7 +69,11 @@ class Guard(GuardOperations):
         self._native.on_revoke(cooperative.callback(self._listeners.add(_work.callback("fn", fn))))
 
     def set_data(
-        self, path: str, data: bytes | bytearray | memoryview, version: int = -1, timeout: float | None = None
+        self,
+        path: str,
+        data: bytes | bytearray | memoryview,
+        version: int = -1,
+        timeout: float | timedelta | None = None,
     ) -> None:
         """Sets the data of a node, on condition that the lock is still held.
 
@@ -100,7 +105,9 @@ class Guard(GuardOperations):
         """
         self._set_data(path, data, version, timeout).wait()
 
-    def create(self, path: str, data: bytes | bytearray | memoryview, timeout: float | None = None) -> None:
+    def create(
+        self, path: str, data: bytes | bytearray | memoryview, timeout: float | timedelta | None = None
+    ) -> None:
         """Creates a persistent node, on condition that the lock is still held.
 
         Raises:
@@ -109,7 +116,7 @@ class Guard(GuardOperations):
         """
         self._create(path, data, timeout).wait()
 
-    def delete(self, path: str, version: int = -1, timeout: float | None = None) -> None:
+    def delete(self, path: str, version: int = -1, timeout: float | timedelta | None = None) -> None:
         """Deletes a node, on condition that the lock is still held.
 
         Raises:
@@ -118,7 +125,7 @@ class Guard(GuardOperations):
         """
         self._delete(path, version, timeout).wait()
 
-    def release(self, timeout: float | None = None) -> None:
+    def release(self, timeout: float | timedelta | None = None) -> None:
         """Releases the lock and waits until the servers confirm it. May be called again.
 
         Returns at once if the lock is lost: its node is deleted without a release.
@@ -156,7 +163,7 @@ class Lost(LostOperations):
             stop_everything()
     """
 
-    def wait(self, timeout: float | None = None) -> bool:
+    def wait(self, timeout: float | timedelta | None = None) -> bool:
         """Waits until the lock is lost.
 
         Args:

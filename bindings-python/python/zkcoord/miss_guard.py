@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import TypeVar
 
 from zkcoord import _work
@@ -38,7 +39,7 @@ class MissGuard(MissGuardOperations):
     """
 
     def load(
-        self, key: _Key, fn: Callable[[_Key], _Value | None], *, timeout: float | None = None
+        self, key: _Key, fn: Callable[[_Key], _Value | None], *, timeout: float | timedelta | None = None
     ) -> _Value | None:
         """Looks a key up by ``fn(key)``, unless it is known to be absent. Waits while another caller looks it up.
 
@@ -81,7 +82,7 @@ class MissGuard(MissGuardOperations):
         finally:
             turn.abandon()  # without effect after a report
 
-    def forget(self, key: str | bytes, *, timeout: float | None = None) -> None:
+    def forget(self, key: str | bytes, *, timeout: float | timedelta | None = None) -> None:
         """Forgets the misses of a key, because it exists now. Two round trips.
 
         Every :meth:`load` by any client that begins afterwards looks the key up again, or gets the answer of a lookup

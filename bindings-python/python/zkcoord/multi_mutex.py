@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._lock import Lock
@@ -29,9 +30,9 @@ class MultiMutex(RecipeWithStats[_zkcoord.MultiMutex], Lock):
 
     def acquire(
         self,
-        timeout: float | None = None,
+        timeout: float | timedelta | None = None,
         *,
-        max_hold: float | None = None,
+        max_hold: float | timedelta | None = None,
         max_waiters: int | None = None,
         on_queued: Callable[[int], object] | None = None,
     ) -> Guard:
@@ -54,7 +55,7 @@ class MultiMutex(RecipeWithStats[_zkcoord.MultiMutex], Lock):
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
         return self._acquire(given, lambda options: self._native.acquire(limit, options, current_greenlet()))
 
-    def try_acquire(self, timeout: float | None = None) -> Guard | None:
+    def try_acquire(self, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires all the mutexes if all of them are free. Returns ``None`` if one is not.
 
         Args:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._lock import Lock
@@ -27,9 +28,9 @@ class Mutex(MutexOperations, Lock):
 
     def acquire(
         self,
-        timeout: float | None = None,
+        timeout: float | timedelta | None = None,
         *,
-        max_hold: float | None = None,
+        max_hold: float | timedelta | None = None,
         max_waiters: int | None = None,
         on_queued: Callable[[int], object] | None = None,
     ) -> Guard:
@@ -70,7 +71,7 @@ class Mutex(MutexOperations, Lock):
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
         return self._acquire(given, lambda options: self._native.acquire(limit, options, current_greenlet()))
 
-    def try_acquire(self, timeout: float | None = None) -> Guard | None:
+    def try_acquire(self, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires the lock if it is free. Returns ``None`` if it is not.
 
         Args:
@@ -89,7 +90,7 @@ class Mutex(MutexOperations, Lock):
         """
         return self._try_acquire(self._native.try_acquire(_arguments.timeout(timeout), current_greenlet()))
 
-    def inspect(self, timeout: float | None = None) -> Queue:
+    def inspect(self, timeout: float | timedelta | None = None) -> Queue:
         """Returns the holders and waiters of the lock, in order. Two round trips.
 
         Args:

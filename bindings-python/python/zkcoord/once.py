@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Self, TypeVar
 
 from zkcoord import _work
@@ -31,7 +32,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
                 print(f"{turn.why} by {turn.by} since {turn.since}")
     """
 
-    def run(self, fn: Callable[[], _T], timeout: float | None = 0) -> _T | None:
+    def run(self, fn: Callable[[], _T], timeout: float | timedelta | None = 0) -> _T | None:
         """Calls ``fn()``, unless the job has been run or another client runs it.
 
         Args:
@@ -62,7 +63,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         with turn:
             return _work.finished(fn, fn())
 
-    def begin(self, timeout: float | None = 0) -> Turn | NoTurn:
+    def begin(self, timeout: float | timedelta | None = 0) -> Turn | NoTurn:
         """Asks for the turn to run the job. One round trip if it is done, and about five otherwise.
 
         Args:
@@ -92,7 +93,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             else Turn(answer, Guard(answer.guard(), self._client))
         )
 
-    def status(self, timeout: float | None = None) -> JobStatus:
+    def status(self, timeout: float | timedelta | None = None) -> JobStatus:
         """Returns the past and the next run. Without ``every`` and ``schedule``, that of the last run counts.
 
         Args:
@@ -111,7 +112,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         """
         return self._status(timeout).wait()
 
-    def forget(self, timeout: float | None = None) -> None:
+    def forget(self, timeout: float | timedelta | None = None) -> None:
         """Forgets all runs, so that the job is due at once. A run that is under way is not affected, and counts.
 
         Args:
@@ -144,7 +145,7 @@ class Turn(TurnOperations[Guard]):
         why: ``None``, as are ``by`` and ``since``. A :class:`~zkcoord.NoTurn` has them.
     """
 
-    def withdraw(self, timeout: float | None = None) -> None:
+    def withdraw(self, timeout: float | timedelta | None = None) -> None:
         """Gives the turn up because the job could not be started, and releases the lock.
 
         The run neither counts, even with ``on="start"``, nor has it failed. The end of the block records nothing.

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord._operations.rate_limiter import RateLimiterOperations
 from zkcoord.decision import Decision
 
@@ -37,7 +39,7 @@ class RateLimiter(RateLimiterOperations):
             return "429 Too Many Requests"
     """
 
-    def acquire(self, permits: int = 1, timeout: float | None = None) -> None:
+    def acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> None:
         """Waits until ``permits`` may be used, all at once. They are used up and need not be released.
 
         A call that cannot succeed in time raises as soon as that is known, often at once.
@@ -49,7 +51,7 @@ class RateLimiter(RateLimiterOperations):
         """
         self._acquire(permits, timeout).wait()
 
-    def try_acquire(self, permits: int = 1, timeout: float | None = None) -> bool:
+    def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> bool:
         """Uses ``permits`` if all of them are free now. Returns ``True`` if they were. Does not wait for others.
 
         Args:
@@ -58,7 +60,7 @@ class RateLimiter(RateLimiterOperations):
         """
         return self._try_acquire(permits, timeout).wait()
 
-    def check(self, permits: int = 1, timeout: float | None = None) -> Decision:
+    def check(self, permits: int = 1, timeout: float | timedelta | None = None) -> Decision:
         """Uses ``permits`` if all of them are free now, as :meth:`try_acquire` does, and tells what to answer.
 
         Args:
@@ -75,14 +77,14 @@ class RateLimiter(RateLimiterOperations):
         """
         return self._check(permits, timeout).wait()
 
-    def peek(self, permits: int = 1, timeout: float | None = None) -> Decision:
+    def peek(self, permits: int = 1, timeout: float | timedelta | None = None) -> Decision:
         """Returns what :meth:`check` would, and uses nothing.
 
         Makes a request, unless the permits are known to be taken.
         """
         return self._peek(permits, timeout).wait()
 
-    def refund(self, permits: int = 1, timeout: float | None = None) -> None:
+    def refund(self, permits: int = 1, timeout: float | timedelta | None = None) -> None:
         """Returns permits that were used through this client and are not needed. Others can use them at once.
 
         Has no effect on permits that are free again because their period is over.
@@ -92,9 +94,9 @@ class RateLimiter(RateLimiterOperations):
     def update(
         self,
         permits: float | None = None,
-        per: float | None = None,
+        per: float | timedelta | None = None,
         burst: int | None = None,
-        timeout: float | None = None,
+        timeout: float | timedelta | None = None,
     ) -> None:
         """Changes the limit for all clients while they run. ``None`` leaves a value as it is.
 
@@ -114,7 +116,7 @@ class RateLimiter(RateLimiterOperations):
         """
         self._update(permits, per, burst, timeout).wait()
 
-    def reset(self, timeout: float | None = None) -> None:
+    def reset(self, timeout: float | timedelta | None = None) -> None:
         """Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays.
 
         Example::

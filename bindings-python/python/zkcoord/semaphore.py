@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 
 from zkcoord import _arguments
 from zkcoord._lock import Lock
@@ -33,9 +34,9 @@ class Semaphore(SemaphoreOperations, Lock):
     def acquire(
         self,
         permits: int = 1,
-        timeout: float | None = None,
+        timeout: float | timedelta | None = None,
         *,
-        max_hold: float | None = None,
+        max_hold: float | timedelta | None = None,
         max_waiters: int | None = None,
         on_queued: Callable[[int], object] | None = None,
     ) -> Guard:
@@ -62,7 +63,7 @@ class Semaphore(SemaphoreOperations, Lock):
         wanted, limit = _arguments.permits(permits), _arguments.timeout(timeout)
         return self._acquire(given, lambda options: self._native.acquire(wanted, limit, options))
 
-    def try_acquire(self, permits: int = 1, timeout: float | None = None) -> Guard | None:
+    def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires ``permits`` if they are free and nobody waits before. Returns ``None`` otherwise.
 
         Clients that are being served at this moment do not count as waiting: of a crowd that tries at once, as many
@@ -80,7 +81,7 @@ class Semaphore(SemaphoreOperations, Lock):
         wanted = _arguments.permits(permits)
         return self._try_acquire(self._native.try_acquire(wanted, _arguments.timeout(timeout)))
 
-    def inspect(self, timeout: float | None = None) -> Queue:
+    def inspect(self, timeout: float | timedelta | None = None) -> Queue:
         """Returns the holders of permits, one entry for each permit, and after them those that wait.
 
         Args:

@@ -6,6 +6,7 @@ import _thread
 import contextvars
 import threading
 from collections.abc import Callable
+from datetime import timedelta
 
 from zkcoord import _work, _zkcoord
 from zkcoord._operations.run_loop import Run
@@ -85,7 +86,7 @@ class Shards(ShardsOperations):
                 thread.join()
         run.result()
 
-    def owners(self, timeout: float | None = None) -> dict[int, Contender]:
+    def owners(self, timeout: float | timedelta | None = None) -> dict[int, Contender]:
         """Returns the owner of each shard that has one. It reads the queue of every shard, and is no snapshot.
 
         Args:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import astuple, dataclass
+from datetime import timedelta
 
 from zkcoord import _arguments, _zkcoord
 
@@ -59,7 +60,7 @@ class WaitStats(_Estimated):
     p99: float
     holds: HoldStats = HoldStats(0, 0.0, 0.0, 0.0, 0.0)
 
-    def success_probability(self, budget_seconds: float) -> float:
+    def success_probability(self, budget_seconds: float | timedelta) -> float:
         """Returns the probability, from 0 to 1, that a wait succeeds within a time. NaN before the second wait.
 
         It is an estimate: after n waits its error is about 0.45 / √n, and it cannot reflect later changes. Waits that

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord._operations.striped_counter import StripedCounterOperations
 
 
@@ -27,7 +29,7 @@ class StripedCounter(StripedCounterOperations):
         print(requests.sum())
     """
 
-    def flush(self, *, timeout: float | None = None) -> None:
+    def flush(self, *, timeout: float | timedelta | None = None) -> None:
         """Writes everything that this client has added so far. One round trip; none if nothing is pending.
 
         Args:
@@ -45,7 +47,7 @@ class StripedCounter(StripedCounterOperations):
         """
         self._flush(timeout).wait()
 
-    def sum(self, *, timeout: float | None = None) -> int:
+    def sum(self, *, timeout: float | timedelta | None = None) -> int:
         """Returns the sum of all flushed additions of all clients. One round trip.
 
         It includes every flush acknowledged before the call, and no later sum lacks an addition that this one includes.
@@ -63,7 +65,7 @@ class StripedCounter(StripedCounterOperations):
         """
         return self._sum(timeout).wait()
 
-    def sum_then_reset(self, *, timeout: float | None = None) -> int:
+    def sum_then_reset(self, *, timeout: float | timedelta | None = None) -> int:
         """Returns the sum and subtracts it, so that the next sum starts at 0. Two round trips, or one if the sum is 0.
 
         Each flushed addition is in the result of exactly one call, whichever clients flush or call this at the same

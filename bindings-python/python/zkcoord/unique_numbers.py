@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import Self
 
 from zkcoord._operations.unique_numbers import UniqueNumbersOperations
@@ -29,7 +30,7 @@ class UniqueNumbers(UniqueNumbersOperations):
     def __next__(self) -> int:
         return self.next()
 
-    def next(self, timeout: float | None = None) -> int:
+    def next(self, timeout: float | timedelta | None = None) -> int:
         """Returns the next number, as iterating does, but with a timeout.
 
         Args:

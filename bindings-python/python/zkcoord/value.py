@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord._operations.value import ValueOperations
 from zkcoord._watch import Watch
 from zkcoord.stored import Stored
@@ -28,7 +30,7 @@ class Value(ValueOperations):
         print(primary.get())
     """
 
-    def get(self, stale: bool = False, *, timeout: float | None = None) -> Stored | None:
+    def get(self, stale: bool = False, *, timeout: float | timedelta | None = None) -> Stored | None:
         """Returns the bytes and their version, or ``None`` if the node is missing. One round trip.
 
         The result includes every change that was acknowledged before the call.
@@ -39,16 +41,20 @@ class Value(ValueOperations):
         """
         return self._get(stale, timeout).wait()
 
-    def children(self, *, timeout: float | None = None) -> list[str]:
+    def children(self, *, timeout: float | timedelta | None = None) -> list[str]:
         """Returns the sorted names of the node's children; none if the node is missing."""
         return self._children(timeout).wait()
 
-    def set(self, data: bytes | bytearray | memoryview, *, timeout: float | None = None) -> None:
+    def set(self, data: bytes | bytearray | memoryview, *, timeout: float | timedelta | None = None) -> None:
         """Sets the bytes, at most 1,000,000. Creates the node, and those above it, if they are missing."""
         self._set(data, timeout).wait()
 
     def compare_and_set(
-        self, version: int | None, data: bytes | bytearray | memoryview, *, timeout: float | None = None
+        self,
+        version: int | None,
+        data: bytes | bytearray | memoryview,
+        *,
+        timeout: float | timedelta | None = None,
     ) -> bool:
         """Sets the bytes if the node is at ``version``. Returns ``True`` if it did.
 
@@ -64,7 +70,7 @@ class Value(ValueOperations):
         """
         return self._compare_and_set(version, data, timeout).wait()
 
-    def delete(self, version: int | None = None, *, timeout: float | None = None) -> bool:
+    def delete(self, version: int | None = None, *, timeout: float | timedelta | None = None) -> bool:
         """Deletes the node. Returns ``True`` if it did, and ``False`` if the node is missing or at another version.
 
         Args:

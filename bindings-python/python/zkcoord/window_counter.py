@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord._operations.window_counter import WindowCounterOperations
 
 
@@ -32,14 +34,14 @@ class WindowCounter(WindowCounterOperations):
             sound_the_alarm()
     """
 
-    def add(self, n: int = 1, *, timeout: float | None = None) -> int:
+    def add(self, n: int = 1, *, timeout: float | timedelta | None = None) -> int:
         """Records ``n`` events that happen now, and returns the count including them. Usually one round trip."""
         return self._add(n, timeout).wait()
 
-    def count(self, *, timeout: float | None = None) -> int:
+    def count(self, *, timeout: float | timedelta | None = None) -> int:
         """Returns the number of events that count now. Usually one round trip."""
         return self._count(timeout).wait()
 
-    def reset(self, *, timeout: float | None = None) -> None:
+    def reset(self, *, timeout: float | timedelta | None = None) -> None:
         """Forgets all events, also those that were recorded with another window or number of buckets."""
         self._reset(timeout).wait()

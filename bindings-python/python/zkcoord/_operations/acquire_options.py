@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import TypedDict
 
 from zkcoord import _arguments, _work, _zkcoord
@@ -11,15 +12,15 @@ from zkcoord import _arguments, _work, _zkcoord
 class AcquireOptions(TypedDict, total=False):
     """The arguments of ``acquire()``, for decorators."""
 
-    timeout: float | None
-    max_hold: float | None
+    timeout: float | timedelta | None
+    max_hold: float | timedelta | None
     max_waiters: int | None
     on_queued: Callable[[int], object] | None
     permits: int  # of semaphores
 
 
 def checked(
-    max_hold: float | None, max_waiters: int | None, on_queued: Callable[[int], object] | None
+    max_hold: float | timedelta | None, max_waiters: int | None, on_queued: Callable[[int], object] | None
 ) -> _zkcoord._AcquireOptions:
     """Returns the options as the native module takes them."""
     return {

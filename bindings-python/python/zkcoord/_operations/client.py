@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import warnings
 from collections.abc import Callable, Sequence
+from datetime import timedelta
 
 from zkcoord import _arguments, _work, _zkcoord
 from zkcoord._operations import PublicObject, cooperative, log, public_name
@@ -24,8 +25,8 @@ from zkcoord.tls import Tls, native
 
 def connect_operation(
     hosts: str,
-    session_timeout: float,
-    connect_timeout: float,
+    session_timeout: float | timedelta,
+    connect_timeout: float | timedelta,
     identity: str | None,
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None,
     sasl: Sasl | None,
@@ -142,14 +143,14 @@ class ClientOperations(PublicObject):
         """
         return self._native.metrics_text()
 
-    def _request_revoke(self, node: str, timeout: float | None) -> _zkcoord.Op[bool]:
+    def _request_revoke(self, node: str, timeout: float | timedelta | None) -> _zkcoord.Op[bool]:
         return self._native.request_revoke(_arguments.text("node", node), _arguments.timeout(timeout))
 
-    def _access(self, path: str, timeout: float | None) -> _zkcoord.Op[Access]:
+    def _access(self, path: str, timeout: float | timedelta | None) -> _zkcoord.Op[Access]:
         return self._native.access(_arguments.text("path", path), _arguments.timeout(timeout)).then(access)
 
     def _inspect_all(
-        self, path: str, recursive: bool, timeout: float | None
+        self, path: str, recursive: bool, timeout: float | timedelta | None
     ) -> _zkcoord.Op[list[ObjectInfo]]:
         checked = _arguments.text("path", path), _arguments.boolean("recursive", recursive)
         return self._native.inspect_all(*checked, _arguments.timeout(timeout)).then(objects)
@@ -158,10 +159,10 @@ class ClientOperations(PublicObject):
         self,
         path: str,
         dry_run: bool,
-        once_older_than: float | None,
+        once_older_than: float | timedelta | None,
         empty_directories: bool,
         on_progress: Callable[[SweepReport], object] | None,
-        timeout: float | None,
+        timeout: float | timedelta | None,
         deliver: Callable[[Callable[..., None]], Callable[..., None]] = cooperative.callback,
     ) -> _zkcoord.Op[SweepReport]:
         """``deliver`` returns what the callback thread calls in place of ``on_progress``."""

@@ -6,6 +6,7 @@ The blocking and the asyncio client differ only in the classes.
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Generic, Literal, NamedTuple, TypeVar
 
 from zkcoord import _arguments, _zkcoord
@@ -82,7 +83,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         return self._counters.counter(native, self, path)
 
     def striped_counter(
-        self, path: str, *, flush_interval: float = 0.1, name: str | None = None
+        self, path: str, *, flush_interval: float | timedelta = 0.1, name: str | None = None
     ) -> _StripedCounter:
         """Returns a sum at ``path`` to which many clients add often. Makes no request.
 
@@ -108,7 +109,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         return self._counters.striped_counter(native, self, path)
 
     def window_counter(
-        self, path: str, *, window: float = 60.0, buckets: int = 60, name: str | None = None
+        self, path: str, *, window: float | timedelta = 60.0, buckets: int = 60, name: str | None = None
     ) -> _WindowCounter:
         """Returns a counter at ``path`` of the events within the last ``window`` seconds. Makes no request.
 
@@ -143,7 +144,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         path: str,
         *,
         permits: float = 100,
-        per: float = 1.0,
+        per: float | timedelta = 1.0,
         burst: int | None = None,
         on_unreachable: Literal["raise", "allow", "deny"] = "raise",
         name: str | None = None,
@@ -191,10 +192,10 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         path: str,
         *,
         threshold: int = 3,
-        window: float = 60.0,
-        hold: float = 30.0,
+        window: float | timedelta = 60.0,
+        hold: float | timedelta = 30.0,
         share: bool = True,
-        load_timeout: float = 60.0,
+        load_timeout: float | timedelta = 60.0,
         on_unreachable: Literal["raise", "allow", "deny"] = "raise",
         name: str | None = None,
     ) -> _MissGuard:

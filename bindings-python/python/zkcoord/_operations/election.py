@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Protocol
 
 from zkcoord import _arguments, _zkcoord
@@ -47,7 +48,7 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
         """
         self._native.leave()
 
-    def _leader(self, timeout: float | None) -> _zkcoord.Op[Contender | None]:
+    def _leader(self, timeout: float | timedelta | None) -> _zkcoord.Op[Contender | None]:
         return self._native.leader(_arguments.timeout(timeout)).then(_contender)
 
     def _next_leader(self) -> Callable[[float | None], _zkcoord.Op[Contender | None]]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Generic, Protocol, TypeVar
 
 from zkcoord import _arguments, _zkcoord
@@ -23,12 +24,12 @@ class GroupOperations(Recipe[_zkcoord.Group]):
     _client: _Client
 
     def _join(
-        self, name: str, data: bytes | bytearray | memoryview, timeout: float | None
+        self, name: str, data: bytes | bytearray | memoryview, timeout: float | timedelta | None
     ) -> _zkcoord.Op[_zkcoord.Membership]:
         checked = _arguments.text("name", name), _arguments.data(data)
         return self._native.join(*checked, _arguments.timeout(timeout))
 
-    def _members(self, timeout: float | None) -> _zkcoord.Op[list[Member]]:
+    def _members(self, timeout: float | timedelta | None) -> _zkcoord.Op[list[Member]]:
         return self._native.members(_arguments.timeout(timeout)).then(_members)
 
     def _next_members(self) -> Callable[[float | None], _zkcoord.Op[list[Member]]]:
@@ -67,10 +68,12 @@ class MembershipOperations(Recipe[_zkcoord.Membership]):
         """
         return self._native.rejoins()
 
-    def _update(self, data: bytes | bytearray | memoryview, timeout: float | None) -> _zkcoord.Op[None]:
+    def _update(
+        self, data: bytes | bytearray | memoryview, timeout: float | timedelta | None
+    ) -> _zkcoord.Op[None]:
         return self._native.update(_arguments.data(data), _arguments.timeout(timeout))
 
-    def _leave(self, timeout: float | None) -> _zkcoord.Op[None]:
+    def _leave(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         return self._native.leave(_arguments.timeout(timeout))
 
     def _subscribe(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import warnings
 from contextlib import suppress
+from datetime import timedelta
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations import PublicObject, public_name
@@ -92,7 +93,7 @@ class GuardOperations(PublicObject):
         """
         return self._native.lease_remaining()
 
-    def max_hold(self, limit: float) -> None:
+    def max_hold(self, limit: float | timedelta) -> None:
         """Gives the lock up when it has been held for ``limit`` seconds from now on, even if the program hangs.
 
         The guard is then lost, which is reported as every loss, before another client can acquire the lock. The last
@@ -129,22 +130,22 @@ class GuardOperations(PublicObject):
         return self._native.is_revoke_requested()
 
     def _set_data(
-        self, path: str, data: bytes | bytearray | memoryview, version: int, timeout: float | None
+        self, path: str, data: bytes | bytearray | memoryview, version: int, timeout: float | timedelta | None
     ) -> _zkcoord.Op[None]:
         checked = _arguments.text("path", path), _arguments.data(data), _arguments.version(version)
         return self._native.set_data(*checked, _arguments.timeout(timeout))
 
     def _create(
-        self, path: str, data: bytes | bytearray | memoryview, timeout: float | None
+        self, path: str, data: bytes | bytearray | memoryview, timeout: float | timedelta | None
     ) -> _zkcoord.Op[None]:
         checked = _arguments.text("path", path), _arguments.data(data)
         return self._native.create(*checked, _arguments.timeout(timeout))
 
-    def _delete(self, path: str, version: int, timeout: float | None) -> _zkcoord.Op[None]:
+    def _delete(self, path: str, version: int, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         checked = _arguments.text("path", path), _arguments.version(version)
         return self._native.delete(*checked, _arguments.timeout(timeout))
 
-    def _release(self, timeout: float | None) -> _zkcoord.Op[None]:
+    def _release(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         operation = self._native.release(_arguments.timeout(timeout))
         self._released = True  # even if waiting for the operation fails
         return operation
@@ -203,7 +204,7 @@ class LostOperations(PublicObject):
         """
         return self._native.is_lost()
 
-    def _wait(self, timeout: float | None) -> _zkcoord.Op[None] | None:
+    def _wait(self, timeout: float | timedelta | None) -> _zkcoord.Op[None] | None:
         """Returns ``None`` if there is nothing to wait for."""
         limit = _arguments.timeout(timeout)
         return None if limit == 0 or self.is_set() else self._native.wait_lost(limit)

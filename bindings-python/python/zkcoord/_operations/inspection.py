@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord import _arguments, _zkcoord
 from zkcoord.contender import Contender, Queue
 
 
 def inspect(
-    native: _zkcoord.Mutex | _zkcoord.ReentrantMutex | _zkcoord.Semaphore, timeout: float | None
+    native: _zkcoord.Mutex | _zkcoord.ReentrantMutex | _zkcoord.Semaphore, timeout: float | timedelta | None
 ) -> _zkcoord.Op[Queue]:
     """Returns the operation that reads the holders and waiters."""
     return native.inspect(_arguments.timeout(timeout)).then(_queue)

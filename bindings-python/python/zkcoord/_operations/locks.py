@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from datetime import timedelta
 from typing import Generic, NamedTuple, TypeVar
 
 from zkcoord import _arguments, _zkcoord
@@ -40,7 +41,7 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
         *,
         scheme: Scheme = "curator",
         handoff: int = 0,
-        linger: float = 0.0,
+        linger: float | timedelta = 0.0,
         identity: str | None = None,
         name: str | None = None,
     ) -> _Mutex:

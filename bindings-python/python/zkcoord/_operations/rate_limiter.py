@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations.recipe import RecipeWithStats
 from zkcoord.decision import Decision
@@ -10,25 +12,29 @@ from zkcoord.decision import Decision
 class RateLimiterOperations(RecipeWithStats[_zkcoord.RateLimiter]):
     """The operations of a rate limiter."""
 
-    def _acquire(self, permits: int, timeout: float | None) -> _zkcoord.Op[None]:
+    def _acquire(self, permits: int, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         return self._native.acquire(_arguments.count("permits", permits), _arguments.timeout(timeout))
 
-    def _try_acquire(self, permits: int, timeout: float | None) -> _zkcoord.Op[bool]:
+    def _try_acquire(self, permits: int, timeout: float | timedelta | None) -> _zkcoord.Op[bool]:
         return self._native.try_acquire(_arguments.count("permits", permits), _arguments.timeout(timeout))
 
-    def _check(self, permits: int, timeout: float | None) -> _zkcoord.Op[Decision]:
+    def _check(self, permits: int, timeout: float | timedelta | None) -> _zkcoord.Op[Decision]:
         checked = self._native.check(_arguments.count("permits", permits), _arguments.timeout(timeout))
         return checked.then(lambda values: Decision(*values))
 
-    def _peek(self, permits: int, timeout: float | None) -> _zkcoord.Op[Decision]:
+    def _peek(self, permits: int, timeout: float | timedelta | None) -> _zkcoord.Op[Decision]:
         seen = self._native.peek(_arguments.count("permits", permits), _arguments.timeout(timeout))
         return seen.then(lambda values: Decision(*values))
 
-    def _refund(self, permits: int, timeout: float | None) -> _zkcoord.Op[None]:
+    def _refund(self, permits: int, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         return self._native.refund(_arguments.count("permits", permits), _arguments.timeout(timeout))
 
     def _update(
-        self, permits: float | None, per: float | None, burst: int | None, timeout: float | None
+        self,
+        permits: float | None,
+        per: float | timedelta | None,
+        burst: int | None,
+        timeout: float | timedelta | None,
     ) -> _zkcoord.Op[None]:
         return self._native.update(
             _arguments.optional(_arguments.number, "permits", permits),
@@ -37,5 +43,5 @@ class RateLimiterOperations(RecipeWithStats[_zkcoord.RateLimiter]):
             _arguments.timeout(timeout),
         )
 
-    def _reset(self, timeout: float | None) -> _zkcoord.Op[None]:
+    def _reset(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         return self._native.reset(_arguments.timeout(timeout))

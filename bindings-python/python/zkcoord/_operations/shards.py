@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Generic, TypeVar
 
 from zkcoord import _arguments, _zkcoord
@@ -55,6 +56,6 @@ class ShardsOperations(Recipe[_zkcoord.Shards]):
         """
         self._native.leave()
 
-    def _owners(self, timeout: float | None) -> _zkcoord.Op[dict[int, Contender]]:
+    def _owners(self, timeout: float | timedelta | None) -> _zkcoord.Op[dict[int, Contender]]:
         owners = self._native.owners(_arguments.timeout(timeout))
         return owners.then(lambda found: {shard: Contender(*owner) for shard, owner in found.items()})

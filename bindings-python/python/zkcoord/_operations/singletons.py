@@ -6,6 +6,7 @@ The blocking and the asyncio client differ only in the classes.
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Generic, Literal, NamedTuple, TypeVar
 
 from zkcoord import _arguments, _zkcoord
@@ -34,7 +35,7 @@ class SingletonFactory(Generic[_Once, _Election]):
         self,
         path: str,
         *,
-        every: float | None = None,
+        every: float | timedelta | None = None,
         schedule: str | None = None,
         tz: str | None = None,
         key: str | None = None,

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations.recipe import Recipe
 
@@ -23,11 +25,11 @@ class StripedCounterOperations(Recipe[_zkcoord.StripedCounter]):
         """
         self._native.add(_arguments.integer("n", n))
 
-    def _flush(self, timeout: float | None) -> _zkcoord.Op[None]:
+    def _flush(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         return self._native.flush(_arguments.timeout(timeout))
 
-    def _sum(self, timeout: float | None) -> _zkcoord.Op[int]:
+    def _sum(self, timeout: float | timedelta | None) -> _zkcoord.Op[int]:
         return self._native.sum(_arguments.timeout(timeout))
 
-    def _sum_then_reset(self, timeout: float | None) -> _zkcoord.Op[int]:
+    def _sum_then_reset(self, timeout: float | timedelta | None) -> _zkcoord.Op[int]:
         return self._native.sum_then_reset(_arguments.timeout(timeout))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import Generic, Literal, TypeVar
 
 from zkcoord import _arguments, _zkcoord
@@ -29,7 +30,7 @@ class TurnOperations(PublicObject, Generic[_Guard]):
         self._native.start(self._scope.owner, self._can_stop)
         self._scope.enter()
 
-    def _withdraw(self, timeout: float | None) -> _zkcoord.Op[None]:
+    def _withdraw(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         operation = self._native.withdraw(_arguments.timeout(timeout))
         self._is_withdrawn = True
         return operation

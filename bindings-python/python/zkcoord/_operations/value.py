@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Generic, TypeVar
 
 from zkcoord import _arguments, _zkcoord
@@ -15,21 +16,23 @@ _Value = TypeVar("_Value")
 class ValueOperations(Recipe[_zkcoord.Value]):
     """The operations of a value."""
 
-    def _get(self, stale: bool, timeout: float | None) -> _zkcoord.Op[Stored | None]:
+    def _get(self, stale: bool, timeout: float | timedelta | None) -> _zkcoord.Op[Stored | None]:
         return self._native.get(_arguments.boolean("stale", stale), _arguments.timeout(timeout)).then(_stored)
 
-    def _children(self, timeout: float | None) -> _zkcoord.Op[list[str]]:
+    def _children(self, timeout: float | timedelta | None) -> _zkcoord.Op[list[str]]:
         return self._native.children(_arguments.timeout(timeout))
 
-    def _set(self, data: object, timeout: float | None) -> _zkcoord.Op[None]:
+    def _set(self, data: object, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         return self._native.set(_arguments.data(data), _arguments.timeout(timeout))
 
-    def _compare_and_set(self, version: int | None, data: object, timeout: float | None) -> _zkcoord.Op[bool]:
+    def _compare_and_set(
+        self, version: int | None, data: object, timeout: float | timedelta | None
+    ) -> _zkcoord.Op[bool]:
         return self._native.compare_and_set(
             _version(version), _arguments.data(data), _arguments.timeout(timeout)
         )
 
-    def _delete(self, version: int | None, timeout: float | None) -> _zkcoord.Op[bool]:
+    def _delete(self, version: int | None, timeout: float | timedelta | None) -> _zkcoord.Op[bool]:
         return self._native.delete(_version(version), _arguments.timeout(timeout))
 
     def _watch(self) -> Callable[[float | None], _zkcoord.Op[Stored | None]]:

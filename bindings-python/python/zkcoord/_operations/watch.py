@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from datetime import timedelta
 from typing import Generic, TypeVar
 
 from zkcoord import _arguments, _zkcoord
@@ -23,7 +24,7 @@ class WatchOperations(PublicObject, Generic[_T]):
         self._pending: set[_zkcoord.Op[_T]] = set()
 
     @contextmanager
-    def _next(self, timeout: float | None) -> Iterator[_zkcoord.Op[_T]]:
+    def _next(self, timeout: float | timedelta | None) -> Iterator[_zkcoord.Op[_T]]:
         """Yields the operation; :meth:`close` can cancel it within the block."""
         limit = _arguments.timeout(timeout)
         if (begin := self._begin) is None:

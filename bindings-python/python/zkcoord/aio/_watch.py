@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import Self, TypeVar
 
 from zkcoord._operations.watch import WatchOperations
@@ -23,7 +24,7 @@ class Watch(WatchOperations[_T]):
         except Cancelled:
             raise StopAsyncIteration from None
 
-    async def next(self, timeout: float | None = None) -> _T:
+    async def next(self, timeout: float | timedelta | None = None) -> _T:
         """Returns the next value, as iterating does, but with a timeout. As :meth:`zkcoord.CounterWatch.next`."""
         with self._next(timeout) as operation:
             return await result_of(operation)

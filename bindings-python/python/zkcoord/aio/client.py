@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from datetime import timedelta
 from typing import Self
 
 from zkcoord._operations.block_exit import exiting_block
@@ -41,8 +42,8 @@ from zkcoord.tls import Tls
 def connect(
     hosts: str,
     *,
-    session_timeout: float = 10.0,
-    connect_timeout: float = 10.0,
+    session_timeout: float | timedelta = 10.0,
+    connect_timeout: float | timedelta = 10.0,
     identity: str | None = None,
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None = None,
     sasl: Sasl | None = None,
@@ -105,16 +106,16 @@ class Client(
         """
         return self._subscriptions.add(fn, lambda listener: self._native.on_state(in_loop(listener)))
 
-    async def request_revoke(self, node: str, timeout: float | None = None) -> bool:
+    async def request_revoke(self, node: str, timeout: float | timedelta | None = None) -> bool:
         """Asks the owner of a lock's node to release the lock. As :meth:`zkcoord.Client.request_revoke`."""
         return await result_of(self._request_revoke(node, timeout))
 
-    async def access(self, path: str, timeout: float | None = None) -> Access:
+    async def access(self, path: str, timeout: float | timedelta | None = None) -> Access:
         """Returns what this client may do at ``path``. As :meth:`zkcoord.Client.access`."""
         return await result_of(self._access(path, timeout))
 
     async def inspect_all(
-        self, path: str, *, recursive: bool = False, timeout: float | None = None
+        self, path: str, *, recursive: bool = False, timeout: float | timedelta | None = None
     ) -> list[ObjectInfo]:
         """Lists the objects at ``path`` and below it. As :meth:`zkcoord.Client.inspect_all`."""
         return await result_of(self._inspect_all(path, recursive, timeout))
@@ -124,10 +125,10 @@ class Client(
         path: str,
         *,
         dry_run: bool = False,
-        once_older_than: float | None = None,
+        once_older_than: float | timedelta | None = None,
         empty_directories: bool = False,
         on_progress: Callable[[SweepReport], object] | None = None,
-        timeout: float | None = None,
+        timeout: float | timedelta | None = None,
     ) -> SweepReport:
         """Deletes what counts no more. As :meth:`zkcoord.Client.sweep`, but the event loop calls ``on_progress``."""
         sweep = self._sweep(path, dry_run, once_older_than, empty_directories, on_progress, timeout, in_loop)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord._operations.counter import CounterOperations
 from zkcoord.aio._bridge import result_of
 from zkcoord.aio.counter_watch import CounterWatch
@@ -20,39 +22,43 @@ class Counter(CounterOperations):
         print("visitor number", await hits.increment())
     """
 
-    async def add(self, n: int = 1, *, saturate: bool = False, timeout: float | None = None) -> int:
+    async def add(
+        self, n: int = 1, *, saturate: bool = False, timeout: float | timedelta | None = None
+    ) -> int:
         """Adds ``n``, which may be negative, and returns the new value. As :meth:`zkcoord.Counter.add`."""
         return await result_of(self._add(n, saturate, timeout))
 
-    async def increment(self, *, timeout: float | None = None) -> int:
+    async def increment(self, *, timeout: float | timedelta | None = None) -> int:
         """Adds 1 and returns the new value."""
         return await self.add(1, timeout=timeout)
 
-    async def decrement(self, *, timeout: float | None = None) -> int:
+    async def decrement(self, *, timeout: float | timedelta | None = None) -> int:
         """Subtracts 1 and returns the new value."""
         return await self.add(-1, timeout=timeout)
 
-    async def get(self, stale: bool = False, *, timeout: float | None = None) -> int:
+    async def get(self, stale: bool = False, *, timeout: float | timedelta | None = None) -> int:
         """Returns the value, with every change that was acknowledged before the call, unless ``stale`` is true."""
         return await result_of(self._get(stale, timeout))
 
-    async def set(self, value: int, *, timeout: float | None = None) -> None:
+    async def set(self, value: int, *, timeout: float | timedelta | None = None) -> None:
         """Sets the value."""
         await result_of(self._set(value, timeout))
 
-    async def get_and_set(self, value: int, *, timeout: float | None = None) -> int:
+    async def get_and_set(self, value: int, *, timeout: float | timedelta | None = None) -> int:
         """Sets the value and returns the previous one."""
         return await result_of(self._get_and_set(value, timeout))
 
-    async def compare_and_set(self, expected: int, new: int, *, timeout: float | None = None) -> bool:
+    async def compare_and_set(
+        self, expected: int, new: int, *, timeout: float | timedelta | None = None
+    ) -> bool:
         """Sets the value to ``new`` if it equals ``expected``. Returns ``True`` if it did."""
         return await result_of(self._compare_and_set(expected, new, timeout))
 
-    async def versioned(self, *, timeout: float | None = None) -> Versioned:
+    async def versioned(self, *, timeout: float | timedelta | None = None) -> Versioned:
         """Returns the value, as :meth:`get` does, with the version of its node."""
         return await result_of(self._versioned(timeout))
 
-    async def reserve(self, n: int, *, timeout: float | None = None) -> range:
+    async def reserve(self, n: int, *, timeout: float | timedelta | None = None) -> range:
         """Reserves ``n`` consecutive numbers that no other caller gets. As :meth:`zkcoord.Counter.reserve`."""
         return await result_of(self._reserve(n, timeout))
 
@@ -68,11 +74,11 @@ class Counter(CounterOperations):
         """
         return UniqueNumbers(self._block(size), self._client, self._name)
 
-    async def delete(self, *, timeout: float | None = None) -> None:
+    async def delete(self, *, timeout: float | timedelta | None = None) -> None:
         """Deletes the counter: it has its default value again. As :meth:`zkcoord.Counter.delete`."""
         await result_of(self._delete(timeout))
 
-    async def repair(self, value: int, *, timeout: float | None = None) -> bool:
+    async def repair(self, value: int, *, timeout: float | timedelta | None = None) -> bool:
         """Sets the value if the node does not hold a counter. As :meth:`zkcoord.Counter.repair`."""
         return await result_of(self._repair(value, timeout))
 

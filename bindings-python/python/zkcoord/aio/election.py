@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from contextlib import nullcontext
+from datetime import timedelta
 from typing import TypeVar, overload
 
 from zkcoord import _arguments, _work
@@ -70,7 +71,7 @@ class Election(ElectionOperations):
                         await finished(handler, handler(call.error))
         return run.result()
 
-    async def leader(self, timeout: float | None = None) -> Contender | None:
+    async def leader(self, timeout: float | timedelta | None = None) -> Contender | None:
         """Returns the leader, or ``None`` if there is no candidate. As :meth:`zkcoord.Election.leader`."""
         return await result_of(self._leader(timeout))
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Self
 
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
@@ -25,7 +26,7 @@ class Group(GroupOperations):
     """
 
     def join(
-        self, name: str, data: bytes | bytearray | memoryview = b"", timeout: float | None = None
+        self, name: str, data: bytes | bytearray | memoryview = b"", timeout: float | timedelta | None = None
     ) -> Awaiting[Membership]:
         """Joins the group: await it, or use it in ``async with``. As :meth:`zkcoord.Group.join`.
 
@@ -38,7 +39,7 @@ class Group(GroupOperations):
 
         return Awaiting(join())
 
-    async def members(self, timeout: float | None = None) -> list[Member]:
+    async def members(self, timeout: float | timedelta | None = None) -> list[Member]:
         """Returns the members, in the order in which they joined. As :meth:`zkcoord.Group.members`."""
         return await result_of(self._members(timeout))
 
@@ -59,11 +60,13 @@ class Membership(MembershipOperations):
     Made by ``group.join(name)``.
     """
 
-    async def update(self, data: bytes | bytearray | memoryview, timeout: float | None = None) -> None:
+    async def update(
+        self, data: bytes | bytearray | memoryview, timeout: float | timedelta | None = None
+    ) -> None:
         """Replaces the member's data, even if the task is cancelled. As :meth:`zkcoord.Membership.update`."""
         await result_of(self._update(data, timeout))
 
-    async def leave(self, timeout: float | None = None) -> None:
+    async def leave(self, timeout: float | timedelta | None = None) -> None:
         """Leaves the group, even if the task is cancelled. As :meth:`zkcoord.Membership.leave`."""
         await result_of(self._leave(timeout))
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Self
 
 from zkcoord import _work, _zkcoord
@@ -32,7 +33,7 @@ class Guard(GuardOperations):
         """The loss of the lock, as an event to test or to await."""
         return Lost(self._native)
 
-    async def wait_lost(self, timeout: float | None = None) -> bool:
+    async def wait_lost(self, timeout: float | timedelta | None = None) -> bool:
         """Waits until the lock is lost, as ``guard.lost.wait()`` does.
 
         A lock that is released can no longer be lost: cancel the wait then, or give it a timeout.
@@ -89,22 +90,26 @@ class Guard(GuardOperations):
         self._native.on_revoke(in_loop(self._listeners.add(_work.callback("fn", fn))))
 
     async def set_data(
-        self, path: str, data: bytes | bytearray | memoryview, version: int = -1, timeout: float | None = None
+        self,
+        path: str,
+        data: bytes | bytearray | memoryview,
+        version: int = -1,
+        timeout: float | timedelta | None = None,
     ) -> None:
         """Sets the data of a node, on condition that the lock is still held. As :meth:`zkcoord.Guard.set_data`."""
         await result_of(self._set_data(path, data, version, timeout))
 
     async def create(
-        self, path: str, data: bytes | bytearray | memoryview, timeout: float | None = None
+        self, path: str, data: bytes | bytearray | memoryview, timeout: float | timedelta | None = None
     ) -> None:
         """Creates a node, on condition that the lock is still held. As :meth:`zkcoord.Guard.create`."""
         await result_of(self._create(path, data, timeout))
 
-    async def delete(self, path: str, version: int = -1, timeout: float | None = None) -> None:
+    async def delete(self, path: str, version: int = -1, timeout: float | timedelta | None = None) -> None:
         """Deletes a node, on condition that the lock is still held. As :meth:`zkcoord.Guard.delete`."""
         await result_of(self._delete(path, version, timeout))
 
-    async def release(self, timeout: float | None = None) -> None:
+    async def release(self, timeout: float | timedelta | None = None) -> None:
         """Releases the lock and waits until the servers confirm it. As :meth:`zkcoord.Guard.release`.
 
         Cancelling only ends the wait: the lock is released nevertheless.
@@ -150,7 +155,7 @@ class Lost(LostOperations):
             stop_everything()
     """
 
-    async def wait(self, timeout: float | None = None) -> bool:
+    async def wait(self, timeout: float | timedelta | None = None) -> bool:
         """Waits until the lock is lost. Returns ``True`` if it is. As :meth:`zkcoord.Lost.wait`."""
         if (operation := self._wait(timeout)) is None:
             return self.is_set()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from datetime import timedelta
 from typing import TypeVar, overload
 
 from zkcoord import _work
@@ -30,12 +31,16 @@ class MissGuard(MissGuardOperations):
 
     @overload
     async def load(
-        self, key: _Key, fn: Callable[[_Key], Awaitable[_Value | None]], *, timeout: float | None = None
+        self,
+        key: _Key,
+        fn: Callable[[_Key], Awaitable[_Value | None]],
+        *,
+        timeout: float | timedelta | None = None,
     ) -> _Value | None: ...
 
     @overload
     async def load(
-        self, key: _Key, fn: Callable[[_Key], _Value | None], *, timeout: float | None = None
+        self, key: _Key, fn: Callable[[_Key], _Value | None], *, timeout: float | timedelta | None = None
     ) -> _Value | None: ...
 
     async def load(
@@ -43,7 +48,7 @@ class MissGuard(MissGuardOperations):
         key: _Key,
         fn: Callable[[_Key], Awaitable[_Value | None]] | Callable[[_Key], _Value | None],
         *,
-        timeout: float | None = None,
+        timeout: float | timedelta | None = None,
     ) -> _Value | None:
         """Looks a key up by ``fn(key)``, unless it is known to be absent. As :meth:`zkcoord.MissGuard.load`.
 
@@ -65,6 +70,6 @@ class MissGuard(MissGuardOperations):
         finally:
             turn.abandon()  # without effect after a report
 
-    async def forget(self, key: str | bytes, *, timeout: float | None = None) -> None:
+    async def forget(self, key: str | bytes, *, timeout: float | timedelta | None = None) -> None:
         """Forgets the misses of a key, because it exists now. As :meth:`zkcoord.MissGuard.forget`."""
         await result_of(self._forget(key, timeout))

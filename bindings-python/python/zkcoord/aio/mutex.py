@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 
 from zkcoord import _arguments
 from zkcoord._operations.acquire_options import checked
@@ -27,9 +28,9 @@ class Mutex(MutexOperations, Lock):
 
     def acquire(
         self,
-        timeout: float | None = None,
+        timeout: float | timedelta | None = None,
         *,
-        max_hold: float | None = None,
+        max_hold: float | timedelta | None = None,
         max_waiters: int | None = None,
         on_queued: Callable[[int], object] | None = None,
     ) -> Awaiting[Guard]:
@@ -46,7 +47,7 @@ class Mutex(MutexOperations, Lock):
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
         return self._acquire(given, lambda options: self._native.acquire(limit, options, owner()))
 
-    async def try_acquire(self, timeout: float | None = None) -> Guard | None:
+    async def try_acquire(self, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires the lock if it is free. Returns ``None`` if it is not. As :meth:`zkcoord.Mutex.try_acquire`.
 
         Example::
@@ -57,6 +58,6 @@ class Mutex(MutexOperations, Lock):
         """
         return await self._try_acquire(self._native.try_acquire(_arguments.timeout(timeout), owner()))
 
-    async def inspect(self, timeout: float | None = None) -> Queue:
+    async def inspect(self, timeout: float | timedelta | None = None) -> Queue:
         """Returns the holders and waiters of the lock, in order. As :meth:`zkcoord.Mutex.inspect`."""
         return await result_of(self._inspect(timeout))

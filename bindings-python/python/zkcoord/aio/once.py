@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from datetime import timedelta
 from typing import Self, TypeVar, overload
 
 from zkcoord import _work
@@ -35,13 +36,15 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
     """
 
     @overload
-    async def run(self, fn: Callable[[], Awaitable[_T]], timeout: float | None = 0) -> _T | None: ...
+    async def run(
+        self, fn: Callable[[], Awaitable[_T]], timeout: float | timedelta | None = 0
+    ) -> _T | None: ...
 
     @overload
-    async def run(self, fn: Callable[[], _T], timeout: float | None = 0) -> _T | None: ...
+    async def run(self, fn: Callable[[], _T], timeout: float | timedelta | None = 0) -> _T | None: ...
 
     async def run(
-        self, fn: Callable[[], Awaitable[_T]] | Callable[[], _T], timeout: float | None = 0
+        self, fn: Callable[[], Awaitable[_T]] | Callable[[], _T], timeout: float | timedelta | None = 0
     ) -> _T | None:
         """Calls ``fn()``, unless the job has been run or another client runs it. As :meth:`zkcoord.Once.run`.
 
@@ -59,7 +62,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             async with turn.guard.cancel_on_loss():
                 return await finished(fn, fn())
 
-    def begin(self, timeout: float | None = 0) -> Awaiting[Turn | NoTurn]:
+    def begin(self, timeout: float | timedelta | None = 0) -> Awaiting[Turn | NoTurn]:
         """Asks for the turn to run the job. Await it, or use it in ``async with``. As :meth:`zkcoord.Once.begin`.
 
         Example::
@@ -78,11 +81,11 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
 
         return Awaiting(begin())
 
-    async def status(self, timeout: float | None = None) -> JobStatus:
+    async def status(self, timeout: float | timedelta | None = None) -> JobStatus:
         """Returns the past and the next run. As :meth:`zkcoord.Once.status`."""
         return await result_of(self._status(timeout))
 
-    async def forget(self, timeout: float | None = None) -> None:
+    async def forget(self, timeout: float | timedelta | None = None) -> None:
         """Forgets all runs, so that the job is due at once. As :meth:`zkcoord.Once.forget`."""
         await result_of(self._forget(timeout))
 
@@ -96,7 +99,7 @@ class Turn(TurnOperations[Guard]):
     Add ``turn.guard.cancel_on_loss()`` to cancel the job if its lock is lost.
     """
 
-    async def withdraw(self, timeout: float | None = None) -> None:
+    async def withdraw(self, timeout: float | timedelta | None = None) -> None:
         """Gives the turn up because the job could not be started. As :meth:`zkcoord.Turn.withdraw`."""
         await result_of(self._withdraw(timeout))
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord._operations.rate_limiter import RateLimiterOperations
 from zkcoord.aio._bridge import result_of
 from zkcoord.decision import Decision
@@ -19,36 +21,36 @@ class RateLimiter(RateLimiterOperations):
         await call_api()
     """
 
-    async def acquire(self, permits: int = 1, timeout: float | None = None) -> None:
+    async def acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> None:
         """Waits until ``permits`` may be used, all at once. As :meth:`zkcoord.RateLimiter.acquire`."""
         await result_of(self._acquire(permits, timeout))
 
-    async def try_acquire(self, permits: int = 1, timeout: float | None = None) -> bool:
+    async def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> bool:
         """Uses ``permits`` if all of them are free now. Returns ``True`` if they were."""
         return await result_of(self._try_acquire(permits, timeout))
 
-    async def check(self, permits: int = 1, timeout: float | None = None) -> Decision:
+    async def check(self, permits: int = 1, timeout: float | timedelta | None = None) -> Decision:
         """Uses ``permits`` if they are free now, and tells what to answer. As :meth:`zkcoord.RateLimiter.check`."""
         return await result_of(self._check(permits, timeout))
 
-    async def peek(self, permits: int = 1, timeout: float | None = None) -> Decision:
+    async def peek(self, permits: int = 1, timeout: float | timedelta | None = None) -> Decision:
         """Returns what :meth:`check` would, and uses nothing."""
         return await result_of(self._peek(permits, timeout))
 
-    async def refund(self, permits: int = 1, timeout: float | None = None) -> None:
+    async def refund(self, permits: int = 1, timeout: float | timedelta | None = None) -> None:
         """Returns permits that are not needed. As :meth:`zkcoord.RateLimiter.refund`."""
         await result_of(self._refund(permits, timeout))
 
     async def update(
         self,
         permits: float | None = None,
-        per: float | None = None,
+        per: float | timedelta | None = None,
         burst: int | None = None,
-        timeout: float | None = None,
+        timeout: float | timedelta | None = None,
     ) -> None:
         """Changes the limit for all clients while they run. As :meth:`zkcoord.RateLimiter.update`."""
         await result_of(self._update(permits, per, burst, timeout))
 
-    async def reset(self, timeout: float | None = None) -> None:
+    async def reset(self, timeout: float | timedelta | None = None) -> None:
         """Forgets the permits that all clients have used or reserved. As :meth:`zkcoord.RateLimiter.reset`."""
         await result_of(self._reset(timeout))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 
 from zkcoord import _arguments
 from zkcoord._operations.acquire_options import checked
@@ -30,9 +31,9 @@ class Semaphore(SemaphoreOperations, Lock):
     def acquire(
         self,
         permits: int = 1,
-        timeout: float | None = None,
+        timeout: float | timedelta | None = None,
         *,
-        max_hold: float | None = None,
+        max_hold: float | timedelta | None = None,
         max_waiters: int | None = None,
         on_queued: Callable[[int], object] | None = None,
     ) -> Awaiting[Guard]:
@@ -45,11 +46,11 @@ class Semaphore(SemaphoreOperations, Lock):
         wanted, limit = _arguments.permits(permits), _arguments.timeout(timeout)
         return self._acquire(given, lambda options: self._native.acquire(wanted, limit, options))
 
-    async def try_acquire(self, permits: int = 1, timeout: float | None = None) -> Guard | None:
+    async def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires ``permits`` if they are free and nobody waits before. Returns ``None`` otherwise."""
         wanted = _arguments.permits(permits)
         return await self._try_acquire(self._native.try_acquire(wanted, _arguments.timeout(timeout)))
 
-    async def inspect(self, timeout: float | None = None) -> Queue:
+    async def inspect(self, timeout: float | timedelta | None = None) -> Queue:
         """Returns the holders and those that wait. As :meth:`zkcoord.Semaphore.inspect`."""
         return await result_of(self._inspect(timeout))

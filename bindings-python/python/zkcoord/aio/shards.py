@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress
+from datetime import timedelta
 
 from zkcoord import _arguments, _work, _zkcoord
 from zkcoord._operations.run_loop import Run
@@ -70,6 +71,6 @@ class Shards(ShardsOperations):
                 await asyncio.wait(tasks)
         run.result()
 
-    async def owners(self, timeout: float | None = None) -> dict[int, Contender]:
+    async def owners(self, timeout: float | timedelta | None = None) -> dict[int, Contender]:
         """Returns the owner of each shard that has one. As :meth:`zkcoord.Shards.owners`."""
         return await result_of(self._owners(timeout))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord._operations.striped_counter import StripedCounterOperations
 from zkcoord.aio._bridge import result_of
 
@@ -20,14 +22,14 @@ class StripedCounter(StripedCounterOperations):
         print(await requests.sum())
     """
 
-    async def flush(self, *, timeout: float | None = None) -> None:
+    async def flush(self, *, timeout: float | timedelta | None = None) -> None:
         """Writes everything that this client has added so far. As :meth:`zkcoord.StripedCounter.flush`."""
         await result_of(self._flush(timeout))
 
-    async def sum(self, *, timeout: float | None = None) -> int:
+    async def sum(self, *, timeout: float | timedelta | None = None) -> int:
         """Returns the sum of all flushed additions of all clients. As :meth:`zkcoord.StripedCounter.sum`."""
         return await result_of(self._sum(timeout))
 
-    async def sum_then_reset(self, *, timeout: float | None = None) -> int:
+    async def sum_then_reset(self, *, timeout: float | timedelta | None = None) -> int:
         """Returns the sum and subtracts it. As :meth:`zkcoord.StripedCounter.sum_then_reset`."""
         return await result_of(self._sum_then_reset(timeout))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import Self
 
 from zkcoord._operations.unique_numbers import UniqueNumbersOperations
@@ -26,6 +27,6 @@ class UniqueNumbers(UniqueNumbersOperations):
     async def __anext__(self) -> int:
         return await self.next()
 
-    async def next(self, timeout: float | None = None) -> int:
+    async def next(self, timeout: float | timedelta | None = None) -> int:
         """Returns the next number, as iterating does, but with a timeout. As :meth:`zkcoord.UniqueNumbers.next`."""
         return await result_of(self._next(timeout))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord._operations.value import ValueOperations
 from zkcoord.aio._bridge import result_of
 from zkcoord.aio._watch import Watch
@@ -18,25 +20,31 @@ class Value(ValueOperations):
         await client.value("/config/primary").set(b"db-2:5432")
     """
 
-    async def get(self, stale: bool = False, *, timeout: float | None = None) -> Stored | None:
+    async def get(self, stale: bool = False, *, timeout: float | timedelta | None = None) -> Stored | None:
         """Returns the bytes and their version, or ``None`` if the node is missing. As :meth:`zkcoord.Value.get`."""
         return await result_of(self._get(stale, timeout))
 
-    async def children(self, *, timeout: float | None = None) -> list[str]:
+    async def children(self, *, timeout: float | timedelta | None = None) -> list[str]:
         """Returns the sorted names of the node's children; none if the node is missing."""
         return await result_of(self._children(timeout))
 
-    async def set(self, data: bytes | bytearray | memoryview, *, timeout: float | None = None) -> None:
+    async def set(
+        self, data: bytes | bytearray | memoryview, *, timeout: float | timedelta | None = None
+    ) -> None:
         """Sets the bytes, at most 1,000,000. Creates the node, and those above it, if they are missing."""
         await result_of(self._set(data, timeout))
 
     async def compare_and_set(
-        self, version: int | None, data: bytes | bytearray | memoryview, *, timeout: float | None = None
+        self,
+        version: int | None,
+        data: bytes | bytearray | memoryview,
+        *,
+        timeout: float | timedelta | None = None,
     ) -> bool:
         """Sets the bytes if the node is at ``version``. As :meth:`zkcoord.Value.compare_and_set`."""
         return await result_of(self._compare_and_set(version, data, timeout))
 
-    async def delete(self, version: int | None = None, *, timeout: float | None = None) -> bool:
+    async def delete(self, version: int | None = None, *, timeout: float | timedelta | None = None) -> bool:
         """Deletes the node, and returns whether it did. As :meth:`zkcoord.Value.delete`."""
         return await result_of(self._delete(version, timeout))
 

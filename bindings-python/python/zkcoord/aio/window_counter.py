@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from zkcoord._operations.window_counter import WindowCounterOperations
 from zkcoord.aio._bridge import result_of
 
@@ -18,14 +20,14 @@ class WindowCounter(WindowCounterOperations):
             sound_the_alarm()
     """
 
-    async def add(self, n: int = 1, *, timeout: float | None = None) -> int:
+    async def add(self, n: int = 1, *, timeout: float | timedelta | None = None) -> int:
         """Records ``n`` events that happen now, and returns the count including them."""
         return await result_of(self._add(n, timeout))
 
-    async def count(self, *, timeout: float | None = None) -> int:
+    async def count(self, *, timeout: float | timedelta | None = None) -> int:
         """Returns the number of events that count now."""
         return await result_of(self._count(timeout))
 
-    async def reset(self, *, timeout: float | None = None) -> None:
+    async def reset(self, *, timeout: float | timedelta | None = None) -> None:
         """Forgets all events, also those that were recorded with another window or number of buckets."""
         await result_of(self._reset(timeout))

@@ -12,6 +12,7 @@ import tempfile
 import time
 import weakref
 from collections.abc import Mapping
+from datetime import timedelta
 from pathlib import Path
 from typing import Self
 
@@ -63,10 +64,10 @@ class ZooKeeper:
         nodes: int = 1,
         *,
         port: int | None = None,
-        tick_time: float = 0.25,
+        tick_time: float | timedelta = 0.25,
         properties: Mapping[str, str] | None = None,
         class_path: str | None = None,
-        start_timeout: float = 60.0,
+        start_timeout: float | timedelta = 60.0,
     ) -> None:
         if os.name == "nt":
             raise installation.NotInstalled(
