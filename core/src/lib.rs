@@ -30,7 +30,7 @@
 //! - `locks/`: the locks, their queue, the guards, and the owners
 //! - `values/`: [`Value`], plain bytes in a node
 //! - `ledger/`: one node that many clients change, exactly once each
-//! - `context.rs`: what a client and everything made from it share
+//! - `context/`: what a client and everything made from it share
 //! - `session/`: sessions over the crate `zookeeper-client`, which only `session/wire/` names
 //! - `op/`: [`Op`] and its deadline
 //! - `runtime/`: the private tokio runtime, callbacks, and the log

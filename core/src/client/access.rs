@@ -52,18 +52,8 @@ const OVERFLOWED: u32 = 1 << 31;
 
 /// Tries the permissions at `path`, again whenever the connection is lost meanwhile.
 pub(crate) async fn access(context: &Context, path: &ZnodePath, retry: Retry) -> Result<Access> {
-    loop {
-        let session = context.session(retry).await?;
-        let Ok(link) = session.link().await else { continue };
-        match try_permissions(&link, path).await {
-            Ok(access) => return Ok(access),
-            Err(Fault::Unknown) => session.wait_reconnect(&link).await,
-            Err(Fault::Gone) => {}
-            Err(fault) => {
-                return Err(fault.into_error(&format!("trying the permissions at {}", path.as_str())));
-            }
-        }
-    }
+    let action = || format!("trying the permissions at {}", path.as_str());
+    context.request(retry, action, |attempt| async move { try_permissions(&attempt.link, path).await }).await
 }
 
 async fn try_permissions(link: &Link, path: &ZnodePath) -> Result<Access, Fault> {

@@ -1,6 +1,6 @@
 //! Asks the owner of a lock's node to release the lock, as Curator's `Revoker` does.
 
-use crate::context::Context;
+use crate::context::{Attempt, Context};
 use crate::error::{Error, Result};
 use crate::locks::queue::node_name::ContenderName;
 use crate::op::Retry;
@@ -16,15 +16,11 @@ pub(super) fn contender_path(node: &str) -> Result<ZnodePath> {
 
 /// Writes the request, through lost connections: writing it twice does no harm. Returns whether the node exists.
 pub(super) async fn request_revoke(context: &Context, node: &ZnodePath, retry: Retry) -> Result<bool> {
-    loop {
-        let session = context.session(retry).await?;
-        let Ok(link) = session.link().await else { continue };
+    let write = |Attempt { link, .. }| async move {
         match link.set(node.as_str(), REVOCATIONS[0]).await {
-            Ok(()) => return Ok(true),
-            Err(Fault::Refused(Refusal::NoNode)) => return Ok(false),
-            Err(Fault::Unknown) => session.wait_reconnect(&link).await,
-            Err(Fault::Gone) => {}
-            Err(fault) => return Err(fault.into_error(&format!("writing {}", node.as_str()))),
+            Err(Fault::Refused(Refusal::NoNode)) => Ok(false),
+            written => written.map(|()| true),
         }
-    }
+    };
+    context.request(retry, || format!("writing {}", node.as_str()), write).await
 }

@@ -77,16 +77,11 @@ pub(super) fn in_order(mut members: Vec<Member>) -> Vec<Member> {
 
 /// Lists the members of the group at `path`.
 pub(super) async fn list(context: &Context, path: &ZnodePath, retry: Retry) -> Result<Vec<Member>> {
-    loop {
-        let session = context.session(retry).await?;
-        let Ok(link) = session.link().await else { continue };
-        match read(&link, path).await {
-            Ok(members) => return Ok(in_order(members)),
-            Err(Fault::Unknown) => session.wait_reconnect(&link).await,
-            Err(Fault::Gone) => {}
-            Err(fault) => return Err(fault.into_error(&format!("listing the group {}", path.as_str()))),
-        }
-    }
+    let action = || format!("listing the group {}", path.as_str());
+    context
+        .request(retry, action, |attempt| async move { read(&attempt.link, path).await })
+        .await
+        .map(in_order)
 }
 
 async fn read(link: &Arc<Link>, path: &ZnodePath) -> Result<Vec<Member>, Fault> {

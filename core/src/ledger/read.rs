@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::node::Node;
 use super::{Ledger, Model};
-use crate::context::Context;
-use crate::error::{Error, ErrorCode, Result};
+use crate::context::{Attempt, Context};
+use crate::error::{Error, Result};
 use crate::op::Retry;
 use crate::session::{Entry, Fault, Link, Refusal};
 
@@ -31,22 +31,10 @@ impl<M: Model> Ledger<M> {
     }
 
     async fn read_node(&self, context: &Context, retry: Retry, latest: bool) -> Result<Node<M>> {
-        loop {
-            let session = context.session(retry).await?;
-            let Ok(link) = session.link().await else { continue };
-            let read =
-                if latest { self.read_latest_node(&link).await } else { self.read_stale_node(&link).await };
-            match read {
-                Ok(node) => return node,
-                Err(Fault::Unknown) if retry.is_never() => {
-                    let message = "the connection was lost before the server answered";
-                    return Err(Error::new(ErrorCode::ConnectionLost, message));
-                }
-                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
-                Err(Fault::Gone) => {}
-                Err(fault) => return Err(self.read_error(fault)),
-            }
-        }
+        let read = |Attempt { link, .. }| async move {
+            if latest { self.read_latest_node(&link).await } else { self.read_stale_node(&link).await }
+        };
+        context.request(retry, || format!("reading {}", self.name()), read).await?
     }
 
     /// Reads the node as it is now. The inner result is an error if its bytes are not those of the model.

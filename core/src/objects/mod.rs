@@ -17,13 +17,12 @@ use std::time::SystemTime;
 
 use futures_util::future::join;
 
-use crate::context::Context;
+use crate::context::{Attempt, Context};
 use crate::error::Result;
 use crate::locks::queue::inspect::GROUP;
 use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::runtime::compute;
-use crate::session::Fault;
 
 pub(crate) use sweep::sweep;
 pub use sweep::{SweepOptions, SweepReport};
@@ -154,20 +153,12 @@ pub(crate) async fn inspect_all(
     retry: Retry,
 ) -> Result<Vec<ObjectInfo>> {
     let path = path.map_or("/", ZnodePath::as_str);
-    let mut group = GROUP;
-    let fault = loop {
-        let session = context.session(retry).await?;
-        let Ok(link) = session.link().await else { continue };
-        match join(link.sync(path), tree::read(&link, path, depth, group)).await {
-            (Ok(()), Ok(tree)) => return Ok(compute(move || identify::list(tree, depth)).await),
-            (Err(Fault::Unknown), _) | (_, Err(Fault::Unknown)) => {
-                // The answer to a group may have been too long.
-                group = 1;
-                session.wait_reconnect(&link).await;
-            }
-            (Err(Fault::Gone), _) | (_, Err(Fault::Gone)) => {}
-            (Err(fault), _) | (_, Err(fault)) => break fault,
-        }
+    let read = |Attempt { link, is_repeated, .. }| async move {
+        // The response to a group may have been too long.
+        let group = if is_repeated { 1 } else { GROUP };
+        let (synced, tree) = join(link.sync(path), tree::read(&link, path, depth, group)).await;
+        synced.and(tree)
     };
-    Err(fault.into_error(&format!("inspecting {path}")))
+    let tree = context.request(retry, || format!("inspecting {path}"), read).await?;
+    Ok(compute(move || identify::list(tree, depth)).await)
 }

@@ -123,16 +123,8 @@ impl Nodes {
     where
         F: Future<Output = Result<T, Fault>>,
     {
-        loop {
-            let session = self.context.session(Retry::UntilDone).await?;
-            let Ok(link) = session.link().await else { continue };
-            match send(link.clone()).await {
-                Ok(answer) => return Ok(answer),
-                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
-                Err(Fault::Gone) => {}
-                Err(fault) => return Err(fault.into_error(&format!("{verb} {}", self.record.as_str()))),
-            }
-        }
+        let action = || format!("{verb} {}", self.record.as_str());
+        self.context.request(Retry::UntilDone, action, |attempt| send(attempt.link)).await
     }
 }
 

@@ -71,15 +71,14 @@ impl Call {
     where
         F: Future<Output = Result<T, Fault>>,
     {
-        loop {
-            let link = self.link().await?;
-            match request(link.clone()).await {
-                Ok(found) => return Ok(Some(found)),
-                Err(Fault::Refused(Refusal::NoNode)) => return Ok(None),
-                Err(fault @ Fault::Refused(_)) => return Err(fault.into_error(&self.action("reading"))),
-                Err(fault) => self.leave(&link, &fault)?,
+        let request = &request;
+        let send = |link| async move {
+            match request(link).await {
+                Err(Fault::Refused(Refusal::NoNode)) => Ok(None),
+                found => found.map(Some),
             }
-        }
+        };
+        self.context.request(self.retry, || self.action("reading"), |attempt| send(attempt.link)).await
     }
 
     /// Sends writes as one transaction.

@@ -92,37 +92,28 @@ impl<T: Clone + PartialEq + Send + Sync + 'static> Watcher<T> {
 
     /// Reads the node and sets a watch on it. Returns `None` if the node is missing.
     async fn read(&self, context: &Context, path: &str) -> Result<(Option<Entry>, Watch)> {
-        loop {
-            let session = context.session(Retry::UntilDone).await?;
-            let Ok(link) = session.link().await else { continue };
-            match self.read_and_watch(&link, path).await {
-                Ok(read) => return Ok(read),
-                // The node was created between the two requests.
-                Err(Fault::Refused(Refusal::NodeExists)) | Err(Fault::Gone) => {}
-                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
-                Err(fault) => return Err(fault.into_error(&format!("watching {} {path}", self.kind))),
-            }
-        }
+        let action = || format!("watching {} {path}", self.kind);
+        context.request(Retry::UntilDone, action, |attempt| self.read_and_watch(attempt.link, path)).await
     }
 
     /// Does that over one link.
     async fn read_and_watch(
         &self,
-        link: &Arc<Connection>,
+        link: Arc<Connection>,
         path: &str,
     ) -> Result<(Option<Entry>, Watch), Fault> {
-        let same_link = Weak::ptr_eq(&self.link.lock(), &Arc::downgrade(link));
+        let same_link = Weak::ptr_eq(&self.link.lock(), &Arc::downgrade(&link));
         let fence = if same_link { None } else { Some(link.send_fence().await.answer()) };
-        let (fenced, read) = join(OptionFuture::from(fence), link.watch_entry(path)).await;
+        let (fenced, mut read) = join(OptionFuture::from(fence), link.watch_entry(path)).await;
         fenced.unwrap_or(Ok(()))?;
-        *self.link.lock() = Arc::downgrade(link);
-        match read {
-            Ok((entry, watch)) => Ok((Some(entry), watch)),
-            Err(Fault::Refused(Refusal::NoNode)) => match link.watch_existence(path).await? {
-                (false, watch) => Ok((None, watch)),
-                (true, _) => Err(Fault::Refused(Refusal::NodeExists)),
-            },
-            Err(fault) => Err(fault),
+        *self.link.lock() = Arc::downgrade(&link);
+        while let Err(Fault::Refused(Refusal::NoNode)) = read {
+            if let (false, watch) = link.watch_existence(path).await? {
+                return Ok((None, watch));
+            }
+            // The node was created between the two requests.
+            read = link.watch_entry(path).await;
         }
+        read.map(|(entry, watch)| (Some(entry), watch))
     }
 }

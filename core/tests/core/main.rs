@@ -41,6 +41,7 @@ mod objects;
 mod once;
 mod once_schedule;
 mod reentrant_mutex;
+mod retry;
 mod revocation;
 mod run_loops;
 mod rw_lock;

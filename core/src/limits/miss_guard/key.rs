@@ -12,7 +12,7 @@ use super::MissGuardState;
 use super::Rules;
 use super::record::Record;
 use crate::context::Context;
-use crate::error::{Error, ErrorCode, Result};
+use crate::error::Result;
 use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::Moment;
@@ -85,21 +85,9 @@ impl Key {
     where
         F: Future<Output = Result<T, Fault>>,
     {
-        loop {
-            let session = self.context.session(retry).await?;
-            let Ok(link) = session.link().await else { continue };
-            match send(link.clone()).await {
-                Ok(answer) => return Ok(answer),
-                Err(Fault::Unknown) if retry.is_never() => {
-                    let message =
-                        format!("{}: the connection was lost before the server answered", self.path());
-                    return Err(Error::new(ErrorCode::ConnectionLost, message));
-                }
-                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
-                Err(Fault::Gone) => {}
-                Err(fault) => return Err(fault.into_error(&format!("accessing {}", self.path()))),
-            }
-        }
+        self.context
+            .request(retry, || format!("accessing {}", self.path()), |attempt| send(attempt.link))
+            .await
     }
 
     /// Reads the node as the leader has it now, and learns the time if that is not known. One round trip.

@@ -263,21 +263,14 @@ impl Sweep<'_> {
     where
         F: Future<Output = Result<T, Fault>>,
     {
-        let mut is_repeated = false;
-        loop {
-            let session = self.context.session(self.deadline.retry()).await?;
-            let Ok(link) = session.link().await else { continue };
-            match send(session.clone(), link.clone(), is_repeated).await {
-                Ok(answer) => return Ok(answer),
-                Err(Fault::Unknown) if self.deadline.is_once() => {
-                    return Err(self.ended_early(ErrorCode::ConnectionLost, "lost the connection"));
-                }
-                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
-                Err(Fault::Gone) => {}
-                Err(fault) => return Err(fault.into_error(&format!("sweeping {}", self.root))),
-            }
-            is_repeated = true;
-        }
+        let action = || format!("sweeping {}", self.root);
+        let response = self.context.request(self.deadline.retry(), action, |attempt| {
+            send(attempt.session, attempt.link, attempt.is_repeated)
+        });
+        response.await.map_err(|error| match error.code() {
+            ErrorCode::ConnectionLost => self.ended_early(error.code(), "lost the connection"),
+            _ => error,
+        })
     }
 
     /// Counts a refusal, unless it only shows that another client was faster.

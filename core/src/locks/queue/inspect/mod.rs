@@ -24,7 +24,7 @@ use futures_util::future::join;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 
 use super::node_name::{ContenderName, Kind, Library};
-use crate::context::Context;
+use crate::context::{Attempt, Context};
 use crate::error::Result;
 use crate::op::Retry;
 use crate::path::{ZnodePath, name_of};
@@ -139,10 +139,9 @@ async fn read_all(
     retry: Retry,
     depth: Depth,
 ) -> Result<Vec<(String, Queue)>> {
-    let mut group = GROUP;
-    let fault = loop {
-        let session = context.session(retry).await?;
-        let Ok(link) = session.link().await else { continue };
+    let send = |Attempt { link, is_repeated, .. }| async move {
+        // The response to a group may have been too long.
+        let group = if is_repeated { 1 } else { GROUP };
         let read = async {
             let mut names = match depth {
                 Depth::Queue => vec![name_of(path.as_str()).to_owned()],
@@ -156,18 +155,10 @@ async fn read_all(
             let queues = read_queues(&link, names.iter().map(directory).collect(), group).await?;
             Ok::<Vec<_>, Fault>(names.into_iter().zip(queues).collect())
         };
-        match join(link.sync(path.as_str()), read).await {
-            (Ok(()), Ok(queues)) => return Ok(queues),
-            (Err(Fault::Unknown), _) | (_, Err(Fault::Unknown)) => {
-                // The answer to a group may have been too long.
-                group = 1;
-                session.wait_reconnect(&link).await;
-            }
-            (Err(Fault::Gone), _) | (_, Err(Fault::Gone)) => {}
-            (Err(fault), _) | (_, Err(fault)) => break fault,
-        }
+        let (synced, queues) = join(link.sync(path.as_str()), read).await;
+        synced.and(queues)
     };
-    Err(fault.into_error(&format!("inspecting {}", path.as_str())))
+    context.request(retry, || format!("inspecting {}", path.as_str()), send).await
 }
 
 /// Reads the queues in these directories. If there are many nodes, one request reads up to `group` of them.

@@ -3,6 +3,8 @@
 //! The context knows no recipe. A recipe that keeps state for each client implements [`PerClient`] and finds that state with
 //! [`Context::shared`].
 
+mod retry;
+
 use std::any::{Any, TypeId};
 use std::fmt;
 use std::future::Future;
@@ -21,6 +23,7 @@ use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{ClientOptions, Moment, ServerClock, Session, Supervisor};
 use crate::util::time::{BootInstant, Instant};
 use crate::util::uuids::Uuids;
+pub(crate) use retry::Attempt;
 
 /// A context as handles keep it: out of reach in a child of fork().
 pub(crate) type SharedContext = Arc<ProcessBound<Arc<Context>>>;
