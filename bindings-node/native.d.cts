@@ -552,6 +552,9 @@ export interface Decision {
   per: number
 }
 
+/** Core's `defaults::all`, for a test: function, option, and the value as JSON. */
+export declare function defaults(): Array<[string, string, string]>
+
 /** One row of the core's error table. */
 export interface ErrorRow {
   /** The stable code, for example `ERR_ZKCOORD_TIMEOUT`. */
@@ -736,6 +739,9 @@ export interface Range {
   /** The largest number. */
   last: bigint
 }
+
+/** Core's `ranges::requirement`. */
+export declare function requirement(key: string): string | null
 
 /** Core's `Sasl`: DIGEST-MD5 if there is a password, and otherwise Kerberos. */
 export interface SaslOptions {

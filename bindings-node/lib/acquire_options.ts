@@ -55,10 +55,10 @@ export function acquireOptions<T extends AcquireOptions>(
 ): CheckedAcquireOptions {
   const { timeout, signal } = callOptions(given, 'maxHold', 'maxWaiters', 'onQueued', ...more)
   const { maxWaiters, onQueued } = given ?? {}
-  const maxHold = check.milliseconds('maxHold', given?.maxHold, 'more than 0')
+  const maxHold = check.milliseconds('maxHold', given?.maxHold)
   let native: NativeOptions | undefined
   if (maxHold !== undefined) native = { maxHold }
-  if (maxWaiters !== undefined) native = { ...native, maxWaiters: check.int32('maxWaiters', maxWaiters, 0) }
+  if (maxWaiters !== undefined) native = { ...native, maxWaiters: check.uint32('maxWaiters', maxWaiters) }
   if (onQueued !== undefined) check.callable('onQueued', onQueued)
   return { timeout, signal, native, onQueued }
 }

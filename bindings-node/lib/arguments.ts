@@ -1,9 +1,11 @@
 // Checks of arguments, for callers that do not use TypeScript and for rules that types cannot express. Each check returns
-// the value or throws an InvalidArgumentError.
+// the value or throws an InvalidArgumentError. Numbers are only checked to fit the core's types; a `key` names an argument as
+// core/src/ranges.rs does, in camel case.
 
 import { inspect } from 'node:util'
 import { isDate, isGeneratorFunction, isGeneratorObject, isMap, isPromise, isUint8Array } from 'node:util/types'
 
+import native from '../native.cjs'
 import { type ArgumentKind, argumentError, type InvalidArgumentError } from './error.js'
 
 /**
@@ -23,9 +25,14 @@ export function invalid(
   return error
 }
 
-/** Makes the error for a number out of its range, or the one of {@link invalid} if the value is no number at all. */
-function badNumber(argument: string, value: unknown, problem: string, isNumber: boolean): InvalidArgumentError {
-  return invalid(argument, value, problem, isNumber ? 'range' : 'type')
+/** Makes the error for a value that is not the right kind of number. */
+function badNumber(key: string, value: unknown, problem: string): InvalidArgumentError {
+  return invalid(key.replace(/.*\./, ''), value, problem, typeof value === 'number' ? 'range' : 'type')
+}
+
+/** Returns the core's range of an argument, if it is narrower than that of its type. */
+function requirement(key: string): string | null {
+  return native.requirement(key.replace(/[A-Z]/g, '_$&').toLowerCase())
 }
 
 function shown(value: unknown): string {
@@ -63,31 +70,30 @@ export function options<T extends object>(
  *
  * @internal
  */
-export function milliseconds(argument: string, value: number | undefined, bound?: Bound): number | undefined {
-  return value === undefined || value === Infinity ? undefined : duration(argument, value, bound)
+export function milliseconds(argument: string, value: number | undefined): number | undefined {
+  return value === undefined || value === Infinity ? undefined : duration(argument, value)
 }
-
-/** The least duration. The core refuses 0 where it has no meaning, and states the exact range. */
-type Bound = '0 or more' | 'more than 0'
 
 /**
  * Checks a finite duration in milliseconds.
  *
  * @internal
  */
-export function duration(argument: string, value: number | undefined, bound: Bound = '0 or more'): number {
-  if (typeof value === 'number' && value >= 0 && value < Infinity) return value
-  throw badNumber(argument, value, `must be a number of milliseconds, ${bound}`, typeof value === 'number')
+export function duration(key: string, value: number | undefined): number {
+  if (typeof value !== 'number') throw badNumber(key, value, 'must be a number of milliseconds')
+  if (value >= 0 && value < Infinity) return value
+  throw badNumber(key, value, requirement(key) ?? 'must be a number of milliseconds, 0 or more')
 }
 
 /**
- * Checks a number above 0, which may have a fraction.
+ * Checks a finite amount, which may have a fraction.
  *
  * @internal
  */
-export function positive(argument: string, value: number | undefined): number {
-  if (typeof value === 'number' && value > 0 && value < Infinity) return value
-  throw badNumber(argument, value, 'must be a number above 0', typeof value === 'number')
+export function amount(key: string, value: number | undefined): number {
+  if (typeof value !== 'number') throw badNumber(key, value, 'must be a number')
+  if (value >= 0 && value < Infinity) return value
+  throw badNumber(key, value, requirement(key) ?? 'must be 0 or more')
 }
 
 /** @internal */
@@ -191,13 +197,24 @@ export function bytes(argument: string, value: string | Uint8Array): Uint8Array 
 }
 
 /**
- * Checks an integer from `min` to the largest signed 32-bit integer.
+ * Checks an unsigned 32-bit integer.
  *
  * @internal
  */
-export function int32(argument: string, value: number | undefined, min: number): number {
-  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= 0x7fffffff) return value
-  throw badNumber(argument, value, `must be an integer from ${min} to ${0x7fffffff}`, typeof value === 'number')
+export function uint32(key: string, value: number | undefined): number {
+  if (value === undefined || !Number.isInteger(value)) throw badNumber(key, value, 'must be an integer')
+  if (value >>> 0 === value) return value
+  throw badNumber(key, value, requirement(key) ?? `must be from 0 to ${2 ** 32 - 1}`)
+}
+
+/**
+ * Checks the version of a node, or -1 in place of one.
+ *
+ * @internal
+ */
+export function version(value: number): number {
+  if (Number.isInteger(value) && value >= -1 && value < 2 ** 31) return value
+  throw badNumber('version', value, `must be an integer from -1 to ${2 ** 31 - 1}`)
 }
 
 /**
@@ -208,7 +225,7 @@ export function int32(argument: string, value: number | undefined, min: number):
 export function int64(argument: string, value: bigint | number): bigint {
   const integer = toInteger(argument, value)
   if (BigInt.asIntN(64, integer) === integer) return integer
-  throw badNumber(argument, value, 'must fit into 64 bits with sign', true)
+  throw invalid(argument, value, 'must fit into 64 bits with sign', 'range')
 }
 
 /**
@@ -219,11 +236,11 @@ export function int64(argument: string, value: bigint | number): bigint {
 export function uint64(argument: string, value: bigint | number): bigint {
   const integer = toInteger(argument, value)
   if (BigInt.asUintN(64, integer) === integer) return integer
-  throw badNumber(argument, value, 'must be 0 or more, and fit into 64 bits', true)
+  throw invalid(argument, value, 'must be 0 or more, and fit into 64 bits', 'range')
 }
 
 function toInteger(argument: string, value: bigint | number): bigint {
   if (typeof value === 'bigint') return value
   if (Number.isSafeInteger(value)) return BigInt(value)
-  throw badNumber(argument, value, 'must be a bigint or a safe integer', typeof value === 'number')
+  throw badNumber(argument, value, 'must be a bigint or a safe integer')
 }

@@ -169,7 +169,7 @@ export class Client {
   mutex(path: string, options?: MutexOptions): Mutex {
     const given = check.options(options, ['scheme', 'handoff', 'linger', ...LABELS])
     const { handoff = 0, linger = 0 } = given
-    const checked = [schemeOf(given), check.int32('handoff', handoff, 0), check.duration('linger', linger)] as const
+    const checked = [schemeOf(given), check.uint32('handoff', handoff), check.duration('linger', linger)] as const
     return new Mutex(
       unwrap(this.#native.mutex(check.text('path', path), ...checked, labelsOf(given))),
       this.#subject('mutex', path, given),
@@ -230,7 +230,7 @@ export class Client {
    */
   semaphore(path: string, options: SemaphoreOptions): Semaphore {
     const given = check.options<SemaphoreOptions>(options, ['permits', ...LABELS])
-    const permits = check.int32('permits', given.permits, 1)
+    const permits = check.uint32('semaphore.permits', given.permits)
     return new Semaphore(
       unwrap(this.#native.semaphore(check.text('path', path), permits, labelsOf(given))),
       this.#subject('semaphore', path, given),
@@ -283,7 +283,7 @@ export class Client {
       on = 'success',
     } = check.options(options, ['every', 'schedule', 'tz', 'key', 'on', 'name'])
     const checked = {
-      ...(every !== undefined && { every: check.duration('every', every, 'more than 0') }),
+      ...(every !== undefined && { every: check.duration('every', every) }),
       ...(schedule !== undefined && { schedule: check.text('schedule', schedule) }),
       ...(tz !== undefined && { tz: check.text('tz', tz) }),
       ...(key !== undefined && { key: check.text('key', key) }),
@@ -338,7 +338,7 @@ export class Client {
    */
   shards(path: string, options: ShardsOptions): Shards {
     const given = check.options<ShardsOptions>(options, ['count', ...LABELS])
-    const count = check.int32('count', given.count, 1)
+    const count = check.uint32('count', given.count)
     return new Shards(unwrap(this.#native.shards(check.text('path', path), count, labelsOf(given))), path)
   }
 
@@ -500,7 +500,7 @@ export class Client {
    */
   windowCounter(path: string, options?: WindowCounterOptions): WindowCounter {
     const { window = 60_000, buckets = 60 } = check.options(options, ['window', 'buckets', 'name'])
-    const checked = [check.duration('window', window, 'more than 0'), check.int32('buckets', buckets, 1)] as const
+    const checked = [check.duration('windowCounter.window', window), check.uint32('buckets', buckets)] as const
     return new WindowCounter(
       unwrap(this.#native.windowCounter(check.text('path', path), ...checked, nameOf(options))),
       path,
@@ -523,9 +523,9 @@ export class Client {
     const names = ['permits', 'per', 'burst', 'onUnreachable', 'name'] as const
     const { permits, per = 1_000, burst, onUnreachable = 'raise' } = check.options<RateLimiterOptions>(options, names)
     const checked = [
-      check.positive('permits', permits),
-      check.duration('per', per, 'more than 0'),
-      burst === undefined ? undefined : check.int32('burst', burst, 1),
+      check.amount('rateLimiter.permits', permits),
+      check.duration('per', per),
+      burst === undefined ? undefined : check.uint32('burst', burst),
       check.word('onUnreachable', onUnreachable, ['raise', 'allow', 'deny']),
     ] as const
     return new RateLimiter(

@@ -336,7 +336,7 @@ function toListeners(hold: Hold): (text: string) => void {
 function writeOptions(options: WriteOptions | undefined) {
   const checked = callOptions(options, 'version')
   const { version = -1 } = options ?? {}
-  return { version: check.int32('version', version, -1), ...checked }
+  return { version: check.version(version), ...checked }
 }
 
 /** Warns of guards that are garbage collected while they hold their lock. The addon releases the lock. */

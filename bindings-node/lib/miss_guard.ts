@@ -54,11 +54,11 @@ export function missGuardOptions(options: MissGuardOptions | undefined): NativeO
     onUnreachable = 'raise',
   } = given
   return {
-    threshold: check.int32('threshold', threshold, 1),
-    window: check.duration('window', window, 'more than 0'),
-    hold: check.duration('hold', hold, 'more than 0'),
+    threshold: check.uint32('threshold', threshold),
+    window: check.duration('missGuard.window', window),
+    hold: check.duration('hold', hold),
     share: check.boolean('share', share),
-    loadTimeout: check.duration('loadTimeout', loadTimeout, 'more than 0'),
+    loadTimeout: check.duration('loadTimeout', loadTimeout),
     onUnreachable: check.word('onUnreachable', onUnreachable, ['raise', 'allow', 'deny']),
   }
 }

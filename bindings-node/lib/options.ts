@@ -129,7 +129,7 @@ export function permitOptions(given: PermitOptions | undefined) {
 
 /** @internal */
 export function permitCount({ permits = 1 }: PermitOptions = {}): number {
-  return check.int32('permits', permits, 1)
+  return check.uint32('permits', permits)
 }
 
 const CONNECT_OPTIONS = [
@@ -153,8 +153,8 @@ export function connectOptions(given: ConnectOptions | undefined) {
   const { locksPath = '/locks', maxEphemeralBytes, sasl, wait = true } = options
   return {
     native: {
-      sessionTimeout: check.milliseconds('sessionTimeout', sessionTimeout, 'more than 0') ?? Infinity,
-      connectTimeout: check.milliseconds('connectTimeout', connectTimeout, 'more than 0') ?? Infinity,
+      sessionTimeout: check.milliseconds('sessionTimeout', sessionTimeout) ?? Infinity,
+      connectTimeout: check.milliseconds('connectTimeout', connectTimeout) ?? Infinity,
       ...(identity !== undefined && { identity: check.text('identity', identity) }),
       auth: auth === undefined ? [] : allCredentials(auth),
       acl: check.word('acl', acl, ['open', 'creator', 'read']),
@@ -162,7 +162,7 @@ export function connectOptions(given: ConnectOptions | undefined) {
       ...(sasl !== undefined && { sasl: Sasl.native(sasl) }),
       ...(tls !== undefined && { tls: tlsOptions(tls) }),
       ...(maxEphemeralBytes !== undefined && {
-        maxEphemeralBytes: check.int32('maxEphemeralBytes', maxEphemeralBytes, 1024),
+        maxEphemeralBytes: check.uint32('maxEphemeralBytes', maxEphemeralBytes),
       }),
     },
     locksPath: check.path('locksPath', locksPath),

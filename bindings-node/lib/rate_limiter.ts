@@ -155,7 +155,7 @@ export class RateLimiter {
    * @param options - `timeout` in milliseconds, and `signal`
    */
   async refund(permits = 1, options?: CallOptions): Promise<void> {
-    const count = check.int32('permits', permits, 1)
+    const count = check.uint32('permits', permits)
     await call(callOptions(options), (timeout) => this.#native.refund(count, timeout))
   }
 
@@ -174,9 +174,9 @@ export class RateLimiter {
     const checked = callOptions(change, 'permits', 'per', 'burst')
     const { permits, per, burst } = change ?? {}
     const values = [
-      permits === undefined ? undefined : check.positive('permits', permits),
-      per === undefined ? undefined : check.duration('per', per, 'more than 0'),
-      burst === undefined ? undefined : check.int32('burst', burst, 1),
+      permits === undefined ? undefined : check.amount('rateLimiter.permits', permits),
+      per === undefined ? undefined : check.duration('per', per),
+      burst === undefined ? undefined : check.uint32('burst', burst),
     ] as const
     await call(checked, (timeout) => this.#native.update(...values, timeout))
   }

@@ -83,7 +83,7 @@ export class Value {
     data: string | Uint8Array,
     options?: CallOptions,
   ): Promise<boolean> {
-    const [expected, bytes] = [check.int32('version', version ?? -1, -1), check.bytes('data', data)]
+    const [expected, bytes] = [check.version(version ?? -1), check.bytes('data', data)]
     return await call(callOptions(options), (timeout) => this.#native.compareAndSet(expected, bytes, timeout))
   }
 
@@ -97,7 +97,7 @@ export class Value {
   async delete(options?: WriteOptions): Promise<boolean> {
     const checked = callOptions(options, 'version')
     const { version = -1 } = options ?? {}
-    return await call(checked, (timeout) => this.#native.delete(check.int32('version', version, -1), timeout))
+    return await call(checked, (timeout) => this.#native.delete(check.version(version), timeout))
   }
 
   /**

@@ -5,6 +5,7 @@
 //! - `error.rs`: makes results of the core's errors, which TypeScript throws
 //! - `event.rs`, `log.rs`: pass events and lines of the log to listeners, without keeping the process alive
 //! - `acquire_options.rs`, `labels.rs`: the options of acquiring any lock, and of making it
+//! - `options.rs`: the core's ranges and defaults
 //! - `exit.rs`: closes the clients at the end of a process or worker
 //! - `client.rs`, `mutex.rs`, `reentrant_mutex.rs`, `rw_lock.rs`, `multi_mutex.rs`, `semaphore.rs`, `guard.rs`,
 //!   `counter.rs`, `striped_counter.rs`, `window_counter.rs`, `rate_limiter.rs`, `miss_guard.rs`, `once.rs`,
@@ -32,6 +33,7 @@ pub mod miss_guard;
 pub mod multi_mutex;
 pub mod mutex;
 pub mod once;
+pub mod options;
 pub mod promise;
 pub mod rate_limiter;
 pub mod reentrant_mutex;

@@ -73,7 +73,7 @@ scenario('limits that are not valid are refused', async ({ client, children }) =
   }
   for (const [name, outOfRange, wrongType] of [
     ['maxHold', [0, -1, NaN], ['5', 5n, null]],
-    ['maxWaiters', [-1, 1.5, Infinity, 2 ** 31], ['5', 5n, null]],
+    ['maxWaiters', [-1, 1.5, Infinity, 2 ** 32], ['5', 5n, null]],
     ['onQueued', [], [5, null, {}]],
   ] as const) {
     const refuses = async (value: unknown, Class: typeof TypeError | typeof RangeError) => {
@@ -89,7 +89,7 @@ scenario('limits that are not valid are refused', async ({ client, children }) =
     for (const value of outOfRange) await refuses(value, RangeError)
     for (const value of wrongType) await refuses(value, TypeError)
   }
-  await assert.rejects(own.mutex('/lock').acquire({ maxHold: -1 }), /maxHold -1: must be .* more than 0$/)
+  await assert.rejects(own.mutex('/lock').acquire({ maxHold: -1 }), /maxHold -1: must be positive$/)
   for (const value of [-1, NaN]) assert.throws(() => guard.maxHold(value), isInvalid(RangeError, 'limit'))
   for (const value of ['5', undefined]) {
     assert.throws(() => guard.maxHold(value as never), isInvalid(TypeError, 'limit'))

@@ -179,7 +179,7 @@ scenario('invalid numbers and durations in options are refused', async ({ client
     for (const value of values) assert.throws(() => make(any({ [name]: value })), isInvalid(`${name} `))
     for (const options of [5, 'fast', null]) assert.throws(() => make(any(options)), isInvalid('options'))
   }
-  const counts = [-1, 1.5, NaN, Infinity, 2 ** 31, '3', 3n, null, {}]
+  const counts = [-1, 1.5, NaN, Infinity, 2 ** 32, '3', 3n, null, {}]
   const times = [...badDurations.filter((time) => time !== undefined), Infinity]
   const numbers = [2n ** 63n, -(2n ** 63n) - 1n, 0.5, NaN, 2 ** 53, '1', null, {}]
   refuses('handoff', counts, (options) => own.mutex('/lock', options))

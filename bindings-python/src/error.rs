@@ -1,6 +1,7 @@
 //! Errors of the core as Python exceptions. The classes are defined in Python, in `zkcoord/errors.py`, because a class
 //! made by pyo3 can have only one base.
 
+use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use zkcoord::{Argument, ArgumentValue, Error, ErrorCode};
 
@@ -24,11 +25,15 @@ pub(crate) fn exception(py: Python<'_>, error: &Error) -> PyErr {
 fn describe(exception: &Bound<'_, PyAny>, argument: &Argument) -> PyResult<()> {
     exception.setattr("name", argument.name())?;
     exception.setattr("kind", argument.kind().name())?;
-    match argument.value() {
-        ArgumentValue::Integer(number) => exception.setattr("value", number),
-        ArgumentValue::Duration(time) => exception.setattr("value", time.as_secs_f64()),
+    exception.setattr("value", to_python(exception.py(), argument.value())?)
+}
+
+pub(crate) fn to_python(py: Python<'_>, value: &ArgumentValue) -> PyResult<Py<PyAny>> {
+    match value {
+        ArgumentValue::Integer(number) => number.into_py_any(py),
+        ArgumentValue::Duration(time) => time.as_secs_f64().into_py_any(py),
         // The core has no other kinds.
-        text => exception.setattr("value", text.to_string()),
+        text => text.to_string().into_py_any(py),
     }
 }
 

@@ -6,6 +6,7 @@ use pyo3::prelude::*;
 use zkcoord::{Counted, Once, Sasl, Tls};
 
 use crate::callback;
+use crate::error::to_python;
 use crate::op::seconds;
 use crate::sweep::Report;
 
@@ -99,4 +100,17 @@ impl From<SaslOptions> for Sasl {
             None => Sasl::kerberos(given.name, given.host.as_deref()),
         }
     }
+}
+
+/// The core's range of an argument, as error messages state it.
+#[pyfunction]
+pub(crate) fn requirement(key: &str) -> Option<&'static str> {
+    zkcoord::ranges::requirement(key)
+}
+
+/// The core's defaults, with which a test compares the signatures: function, option, value.
+#[pyfunction]
+pub(crate) fn defaults(py: Python<'_>) -> PyResult<Vec<(&'static str, String, Py<PyAny>)>> {
+    let row = |(function, option, value)| Ok((function, option, to_python(py, &value)?));
+    zkcoord::defaults::all().into_iter().map(row).collect()
 }

@@ -115,7 +115,7 @@ def test_functions_and_options_that_do_not_fit_are_refused(client: Client) -> No
         locked(permits=2)
     for options, message in (
         ({"max_hold": 0}, 'max_hold "0 s": must be positive'),
-        ({"max_hold": -1}, "max_hold -1: must be more than 0 seconds"),
+        ({"max_hold": -1}, "max_hold -1: must be positive"),
         ({"max_hold": "1"}, "max_hold '1': must be a number of seconds"),
         ({"max_waiters": -1}, "max_waiters -1: must be from 0"),
         ({"on_queued": run}, "must be a plain function"),

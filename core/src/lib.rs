@@ -35,7 +35,7 @@
 //! - `op/`: [`Op`] and its deadline
 //! - `runtime/`: the private tokio runtime, callbacks, and the log
 //! - `stats/`, `metrics/`: [`WaitStats`] of a handle, [`Metrics`] of a client
-//! - `path.rs`, `format.rs`, `error.rs`, `util/`: the foundations
+//! - `ranges.rs`, `defaults.rs`, `path.rs`, `format.rs`, `error.rs`, `util/`: the foundations
 
 #![forbid(unsafe_code)]
 #![warn(clippy::print_stdout)]
@@ -47,6 +47,8 @@
 mod client;
 mod context;
 mod counters;
+#[doc(hidden)]
+pub mod defaults;
 mod election;
 mod error;
 mod format;
@@ -61,6 +63,8 @@ mod op;
 #[cfg(any(test, fuzzing))]
 pub mod parsers;
 mod path;
+#[doc(hidden)]
+pub mod ranges;
 #[allow(clippy::disallowed_methods, reason = "the one place for threads and tasks")]
 #[cfg_attr(simulation, path = "../../tests/verification/simulation/seam/runtime.rs")]
 mod runtime;

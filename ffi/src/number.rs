@@ -1,11 +1,14 @@
 //! Numbers from C, which are signed and have 64 bits, so that a negative number is not mistaken for a large one.
 
-use zkcoord_core::Error;
+use zkcoord_core::{Error, ranges};
 
 /// Converts a number to core's type, and fails with `INVALID_ARGUMENT` if it does not fit. Core checks the rest.
-pub(crate) fn number<T: TryFrom<i64>>(argument: &str, value: i64) -> Result<T, Error> {
+/// `key` names the argument as [`ranges`] does.
+pub(crate) fn number<T: TryFrom<i64>>(key: &str, value: i64) -> Result<T, Error> {
     let reason = if value < 0 { "must not be negative" } else { "is too large" };
-    T::try_from(value).map_err(|_| Error::invalid_argument(argument, value, reason))
+    T::try_from(value).map_err(|_| {
+        Error::invalid_argument(ranges::argument(key), value, ranges::requirement(key).unwrap_or(reason))
+    })
 }
 
 #[cfg(test)]

@@ -226,3 +226,20 @@ impl Function {
         parameters
     }
 }
+
+#[test]
+fn the_documented_defaults_are_those_of_the_core() {
+    let header = include_str!("../../include/zkcoord.h").replace("\n * ", " ");
+    for (function, option, value) in zkcoord_core::defaults::all() {
+        let setter =
+            format!("zkcoord_{function}_options_set_{option}(").replace("connect_options", "options");
+        let before = &header[..header.find(&format!("zkcoord_status {setter}")).expect(&setter)];
+        let comment = &before[before.rfind("/**").expect(&setter)..];
+        let value = match value {
+            zkcoord_core::ArgumentValue::Duration(time) => time.as_millis().to_string(),
+            value => value.to_string(),
+        };
+        let forms = ["Default: #.", "Default: #,", "#, the default"];
+        assert!(forms.iter().any(|form| comment.contains(&form.replace('#', &value))), "{value}: {comment}");
+    }
+}

@@ -115,7 +115,7 @@ static void bad_lingers(void) {
     zkcoord_mutex *no_mutex = mutex;
     zkcoord_rw_lock *no_lock = rw_lock;
     EXPECT(INVALID_ARGUMENT, zkcoord_mutex_options_set_linger(mutex_options, -1, &err));
-    CHECK(message_has("linger \"-1\": must not be negative"));
+    CHECK(message_has("linger \"-1\": must be from 0 to 24 h"));
     for (size_t i = 0; i < sizeof too_long / sizeof *too_long; i++) {
         OK(zkcoord_mutex_options_set_linger(mutex_options, too_long[i], &err));
         EXPECT(INVALID_ARGUMENT, zkcoord_mutex_new_with_options(client, "/a", mutex_options, &no_mutex, &err));

@@ -1,4 +1,7 @@
-"""Argument checks. Each raises an ``InvalidArgument`` that names the argument and its value, or returns the value."""
+"""Argument checks. Each raises an ``InvalidArgument`` that names the argument and its value, or returns the value.
+
+Numbers are only checked to fit the core's types. A ``key`` names an argument as ``core/src/ranges.rs`` does.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,6 @@ _T = TypeVar("_T")
 _Function = TypeVar("_Function")
 
 _I64 = range(-(2**63), 2**63)
-_PERMITS = range(1, 2**31)
 _VERSIONS = range(-1, 2**31)
 
 
@@ -28,40 +30,41 @@ def invalid(name: str, value: object, problem: str, kind: Kind = "type") -> Inva
     return InvalidArgument(f"{name} {shown(value)}: {problem}", name=name, value=value, kind=kind)
 
 
+def _not_a_number(key: str, value: object, expected: str) -> InvalidArgument:
+    return invalid(key.rpartition(".")[2], value, f"must be {expected}")
+
+
+def _out_of_range(key: str, value: object, range_of_type: str) -> InvalidArgument:
+    return invalid(key.rpartition(".")[2], value, _zkcoord.requirement(key) or range_of_type, "range")
+
+
 def optional(check: Callable[[str, object], _T], name: str, value: object) -> _T | None:
     """Returns ``None`` for ``None``, and otherwise ``check(name, value)``."""
     return None if value is None else check(name, value)
 
 
-def seconds(
-    name: str, value: object, expected: str = "a number of seconds", bound: str = "at least 0 seconds"
-) -> float:
+def seconds(key: str, value: object, expected: str = "a number of seconds") -> float:
     """Returns a number of seconds. A number too large for a float becomes infinity."""
     given: object = value.total_seconds() if isinstance(value, timedelta) else value
     if isinstance(given, bool) or not isinstance(given, numbers.Real):
-        raise invalid(name, value, f"must be {expected}, or a timedelta")
+        raise _not_a_number(key, value, f"{expected}, or a timedelta")
     try:
         result = float(given)
     except OverflowError:
         result = -math.inf if given < 0 else math.inf
     if not result >= 0:  # also refuses NaN
-        raise invalid(name, value, f"must be {bound}", "range")
+        raise _out_of_range(key, value, "must be at least 0 seconds")
     return result
 
 
-def period(name: str, value: object) -> float:
-    """Returns a number of seconds for which 0 has no meaning. The core refuses 0, and states the exact range."""
-    return seconds(name, value, bound="more than 0 seconds")
-
-
-def number(name: str, value: object) -> float:
+def number(key: str, value: object) -> float:
     """Returns a number, which may have a fraction. The core checks its range."""
     if not isinstance(value, numbers.Real):
-        raise invalid(name, value, "must be a number")
+        raise _not_a_number(key, value, "a number")
     try:
         return float(value)
     except OverflowError:
-        raise invalid(name, value, "is too large", "range") from None
+        raise _out_of_range(key, value, "is too large") from None
 
 
 def timeout(value: object) -> float | None:
@@ -78,14 +81,9 @@ def integer(name: str, value: object) -> int:
     return integer_in(_I64, name, value, "must fit in a signed 64-bit integer")
 
 
-def count(name: str, value: object, bits: int = 32) -> int:
+def count(key: str, value: object, bits: int = 32) -> int:
     """Returns an unsigned integer of ``bits`` bits. Narrower limits are checked by the core."""
-    return integer_in(range(2**bits), name, value, f"must be from 0 to {2**bits - 1}")
-
-
-def permits(value: object) -> int:
-    """Returns the argument ``permits``."""
-    return integer_in(_PERMITS, "permits", value, f"must be from 1 to {_PERMITS[-1]}")
+    return integer_in(range(2**bits), key, value, f"must be from 0 to {2**bits - 1}")
 
 
 def version(value: object) -> int:
@@ -94,15 +92,15 @@ def version(value: object) -> int:
     return integer_in(_VERSIONS, "version", value, problem)
 
 
-def integer_in(allowed: range, name: str, value: object, problem: str) -> int:
+def integer_in(allowed: range, key: str, value: object, problem: str) -> int:
     """Returns an integer of a range."""
     try:
         # A range compares an object of a subclass, like http.HTTPStatus.OK, with each of its numbers in turn.
         number = operator.index(value)  # type: ignore[arg-type]
     except TypeError:
-        raise invalid(name, value, "must be an int") from None
+        raise _not_a_number(key, value, "an int") from None
     if number not in allowed:
-        raise invalid(name, value, problem, "range")
+        raise _out_of_range(key, value, problem)
     return number
 
 

@@ -60,7 +60,7 @@ class Semaphore(SemaphoreOperations, Lock):
             ZkcoordError: Otherwise as :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
         """
         given = checked(max_hold, max_waiters, on_queued)
-        wanted, limit = _arguments.permits(permits), _arguments.timeout(timeout)
+        wanted, limit = _arguments.count("permits", permits), _arguments.timeout(timeout)
         return self._acquire(given, lambda options: self._native.acquire(wanted, limit, options))
 
     def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> Guard | None:
@@ -78,7 +78,7 @@ class Semaphore(SemaphoreOperations, Lock):
             AcquireTimeout: The server did not answer within the timeout.
             ZkcoordError: Otherwise as :meth:`acquire`.
         """
-        wanted = _arguments.permits(permits)
+        wanted = _arguments.count("permits", permits)
         return self._try_acquire(self._native.try_acquire(wanted, _arguments.timeout(timeout)))
 
     def inspect(self, timeout: float | timedelta | None = None) -> Queue:

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::client::Client;
+use crate::defaults;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Op;
 use crate::runtime::Runtime;
@@ -47,15 +48,15 @@ impl ClientBuilder {
     pub(crate) fn new(hosts: &str) -> ClientBuilder {
         ClientBuilder {
             hosts: hosts.to_owned(),
-            session_timeout: ClientOptions::DEFAULT_SESSION_TIMEOUT,
-            connect_timeout: ClientOptions::DEFAULT_CONNECT_TIMEOUT,
+            session_timeout: defaults::SESSION_TIMEOUT,
+            connect_timeout: defaults::CONNECT_TIMEOUT,
             identity: None,
             auth: Vec::new(),
             sasl: None,
             tls: None,
             acl: Acl::Open,
-            max_ephemeral_bytes: ClientOptions::DEFAULT_MAX_EPHEMERAL_BYTES,
-            wait: true,
+            max_ephemeral_bytes: defaults::MAX_EPHEMERAL_BYTES,
+            wait: defaults::WAIT,
         }
     }
 

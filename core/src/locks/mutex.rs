@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use crate::context::{Context, SharedContext};
+use crate::defaults;
 use crate::error::{Error, Result};
 use crate::locks::acquire;
 use crate::locks::guard::Guard;
@@ -23,11 +24,9 @@ use crate::metrics::labels::Acquire;
 use crate::metrics::{Instruments, Kind};
 use crate::op::{CallOptions, Op, Retry, spawned};
 use crate::path::ZnodePath;
+use crate::ranges;
 use crate::runtime::ProcessBound;
 use crate::stats::{Call, Meters, WaitStats};
-
-/// The longest time for which a mutex may stay with its client.
-const MAX_LINGER: Duration = Duration::from_secs(24 * 3600);
 
 /// A mutual exclusion lock at a path. Made by [`Client::mutex`](crate::Client::mutex), without any request.
 ///
@@ -89,8 +88,8 @@ impl Mutex {
             labels: Labels::default(),
             role,
             requester: Requester::Unknown,
-            handoff: 0,
-            linger: Duration::ZERO,
+            handoff: defaults::HANDOFF,
+            linger: defaults::LINGER,
             local_queue: OnceLock::new(),
             meters: Meters::new(instruments),
         }
@@ -263,13 +262,11 @@ impl Mutex {
     /// ```
     #[must_use]
     pub fn linger(mut self, time: Duration) -> Mutex {
-        let problem = match self.role {
-            Role::Mutex => (time > MAX_LINGER).then_some("must be from 0 to 24 h"),
-            _ => (!time.is_zero()).then_some("must be 0 for a side of a read/write lock"),
-        };
-        if let Some(problem) = problem {
-            self.path = self.path.and(Err(Error::invalid_argument("linger", time, problem)));
+        if self.role != Role::Mutex && !time.is_zero() {
+            let why = "must be 0 for a side of a read/write lock";
+            self.path = self.path.and(Err(Error::invalid_argument("linger", time, why)));
         }
+        self.path = self.path.and_then(|path| ranges::LINGER.check(time).map(|()| path));
         self.linger = time;
         self
     }

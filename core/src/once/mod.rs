@@ -167,13 +167,12 @@ impl Once {
     /// # }
     /// ```
     pub fn every(mut self, period: Duration) -> Once {
-        const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
         if self.keyed {
             self.refuse("every", period, "a job has either a period or a key");
         } else if self.schedule.is_some() {
             self.refuse("every", period, "a job with a schedule has no period and no key");
-        } else if !(Duration::from_millis(1)..=CENTURY).contains(&period) {
-            self.refuse("every", period, "must be from a millisecond to a century");
+        } else {
+            self.accept(crate::ranges::EVERY.check(period));
         }
         self.every = Some(period);
         self

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use crate::error::{Error, ErrorCode, Result};
+use crate::ranges;
 use crate::runtime::callback;
 
 /// Options of one acquire, the same for all locks. An [`Op`](crate::Op) of a lock takes them with `options`.
@@ -127,8 +128,8 @@ impl OneAcquire {
     /// # Errors
     /// `INVALID_ARGUMENT` if the lock may be held for no time at all.
     pub(crate) fn new(options: AcquireOptions) -> Result<OneAcquire> {
-        if options.max_hold == Some(Duration::ZERO) {
-            return Err(Error::invalid_argument("max_hold", Duration::ZERO, "must be positive"));
+        if let Some(limit) = options.max_hold {
+            ranges::MAX_HOLD.check(limit)?;
         }
         Ok(OneAcquire { options, position: AtomicUsize::new(0) })
     }

@@ -7,7 +7,7 @@ use crate::error::Result;
 use crate::format::{Format, Spelling};
 
 /// The most shards of a path. Their plan takes 400 kB of the 1 MiB that a node may have.
-pub(super) const MAX_COUNT: u32 = 65_536;
+pub(super) const MAX_COUNT: u32 = crate::ranges::SHARD_COUNT.max;
 
 const FORMAT: Format = Format { name: "zkcoord shards ", version: 1, spelling: Spelling::Digits };
 

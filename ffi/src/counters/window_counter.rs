@@ -45,7 +45,7 @@ exported! {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let path = unsafe { text("path", path) }?;
-        let (window, buckets) = (duration("window", window_ms)?, number("buckets", buckets)?);
+        let (window, buckets) = (duration("window_counter.window", window_ms)?, number("buckets", buckets)?);
         let counter = zkcoord_window_counter_options::apply(options, client.0.window_counter(path, window, buckets));
         counter.path()?;
         handle(zkcoord_window_counter(counter))

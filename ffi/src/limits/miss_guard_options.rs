@@ -49,7 +49,7 @@ exported! {
         options: Option<&mut zkcoord_miss_guard_options>,
         window_ms: i64
     ) {
-        given("options", options)?.window = Some(duration("window", window_ms)?);
+        given("options", options)?.window = Some(duration("miss_guard.window", window_ms)?);
     }
 }
 

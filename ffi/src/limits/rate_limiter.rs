@@ -53,7 +53,7 @@ exported! {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let path = unsafe { text("path", path) }?;
-        let limiter = client.0.rate_limiter(path, number("permits", permits)?, duration("per", per_ms)?);
+        let limiter = client.0.rate_limiter(path, number("rate_limiter.permits", permits)?, duration("per", per_ms)?);
         let limiter = zkcoord_rate_limiter_options::apply(options, limiter);
         limiter.path()?;
         handle(zkcoord_rate_limiter(limiter))
@@ -147,7 +147,7 @@ exported! {
         timeout_ms: i64
     ) {
         let limiter = &given("limiter", limiter)?.0;
-        let permits = (permits != 0).then(|| number::<u32>("permits", permits)).transpose()?;
+        let permits = (permits != 0).then(|| number::<u32>("rate_limiter.permits", permits)).transpose()?;
         let per = (per_ms != 0).then(|| duration("per", per_ms)).transpose()?;
         let burst = (burst != 0).then(|| number("burst", burst)).transpose()?;
         timed(limiter.update(permits.map(f64::from), per, burst), timeout_ms)

@@ -43,7 +43,7 @@ exported! {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let path = unsafe { text("path", path) }?;
-        let semaphore = labelled!(client.0.semaphore(path, number("permits", permits)?), options);
+        let semaphore = labelled!(client.0.semaphore(path, number("semaphore.permits", permits)?), options);
         semaphore.path()?;
         handle(zkcoord_semaphore(semaphore))
     }

@@ -24,7 +24,7 @@ def checked(
 ) -> _zkcoord._AcquireOptions:
     """Returns the options as the native module takes them."""
     return {
-        "max_hold": _arguments.optional(_arguments.period, "max_hold", max_hold),
+        "max_hold": _arguments.optional(_arguments.seconds, "max_hold", max_hold),
         "max_waiters": _arguments.optional(_arguments.count, "max_waiters", max_waiters),
         "on_queued": None if on_queued is None else _work.callback("on_queued", on_queued),
     }

@@ -39,16 +39,14 @@ def connect_operation(
     log.start()
     return _zkcoord.connect(
         _arguments.hosts(hosts),
-        _arguments.period("session_timeout", session_timeout),
-        _arguments.period("connect_timeout", connect_timeout),
+        _arguments.seconds("session_timeout", session_timeout),
+        _arguments.seconds("connect_timeout", connect_timeout),
         _arguments.optional(_arguments.text, "identity", identity),
         _identities(auth),
         native_sasl(sasl),
         _arguments.text("acl", acl),
         native(tls),
-        _arguments.integer_in(
-            range(1024, 2**31), "max_ephemeral_bytes", max_ephemeral_bytes, "must be from 1024 to 2147483647"
-        ),
+        _arguments.count("max_ephemeral_bytes", max_ephemeral_bytes),
         _arguments.boolean("wait", wait),
     )
 

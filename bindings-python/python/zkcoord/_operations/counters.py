@@ -133,7 +133,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         """
         native = self._native.window_counter(
             path=_arguments.text("path", path),
-            window=_arguments.period("window", window),
+            window=_arguments.seconds("window_counter.window", window),
             buckets=_arguments.count("buckets", buckets),
             name=_arguments.optional(_arguments.text, "name", name),
         )
@@ -179,8 +179,8 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         """
         native = self._native.rate_limiter(
             path=_arguments.text("path", path),
-            permits=_arguments.number("permits", permits),
-            per=_arguments.period("per", per),
+            permits=_arguments.number("rate_limiter.permits", permits),
+            per=_arguments.seconds("per", per),
             burst=_arguments.optional(_arguments.count, "burst", burst),
             on_unreachable=_arguments.text("on_unreachable", on_unreachable),
             name=_arguments.optional(_arguments.text, "name", name),
@@ -230,10 +230,10 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         native = self._native.miss_guard(
             path=_arguments.text("path", path),
             threshold=_arguments.count("threshold", threshold),
-            window=_arguments.period("window", window),
-            hold=_arguments.period("hold", hold),
+            window=_arguments.seconds("miss_guard.window", window),
+            hold=_arguments.seconds("hold", hold),
             share=_arguments.boolean("share", share),
-            load_timeout=_arguments.period("load_timeout", load_timeout),
+            load_timeout=_arguments.seconds("load_timeout", load_timeout),
             on_unreachable=_arguments.text("on_unreachable", on_unreachable),
             name=_arguments.optional(_arguments.text, "name", name),
         )

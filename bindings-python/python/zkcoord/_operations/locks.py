@@ -149,7 +149,9 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
                 download()
         """
         native = self._native.semaphore(
-            _arguments.text("path", path), _arguments.permits(permits), _arguments.labels(identity, name)
+            _arguments.text("path", path),
+            _arguments.count("semaphore.permits", permits),
+            _arguments.labels(identity, name),
         )
         return self._locks.semaphore(native, self, f"{path} permits={permits}", ("semaphore", name, path))
 

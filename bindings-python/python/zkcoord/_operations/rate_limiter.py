@@ -37,8 +37,8 @@ class RateLimiterOperations(RecipeWithStats[_zkcoord.RateLimiter]):
         timeout: float | timedelta | None,
     ) -> _zkcoord.Op[None]:
         return self._native.update(
-            _arguments.optional(_arguments.number, "permits", permits),
-            _arguments.optional(_arguments.period, "per", per),
+            _arguments.optional(_arguments.number, "rate_limiter.permits", permits),
+            _arguments.optional(_arguments.seconds, "per", per),
             _arguments.optional(_arguments.count, "burst", burst),
             _arguments.timeout(timeout),
         )

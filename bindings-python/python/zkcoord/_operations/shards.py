@@ -38,7 +38,7 @@ class ShardsFactory(Generic[_Shards]):
 
             client.shards("/orders/partitions", count=64).run(work)
         """
-        checked = _arguments.integer_in(range(1, 65537), "count", count, "must be from 1 to 65536")
+        checked = _arguments.count("count", count)
         native = self._native.shards(
             _arguments.text("path", path), checked, _arguments.labels(identity, name)
         )

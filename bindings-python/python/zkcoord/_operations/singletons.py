@@ -71,7 +71,7 @@ class SingletonFactory(Generic[_Once, _Election]):
             raise _arguments.invalid("on", on, 'must be "success" or "start"', "value")
         path = _arguments.text("path", path)
         options: _zkcoord._OnceOptions = {
-            "every": _arguments.optional(_arguments.period, "every", every),
+            "every": _arguments.optional(_arguments.seconds, "every", every),
             "schedule": _arguments.optional(_arguments.text, "schedule", schedule),
             "tz": _arguments.optional(_arguments.text, "tz", tz),
             "key": _arguments.optional(_arguments.text, "key", key),

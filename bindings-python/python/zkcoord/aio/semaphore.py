@@ -43,12 +43,12 @@ class Semaphore(SemaphoreOperations, Lock):
         <zkcoord.aio.Mutex.acquire>`.
         """
         given = checked(max_hold, max_waiters, on_queued)
-        wanted, limit = _arguments.permits(permits), _arguments.timeout(timeout)
+        wanted, limit = _arguments.count("permits", permits), _arguments.timeout(timeout)
         return self._acquire(given, lambda options: self._native.acquire(wanted, limit, options))
 
     async def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires ``permits`` if they are free and nobody waits before. Returns ``None`` otherwise."""
-        wanted = _arguments.permits(permits)
+        wanted = _arguments.count("permits", permits)
         return await self._try_acquire(self._native.try_acquire(wanted, _arguments.timeout(timeout)))
 
     async def inspect(self, timeout: float | timedelta | None = None) -> Queue:

@@ -18,6 +18,7 @@ use std::sync::{Arc, OnceLock};
 use tokio::sync::oneshot;
 
 use crate::context::{Context, SharedContext};
+use crate::defaults;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{Ledger, Ledgers};
 use crate::metrics::{Instruments, Kind};
@@ -98,7 +99,7 @@ impl Counter {
             path: path.map_err(Box::new),
             format,
             bounds,
-            exactly_once: true,
+            exactly_once: defaults::EXACTLY_ONCE,
             updates: Arc::default(),
             ledger: OnceLock::new(),
         }

@@ -33,6 +33,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::context::{Context, SharedContext};
+use crate::defaults;
 use crate::error::{Error, ErrorCode, Result};
 use crate::metrics::{Instruments, Kind};
 use crate::op::Op;
@@ -92,15 +93,13 @@ impl Drop for Handle {
     }
 }
 
-const DEFAULT_FLUSH_INTERVAL: Duration = Duration::from_millis(100);
-
 impl StripedCounter {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>) -> StripedCounter {
         let adder = context.get().and_then(|context| Ok(context.shared::<Adders>().adder(context, &path?)));
         let instruments = context.instruments(Kind::StripedCounter);
         StripedCounter {
             handle: Arc::new(Handle { context, adder }),
-            flush_interval: DEFAULT_FLUSH_INTERVAL,
+            flush_interval: defaults::FLUSH_INTERVAL,
             instruments,
         }
     }

@@ -24,6 +24,7 @@ use tokio::sync::oneshot;
 use super::bytes;
 use crate::error::{Error, ErrorCode, Result, shown};
 use crate::ledger::Model;
+use crate::ranges;
 use crate::session::Moment;
 
 /// The length of a window, and the number of buckets into which it is divided.
@@ -33,21 +34,12 @@ pub(crate) struct Window {
     pub(super) buckets: u32,
 }
 
-const MIN_WINDOW: Duration = Duration::from_millis(1);
-const MAX_WINDOW: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
-
-/// The largest number of buckets. With more, the node could exceed 100 KB, and each add writes it.
-const MAX_BUCKETS: u32 = 10_000;
-
 impl Window {
     pub(super) fn new(window: Duration, buckets: u32) -> Result<Window> {
-        if window < MIN_WINDOW || window > MAX_WINDOW {
-            let problem = "must be from 1 ms to 100 years";
-            return Err(Error::invalid_argument("window", window, problem));
-        }
+        ranges::COUNTER_WINDOW.check(window)?;
         // To the nearest microsecond, so that a third of a second is the same in all languages.
         let micros = ((window.as_nanos() + 500) / 1000) as u64;
-        let max = u64::from(MAX_BUCKETS).min(micros / 1000);
+        let max = u64::from(ranges::BUCKETS.max).min(micros / 1000);
         if buckets == 0 || u64::from(buckets) > max {
             let problem = format!(
                 "must be from 1 to {max} for a window of {}, with at most one bucket per millisecond",
@@ -388,17 +380,17 @@ mod tests {
         }
         assert_eq!(window(1000, 1).describe(), "1ms in 1 buckets");
         assert_eq!(Window::new(Duration::from_secs(1) / 3, 1).unwrap().micros, 333_333);
-        assert!(Window::new(MAX_WINDOW, MAX_BUCKETS).is_ok());
+        assert!(Window::new(ranges::COUNTER_WINDOW.max, ranges::BUCKETS.max).is_ok());
     }
 
     #[test]
     fn a_full_node_stays_small() {
-        let window = window(10_000_000, MAX_BUCKETS);
+        let window = window(10_000_000, ranges::BUCKETS.max);
         let mut events = Events::default();
         for bucket in 0..20_000 {
             add(&window, &mut events, 1 + bucket as u64 % 1000, at(1_790_000_000 * SECOND + bucket * 1000));
         }
-        assert_eq!(events.buckets.len(), MAX_BUCKETS as usize + 1);
+        assert_eq!(events.buckets.len(), ranges::BUCKETS.max as usize + 1);
         assert!(window.encode(&events).len() < 40_000);
     }
 }

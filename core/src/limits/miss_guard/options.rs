@@ -1,11 +1,12 @@
 //! The options of a miss guard, and their limits.
 
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::MissGuard;
-use crate::error::{Error, Result};
+use crate::defaults;
+use crate::error::Result;
 use crate::limits::on_unreachable::OnUnreachable;
+use crate::ranges;
 
 /// The options of a miss guard for its records.
 #[derive(Clone, Copy, Debug)]
@@ -14,12 +15,6 @@ pub(super) struct Rules {
     pub(super) window: Duration,
     pub(super) hold: Duration,
 }
-
-/// A record holds one time per miss, 8 bytes each, and every lookup reads it.
-const THRESHOLDS: RangeInclusive<u32> = 1..=1000;
-
-/// The servers' clocks have a resolution of a millisecond.
-const TIMES: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_secs(24 * 3600);
 
 /// The options of a miss guard for its loads.
 #[derive(Clone, Debug)]
@@ -37,39 +32,20 @@ pub(super) struct LoadOptions {
 
 impl Default for Rules {
     fn default() -> Rules {
-        Rules { threshold: 3, window: Duration::from_secs(60), hold: Duration::from_secs(30) }
+        Rules { threshold: defaults::THRESHOLD, window: defaults::WINDOW, hold: defaults::HOLD }
     }
 }
 
 impl Default for LoadOptions {
     fn default() -> LoadOptions {
         LoadOptions {
-            share: true,
+            share: defaults::SHARE,
             takes: true,
-            timeout: Duration::from_secs(60),
+            timeout: defaults::LOAD_TIMEOUT,
             on_unreachable: OnUnreachable::Raise,
             within: Vec::new(),
         }
     }
-}
-
-impl Rules {
-    fn check(self) -> Result<()> {
-        if !THRESHOLDS.contains(&self.threshold) {
-            return Err(Error::invalid_argument("threshold", self.threshold, "must be from 1 to 1000"));
-        }
-        for (name, time) in [("window", self.window), ("hold", self.hold)] {
-            check_time(name, time)?;
-        }
-        Ok(())
-    }
-}
-
-fn check_time(name: &str, time: Duration) -> Result<()> {
-    if TIMES.contains(&time) {
-        return Ok(());
-    }
-    Err(Error::invalid_argument(name, time, "must be from 1 ms to 24 h"))
 }
 
 impl MissGuard {
@@ -178,7 +154,9 @@ impl MissGuard {
     /// # Errors
     /// `INVALID_ARGUMENT` if an option is out of its limits.
     pub(super) fn check(&self) -> Result<()> {
-        self.rules.check()?;
-        check_time("load_timeout", self.loads.timeout)
+        ranges::THRESHOLD.check(self.rules.threshold)?;
+        ranges::MISS_WINDOW.check(self.rules.window)?;
+        ranges::HOLD.check(self.rules.hold)?;
+        ranges::LOAD_TIMEOUT.check(self.loads.timeout)
     }
 }

@@ -46,6 +46,7 @@ use crate::locks::labels::keep_error;
 use crate::metrics::{Instruments, Kind, labels};
 use crate::op::{Answer, Deadline, Op, answered, spawned};
 use crate::path::ZnodePath;
+use crate::ranges;
 use crate::stats::{Recorder, WaitStats};
 use crate::util::time::Instant;
 
@@ -511,9 +512,7 @@ impl RateLimiter {
         Op::attempt(|| {
             let (context, driver, limit) = self.driver()?;
             let (context, driver) = (context.clone(), driver.clone());
-            if permits == 0 {
-                return Err(Error::invalid_argument("permits", permits, "must be at least 1"));
-            }
+            ranges::PERMITS.check(permits)?;
             let runtime = context.runtime().clone();
             Ok(Op::starting_after(&runtime, context.supervisor().first_session(), move |deadline| {
                 context.runtime().process().check()?;

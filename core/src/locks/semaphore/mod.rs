@@ -17,13 +17,11 @@ use crate::locks::queue::inspect::Queue;
 use crate::metrics::Kind;
 use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
+use crate::ranges;
 use crate::stats::{Call, Meters, WaitStats};
 
 use attempt::PermitAttempt;
 use count::MAX_AT_ONCE;
-
-/// The most permits of a semaphore, as in Curator, which counts them in an `int`.
-const MAX_PERMITS: usize = i32::MAX as usize;
 
 /// A semaphore at a path. Made by [`Client::semaphore`](crate::Client::semaphore), without any request.
 ///
@@ -56,10 +54,7 @@ pub struct Semaphore {
 
 impl Semaphore {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>, permits: usize) -> Semaphore {
-        let path = path.and_then(|path| match permits {
-            1..=MAX_PERMITS => Ok(path),
-            _ => Err(Error::invalid_argument("permits", permits, format!("must be from 1 to {MAX_PERMITS}"))),
-        });
+        let path = path.and_then(|path| ranges::SEMAPHORE_PERMITS.check(permits).map(|()| path));
         let meters = Meters::new(context.instruments(Kind::Semaphore));
         Semaphore { context, path, permits, labels: Labels::default(), meters }
     }

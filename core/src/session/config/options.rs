@@ -7,6 +7,7 @@ use super::connect_string::ConnectString;
 use super::sasl::Sasl;
 use super::tls::TlsCredentials;
 use crate::error::{Error, Result};
+use crate::ranges;
 use crate::session::protocol::Acl;
 
 /// The options of a client. [`check`](ClientOptions::check) validates them.
@@ -35,16 +36,6 @@ impl std::fmt::Debug for ClientOptions {
 }
 
 impl ClientOptions {
-    pub(crate) const DEFAULT_SESSION_TIMEOUT: Duration = Duration::from_secs(10);
-    pub(crate) const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-    /// Servers with the default settings bear 2,097,102 bytes (`ephemerals.rs`). The difference is room for a thousand nodes that a
-    /// server creates after their creates were given up (`late_creates.rs`).
-    pub(crate) const DEFAULT_MAX_EPHEMERAL_BYTES: usize = 2_000_000;
-    /// A smaller number was meant as a number of locks, or in another unit. No setting lets a server read a longer transaction.
-    const MAX_EPHEMERAL_BYTES: std::ops::RangeInclusive<usize> = 1024..=i32::MAX as usize;
-    /// The server narrows the range further: by default to between 2 and 20 of its ticks of 2 s.
-    const SESSION_TIMEOUTS: std::ops::RangeInclusive<Duration> =
-        Duration::from_millis(100)..=Duration::from_secs(24 * 3600);
     const MAX_IDENTITY_BYTES: usize = 1024;
 
     /// Validates the options.
@@ -52,22 +43,9 @@ impl ClientOptions {
     /// # Errors
     /// `INVALID_ARGUMENT`, with the name of the option at fault; `UNSUPPORTED` if Kerberos is needed and not installed.
     pub(crate) fn check(&self) -> Result<()> {
-        if !Self::SESSION_TIMEOUTS.contains(&self.session_timeout) {
-            let value = self.session_timeout;
-            return Err(Error::invalid_argument("session_timeout", value, "must be from 100 ms to 24 h"));
-        }
-        if self.connect_timeout.is_zero() {
-            let value = self.connect_timeout;
-            return Err(Error::invalid_argument("connect_timeout", value, "must be greater than 0"));
-        }
-        if !Self::MAX_EPHEMERAL_BYTES.contains(&self.max_ephemeral_bytes) {
-            let value = self.max_ephemeral_bytes;
-            return Err(Error::invalid_argument(
-                "max_ephemeral_bytes",
-                value,
-                "must be from 1024 to 2147483647",
-            ));
-        }
+        ranges::SESSION_TIMEOUT.check(self.session_timeout)?;
+        ranges::CONNECT_TIMEOUT.check(self.connect_timeout)?;
+        ranges::MAX_EPHEMERAL_BYTES.check(self.max_ephemeral_bytes)?;
         Self::check_identity(&self.identity)?;
         // Servers treat a client with a certificate as authenticated by it (the scheme "x509").
         let has_certificate = self.tls.as_ref().is_some_and(|credentials| credentials.has_certificate());

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use super::window::{Window, round_up};
 use crate::error::{ArgumentValue, Error, Result, shown};
+use crate::ranges;
 
-pub(crate) const MAX_PERMITS: u64 = 1_000_000;
-const MIN_PER: Duration = Duration::from_millis(1);
-const MAX_PER: Duration = Duration::from_secs(31 * 24 * 3600);
+pub(crate) const MAX_PERMITS: u64 = ranges::LIMITER_PERMITS.max;
 
 /// The number of slots of the usual length that a window consists of.
 pub(crate) const SLOTS_PER_WINDOW: i64 = 50;
@@ -42,15 +41,13 @@ pub(crate) struct Limit {
 impl Limit {
     /// One permit in the longest period.
     pub(super) const SLOWEST: Limit = {
-        let per = MAX_PER.as_micros() as i64;
+        let per = ranges::PER.max.as_micros() as i64;
         Limit { permits: 1, per, burst: 1, given_per: per, is_burst_given: false }
     };
 
     pub(crate) fn new(permits: u64, per: Duration) -> Result<Limit> {
-        check_count("permits", permits)?;
-        if per < MIN_PER || per > MAX_PER {
-            return Err(Error::invalid_argument("per", per, "must be from 1 ms to 31 days"));
-        }
+        ranges::LIMITER_PERMITS.check(permits)?;
+        ranges::PER.check(per)?;
         let per = per.as_micros() as i64;
         Ok(Limit { permits, per, burst: permits, given_per: per, is_burst_given: false })
     }
@@ -80,10 +77,10 @@ impl Limit {
             true => ArgumentValue::Integer(permits as i128),
             false => ArgumentValue::Text(permits.to_string()),
         };
-        let invalid = |why| Err(Error::invalid_argument("permits", value, why));
         if !(permits > 0.0 && permits <= MAX_PERMITS as f64) {
-            return invalid(format!("must be above 0, and at most {MAX_PERMITS}"));
+            return Err(ranges::LIMITER_PERMITS.error(value));
         }
+        let invalid = |why| Err(Error::invalid_argument("permits", value, why));
         // The fraction may be that of a rate, like 1 / 7, or that of a number of permits, like 2.5.
         let factor = match permits < 1.0 {
             true => 1.0 / permits,
@@ -95,7 +92,7 @@ impl Limit {
             },
         };
         let seconds = per.as_secs_f64() * factor;
-        if seconds > MAX_PER.as_secs_f64() {
+        if seconds > ranges::PER.max.as_secs_f64() {
             return invalid("is less than one permit in 31 days".to_owned());
         }
         let period = if factor == 1.0 { per } else { Duration::from_secs_f64(seconds) };
@@ -103,7 +100,7 @@ impl Limit {
     }
 
     pub(crate) fn with_burst(self, burst: u64) -> Result<Limit> {
-        check_count("burst", burst)?;
+        ranges::BURST.check(burst)?;
         Ok(Limit { burst, is_burst_given: true, ..self })
     }
 
@@ -249,7 +246,7 @@ impl LimitChange {
     ) -> Result<LimitChange> {
         let change = LimitChange { permits, per, burst };
         // The shortest period goes with the most values.
-        change.apply(Limit::new(1, per.unwrap_or(MIN_PER))?).map(|_| change)
+        change.apply(Limit::new(1, per.unwrap_or(ranges::PER.min))?).map(|_| change)
     }
 
     /// Returns the parts that have a new value.
@@ -302,13 +299,6 @@ impl fmt::Display for Limit {
     }
 }
 
-fn check_count(argument: &str, count: u64) -> Result<()> {
-    if (1..=MAX_PERMITS).contains(&count) {
-        return Ok(());
-    }
-    Err(Error::invalid_argument(argument, count, format!("must be from 1 to {MAX_PERMITS}")))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -326,8 +316,8 @@ mod tests {
         assert_eq!(windows(100, 1000, Some(10)), [(100, 1_000_000), (10, 100_000)]);
         assert_eq!(windows(100, 1000, Some(300)), [(300, 3_000_000)]);
         assert_eq!(windows(3, 1, Some(1)), [(3, 1000), (1, 334)]);
-        let longest = windows(1, MAX_PER.as_millis() as u64, Some(MAX_PERMITS));
-        assert_eq!(longest, [(MAX_PERMITS, MAX_PER.as_micros() as i64 * MAX_PERMITS as i64)]);
+        let longest = windows(1, ranges::PER.max.as_millis() as u64, Some(MAX_PERMITS));
+        assert_eq!(longest, [(MAX_PERMITS, ranges::PER.max.as_micros() as i64 * MAX_PERMITS as i64)]);
     }
 
     #[test]
