@@ -14,6 +14,8 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 /// The nodes of one release, and a server whose clock shows a minute after they were stored. So they do not age.
 struct Fixture {
     nodes: String,
+    /// Owns the ephemeral nodes.
+    observer: Observer,
     zookeeper: ZooKeeper,
 }
 
@@ -35,18 +37,26 @@ impl Fixture {
         let zookeeper = ZooKeeper::builder()
             .variable("LD_PRELOAD", shifted_clock().to_str().unwrap())
             .variable("CLOCK_SHIFT", &shift.to_string());
-        Fixture { nodes: nodes.to_owned(), zookeeper: zookeeper.start().unwrap() }
+        let zookeeper = zookeeper.start().unwrap();
+        Fixture {
+            nodes: nodes.to_owned(),
+            observer: Observer::connect(&zookeeper.hosts()).unwrap(),
+            zookeeper,
+        }
     }
 
     /// Creates the nodes below a new root, and returns a client for it.
     fn restore(&self, writer: Writer) -> Client {
-        let (root, observer) = (fresh_root(), Observer::connect(&self.zookeeper.hosts()).unwrap());
+        let (root, observer) = (fresh_root(), &self.observer);
         observer.create_all(&root).unwrap();
         for line in self.nodes.lines() {
             let (lifetime, node) = line.split_once(' ').unwrap();
             let (path, data) = node.split_once(' ').unwrap_or((node, ""));
-            if lifetime == "persistent" || writer == Writer::Running {
-                observer.create(&format!("{root}{path}"), &percent_decoded(data)).unwrap();
+            let (path, data) = (format!("{root}{path}"), percent_decoded(data));
+            if lifetime == "persistent" {
+                observer.create(&path, &data).unwrap();
+            } else if writer == Writer::Running {
+                observer.create_ephemeral(&path, &data).unwrap();
             }
         }
         let hosts = format!("{}{root}", self.zookeeper.hosts());
@@ -78,6 +88,11 @@ fn what_each_release_stored_opens_with_its_values() {
             locks_exclude(&client, writer);
             if fixture.nodes.contains(" /daily/record ") {
                 jobs_are_done(&client);
+            }
+            if fixture.nodes.contains(" /shards ") {
+                a_scheduled_job_has_its_status(&client);
+                values_and_members_are_read(&client, writer);
+                shards_keep_their_owner_or_move(&client, writer);
             }
             // Another limit takes the used permits over.
             let client = fixture.restore(writer);
@@ -149,5 +164,39 @@ fn locks_exclude(client: &Client, writer: Writer) {
 fn jobs_are_done(client: &Client) {
     for job in [client.once("/daily").every(DAY), client.once("/keyed").key("a")] {
         assert!(matches!(job.begin().wait().unwrap(), Turn::Done { by, .. } if by == "released"));
+    }
+}
+
+fn a_scheduled_job_has_its_status(client: &Client) {
+    let job = client.once("/scheduled").schedule("30 2 1 * *").tz("Europe/Berlin");
+    // This handle knows the schedule only from the nodes.
+    let status = client.once("/scheduled").status().wait().unwrap();
+    assert_eq!((status.by.as_deref(), status.running, status.overdue), (Some("released"), false, false));
+    assert!(status.last_failure.unwrap() <= status.last_success.unwrap());
+    assert!(status.duration.unwrap() < TIMEOUT);
+    assert_eq!(status.next_due.unwrap(), job.status().wait().unwrap().next_due.unwrap());
+    assert!(matches!(job.begin().wait().unwrap(), Turn::Done { .. }));
+}
+
+fn values_and_members_are_read(client: &Client, writer: Writer) {
+    assert_eq!(client.value("/value").get().wait().unwrap().unwrap().data, b"stored");
+    if writer == Writer::Running {
+        let members = client.group("/group").members().wait().unwrap();
+        let members: Vec<_> = members.iter().map(|member| (&member.name[..], &member.data[..])).collect();
+        assert_eq!(members, [("member", &b"its data"[..])]);
+    }
+}
+
+fn shards_keep_their_owner_or_move(client: &Client, writer: Writer) {
+    let all = client.inspect_all("/", Depth::All).wait().unwrap();
+    assert!(all.iter().any(|found| found.path == "/shards" && found.kind.name() == "shards"), "{all:?}");
+    let shards = client.shards("/shards", 2).identity("new");
+    let owners = || Vec::from_iter(shards.owners().wait().unwrap().into_values().map(|owner| owner.identity));
+    if writer == Writer::Running {
+        assert_eq!(owners(), ["released"; 2]);
+    } else {
+        let worker = shards.worker().unwrap();
+        let _held = [(); 2].map(|()| worker.next().timeout(TIMEOUT).wait().unwrap().unwrap());
+        assert_eq!(owners(), ["new"; 2]);
     }
 }

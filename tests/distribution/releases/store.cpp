@@ -1,5 +1,5 @@
 // Stores one object of each kind, prints a line, and holds its locks until stdin ends. It is compiled with the headers of every
-// release, so it uses only what the first one has. core/tests/core/stored.rs expects these values.
+// release, so later features are conditional. core/tests/core/stored.rs expects these values.
 #include <cstdlib>
 #include <iostream>
 #include <zkcoord.hpp>
@@ -40,6 +40,18 @@ int main() {
 #if __has_include(<zkcoord/once.hpp>)
     client.once("/daily", OnceOptions().every(24h)).run([](Guard &) {});
     client.once("/keyed", OnceOptions().key("a")).run([](Guard &) {});
+#endif
+
+#if __has_include(<zkcoord/shards.hpp>)
+    auto scheduled = client.once("/scheduled", OnceOptions().schedule("30 2 1 * *").tz("Europe/Berlin"));
+    // A turn that ends without a success has failed.
+    (void)scheduled.begin();
+    scheduled.run([](Guard &) {}, 30s);
+
+    client.value("/value").set("stored");
+    const auto member = client.group("/group").join("member", "its data");
+    auto worker = client.shards("/shards", 2).worker();
+    const std::optional<Shard> shards[] = {worker.next(), worker.next()};
 #endif
 
     const Guard held[] = {

@@ -80,7 +80,7 @@ impl Observer {
             for path in paths {
                 // The header of each member: its operation, whether it is the last, and an error code that is not used.
                 body = body.int(code::CREATE).flag(false).int(-1);
-                body.0.extend(create_body(0x1f, path, data));
+                body.0.extend(create_body(false, 0x1f, path, data));
             }
             self.write(code::MULTI, "multi", &paths[0], &body.int(-1).flag(true).int(-1).0)?;
         }
@@ -92,8 +92,13 @@ impl Observer {
         self.create_for(0x07, path, data)
     }
 
+    /// Creates a node that lasts until this observer is dropped, or has been idle for 30 s.
+    pub fn create_ephemeral(&self, path: &str, data: &[u8]) -> Result<(), Error> {
+        self.write(code::CREATE, "create", path, &create_body(true, 0x1f, path, data))
+    }
+
     fn create_for(&self, permissions: i32, path: &str, data: &[u8]) -> Result<(), Error> {
-        self.write(code::CREATE, "create", path, &create_body(permissions, path, data))
+        self.write(code::CREATE, "create", path, &create_body(false, permissions, path, data))
     }
 
     /// Creates a node and its missing ancestors, without data. Existing nodes are not changed.
@@ -179,12 +184,12 @@ impl Observer {
     }
 }
 
-fn create_body(permissions: i32, path: &str, data: &[u8]) -> Vec<u8> {
-    // An ACL with one entry, for everyone. The flags 0 mean a plain persistent node.
+fn create_body(ephemeral: bool, permissions: i32, path: &str, data: &[u8]) -> Vec<u8> {
+    // An ACL with one entry, for everyone.
     let acl = Encoder::default().int(1).int(permissions).text("world").text("anyone").0;
     let mut body = Encoder::default().text(path).bytes(data);
     body.0.extend(acl);
-    body.int(0).0
+    body.int(ephemeral.into()).0
 }
 
 impl Drop for Observer {
