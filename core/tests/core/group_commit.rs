@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{self, TryRecvError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, all_at_once, outcomes_at_once, size, started, while_paused};
 use zkcoord::{Acl, Client, Error, ErrorCode, Guard};
@@ -263,13 +263,11 @@ fn refused_locks_do_not_cost_a_round_trip_each() {
 }
 
 /// Starts to acquire all the locks, and releases each as soon as it is granted. Returns the outcomes.
-fn pass_through(
-    ops: impl Iterator<Item = zkcoord::Op<Guard>>,
-) -> mpsc::Receiver<(Instant, Result<(), Error>)> {
+fn pass_through(ops: impl Iterator<Item = zkcoord::Op<Guard>>) -> mpsc::Receiver<Result<(), Error>> {
     let (sender, receiver) = mpsc::channel();
     for op in ops {
         let sender = sender.clone();
-        op.on_done(move |guard| sender.send((Instant::now(), guard.map(drop))).unwrap());
+        op.on_done(move |guard| sender.send(guard.map(drop)).unwrap());
     }
     receiver
 }
@@ -284,7 +282,7 @@ fn two_clients_create_the_same_directories() {
     };
     let outcomes: Vec<_> = pass_through((0..2 * FRESH).map(acquire)).iter().collect();
     assert_eq!(outcomes.len(), 2 * FRESH);
-    outcomes.into_iter().for_each(|(_, outcome)| outcome.unwrap());
+    outcomes.into_iter().for_each(Result::unwrap);
     for number in 0..FRESH {
         sandbox.await_children(&fresh_path(number), 0);
     }
@@ -309,7 +307,7 @@ fn directories_may_vanish_at_any_time() {
     });
     for _ in 0..size(5, 20) {
         let acquire = |number| client.mutex(fresh_path(number)).acquire().timeout(TIMEOUT);
-        for (_, outcome) in pass_through((0..50).map(acquire)) {
+        for outcome in pass_through((0..50).map(acquire)) {
             outcome.unwrap();
         }
     }
@@ -325,53 +323,13 @@ fn a_chroot_that_was_deleted_is_created_again_for_all() {
     let client = sandbox.client();
     client.counter("/c").get().wait().unwrap();
     sandbox.observer.delete(&sandbox.root).unwrap();
-    for (_, outcome) in
+    for outcome in
         pass_through((0..100).map(|number| client.mutex(fresh_path(number)).acquire().timeout(TIMEOUT)))
     {
         outcome.unwrap();
     }
     sandbox.await_children("/orders/1/1", 0);
     assert_eq!(sandbox.children("/orders").len(), 3);
-}
-
-/// Prints what fresh names cost beside old ones: `cargo test --release --test core fresh_names_in_figures -- --ignored`.
-#[test]
-#[ignore = "prints figures"]
-fn fresh_names_in_figures() {
-    for (delay, count) in [0, 5, 20].into_iter().flat_map(|delay| [100, 1000].map(|count| (delay, count))) {
-        let sandbox = Sandbox::new();
-        let proxy = sandbox.proxy();
-        let client = patient_client(&sandbox, &proxy);
-        // The first multi-read of a connection goes out alone.
-        pass_through((0..100).map(|_| client.mutex("/other").acquire())).iter().for_each(drop);
-        proxy.delay(Duration::from_millis(delay));
-        for round in ["fresh", "old"] {
-            proxy.clear_frames();
-            let start = Instant::now();
-            let acquire = |number| client.mutex(fresh_path(number)).acquire().timeout(3 * TIMEOUT);
-            let outcomes = pass_through((0..count).map(acquire));
-            let mut waits = Vec::new();
-            let (mut left, mut last) = (count, start);
-            while left > 0 {
-                let asked = Instant::now();
-                client.mutex("/other").acquire().wait().unwrap().release().wait().unwrap();
-                waits.push(asked.elapsed());
-                for (done, outcome) in outcomes.try_iter() {
-                    outcome.unwrap();
-                    last = done;
-                    left -= 1;
-                }
-            }
-            let kinds: Vec<_> =
-                by_code(&proxy).into_iter().map(|(code, n)| format!("{n} {}", Op::name_of(code))).collect();
-            eprintln!(
-                "{delay:2} ms, {count:4} {round:5}: {:.2?}, {}, another lock at most {:.0?}",
-                last - start,
-                kinds.join(" + "),
-                waits.iter().max().unwrap()
-            );
-        }
-    }
 }
 
 #[test]

@@ -2,5 +2,4 @@
 
 mod counters;
 mod locks;
-mod page;
 mod semaphores;
