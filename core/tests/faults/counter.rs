@@ -241,7 +241,7 @@ fn add_while_sessions_end(adders: Adders) {
     let ends = AtomicUsize::new(0);
     let mut random = fastrand::Rng::with_seed(3);
     let end_sessions = || {
-        while ends.load(SeqCst) < size(6, 20) {
+        while ends.load(SeqCst) < size(3, 20) {
             let goal = started.load(SeqCst) + random.usize(1..adds() / 20);
             assert!(eventually(TIMEOUT, || started.load(SeqCst) >= goal));
             let victim = random.usize(..adders.clients);

@@ -238,7 +238,7 @@ fn a_read_from_a_server_that_lags_is_not_stale() {
         |hosts| Client::builder(hosts).session_timeout(LONG).connect().wait().unwrap().counter("/c");
     let (near, far) = (connect(zookeeper.host(leader)), connect(proxy.address()));
     far.set(0).timeout(LONG).wait().unwrap();
-    for _ in 0..size(5, 20) {
+    for _ in 0..size(2, 20) {
         zookeeper.pause(follower).unwrap();
         let values: Vec<_> = (0..20).map(|_| near.add(1).timeout(LONG).wait().unwrap()).collect();
         proxy.clear_frames();

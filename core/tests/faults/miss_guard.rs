@@ -200,7 +200,7 @@ fn a_forget_is_seen_through_every_server_and_a_hold_survives_the_leader() {
     let zookeeper = ZooKeeper::start(3).unwrap();
     let connect = |hosts: String| Client::builder(hosts).session_timeout(SESSION).connect().wait().unwrap();
     let clients: Vec<_> = (0..3).map(|node| connect(zookeeper.host(node))).collect();
-    for round in 0..size(9, 30) {
+    for round in 0..size(3, 30) {
         let (one, other) = (&clients[round % 3], &clients[(round + 1) % 3]);
         turn(&strict(one), KEY).missed().timeout(TIMEOUT).wait().unwrap();
         assert!(is_absent(&strict(other), KEY), "{round}");

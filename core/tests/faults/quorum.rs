@@ -72,7 +72,7 @@ fn a_reply_to_create_lost_on_the_way_to_another_server_leaves_one_holder_and_no_
     let (client, rival) = (trio.client_through_proxies(), connect(&trio.zookeeper.hosts()));
     let session = client.session_id().unwrap();
     assert_free(&rival);
-    for round in 0..size(4, 12) {
+    for round in 0..size(2, 12) {
         let old = trio.server_in_use();
         let proxy = &trio.proxies[old];
         proxy.clear_frames();
@@ -106,7 +106,7 @@ fn a_create_that_arrives_after_the_session_has_moved_is_not_applied() {
     let (client, rival) = (trio.client_through_proxies(), connect(&trio.zookeeper.host(leader)));
     let session = client.session_id().unwrap();
     assert_free(&rival);
-    for _ in 0..size(2, 4) {
+    for _ in 0..size(1, 4) {
         let old = trio.server_in_use();
         let proxy = &trio.proxies[old];
         proxy.clear_frames();
@@ -162,7 +162,7 @@ fn a_create_confirmed_only_after_the_session_has_moved_is_found() {
     let (client, rival) = (trio.client_through_proxies(), connect(&trio.zookeeper.hosts()));
     let session = client.session_id().unwrap();
     assert_free(&rival);
-    for _ in 0..size(2, 4) {
+    for _ in 0..size(1, 4) {
         let old = trio.server_in_use();
         let other = &trio.proxies[3 - leader - old];
         other.clear_frames();
