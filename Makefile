@@ -1,20 +1,22 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c libzkcoord python tooz node packages releases plain languages prometheus threads simulation
+suites := house rust rustdoc c headers libzkcoord python tooz node packages releases plain languages prometheus threads simulation
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix simulate faults fuzz clean
+.PHONY: help setup demo test check test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix simulate faults fuzz clean
 
 ##@ Start here
 help:         ## List the targets
 	@awk -f .ci/tools/help.awk $(MAKEFILE_LIST)
-setup:        ## Install what building and testing need, as far as it is missing
+setup:        ## Fetch what building and testing need into .build; needs no root
 	@.ci/setup.sh
 demo:         ## Start a real ZooKeeper, and let four languages contend for one lock
 	@.ci/suites/demo.sh
 test: setup   ## Test every behaviour once, in all languages; the last line is "N passed, M failed"
-	@.ci/test.sh
-test-full: setup ## The same, with long runs, valgrind, the optimized packages, other servers and the guide
+	@.ci/test.sh test
+check: setup  ## Run linters, type checkers and the simulator, and check documents, packages and compatibility
+	@.ci/test.sh check
+test-full: setup ## Both, with long runs, valgrind, the optimized packages, other servers and the guide
 	@.ci/test.sh full
 
 ##@ Source
@@ -34,6 +36,7 @@ house:        ## Check the house rules: links, names in documents, parity of the
 rust:         ## Test the core, the C ABI and the test kit, and run their examples
 rustdoc:      ## Build the reference of the crate, and test its examples
 c:            ## Test the C and C++ headers, with sanitizers
+headers:      ## Compile each header alone
 libzkcoord:   ## Test the C library as it is installed, and compare its ABI
 python:       ## Test the Python package
 tooz:         ## Run the tests of OpenStack's tooz with our driver, and with its own

@@ -13,15 +13,17 @@ place() {
     cmp -s "$1" "$2" || { cp "$1" "$2.new" && mv "$2.new" "$2"; }
 }
 
-# Leaves what `maturin develop` would, which selects other features and so would compile the core once more.
-install_python() {
-    local site script=.build/venv/bin/zkcoord
-    site=$(echo .build/venv/lib/python3*/site-packages)
-    [ bindings-python/pyproject.toml -nt $script ] || return 0
-    maturin pep517 write-dist-info --quiet --manifest-path bindings-python/Cargo.toml --metadata-directory "$site" >/dev/null
-    echo "$PWD/bindings-python/python" >"$site/zkcoord.pth"
-    printf '#!%s\nimport sys\nfrom zkcoord.cli import main\nsys.exit(main())\n' "$PWD/.build/venv/bin/python" >$script
-    chmod +x $script
+# Archives the classes that a server loads, which saves a third of the processor time of each start. Java ignores a stale archive.
+archive_classes() {
+    local archive=.build/zookeeper.jsa lists
+    [ -z "${ZOOKEEPER_CLASSPATH:-}" ] && [ "$ZOOKEEPER_HOME/lib" -nt $archive ] || return 0
+    lists=$(mktemp -d)
+    JAVA_TOOL_OPTIONS=-XX:DumpLoadedClassList=$lists/%p "$kit" run --nodes 2 -- "$kit" run -- true
+    # The servers were killed, so the last line of a list may be incomplete.
+    sed -s '$d; s/ id: .*//' "$lists"/* >$archive.list
+    java -Xshare:dump -XX:SharedClassListFile=$archive.list -XX:SharedArchiveFile=$archive \
+        -cp "$(realpath "$ZOOKEEPER_HOME/lib")/*" >"$logs/archive.log" 2>&1 || echo "build: no class archive, see $logs/archive.log" >&2
+    rm -r "$lists" $archive.list
 }
 
 install_node() {
@@ -48,7 +50,7 @@ else
     mkdir -p "$built"
     workspace build "${targets[@]}" --message-format json-render-diagnostics >"$artifacts"
     link_soname "$built"
+    [ "${1:-}" = --demo ] || archive_classes
 fi
 place "$built/lib_zkcoord.so" bindings-python/python/zkcoord/_zkcoord.abi3.so
-[ "${1:-}" = --demo ] || install_python
 install_node

@@ -4,6 +4,13 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
+# The user's settings for zkcoord must not reach the tests. With --with-server, a suite has called itself, and they are the kit's.
+if [ "${1:-}" != --with-server ]; then
+    for variable in "${!ZKCOORD_@}"; do
+        [[ $variable =~ ^ZKCOORD_(TEST|FULL$|BUILT$) ]] || unset "$variable"
+    done
+fi
+
 # Absolute, because suites run programs in other folders.
 target=${CARGO_TARGET_DIR:-target}
 mkdir -p "$target"
@@ -23,6 +30,8 @@ kit=$target/debug/zkcoord-testkit
 artifacts=$target/debug/artifacts.json
 # The pinned tools, and the Python that has the package.
 PATH=$PWD/.build/venv/bin:$PWD/.build/bin:$PATH
+# For `zkcoord dev` and zkcoord.testing.
+export ZOOKEEPER_HOME=${ZOOKEEPER_HOME:-$PWD/.build/zookeeper}
 
 passed=0
 failed=0
@@ -31,7 +40,7 @@ failed=0
 is_full() { [ "${ZKCOORD_FULL:-}" = 1 ]; }
 
 # Reads lines "SECONDS TEST", and keeps them for the list of the slowest tests.
-note_times() { cat >>"${ZKCOORD_TIMES:-/dev/null}"; }
+note_times() { cat >>"${ZKCOORD_TEST_TIMES:-/dev/null}"; }
 
 # count DESCRIPTION COMMAND...: counts one check, which fails if the command does.
 count() {
@@ -56,6 +65,16 @@ check() {
 add() {
     passed=$((passed + $1))
     failed=$((failed + $2))
+}
+
+# count_report REPORT COMMAND...: runs a command that writes this JUnit report, and adds its results.
+count_report() {
+    local status=0 ok bad
+    rm -f "$1"
+    "${@:2}" || status=$?
+    read -r ok bad < <(python3 .ci/tools/junit.py "$1")
+    add "$ok" "$bad"
+    [ "$status" = 0 ] || [ "$bad" != 0 ] || count "${*:2}: exit code $status" false
 }
 
 # at_a_time N FUNCTION NAME...: calls the function for N names at a time, and adds up their results. A call that breaks off counts as
@@ -94,8 +113,18 @@ finish() {
 # of its dependencies. The module for Python has the stable ABI, so it needs no interpreter.
 workspace() { PYO3_BUILD_EXTENSION_MODULE=1 PYO3_NO_PYTHON=1 cargo "$1" --workspace "${@:2}"; }
 
+# nextest WORKSPACE ARGUMENT...: runs Rust tests, and adds their results. Each has its own process, so the kit starts the shared servers.
+nextest() {
+    PYO3_BUILD_EXTENSION_MODULE=1 PYO3_NO_PYTHON=1 count_report "$1/target/nextest/default/junit.xml" \
+        "$kit" run --tls -- "$kit" run -- \
+        cargo nextest run --manifest-path "$1/Cargo.toml" --config-file .config/nextest.toml --locked --workspace --tests "${@:2}"
+}
+
 # build [--tests]: makes the debug build, unless .ci/test.sh has made it for all suites.
-build() { [ -n "${ZKCOORD_BUILT:-}" ] || .ci/build.sh "$@"; }
+build() {
+    [ -n "${ZKCOORD_BUILT:-}" ] || .ci/build.sh "$@"
+    export ZKCOORD_BUILT=yes
+}
 
 # run_example FILE: runs a program of examples/ against the server of ZKCOORD_HOSTS.
 run_example() {

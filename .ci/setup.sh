@@ -3,7 +3,7 @@
 # needs no root. The Makefile runs it before everything else; it is fast when nothing is missing.
 #
 #     .ci/setup.sh            what `make test` needs
-#     .ci/setup.sh PART...    only these: demo, abidiff, doxygen, other-targets, prometheus
+#     .ci/setup.sh PART...    only these: demo, zookeeper, abidiff, doxygen, other-targets, prometheus
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source .ci/tools/debian.sh
@@ -71,6 +71,19 @@ install_python_tools() {
     echo "$wanted" >$stamp
 }
 
+# Leaves what `maturin develop` would, which selects other features and so would compile the core once more.
+link_python_package() {
+    local site script=.build/venv/bin/zkcoord
+    site=$(echo .build/venv/lib/python3*/site-packages)
+    [ bindings-python/pyproject.toml -nt $script ] || [ Cargo.toml -nt $script ] || return 0
+    rm -rf "$site"/zkcoord-*.dist-info
+    $venv/bin/maturin pep517 write-dist-info --quiet --manifest-path bindings-python/Cargo.toml --metadata-directory "$site" \
+        &>.build/maturin.log || { cat .build/maturin.log >&2 && return 1; }
+    echo "$PWD/bindings-python/python" >"$site/zkcoord.pth"
+    printf '#!%s\nimport sys\nfrom zkcoord.cli import main\nsys.exit(main())\n' "$PWD/.build/venv/bin/python" >$script
+    chmod +x $script
+}
+
 # Installs the npm packages, again whenever the lock file or Node change.
 install_node_tools() {
     local stamp=$node_package/node_modules/.stamp wanted
@@ -100,8 +113,12 @@ for part in "${@:-tests}"; do
         { has_own_zookeeper && [ -n "${CURATOR_CLASSPATH:-}" ]; } || unpack_jars
         provide "krb5kdc kdb5_util kadmin.local kinit" krb5-kdc krb5-admin-server krb5-user
         provide "cmake ctest" cmake cmake-data
+        provide fish fish fish-common
+        # fish uses the functions beside its program only if etc is there too.
+        [ ! -d "$debian/fish" ] || ln -sfn ../etc "$debian/fish/usr/etc"
         install_nextest
         install_python_tools
+        link_python_package
         install_node_tools
         ;;
     demo)
@@ -109,6 +126,7 @@ for part in "${@:-tests}"; do
         has_own_zookeeper || unpack_jars
         install_typescript
         ;;
+    zookeeper) unpack_jars ;;
     abidiff) provide "abidiff abidw" abigail-tools ;;
     doxygen) provide doxygen doxygen ;;
     other-targets)

@@ -4,8 +4,7 @@
     python3 .ci/api/troubleshooting.py --check    fails if the page is stale
 
 The codes come from the table in core/src/error.rs, and the messages from .ci/api/troubleshooting.toml. Fails
-if a code has
-no message, or if a message does not stand in the sources.
+if a code has no message, or if a message does not stand in the sources.
 """
 
 import re

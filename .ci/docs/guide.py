@@ -7,8 +7,7 @@
 
 The tests run programs and snippets. This script starts those tests, and looks for each block in the code that they
 ran. It types the commands itself, as a reader with an empty home folder and an empty project.
-.ci/docs/guide.toml names what
-is not run.
+.ci/docs/guide.toml names what is not run.
 """
 
 import functools

@@ -9,6 +9,6 @@ build
 export PYTHONPATH=tests/kit/python
 [ $# = 0 ] || exec python tests/verification/campaign/campaign.py "$@"
 
-check pytest --quiet -p no:cacheprovider -p no:asyncio tests/verification/campaign
+check pytest -c /dev/null --rootdir . --quiet -p no:cacheprovider -p no:asyncio tests/verification/campaign
 check python tests/verification/campaign/campaign.py --minutes 1 --seed 34
 finish campaign

@@ -65,7 +65,8 @@ python_tests_of_keeper=(tests/test_{semaphore,counter}.py)
 # use VERSION: lets the test kit start servers of this version.
 use() {
     local logging=$debian/slf4j-api.jar:$debian/slf4j-simple.jar
-    unset ZOOKEEPER_HOME ZOOKEEPER_CLASSPATH ZOOKEEPER_PACKAGE ZOOKEEPER_IMITATION
+    ZOOKEEPER_HOME=$PWD/.build/zookeeper
+    unset ZOOKEEPER_CLASSPATH ZOOKEEPER_PACKAGE ZOOKEEPER_IMITATION
     case $1 in
     3.8) ;;
     keeper-*) export ZOOKEEPER_IMITATION=$1 ;;

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Runs the tests and the examples in Node against real servers, packs the package, and tries the tarball.
+# Runs the tests and the examples in Node against real servers.
 #
 #     .ci/suites/node.sh                       all of that, with the debug build
+#     .ci/suites/node.sh check                 tests the types, packs the package, and tries the tarball
 #     .ci/suites/node.sh test mutex            only bindings-node/test/mutex.test.ts
 #     .ci/suites/node.sh test mutex timeout    of that file only the tests whose names match the pattern
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
@@ -15,13 +16,8 @@ tool() { (cd $package && "node_modules/.bin/$1" "${@:2}"); }
 
 # run_tests NODE_ARGUMENT...: the files share one server.
 run_tests() {
-    local status=0
-    rm -f "$report"
-    (cd $package && "$kit" run -- node --test --test-concurrency=2 --test-reporter=spec --test-reporter-destination=stdout \
-        --test-reporter=junit --test-reporter-destination="$report" "$@") || status=$?
-    read -r ok bad < <(python3 .ci/tools/junit.py "$report")
-    add "$ok" "$bad"
-    [ "$status" = 0 ] || [ "$bad" != 0 ] || count "node --test: exit code $status" false
+    count_report "$report" env --chdir $package "$kit" run -- node --test --test-concurrency=3 \
+        --test-reporter=spec --test-reporter-destination=stdout --test-reporter=junit --test-reporter-destination="$report" "$@"
 }
 
 # Fails before anything is built if there is no such test.
@@ -51,16 +47,19 @@ scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 [ "${1:-}" != test ] || check_test_name "${2:-}"
 build
+if [ "${1:-}" = check ]; then
+    check npm --prefix $package run --silent test:types
+    try_package
+    finish node
+    exit
+fi
 rm -rf $package/dist-test
 tool tsc --project test
-case ${1:-} in
-test) run_tests ${3:+--test-name-pattern="$3"} "dist-test/$2.test.js" ;;
-'')
+if [ "${1:-}" = test ]; then
+    run_tests ${3:+--test-name-pattern="$3"} "dist-test/$2.test.js"
+else
     run_tests "$PWD/$package"/dist-test/*.test.js
-    check npm --prefix $package run --silent test:types
     check python3 .ci/docs/guide.py --tested js
     run_examples examples/*.mjs
-    try_package
-    ;;
-esac
+fi
 finish node

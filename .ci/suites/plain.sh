@@ -3,23 +3,12 @@
 #
 # The full tier adds the long tests of exactly-once, projects outside the checkout that follow core/README.md, and the packages for
 # crates.io. The projects depend on the last commit, not on the files of the checkout.
-#
-#     .ci/suites/plain.sh          runs the tests
-#     .ci/suites/plain.sh build    only builds them, and checks their format
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
-manifest=tests/distribution/plain/Cargo.toml
+folder=tests/distribution/plain
+manifest=$folder/Cargo.toml
 work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT
-
-# run_tests ARGUMENT...: runs the test program as cargo would, which would hold the lock on the build while it runs.
-run_tests() {
-    local status=0 result='^test result: .* ([0-9]+) passed; ([0-9]+) failed'
-    (cd tests/distribution/plain && "$program" --test-threads 4 "$@") 2>&1 | tee "$work/log" || status=$?
-    if [[ $(grep '^test result: ' "$work/log" | tail -n 1) =~ $result ]]; then add "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"; fi
-    # A program that aborts has no result.
-    [ "$status" = 0 ] || grep -q '^test result: FAILED' "$work/log" || count "the tests: exit code $status" false
-}
 
 # readme_block LINE: prints the block of core/README.md that begins with this line, for this checkout and the server of ZKCOORD_HOSTS.
 readme_block() {
@@ -44,7 +33,8 @@ sample_runs() { "$kit" run -- timeout 60 "$target/debug/plain-sample" | grep 'fe
 # It is refused before any connection is made.
 tls_is_refused() {
     local output
-    ! output=$(ZKCOORD_HOSTS=tcp+tls://127.0.0.1:1 timeout 60 "$target/debug/plain-sample" 2>&1) && grep 'add futures-rustls' <<<"$output"
+    ! output=$("$kit" run -- sh -c 'ZKCOORD_HOSTS=tcp+tls://$ZKCOORD_HOSTS timeout 60 "$0"' "$target/debug/plain-sample" 2>&1) &&
+        grep 'add futures-rustls' <<<"$output"
 }
 
 has_whole_patch() {
@@ -52,20 +42,14 @@ has_whole_patch() {
 }
 
 check cargo fmt --manifest-path $manifest --check
-program=$(cargo test --locked --manifest-path $manifest --no-run --message-format json-render-diagnostics |
-    sed -nE 's/.*"executable":"([^"]*)".*/\1/p')
-if [ "${1:-}" = build ]; then
-    finish plain
-    exit
-fi
-run_tests --skip faults::
+build
+nextest $folder -- --skip faults::
 
 if is_full; then
-    run_tests --ignored --skip faults::
-    for _ in 1 2 3; do run_tests faults:: --skip timed_; done
+    nextest $folder --run-ignored only -- --skip faults::
+    for _ in 1 2 3; do nextest $folder -- faults:: --skip timed_; done
     check cargo clippy --locked --manifest-path $manifest --all-targets --quiet -- -D warnings
 
-    build
     patch=$(readme_block '[patch.crates-io]')
     count "a project with smol builds" project tests/distribution/plain/Cargo.lock 'smol = "2"'
     check sample_runs

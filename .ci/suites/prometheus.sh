@@ -11,5 +11,5 @@ build
 export PROGRAM_C=$target/debug/scraped-c PYTHONPATH=tests/kit/python
 "${c11[@]}" "${warnings[@]}" -Iinclude tests/integrations/prometheus/program.c -o "$PROGRAM_C" \
     -pthread -L"$target/debug" -lzkcoord -Wl,-rpath,"$target/debug"
-check pytest --quiet --capture=no --timeout=600 -p no:cacheprovider -p no:asyncio tests/integrations/prometheus
+check pytest -c /dev/null --rootdir . --quiet --capture=no --timeout=600 -p no:cacheprovider -p no:asyncio tests/integrations/prometheus
 finish prometheus

@@ -1,22 +1,22 @@
 #!/usr/bin/env bash
 # Runs the tests and the examples in Python against real servers.
 #
-#     .ci/suites/python.sh                              all of that, but for the tests that are marked as timed
-#     .ci/suites/python.sh timed                        only those, which need a quiet machine
+#     .ci/suites/python.sh                              the tests of behaviour that are not marked as timed, and the examples
+#     .ci/suites/python.sh timed                        the timed tests, which need a quiet machine
+#     .ci/suites/python.sh check                        the code of the documents, the stub and the source distribution
 #     .ci/suites/python.sh test [PYTEST_ARGUMENT]...    only pytest, in bindings-python: test tests/test_mutex.py
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 package=bindings-python
-report=$logs/python-tests.xml
+report=$logs/python${1:+-$1}.xml
+documents=("$package"/tests/test_{readme,docs,frameworks}.py)
 
-# run_tests PYTEST_ARGUMENT...
-run_tests() {
-    local status=0
-    rm -f "$report"
-    (cd $package && pytest --quiet --junit-xml "$report" "$@") || status=$?
-    read -r ok bad < <(python3 .ci/tools/junit.py "$report")
-    add "$ok" "$bad"
-    [ "$status" = 0 ] || [ "$bad" != 0 ] || count "pytest: exit code $status" false
+run_tests() { count_report "$report" pytest --quiet --junit-xml "$report" "$@"; }
+
+# Notes which blocks of the documents the tests run, for .ci/docs/guide.py.
+note_blocks() {
+    export ZKCOORD_TEST_RAN=$logs/documents.txt
+    rm -f "$ZKCOORD_TEST_RAN"
 }
 
 # Checks that the source distribution has every crate that it needs. The suite wheel builds it.
@@ -30,25 +30,25 @@ sources_are_whole() {
 }
 
 build
-if [ "${1:-}" = timed ]; then
-    run_tests -m timed
-    finish python
-    exit
-fi
-
-# The blocks of the documents that the tests ran, for .ci/docs/guide.py.
-export ZKCOORD_RAN=$logs/documents.txt
-rm -f "$ZKCOORD_RAN"
-if [ "${1:-}" = test ]; then
+case ${1:-} in
+timed) run_tests -m timed ;;
+test)
+    note_blocks
     shift
     cd $package
     exec pytest "${@#"$package"/}"
-fi
-
-# Each process has a server of its own.
-run_tests --numprocesses 2 --dist loadfile -m 'not timed'
-check python3 .ci/docs/guide.py --tested python
-check python -m mypy.stubtest zkcoord._zkcoord
-check sources_are_whole
-run_examples examples/*.py
+    ;;
+check)
+    note_blocks
+    run_tests "${documents[@]}"
+    check python3 .ci/docs/guide.py --tested python
+    check python -m mypy.stubtest zkcoord._zkcoord
+    check sources_are_whole
+    ;;
+*)
+    # Each process has a server of its own.
+    run_tests --numprocesses 3 --dist loadfile -m 'not timed' "${documents[@]/#/--ignore=}"
+    run_examples examples/*.py
+    ;;
+esac
 finish python

@@ -20,14 +20,16 @@ export PYTHONPATH=$packages
 # run_tests NAME PYTEST_ARGUMENT...: writes the report of that name.
 run_tests() {
     rm -f "$logs/tooz-$1.xml"
-    pytest --quiet -rfEs --timeout 120 -p no:cacheprovider -p no:asyncio --junit-xml "$logs/tooz-$1.xml" "${@:2}" || true
+    pytest -c /dev/null --rootdir . --quiet -rfEs --timeout 120 -p no:cacheprovider -p no:asyncio --junit-xml "$logs/tooz-$1.xml" "${@:2}" || true
 }
 
 skipped() { grep -o '<skipped ' "$logs/tooz-$1.xml" | wc -l; }
 
 for driver in kazoo zkcoord; do
     echo "==> $driver://"
-    TOOZ_TEST_URL=$driver://$ZKCOORD_HOSTS run_tests $driver --pyargs tooz.tests.test_{coordination,partitioner}
+    # That test dials port 1, which is not ours.
+    TOOZ_TEST_URL=$driver://$ZKCOORD_HOSTS run_tests $driver --pyargs tooz.tests.test_{coordination,partitioner} \
+        -k 'not test_connection_error_bad_host'
 done
 run_tests own tests/integrations/tooz
 

@@ -7,7 +7,7 @@ import { inspect } from 'node:util'
 
 import { ConnectionLostError, connect, InvalidArgumentError } from 'zkcoord'
 
-import { LATENESS, scenario, TIMEOUT, timed } from './support.js'
+import { LATENESS, REFUSING, scenario, TIMEOUT, timed } from './support.js'
 
 /** Passes a value of any type as any other. */
 const any = (value: unknown) => value as never
@@ -44,7 +44,7 @@ test('invalid hosts are refused', async () => {
 })
 
 test('invalid options of connect are refused', async () => {
-  const hosts = '127.0.0.1:1'
+  const hosts = REFUSING
   for (const time of [...badDurations, 5, 99, 1e12, Infinity]) {
     await assert.rejects(connect(hosts, { sessionTimeout: any(time) }), isInvalid('sessionTimeout'))
   }
@@ -119,7 +119,7 @@ test('connecting to a server that does not answer fails after connectTimeout', a
   await new Promise((resolve) => mute.once('listening', resolve))
   const { port } = mute.address() as AddressInfo
   try {
-    for (const hosts of [`127.0.0.1:${port}`, '127.0.0.1:1']) {
+    for (const hosts of [`127.0.0.1:${port}`, REFUSING]) {
       const took = await timed(() => assert.rejects(connect(hosts, { connectTimeout: 500 }), ConnectionLostError))
       assert(took >= 450 && took < 500 + LATENESS, `${hosts}: it took ${took} ms`)
     }

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { ClosedError, connect, NotAuthorizedError, type State } from 'zkcoord'
 
-import { eventually, proxied, scenario, TIMEOUT } from './support.js'
+import { eventually, proxied, REFUSING, scenario, TIMEOUT } from './support.js'
 
 scenario('each client has its own session', async ({ client, observer, chroot }) => {
   const [one, other] = [await client(), await client()]
@@ -134,7 +134,7 @@ scenario('access returns what the servers permit', async ({ client }) => {
 })
 
 test('a client that does not wait starts without a server', async () => {
-  const client = await connect('127.0.0.1:1', { wait: false })
+  const client = await connect(REFUSING, { wait: false })
   assert.equal(client.state, 'suspended')
   await client.close()
 })

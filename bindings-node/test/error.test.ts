@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import * as zkcoord from 'zkcoord'
 import { Kit } from '../../tests/kit/node/testkit.mjs'
 import native from '../native.cjs'
-import { aborted, proxied, scenario, TIMEOUT } from './support.js'
+import { aborted, proxied, REFUSING, scenario, TIMEOUT } from './support.js'
 
 type ErrorClass = new (message?: string) => zkcoord.ZkcoordError
 
@@ -73,7 +73,7 @@ scenario('an error of an argument names it, its value and the kind of mistake', 
     })
   }
   // The units are those of the caller.
-  const connecting = zkcoord.connect('localhost:1', { sessionTimeout: 50 })
+  const connecting = zkcoord.connect(REFUSING, { sessionTimeout: 50 })
   await assert.rejects(connecting, { argument: 'sessionTimeout', value: 50, message: /^sessionTimeout "50 ms": / })
 })
 
@@ -103,7 +103,7 @@ scenario('TIMEOUT', async ({ client }) => {
 })
 
 scenario('CONNECTION_LOST', async () => {
-  const connecting = () => zkcoord.connect('127.0.0.1:1', { connectTimeout: 100 })
+  const connecting = () => zkcoord.connect(REFUSING, { connectTimeout: 100 })
   await rejectsWith(zkcoord.ConnectionLostError, 'ERR_ZKCOORD_CONNECTION_LOST', connecting)
 })
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { endsWith, run } from './process.js'
-import { eventually, scenario, TIMEOUT } from './support.js'
+import { eventually, REFUSING, scenario, TIMEOUT } from './support.js'
 
 scenario('an idle client and a held guard do not keep a process alive', async ({ hosts }) => {
   const { ended } = run(
@@ -55,7 +55,7 @@ scenario('connecting keeps a process alive', async ({ hosts }) => {
   const { ended } = run(
     hosts,
     `
-    connect('127.0.0.1:1', { connectTimeout: 500 }).catch((error) => console.log(error.code))`,
+    connect('${REFUSING}', { connectTimeout: 500 }).catch((error) => console.log(error.code))`,
   )
   assert.deepEqual(await ended, endsWith('ERR_ZKCOORD_CONNECTION_LOST\n'))
 })

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 
 import native from '../native.cjs'
-import { TIMEOUT } from './support.js'
+import { REFUSING, TIMEOUT } from './support.js'
 
 const read = (name: string) => readFileSync(new URL(`../${name}`, import.meta.url), 'utf8')
 
@@ -55,7 +55,7 @@ test('require() and import share their classes, also in a loader that cannot req
 
 test('a call is settled although the modules are evaluated again meanwhile, as by jest.resetModules()', () => {
   const program = `
-    require('zkcoord').connect('127.0.0.1:1', { connectTimeout: 100 }).catch((error) => console.log(error.code))
+    require('zkcoord').connect('${REFUSING}', { connectTimeout: 100 }).catch((error) => console.log(error.code))
     for (const file of Object.keys(require.cache)) if (!file.endsWith('.node')) delete require.cache[file]
     require('zkcoord')`
   const options = { cwd: new URL('..', import.meta.url), encoding: 'utf8', timeout: TIMEOUT } as const

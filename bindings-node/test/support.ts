@@ -1,5 +1,5 @@
-// Shared by all tests: one real server, and for each test its own chroot and clients. The server is that of ZKCOORD_HOSTS, as
-// `zkcoord-testkit run` sets it. Without that variable each file starts its own.
+// Shared by all tests: one real server, and for each test its own chroot and clients. The server is that of
+// `zkcoord-testkit run`. Without it, each file starts its own.
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
@@ -36,10 +36,14 @@ export interface TestContext {
 const kit = new Kit()
 let started: Promise<string> | undefined
 
+/** An address of ours that refuses connections. */
+export const REFUSING = await kit.refusingAddress()
+
 after(() => kit.close())
 
 async function server(): Promise<string> {
-  if (process.env.ZKCOORD_HOSTS) return process.env.ZKCOORD_HOSTS
+  const port = process.env.ZKCOORD_TESTKIT_SERVER?.split(' ')[0]
+  if (port) return `127.0.0.1:${port}`
   started ??= kit.zookeeper().then(({ hosts }) => hosts)
   return await started
 }

@@ -1,9 +1,11 @@
 """The fixtures and helpers of all tests: one real server, and a separate chroot for every test."""
 
+import atexit
 import contextlib
 import gc
 import itertools
 import os
+import socket
 import subprocess
 import sys
 import textwrap
@@ -14,10 +16,14 @@ from pathlib import Path
 from typing import Any, AnyStr
 
 import pytest
-import zkcoord
 
 sys.path.insert(0, str(Path(__file__).parents[2] / "tests/kit/python"))
 
+# isort: split
+import zkcoord_environment  # noqa: F401 (builds zkcoord)
+
+# isort: split
+import zkcoord
 from zkcoord_testkit import Kit, Observer, Proxy, ZooKeeper
 
 # Whether tests take their long forms: all cases, more rounds, random seeds.
@@ -31,10 +37,11 @@ TIMEOUT = 30.0
 # The seconds by which a loaded machine may miss a deadline.
 LATENESS = 5.0
 
-# Tests start hundreds of interpreters. Each takes three times as long if it has to compile the package.
-os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-# For the servers of zkcoord.testing.
-os.environ.setdefault("ZOOKEEPER_HOME", str(Path(__file__).parents[2] / ".build/zookeeper"))
+_refusing = socket.socket()
+_refusing.bind(("127.0.0.1", 0))
+atexit.register(_refusing.close)
+# An address that refuses connections. It is bound, so no other program can listen there.
+REFUSING = f"127.0.0.1:{_refusing.getsockname()[1]}"
 
 _numbers = itertools.count()
 

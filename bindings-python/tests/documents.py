@@ -15,7 +15,7 @@ def blocks(page: str, language: str = "python") -> list[str]:
 
 def noted(block: str) -> str:
     """Returns a block that a test runs, and notes it for .ci/docs/guide.py, which finds blocks that no test runs."""
-    if notes := os.environ.get("ZKCOORD_RAN"):
+    if notes := os.environ.get("ZKCOORD_TEST_RAN"):
         with open(notes, "a") as file:
             file.write(f"{block}\n")
     return block

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import Sandbox
+from conftest import REFUSING, Sandbox
 from zkcoord import Client
 
 BAD_PATHS = ["", "/", "lock", "/a/", "//a", "/a//b", "/a/./b", "/a/..", "/a\0b", "/a\x7f", "/" + "a" * 5000]
@@ -242,7 +242,7 @@ def test_tls_files(name: str, value: Any) -> None:
 @pytest.mark.parametrize("key", ["-----BEGIN PRIVATE KEY-----\nS3CRET", b"S3CRET"])
 def test_a_key_in_place_of_its_file_is_not_shown(key: Any) -> None:
     with pytest.raises(zkcoord.InvalidArgument, match=r"tls\.key.* must be the path") as caught:
-        zkcoord.connect("127.0.0.1:1", tls=zkcoord.Tls(cert="cert.pem", key=key))
+        zkcoord.connect(REFUSING, tls=zkcoord.Tls(cert="cert.pem", key=key))
     assert caught.value.value is None
     assert "S3CRET" not in str(caught.value)
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import LATENESS, TIMEOUT, Background, Proxied, Sandbox, eventually
+from conftest import LATENESS, REFUSING, TIMEOUT, Background, Proxied, Sandbox, eventually
 from zkcoord import Client
 from zkcoord_testkit import Kit
 
@@ -147,7 +147,7 @@ def test_a_client_can_have_several_identities(sandbox: Sandbox) -> None:
 def test_connecting_without_a_server_raises_connection_lost() -> None:
     started = time.monotonic()
     with pytest.raises(zkcoord.ConnectionLost) as caught:
-        zkcoord.connect("127.0.0.1:1", connect_timeout=0.3)
+        zkcoord.connect(REFUSING, connect_timeout=0.3)
     assert 0.3 <= time.monotonic() - started < 0.3 + LATENESS
     assert isinstance(caught.value, ConnectionError)
 
@@ -210,6 +210,6 @@ def test_a_client_that_may_open_no_more_files_says_so_and_tries_again(sandbox: S
 
 
 def test_a_client_that_does_not_wait_starts_without_a_server() -> None:
-    with zkcoord.connect("127.0.0.1:1", session_timeout=0.4, wait=False) as client:
+    with zkcoord.connect(REFUSING, session_timeout=0.4, wait=False) as client:
         assert client.rate_limiter("/limit", permits=1, per=1, on_unreachable="allow").try_acquire()
         assert client.state == "suspended"

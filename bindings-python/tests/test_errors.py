@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 import zkcoord
+from conftest import REFUSING
 from zkcoord import _zkcoord, errors
 
 # The built-in base classes, as documented in docs/errors.md.
@@ -69,7 +70,7 @@ def test_an_invalid_argument_is_described_by_fields(options: dict[str, Any], nam
 
 def test_the_fields_of_what_the_core_refuses_have_the_units_of_python() -> None:
     with pytest.raises(zkcoord.InvalidArgument, match=r'session_timeout "0.05 s"') as caught:
-        zkcoord.connect("localhost:1", session_timeout=0.05)
+        zkcoord.connect(REFUSING, session_timeout=0.05)
     assert (caught.value.name, caught.value.value, caught.value.kind) == ("session_timeout", 0.05, "range")
 
 

@@ -3,6 +3,7 @@
 import configparser
 import io
 import shlex
+import shutil
 import subprocess
 import sys
 import threading
@@ -83,6 +84,7 @@ def test_cron_starts_the_job_on_one_host(programs: Path) -> None:
         prints(["sh", "-c", command.replace(PROGRAMS, f"{programs}/")], output)
 
 
+@pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="systemd is not installed")
 def test_systemd_accepts_the_units(programs: Path) -> None:
     units = []
     for name in ("report.timer", "report.service", "scheduler.service"):

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 import zkcoord
-from conftest import LATENESS, SESSION_TIMEOUT, TIMEOUT, Background, Sandbox, encrypted_key
+from conftest import LATENESS, REFUSING, SESSION_TIMEOUT, TIMEOUT, Background, Sandbox, encrypted_key
 from zkcoord import Tls, aio
 from zkcoord_testkit import ZooKeeper
 
@@ -71,7 +71,7 @@ def test_errors_name_the_invalid_file(secure: ZooKeeper, tmp_path: Path, name: s
     for bad in (tmp_path / "missing.pem", tmp_path, empty):
         tls = Tls(**{**files, name: str(bad)})  # type: ignore[arg-type]
         with pytest.raises(zkcoord.InvalidArgument) as caught:
-            zkcoord.connect("127.0.0.1:1", tls=tls)
+            zkcoord.connect(REFUSING, tls=tls)
         assert f"tls.{name} " in str(caught.value)
         assert str(bad) in str(caught.value)
 
@@ -80,7 +80,7 @@ def test_a_certificate_needs_its_key(secure: ZooKeeper) -> None:
     cert, key = secure.tls["cert"], secure.tls["key"]
     for tls in (Tls(cert=cert), Tls(key=key), Tls(cert=cert, key=secure.tls["stranger_key"])):
         with pytest.raises(zkcoord.InvalidArgument, match="key"):
-            zkcoord.connect("127.0.0.1:1", tls=tls)
+            zkcoord.connect(REFUSING, tls=tls)
 
 
 async def test_asyncio_connects_with_tls(secure: ZooKeeper, accepted: Tls) -> None:
@@ -116,7 +116,7 @@ def test_a_key_that_was_given_in_place_of_its_path_is_not_shown() -> None:
     key = "-----BEGIN PRIVATE KEY-----\nsecret"
     assert "secret" not in repr(zkcoord.Tls(cert=key, key=key, key_password="secret"))
     with pytest.raises(zkcoord.InvalidArgument) as caught:
-        zkcoord.connect("127.0.0.1:1", tls={"key_password": "secret"})  # type: ignore[arg-type]
+        zkcoord.connect(REFUSING, tls={"key_password": "secret"})  # type: ignore[arg-type]
     assert "secret" not in repr(caught.value)
 
 

@@ -41,6 +41,12 @@ fn declared() -> BTreeSet<&'static str> {
 fn library() -> String {
     // TARGET/PROFILE/deps/symbols-HASH
     let library = std::env::current_exe().unwrap().parent().unwrap().with_file_name("libzkcoord.so");
-    assert!(library.is_file(), "{} is missing: run `cargo build -p zkcoord-ffi`", library.display());
+    // The suites run nextest, and have built it.
+    if std::env::var_os("NEXTEST").is_none() || !library.is_file() {
+        // With the examples, the dependencies have the features that they have in `cargo test`, and are not compiled again.
+        let mut build = Command::new(env!("CARGO"));
+        build.args(["build", "--quiet", "--package=zkcoord", "--package=zkcoord-ffi", "--lib", "--examples"]);
+        assert!(build.args((!cfg!(debug_assertions)).then_some("--release")).status().unwrap().success());
+    }
     library.display().to_string()
 }

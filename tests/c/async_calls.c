@@ -33,7 +33,7 @@ static void a_client_connects_and_closes(void) {
     CHECK(state == ZKCOORD_STATE_CLOSED);
     zkcoord_client_free(connected);
     seen = (record){0};
-    OK(zkcoord_client_connect_async("127.0.0.1:1", options, CALLBACK(on_client, seen)));
+    OK(zkcoord_client_connect_async(getenv("ZKCOORD_TESTKIT_REFUSING"), options, CALLBACK(on_client, seen)));
     zkcoord_options_free(options);
     COMPLETED(CONNECTION_LOST, seen);
     CHECK(seen.object == NULL);

@@ -229,7 +229,8 @@ static void connecting_to_a_silent_server_times_out(void) {
     check_connect_times_out(name, 1000);
     close(silent);
     check_connect_times_out(name, 500); /* now the port refuses connections */
-    check_connect_times_out("no-such-host.invalid:2181", 500);
+    /* The label is too long for DNS, so no name server is asked. */
+    check_connect_times_out("no-such-host-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx.invalid:2181", 500);
 }
 
 static void connect_timeouts_may_be_huge(void) {

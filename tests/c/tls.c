@@ -148,10 +148,10 @@ static void without_waiting_only_the_files_are_checked(void) {
     zkcoord_options *options = accepted_options();
     zkcoord_client *client = NULL;
     OK(zkcoord_options_set_wait(options, false, &err));
-    OK(zkcoord_client_connect("127.0.0.1:1", options, &client, &err));
+    OK(zkcoord_client_connect(getenv("ZKCOORD_TESTKIT_REFUSING"), options, &client, &err));
     zkcoord_client_free(client);
     OK(zkcoord_options_set_tls_ca(options, "/nowhere/ca.pem", &err));
-    EXPECT(INVALID_ARGUMENT, zkcoord_client_connect("127.0.0.1:1", options, &client, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_client_connect(getenv("ZKCOORD_TESTKIT_REFUSING"), options, &client, &err));
     zkcoord_options_free(options);
 }
 

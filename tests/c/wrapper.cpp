@@ -105,8 +105,9 @@ static void arguments_are_checked() {
     CHECK(throws(Status::invalid_argument, [&] { (void)client.semaphore("/s", -1); }));
     CHECK(throws(Status::invalid_argument, [&] { (void)client.semaphore("/s", 1).acquire(2); }));
     CHECK(throws(Status::invalid_argument, [&] { (void)client.request_revoke("node"); }));
-    CHECK(throws(Status::connection_lost,
-                 [] { (void)Client::connect("127.0.0.1:1", zkcoord::Options().connect_timeout(300ms)); }));
+    CHECK(throws(Status::connection_lost, [] {
+        (void)Client::connect(getenv("ZKCOORD_TESTKIT_REFUSING"), zkcoord::Options().connect_timeout(300ms));
+    }));
     CHECK(
         throws(Status::not_authorized, [] { (void)Client::connect(hosts, zkcoord::Options().sasl_digest("a", "b")); }));
     CHECK(throws(Status::invalid_argument,

@@ -45,7 +45,7 @@ static void an_untrusted_connection_is_refused() {
 static void bad_files_are_named() {
     auto unneeded = accepted_options();
     unneeded.tls_key_password("secret").wait(false);
-    CHECK(Client::connect("127.0.0.1:1", unneeded).state() == zkcoord::State::suspended);
+    CHECK(Client::connect(getenv("ZKCOORD_TESTKIT_REFUSING"), unneeded).state() == zkcoord::State::suspended);
     try {
         connect(secure(), accepted_options().tls_ca("/nowhere/ca.pem"));
         CHECK(!"connected");

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Background, Proxied, Sandbox
+from conftest import REFUSING, TIMEOUT, Background, Proxied, Sandbox
 from conftest import eventually as eventually_sync
 from zkcoord import aio
 
@@ -51,7 +51,7 @@ async def test_invalid_arguments_are_refused_at_the_call(client: aio.Client) -> 
 
 async def test_connecting_without_a_server_raises_connection_lost() -> None:
     with pytest.raises(zkcoord.ConnectionLost):
-        await aio.connect("127.0.0.1:1", connect_timeout=0.2)
+        await aio.connect(REFUSING, connect_timeout=0.2)
 
 
 async def test_a_coroutine_that_is_never_awaited_causes_a_warning(
@@ -208,5 +208,5 @@ async def test_ephemeral_paths_are_limited(sandbox: Sandbox) -> None:
 
 
 async def test_a_client_that_does_not_wait_starts_without_a_server() -> None:
-    async with aio.connect("127.0.0.1:1", wait=False) as client:
+    async with aio.connect(REFUSING, wait=False) as client:
         assert client.state == "suspended"

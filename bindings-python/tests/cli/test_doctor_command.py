@@ -2,7 +2,7 @@ import contextlib
 
 import pytest
 import zkcoord
-from conftest import Sandbox
+from conftest import REFUSING, Sandbox
 from zkcoord import Client
 from zkcoord_command import Ran, call
 from zkcoord_testkit import Kit
@@ -69,11 +69,11 @@ def test_refusals_by_an_acl_are_reported(sandbox: Sandbox) -> None:
 
 
 def test_unreachable_servers_are_reported(sandbox: Sandbox) -> None:
-    hosts = f"127.0.0.1:1,{sandbox.hosts}"
+    hosts = f"{REFUSING},{sandbox.hosts}"
     ran = call(sandbox, "--hosts", hosts, "doctor", "/lock")
     assert ran.code == 0
-    assert "warn  server       127.0.0.1:1: Connection refused" in ran.out
-    ran = call(None, "--hosts", "127.0.0.1:1", "--connect-timeout", "0.2", "doctor", "--json", "/lock")
+    assert f"warn  server       {REFUSING}: Connection refused" in ran.out
+    ran = call(None, "--hosts", REFUSING, "--connect-timeout", "0.2", "doctor", "--json", "/lock")
     checks = _checks(ran)
     assert (ran.code, set(checks)) == (1, {"server", "session"})
     assert checks["server"]["status"] == checks["session"]["status"] == "fail"
@@ -101,7 +101,7 @@ def test_mixed_libraries_and_exhausted_numbers_are_warnings(sandbox: Sandbox) ->
 
 
 def test_credentials_in_hosts_are_not_taken_for_a_server() -> None:
-    ran = call(None, "--hosts", "user:12/S3CRET@127.0.0.1:1", "doctor", "/lock")
+    ran = call(None, "--hosts", f"user:12/S3CRET@{REFUSING}", "doctor", "/lock")
     assert (ran.code, ran.out) == (64, "")
     assert "must not contain credentials" in ran.err
     assert "S3CRET" not in ran.err

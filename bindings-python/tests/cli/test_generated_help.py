@@ -30,8 +30,10 @@ def test_a_shell_completes_commands_options_and_choices(shell: str, tmp_path: Pa
             "fish": f"complete -C {shlex.quote(line)}",
         }
         script = call(None, "completions", shell).out + ask[shell]
+        # fish writes to its user's folders.
+        home = [f"{name}={tmp_path}" for name in ("HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME")]
         ran = subprocess.run(
-            [shell, "-c", script], capture_output=True, text=True, cwd=tmp_path, timeout=TIMEOUT
+            ["env", *home, shell, "-c", script], capture_output=True, text=True, cwd=tmp_path, timeout=TIMEOUT
         )
         assert (re.findall(r"^\S+", ran.stdout, re.MULTILINE), ran.stderr) == (expected, ""), line
 

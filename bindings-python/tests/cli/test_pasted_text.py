@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from conftest import Sandbox
+from conftest import REFUSING, Sandbox
 from zkcoord.cli.options import duration
 from zkcoord_command import call
 
@@ -26,7 +26,7 @@ def test_durations_have_units(text: str, seconds: float) -> None:
 
 @pytest.mark.parametrize("text", ["", "1h30", "1M", "1,5", "1:30", "1h-5m", "nan", "h"])
 def test_ambiguous_durations_are_refused(text: str) -> None:
-    ran = call(None, "--hosts", "127.0.0.1:1", "inspect", "/lock", f"--connect-timeout={text}")
+    ran = call(None, "--hosts", REFUSING, "inspect", "/lock", f"--connect-timeout={text}")
     assert (ran.code, "like 500ms" in ran.err) == (64, True), ran
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 import zkcoord
-from conftest import Sandbox
+from conftest import REFUSING, Sandbox
 from zkcoord.cli import main
 from zkcoord_command import call, environment, run
 
@@ -80,11 +80,11 @@ def test_help_shows_examples_and_version_shows_the_version() -> None:
 @pytest.mark.parametrize("name", ["lock", "inspect", "counter"])
 def test_no_reachable_server_exits_with_69(name: str) -> None:
     command = ["--", "true"] if name == "lock" else []
-    ran = call(None, "--hosts", "127.0.0.1:1", "--connect-timeout", "0.2", name, "/x", *command)
+    ran = call(None, "--hosts", REFUSING, "--connect-timeout", "0.2", name, "/x", *command)
     assert (ran.code, ran.out) == (69, "")
     assert "zkcoord: error: could not connect within 0.2 s" in ran.err
-    assert "127.0.0.1:1" in ran.err
-    ran = call(None, name, "--json", "--connect-timeout", "0.2", "/x", *command, ZKCOORD_HOSTS="127.0.0.1:1")
+    assert REFUSING in ran.err
+    ran = call(None, name, "--json", "--connect-timeout", "0.2", "/x", *command, ZKCOORD_HOSTS=REFUSING)
     assert ran.code == 69
     assert '{"error": {"code": "CONNECTION_LOST", "message": "could not connect within 0.2 s' in ran.err
 
@@ -98,7 +98,7 @@ def test_no_reachable_server_exits_with_69(name: str) -> None:
     ],
 )
 def test_the_timeout_includes_connecting(options: list[str], seconds: str) -> None:
-    ran = call(None, "--hosts", "127.0.0.1:1", "lock", *options, "/x", "--", "true")
+    ran = call(None, "--hosts", REFUSING, "lock", *options, "/x", "--", "true")
     assert ran.code == 69
     assert f"could not connect within {seconds} s" in ran.err
 
@@ -119,7 +119,7 @@ def test_credentials_come_from_a_file_or_the_environment(
 
 @pytest.mark.parametrize("command", [["doctor", "/lock"], ["counter", "/n"]])
 def test_credentials_among_the_hosts_are_refused_and_not_shown(command: list[str]) -> None:
-    ran = call(None, "--hosts", "s3cret@127.0.0.1:1", *command)
+    ran = call(None, "--hosts", f"s3cret@{REFUSING}", *command)
     assert ran.code != 0
     assert "must not contain credentials" in ran.out + ran.err
     assert "s3cret" not in ran.out + ran.err

@@ -1,3 +1,4 @@
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -26,7 +27,7 @@ def _pytest(folder: Path, tests: str, **environment: str) -> "subprocess.Complet
         text=True,
         timeout=2 * TIMEOUT,
         cwd=folder,
-        env=environment or None,
+        env={**os.environ, **environment},
     )
 
 
@@ -65,7 +66,7 @@ def test_alone():
 
 
 def test_without_java_a_test_fails_with_a_clear_message(tmp_path: Path) -> None:
-    ran = _pytest(tmp_path, "def test_one(zookeeper): pass", PATH="/nowhere")
+    ran = _pytest(tmp_path, "def test_one(zookeeper): pass", PATH="/nowhere", JAVA_HOME="")
     assert ran.returncode == 1
     assert "apt-get install default-jre-headless" in ran.stdout
     assert "Traceback" not in ran.stdout

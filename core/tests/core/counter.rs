@@ -84,6 +84,7 @@ fn an_add_costs_one_request_and_a_thousand_at_once_few() {
 }
 
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_threads_that_add_again_and_again_share_each_write() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();

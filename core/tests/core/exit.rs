@@ -11,8 +11,8 @@ fn locks_do_not_outlive_their_process() {
     let sandbox = Sandbox::new();
     let hosts = format!("{}{}", shared().hosts(), sandbox.root);
     let client = sandbox.client();
-    // ZKCOORD_EXITS is the number of processes for each way.
-    let count = setting("ZKCOORD_EXITS", size(1, 3));
+    // ZKCOORD_TEST_EXITS is the number of processes for each way.
+    let count = setting("ZKCOORD_TEST_EXITS", size(1, 3));
     for (way, succeeds) in [("free", true), ("hold", true), ("idle", true), ("panic", false)] {
         let mut process = program("leaver");
         process.args([&*hosts, way]).stderr(Stdio::null());

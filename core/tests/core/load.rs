@@ -73,8 +73,8 @@ fn an_inspection_of_a_long_queue_and_large_batches_leave_a_lease() {
 
 #[test]
 #[ignore = "long"]
-fn timed_a_short_lease_outlasts_the_inspection_of_a_very_long_queue() {
-    let name = "load::timed_a_short_lease_outlasts_the_inspection_of_a_very_long_queue";
+fn timed_long_a_short_lease_outlasts_the_inspection_of_a_very_long_queue() {
+    let name = "load::timed_long_a_short_lease_outlasts_the_inspection_of_a_very_long_queue";
     inspect_beside_batches(name, 100_000, 10_000, SHORT_SESSION);
 }
 

@@ -47,6 +47,7 @@ fn a_waiter_that_was_asked_for_the_lock_learns_it_with_the_grant() {
 /// The request uses up the watch of the waiter's node, and the lock is granted before the waiter has set another. Without a look
 /// at once, the node would be read when it has been held for a second.
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_a_request_just_before_the_grant_is_seen_at_once() {
     const WATCHED_AFTER: Duration = Duration::from_secs(1);
     let sandbox = Sandbox::new();

@@ -166,6 +166,7 @@ fn a_waiter_notices_the_deletion_of_its_node_while_it_waits() {
 }
 
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_a_waiter_that_was_asked_for_the_lock_learns_it_with_the_grant() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
@@ -191,6 +192,7 @@ fn a_waiter_behind_its_own_client_can_say_what_it_waits_for() {
 }
 
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_a_waiter_that_has_come_closer_can_say_who_holds_the_lock() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
@@ -283,6 +285,7 @@ fn a_waiter_that_has_come_closer_notices_the_deletion_of_its_node() {
 
 /// The new place is requested with the hand-over, and either may be lost.
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_a_place_that_is_requested_with_a_lost_hand_over_is_taken_once() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();

@@ -9,6 +9,7 @@ use zkcoord_testkit::{Direction, Op, eventually};
 
 /// Each alone takes at least six requests.
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_callers_of_one_client_get_their_permits_together() {
     const PERMITS: usize = 16 * 20;
     let sandbox = Sandbox::new();

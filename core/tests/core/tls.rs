@@ -7,12 +7,12 @@ use std::{fs, io, thread};
 
 use crate::support::{DEADLINE, SESSION, TIMEOUT, all_at_once, fresh_root};
 use zkcoord::{Acl, Client, ClientBuilder, Error, ErrorCode, State, Tls};
-use zkcoord_testkit::{Certificates, Observer, ZooKeeper, eventually};
+use zkcoord_testkit::{Certificates, Observer, ZooKeeper, eventually, refusing_address, shared_tls};
 
 fn server() -> &'static ZooKeeper {
-    static SERVER: OnceLock<ZooKeeper> = OnceLock::new();
+    static SERVER: OnceLock<&ZooKeeper> = OnceLock::new();
     SERVER.get_or_init(|| {
-        let server = ZooKeeper::builder().tls().start().unwrap();
+        let server = shared_tls();
         // Its first handshake may take longer than a test waits for a refusal.
         drop(connected(builder(&server.secure_hosts()).tls(accepted(server.certificates().unwrap()))));
         server
@@ -254,7 +254,7 @@ fn the_contents_of_a_file_in_place_of_its_path_are_refused_and_not_shown() {
             (good().key(contents), "tls.key"),
         ];
         for (tls, argument) in cases {
-            let error = builder("127.0.0.1:1").tls(tls).connect().wait().unwrap_err();
+            let error = builder(&refusing_address()).tls(tls).connect().wait().unwrap_err();
             assert_eq!(error.code(), ErrorCode::InvalidArgument, "{error}");
             assert!(error.message().starts_with(&format!("{argument}: must be the path")), "{error}");
             assert!(!format!("{error:?}").contains("S3CRET"), "{error:?}");
@@ -304,7 +304,7 @@ fn unusable_files_are_reported_before_anything_is_sent() {
     ];
     for (tls, argument, file, problem) in cases {
         // No server listens there, so a request would get no answer.
-        let error: Error = builder("127.0.0.1:1").tls(tls).connect().wait().unwrap_err();
+        let error: Error = builder(&refusing_address()).tls(tls).connect().wait().unwrap_err();
         assert_eq!(error.code(), ErrorCode::InvalidArgument, "{error}");
         assert!(error.message().starts_with(argument), "{error}");
         assert!(error.message().contains(file.to_str().unwrap()), "{error} does not name {file:?}");

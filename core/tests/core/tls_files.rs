@@ -15,7 +15,8 @@ fn file(name: &str) -> String {
     static FOLDER: OnceLock<String> = OnceLock::new();
     let folder = FOLDER.get_or_init(|| {
         // The folder of a server is removed with it.
-        let folder = crate::tls::certificates().ca().with_file_name("as-saved");
+        let folder =
+            crate::tls::certificates().ca().with_file_name(format!("as-saved-{}", std::process::id()));
         fs::create_dir(&folder).unwrap();
         let script = include_str!("tls_files.sh");
         let made = Command::new("sh").args(["-c", script]).current_dir(&folder).output().unwrap();
@@ -92,7 +93,7 @@ fn files_that_openssl_or_java_accept_connect() {
 
 /// Returns the error about the files. No server listens at that address.
 fn refusal(tls: Tls) -> Error {
-    let builder = Client::builder("127.0.0.1:1").tls(tls);
+    let builder = Client::builder(zkcoord_testkit::refusing_address()).tls(tls);
     let shown = format!("{builder:?}");
     let error = builder.connect().wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::InvalidArgument, "{error}");
@@ -156,7 +157,8 @@ fn a_secret_in_place_of_a_path_is_not_shown() {
             refusal(tls.key_password(file("client.key")));
         }
     }
-    let swapped = Client::builder("127.0.0.1:1").auth(format!("user:{PASSWORD}"), "digest");
+    let swapped =
+        Client::builder(zkcoord_testkit::refusing_address()).auth(format!("user:{PASSWORD}"), "digest");
     let error = swapped.connect().wait().unwrap_err();
     assert!(
         error.message().contains("scheme first") && !format!("{error:?}").contains(PASSWORD),

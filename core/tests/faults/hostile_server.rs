@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use zkcoord_testkit::{HostileServer, Observer, ZooKeeper, shared};
+use zkcoord_testkit::{HostileServer, Observer, shared, shared_tls};
 
 use crate::support::{Sandbox, fresh_root, program, size};
 
@@ -40,8 +40,8 @@ fn no_forged_answer_ends_bloats_or_cripples_the_client() {
 
 #[test]
 fn no_forged_answer_over_tls_ends_bloats_or_cripples_the_client() {
-    let zookeeper = ZooKeeper::builder().tls().start().unwrap();
-    let certificates = zookeeper.certificates().unwrap();
+    let zookeeper = shared();
+    let certificates = shared_tls().certificates().unwrap();
     let observer = Observer::connect(&zookeeper.hosts()).unwrap();
     survive(size(10, 1), &|attack| {
         let root = fresh_root();

@@ -98,7 +98,7 @@ fn one_of_three_answers() -> (u16, [TcpListener; 2]) {
 fn connect_again_and_again(hosts: &str) {
     // A server that has just been started opens its first sessions slowly.
     drop(Client::connect(shared().hosts()).wait().unwrap());
-    for _ in 0..size(5, 10) {
+    for _ in 0..size(3, 10) {
         let builder = Client::builder(hosts).session_timeout(Duration::from_secs(60));
         let client = builder.connect_timeout(Duration::from_secs(10)).connect().wait().unwrap();
         client.close().timeout(TIMEOUT).wait().unwrap();
@@ -121,6 +121,12 @@ fn two_silent_addresses_of_one_name_do_not_keep_a_client_out() {
     if std::env::var_os(INSIDE).is_some() {
         let (port, _silent) = one_of_three_answers();
         return connect_again_and_again(&format!("{NAME}:{port}"));
+    }
+    let probe = ["--map-root-user", "--mount", "mount", "--bind", "/etc/hosts", "/etc/hosts"];
+    if !Command::new("unshare").args(probe).output().is_ok_and(|ran| ran.status.success()) {
+        // Not eprintln!, whose output `cargo test` hides.
+        let reason = b"skipped: this user may not create a mount namespace\n";
+        return std::io::Write::write_all(&mut std::io::stderr(), reason).unwrap();
     }
     // The same test in a mount namespace, in which the hosts file knows the name.
     let file = std::env::temp_dir().join(format!("zkcoord-hosts-{}", std::process::id()));

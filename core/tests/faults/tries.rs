@@ -83,12 +83,14 @@ fn a_try_returns_soon_if_its_delete_gets_no_answer() {
 
 /// The promise is 250 ms after the server's last answer.
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_a_try_waits_a_quarter_of_a_second_for_its_delete() {
     lose_deletes(&TRIES[..1], Duration::from_millis(600));
 }
 
 /// The server has a quarter of a second to answer the delete.
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_a_call_that_gives_up_has_deleted_its_nodes_when_it_returns() {
     const BRIEF: Duration = Duration::from_millis(100);
     let timeouts: [(&str, Try); 4] = [

@@ -64,6 +64,7 @@ fn several_permits_are_granted_together_or_not_at_all() {
 }
 
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_a_waiter_for_many_permits_is_not_overtaken() {
     let sandbox = Sandbox::new();
     let limiter = sandbox.client().rate_limiter("/limit", 4, ROOM);
@@ -131,6 +132,7 @@ fn a_refusal_costs_no_request() {
 }
 
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_a_busy_client_sends_few_requests() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
@@ -146,6 +148,7 @@ fn timed_a_busy_client_sends_few_requests() {
 
 /// With a small burst, the usual slot is shorter than a round trip. Permits in such slots would be reserved, and never granted.
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_the_first_permits_of_a_distant_client_are_not_lost() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();

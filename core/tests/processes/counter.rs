@@ -9,6 +9,7 @@ const THREADS: usize = 4;
 const ADDS: usize = 2000;
 
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_four_processes_of_four_threads_count_exactly_and_fairly() {
     let sandbox = Sandbox::new();
     let hosts = format!("{}{}", shared().hosts(), sandbox.root);

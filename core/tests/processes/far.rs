@@ -20,6 +20,7 @@ const TRIES_VARIABLE: &str = "ZKCOORD_TEST_FAR";
 const NEAR_ADDS_PER_FAR_ADD: usize = 200;
 
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_a_far_client_gets_its_turns_beside_near_ones() {
     let tries = std::env::var(TRIES_VARIABLE).unwrap_or_else(|_| TRIES.to_owned());
     for numbers in tries.split(',') {

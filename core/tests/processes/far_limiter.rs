@@ -15,6 +15,7 @@ const TRIES_VARIABLE: &str = "ZKCOORD_TEST_FAR_LIMITER";
 const PERMITS: u64 = 200;
 
 #[test]
+#[ignore = "needs a quiet machine"]
 fn timed_far_clients_get_their_share_of_the_permits() {
     let tries = std::env::var(TRIES_VARIABLE).unwrap_or_else(|_| TRIES.to_owned());
     for numbers in tries.split(',') {

@@ -11,6 +11,7 @@ pub(crate) mod misses;
 pub(crate) mod peer;
 pub(crate) mod tier;
 
+use std::hash::BuildHasher;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -56,7 +57,9 @@ pub(crate) fn ensemble() -> &'static ZooKeeper {
 /// Returns a path that no other test uses.
 pub(crate) fn fresh_root() -> String {
     static NUMBER: AtomicU32 = AtomicU32::new(0);
-    format!("/t{}-{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed))
+    // Not the process id, which may be reused while a shared server runs.
+    static PROCESS: LazyLock<u32> = LazyLock::new(|| std::hash::RandomState::new().hash_one(()) as u32);
+    format!("/t{:08x}-{}", *PROCESS, NUMBER.fetch_add(1, Ordering::Relaxed))
 }
 
 /// One test's part of a server, usually the shared one: a chroot of its own, and an observer from outside.

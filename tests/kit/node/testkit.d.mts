@@ -48,6 +48,7 @@ export class Kit {
   call(name: string, args?: Record<string, unknown>): Promise<unknown>
   zookeeper(options?: ServerOptions): Promise<ZooKeeper>
   proxy(upstream: string): Promise<Proxy>
+  refusingAddress(): Promise<string>
   hostileServer(upstream: string, attack: string): Promise<HostileServer>
   observer(hosts: string): Observer
   close(): Promise<void>

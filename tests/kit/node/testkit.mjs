@@ -74,6 +74,11 @@ export class Kit {
     return new Proxy(this, proxy, address)
   }
 
+  /** Returns an address that refuses connections while the kit runs. */
+  refusingAddress() {
+    return this.call('address.refusing')
+  }
+
   /** Starts a server that forges one answer, and passes on the others of `upstream`. */
   async hostileServer(upstream, attack) {
     const { hostile, address } = await this.call('hostile.start', { upstream, attack })

@@ -6,30 +6,24 @@ use std::process::{Command, Stdio};
 
 use crate::{Error, install};
 
-const PROGRAM: &str = include_str!("../java/Certificates.java");
+const SCRIPT: &str = include_str!("certificates.sh");
 
 /// The PEM files of a cluster with TLS. They are removed with the cluster.
 #[derive(Debug, Clone)]
 pub struct Certificates {
-    folder: PathBuf,
+    pub(crate) folder: PathBuf,
 }
 
 impl Certificates {
-    /// Creates all files with the JDK's keytool.
+    /// Creates all files with openssl.
     pub(crate) fn create(folder: &Path) -> Result<Self, Error> {
         fs::create_dir(folder)?;
-        let source = folder.join("Certificates.java");
-        fs::write(&source, PROGRAM)?;
-        let output = Command::new(install::java()?)
-            .args(install::FAST_START)
-            .args(["--add-exports", "java.base/sun.security.tools.keytool=ALL-UNNAMED"])
-            .args([&source, folder])
-            .stdin(Stdio::null())
-            .output()?;
+        let output =
+            Command::new("sh").args(["-c", SCRIPT]).current_dir(folder).stdin(Stdio::null()).output()?;
         if !output.status.success() {
             let text = String::from_utf8_lossy(&output.stderr) + String::from_utf8_lossy(&output.stdout);
             return Err(Error::new(format!(
-                "cannot create certificates; servers with TLS need java from a JDK: {text}"
+                "cannot create certificates; servers with TLS need openssl 3: {text}"
             )));
         }
         Ok(Self { folder: folder.into() })
@@ -84,9 +78,8 @@ impl Certificates {
             format!("ssl.keyStore.location={}", store("server.p12")),
             "ssl.keyStore.password=changeit".into(),
             "ssl.keyStore.type=PKCS12".into(),
-            format!("ssl.trustStore.location={}", store("trust.p12")),
-            "ssl.trustStore.password=changeit".into(),
-            "ssl.trustStore.type=PKCS12".into(),
+            format!("ssl.trustStore.location={}", store("ca.pem")),
+            "ssl.trustStore.type=PEM".into(),
         ]
     }
 }

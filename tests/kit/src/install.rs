@@ -18,12 +18,12 @@ pub(crate) const BUILD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../.buil
 const PACKAGE: &str = "org.apache.zookeeper";
 
 /// Options for a quick start. The servers run for seconds, so peak speed does not matter.
-pub(crate) const FAST_START: [&str; 11] = [
+const FAST_START: [&str; 11] = [
     "-XX:TieredStopAtLevel=1",
     "-XX:+UseSerialGC",
     "-XX:-UsePerfData",
     "-Xshare:auto",
-    // Java verifies no classes. That saves a quarter of the start, almost as much as an archive of them does.
+    // Java verifies no classes. That saves a quarter of the start.
     "-XX:+UnlockDiagnosticVMOptions",
     "-XX:-BytecodeVerificationRemote",
     "-Xmx512m",
@@ -50,6 +50,11 @@ pub(crate) fn java() -> Result<PathBuf, Error> {
 pub(crate) fn arguments(config: &Path, quorum: bool, extra: &[String]) -> Result<Vec<String>, Error> {
     let main = if quorum { "quorum.QuorumPeerMain" } else { "ZooKeeperServerMain" };
     let mut arguments: Vec<String> = FAST_START.map(String::from).into();
+    // .ci/build.sh makes the archive.
+    let archive = format!("{BUILD}/zookeeper.jsa");
+    if given("ZOOKEEPER_CLASSPATH").is_none() && Path::new(&archive).exists() {
+        arguments.push(format!("-XX:SharedArchiveFile={archive}"));
+    }
     arguments.extend_from_slice(extra);
     arguments.extend(["-cp".into(), class_path()?]);
     arguments.extend([format!("{}.server.{main}", package()), config.display().to_string()]);

@@ -19,6 +19,7 @@ mod observer;
 mod ports;
 mod proxy;
 mod sasl;
+mod shared;
 pub mod wire;
 mod zookeeper;
 
@@ -28,10 +29,12 @@ pub use error::Error;
 pub use hostile::{HostileServer, TlsFront};
 pub use network::Partition;
 pub use observer::Observer;
+pub use ports::refusing_address;
 pub use proxy::{Direction, Frame, Imitation, Op, Proxy, Rule};
 pub use sasl::{Mechanism, SaslFiles};
+pub use shared::{shared, shared_tls};
 pub use wire::Stat;
-pub use zookeeper::{ZooKeeper, shared};
+pub use zookeeper::ZooKeeper;
 
 use std::time::{Duration, Instant};
 

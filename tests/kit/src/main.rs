@@ -65,6 +65,8 @@ fn run(mut arguments: &[&str]) -> Result<u8, String> {
     let zookeeper = builder.start().map_err(|error| error.to_string())?;
     let mut process = Command::new(command);
     process.args(arguments).env("ZKCOORD_HOSTS", zookeeper.hosts());
+    zookeeper.share_with(&mut process);
+    process.env("ZKCOORD_TESTKIT_REFUSING", zkcoord_testkit::refusing_address());
     if let Some(certificates) = zookeeper.certificates() {
         process
             .env("ZKCOORD_TLS_HOSTS", zookeeper.secure_hosts())

@@ -1,7 +1,10 @@
 //! Free loopback ports that remain free.
 
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, Ordering};
+
+use socket2::{Domain, Socket, Type};
 
 use crate::Error;
 
@@ -9,6 +12,20 @@ use crate::Error;
 // server that is down, and the server could not start again.
 const FIRST: u32 = 10_000;
 const COUNT: u32 = 22_000;
+
+/// Returns an address that refuses connections. This process has bound it, so no other program can listen there.
+///
+/// # Panics
+/// If no port is free.
+#[must_use]
+pub fn refusing_address() -> String {
+    static SOCKET: LazyLock<Socket> = LazyLock::new(|| {
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
+        socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into()).expect("a free port");
+        socket
+    });
+    SOCKET.local_addr().ok().and_then(|address| address.as_socket()).expect("it is bound").to_string()
+}
 
 /// The TCP ports of one cluster. No other cluster, of any process, gets them until this is dropped.
 ///

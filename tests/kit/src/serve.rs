@@ -103,6 +103,7 @@ impl Kit {
             Some(("proxy", "start")) => self.start_proxy(call),
             Some(("proxy", name)) => self.proxy(name, call),
             Some(("hostile", name)) => self.hostile(name, call),
+            Some(("address", "refusing")) => Ok(json!(zkcoord_testkit::refusing_address())),
             Some(("rule", name)) => self.rule(name, call),
             Some(("observer", name)) => self.observer(name, call),
             _ => unknown(name),

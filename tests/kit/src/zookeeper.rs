@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::keeper::Keeper;
@@ -19,8 +19,8 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Nodes are numbered from 0.
 #[derive(Debug)]
 pub struct ZooKeeper {
-    ports: Vec<u16>,
-    secure_ports: Vec<u16>,
+    pub(crate) ports: Vec<u16>,
+    pub(crate) secure_ports: Vec<u16>,
     certificates: Option<Certificates>,
     sasl: Option<SaslFiles>,
     /// Placed in front of the nodes if `ZOOKEEPER_IMITATION` is set.
@@ -46,6 +46,11 @@ pub(crate) struct Node {
 impl Node {
     pub(crate) fn new(client_port: u16, secure_port: u16, arguments: Vec<String>) -> Self {
         Self { client_port, secure_port, arguments, state: NodeState::Down }
+    }
+
+    /// A node that another process has started. Only that process can signal it.
+    pub(crate) fn running(client_port: u16, secure_port: u16, pid: u32) -> Self {
+        Self { client_port, secure_port, arguments: Vec::new(), state: NodeState::Running(pid) }
     }
 }
 
@@ -330,15 +335,6 @@ impl std::fmt::Debug for Inner {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entries(self.nodes.iter().map(|node| node.state)).finish()
     }
-}
-
-/// Returns the standalone server that all tests of this process share, and starts it on first use.
-///
-/// # Panics
-/// If the server does not start.
-pub fn shared() -> &'static ZooKeeper {
-    static SHARED: OnceLock<ZooKeeper> = OnceLock::new();
-    SHARED.get_or_init(|| ZooKeeper::start(1).unwrap_or_else(|error| panic!("{error}")))
 }
 
 /// Starts a proxy in front of each port.

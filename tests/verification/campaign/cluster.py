@@ -20,7 +20,9 @@ LOCKS = {"short": 3, "long": 200, "longer": 300}
 JARS = (
     "curator-client curator-framework curator-recipes zookeeper zookeeper-jute guava slf4j-api slf4j-simple"
 )
-CLASS_PATH = os.environ.get("CURATOR_CLASSPATH") or ":".join(f"{HERE.parents[2]}/.build/jars/{j}.jar" for j in JARS.split())
+CLASS_PATH = os.environ.get("CURATOR_CLASSPATH") or ":".join(
+    f"{HERE.parents[2]}/.build/jars/{j}.jar" for j in JARS.split()
+)
 JAVA = "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx64m -Dorg.slf4j.simpleLogger.showDateTime=true"
 
 
