@@ -17,32 +17,61 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  run:
+  make:
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together, test and check are `.ci/run`.
+        target: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["test", "check"]' || '["test-full"]') }}
     runs-on: ubuntu-latest
     timeout-minutes: 180
     container:
-      # Debian 12 with Rust and Python 3.11. `.ci/setup.sh`, which `.ci/run` calls, installs a JDK and ZooKeeper.
+      # Debian 12 with Rust and Python 3.11.
       image: rust:1.95-bookworm
-      # For the sanitizers and valgrind.
-      options: --cap-add=SYS_PTRACE --security-opt=seccomp=unconfined
+      # For the sanitizers, valgrind and mount namespaces.
+      options: --cap-add=SYS_PTRACE --security-opt=seccomp=unconfined --security-opt=apparmor=unconfined
     steps:
       - uses: actions/checkout@v4
         with:
           # The suites compare with the releases, which they take from the history.
           fetch-depth: 0
+      # The files belong to another user than that of the container.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends default-jdk-headless python3-venv systemd valgrind
+      - run: rustup component add clippy rustfmt
       - uses: actions/setup-node@v4
         with:
           node-version: 22
-      - run: rustup component add clippy rustfmt
-      # The files belong to another user than that of the container.
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - if: github.event_name == 'push' || github.event_name == 'pull_request'
-        run: .ci/run
-      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        run: |
-          make test-full
-          cargo install --locked cargo-deny@0.19.0
-          cargo deny check
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest@0.9.114
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.target }}
+      - uses: actions/cache@v4
+        with:
+          path: |
+            .build/venv
+            bindings-node/node_modules
+          key: tools-${{ hashFiles('.ci/setup.sh', '.ci/tools/requirements.txt', 'bindings-node/package-lock.json') }}
+      - run: make ${{ matrix.target }}
+      - if: matrix.target == 'test-full'
+        run: cargo install --locked cargo-deny@0.19.0 && cargo deny check
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.target }}
+          path: .build/logs
+          include-hidden-files: true
+
+  minimum-rust:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo check --locked --workspace
 
   # The test kit needs Linux. So these install from the checkout as users do, and take a lock in each language.
   other-systems:

@@ -28,6 +28,10 @@ jobs:
         run: echo "names=$(node --print "JSON.stringify(require('./packaging/targets.json').map(({ name }) => name))")" >>"$GITHUB_OUTPUT"
       - run: cargo install --locked cargo-deny@0.19.0 && cargo deny check
       - run: cargo publish --dry-run --locked -p zkcoord-at-exit -p zkcoord-any-host-name -p zkcoord-sasl -p zkcoord
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends default-jdk-headless python3-venv
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest@0.9.114
       - run: make dist
       - run: .ci/suites/packages.sh --built
       - uses: actions/upload-artifact@v4
@@ -52,7 +56,7 @@ jobs:
         with:
           name: dist
           path: dist
-      - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends zookeeper default-jdk-headless
+      - run: .ci/setup.sh zookeeper
       - run: cargo build --locked --package zkcoord-testkit
       # Rust's images have a C compiler. The certificates of the server are below /tmp.
       - run: |
