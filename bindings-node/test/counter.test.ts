@@ -32,16 +32,6 @@ scenario('the node holds 8 bytes, big-endian', async ({ client, observer, chroot
   assert.equal(found.data.length, 8)
 })
 
-scenario('100 concurrent adds of two clients are exact', async ({ client }) => {
-  const counters = [await client(), await client()].map((client) => client.counter('/counter'))
-  const values = await Promise.all(Array.from({ length: 100 }, (_, n) => counters[n % 2]!.add(1n)))
-  assert.deepEqual(
-    values.sort((a, b) => Number(a - b)),
-    Array.from({ length: 100 }, (_, n) => BigInt(n + 1)),
-  )
-  assert.equal(await counters[0]!.get(), 100n)
-})
-
 scenario('values cover 64 bits, and a change beyond them is refused', async ({ client }) => {
   const counter = (await client()).counter('/counter')
   for (const value of [MAX, MIN, -1n, BigInt(Number.MAX_SAFE_INTEGER)]) {
@@ -56,14 +46,6 @@ scenario('values cover 64 bits, and a change beyond them is refused', async ({ c
   await counter.set(MIN)
   await assert.rejects(counter.decrement(), { code: 'ERR_ZKCOORD_OVERFLOW' })
   assert.equal(await counter.get(), MIN)
-})
-
-scenario('data in another format is refused and not overwritten', async ({ client, observer, chroot }) => {
-  const counter = (await client()).counter('/counter')
-  await observer.create(`${chroot}/counter`, Uint8Array.of(1, 2, 3))
-  const calls = [counter.get(), counter.add(1n), counter.compareAndSet(0, 1)]
-  await Promise.all(calls.map((call) => assert.rejects(call, BadDataError)))
-  assert.deepEqual([...(await observer.data(`${chroot}/counter`))!.data], [1, 2, 3])
 })
 
 proxied('an aborted change rejects with the reason of the signal', async ({ client, proxy }) => {

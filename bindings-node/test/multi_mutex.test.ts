@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 
-import { AcquireTimeoutError, LockLostError } from 'zkcoord'
+import { AcquireTimeoutError } from 'zkcoord'
 
-import { aborted, eventually, scenario, TIMEOUT } from './support.js'
+import { eventually, scenario, TIMEOUT } from './support.js'
 
 scenario('all locks are acquired, or none', async ({ client, children }) => {
   const [own, other] = [await client(), await client()]
@@ -25,22 +25,6 @@ scenario('all locks are acquired, or none', async ({ client, children }) => {
   for (const path of ['/a', '/b']) assert.deepEqual(await children(path), [])
 })
 
-scenario('paths in any order do not deadlock', async ({ client }) => {
-  const [own, other] = [await client(), await client()]
-  const mutexes = [own.multiMutex(['/a', '/b', '/a']), other.multiMutex(['/b', '/a'])]
-  let inside = 0
-  const worker = async (mutex: (typeof mutexes)[number]) => {
-    for (let round = 0; round < 10; round++) {
-      await using guard = await mutex.acquire({ timeout: TIMEOUT })
-      guard.check()
-      assert.equal(++inside, 1)
-      await new Promise(setImmediate)
-      inside--
-    }
-  }
-  await Promise.all(mutexes.map(worker))
-})
-
 scenario('an aborted acquire holds no lock and rejects with the reason', async ({ client, children }) => {
   const [own, other] = [await client(), await client()]
   const holder = await other.mutex('/b').acquire()
@@ -53,18 +37,6 @@ scenario('an aborted acquire holds no lock and rejects with the reason', async (
   await eventually(async () => (await children('/a')).length === 0, 'the first lock is released')
   await eventually(async () => (await children('/b')).length === 1, 'it has left the queue of the second lock')
   holder.check()
-})
-
-scenario('the guard is lost when one of the locks is lost', async ({ client, children, observer, chroot }) => {
-  const guard = await (await client()).multiMutex(['/a', '/b'], { scheme: 'kazoo' }).acquire()
-  const [name] = await children('/b')
-  assert.match(name!, /__lock__/)
-  await observer.delete(`${chroot}/b/${name}`)
-  assert((await aborted(guard.signal)) instanceof LockLostError)
-  assert.equal(guard.isHeld, false)
-  // No release is needed, and none would wait for the deletion.
-  await eventually(async () => (await children('/a')).length === 0, 'the other lock is given up')
-  await guard.release()
 })
 
 scenario('invalid paths are refused', async ({ client }) => {

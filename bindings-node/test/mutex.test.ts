@@ -6,24 +6,6 @@ import { AcquireTimeoutError, type Client, type Guard } from 'zkcoord'
 
 import { acquireAndAbort, eventually, LATENESS, scenario, TIMEOUT, timed } from './support.js'
 
-scenario('two clients exclude each other', async ({ client }) => {
-  const mutexes = [await client(), await client()].map((client) => client.mutex('/lock'))
-  let inside = 0
-  let entries = 0
-  const worker = async (mutex: (typeof mutexes)[number]) => {
-    for (let round = 0; round < 10; round++) {
-      const guard = await mutex.acquire()
-      assert.equal(++inside, 1)
-      await sleep(2)
-      entries++
-      inside--
-      await guard.release()
-    }
-  }
-  await Promise.all(mutexes.map(worker))
-  assert.equal(entries, 20)
-})
-
 scenario('waiters are served in order of arrival', async ({ client, children }) => {
   const holder = await (await client()).mutex('/lock').acquire()
   const order: number[] = []

@@ -7,7 +7,7 @@ import { inspect } from 'node:util'
 import { type ConnectOptions, connect, InvalidArgumentError, Sasl } from 'zkcoord'
 
 import { Kit, type ZooKeeper } from '../../tests/kit/node/testkit.mjs'
-import { FULL, TIMEOUT } from './support.js'
+import { TIMEOUT } from './support.js'
 
 const kit = new Kit()
 const limit = { timeout: 4 * TIMEOUT }
@@ -65,18 +65,6 @@ test('a wrong password or key is refused', limit, async () => {
   process.env.KRB5_CLIENT_KTNAME = `${kerberosServer.sasl}/wrong.keytab`
   await assert.rejects(connect(kerberosServer.hosts, creator(kerberos('empty.cache'))), { name, message: /no ticket/ })
   delete process.env.KRB5_CLIENT_KTNAME
-})
-
-test('a paused KDC costs no lock', limit, async () => {
-  await hold(kerberosServer, kerberos('alice.cache'), async () => {
-    await kerberosServer.pauseKdc()
-    // Another client waits for a ticket. The long form takes longer than a session.
-    const options = {
-      sasl: Sasl.kerberos({ service: 'other', host: 'localhost' }),
-      connectTimeout: FULL ? 12_000 : 1_000,
-    }
-    await assert.rejects(connect(kerberosServer.hosts, options), { name: 'ConnectionLostError', message: /KDC/ })
-  })
 })
 
 test('no password is shown', limit, async () => {

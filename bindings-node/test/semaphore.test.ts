@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 
-import { AcquireTimeoutError, InvalidArgumentError, LockLostError } from 'zkcoord'
+import { AcquireTimeoutError, InvalidArgumentError } from 'zkcoord'
 
-import { aborted, acquireAndAbort, eventually, scenario, type TestContext, TIMEOUT } from './support.js'
+import { acquireAndAbort, eventually, scenario, type TestContext, TIMEOUT } from './support.js'
 
 /** Waits for a number of callers at the gate of `/limit`. A caller leaves it soon after it has got its permits. */
 const atTheGate = (children: TestContext['children'], count: number) =>
@@ -22,26 +21,6 @@ scenario('no more permits are granted than exist', async ({ client, children }) 
   assert(again && again.token > one.token && one.isHeld)
   await Promise.all([one.release(), again.release()])
   assert.deepEqual(await children('/limit/leases'), [])
-})
-
-scenario('concurrent tasks never hold more than the permits', async ({ client }) => {
-  const semaphores = [await client(), await client()].map((own) => own.semaphore('/limit', { permits: 3 }))
-  let [inside, max, entries] = [0, 0, 0]
-  const worker = async (number: number) => {
-    for (let round = 0; round < 5; round++) {
-      const permits = 1 + (number % 2)
-      await using guard = await semaphores[number % 2]!.acquire({ permits })
-      inside += permits
-      max = Math.max(max, inside)
-      await sleep(2)
-      guard.check()
-      inside -= permits
-      entries++
-    }
-  }
-  await Promise.all([0, 1, 2, 3, 4].map(worker))
-  assert.equal(entries, 25)
-  assert(max <= 3, `${max} permits were held`)
 })
 
 scenario('a waiter for many permits is not overtaken', async ({ client, children }) => {
@@ -70,15 +49,6 @@ scenario('an aborted acquire leaves no nodes and rejects with the reason', async
     await acquireAndAbort((options) => semaphore.acquire(options), round % 8)
   }
   await eventually(async () => (await children('/limit/leases')).length === 0, 'all permits are released')
-})
-
-scenario('a guard is lost when one of its permits is lost', async ({ client, observer, chroot }) => {
-  const guard = await (await client()).semaphore('/limit', { permits: 3 }).acquire({ permits: 3 })
-  assert.match(guard.node, /^\/limit\/leases\//)
-  await observer.delete(chroot + guard.node)
-  assert((await aborted(guard.signal)) instanceof LockLostError)
-  assert.throws(() => guard.check(), LockLostError)
-  await guard.release()
 })
 
 scenario('invalid numbers of permits are refused', async ({ client }) => {

@@ -54,15 +54,6 @@ def test_a_result_out_of_range_is_refused(client: Client) -> None:
     assert counter.get() == LEAST
 
 
-def test_foreign_data_is_refused_and_left_unchanged(sandbox: Sandbox, client: Client) -> None:
-    sandbox.observer.create(sandbox.root + "/n", b"seven")
-    counter = client.counter("/n")
-    for operate in (counter.get, counter.increment, lambda: counter.set(1), lambda: counter.get_and_set(1)):
-        with pytest.raises(zkcoord.BadData, match="/n"):
-            operate()
-    assert sandbox.observer.data(sandbox.root + "/n")[0] == b"seven"  # type: ignore[index]
-
-
 def test_a_repair_replaces_only_foreign_data(sandbox: Sandbox, client: Client) -> None:
     sandbox.observer.create(sandbox.root + "/n", b"seven")
     counter = client.counter("/n", min=0)

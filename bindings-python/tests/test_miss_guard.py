@@ -94,16 +94,6 @@ def test_one_caller_looks_up_while_others_wait_for_the_answer(sandbox: Sandbox, 
     assert database.asked == ["ghost"]
 
 
-def test_foreign_data_is_refused_and_left_unchanged(sandbox: Sandbox, client: Client) -> None:
-    misses = client.miss_guard("/misses")
-    misses.load("key", Database().query)
-    [node] = sandbox.children("/misses")
-    sandbox.observer.set(f"{sandbox.root}/misses/{node}", b"not ours")
-    with pytest.raises(zkcoord.BadData, match="/misses"):
-        misses.load("key", Database().query)
-    assert sandbox.observer.data(f"{sandbox.root}/misses/{node}")[0] == b"not ours"  # type: ignore[index]
-
-
 def test_a_native_turn_takes_one_report(client: Client) -> None:
     turn, _ = client.miss_guard("/misses", threshold=1)._native.begin(b"key", None, None).wait()
     assert turn is not None

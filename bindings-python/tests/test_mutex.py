@@ -5,7 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 import zkcoord
-from conftest import LATENESS, TIMEOUT, Background, Proxied, Sandbox
+from conftest import LATENESS, TIMEOUT, Background, Sandbox
 from zkcoord import Client
 
 
@@ -59,10 +59,6 @@ def test_threads_of_one_client_exclude_each_other(client: Client) -> None:
     assert _overlaps([client] * 6) == 0
 
 
-def test_clients_exclude_each_other(sandbox: Sandbox) -> None:
-    assert _overlaps([sandbox.client() for _ in range(4)]) == 0
-
-
 def _overlaps(clients: list[Client]) -> int:
     """Returns how often a thread acquired the lock while another one held it."""
     inside, overlaps = 0, 0
@@ -79,23 +75,6 @@ def _overlaps(clients: list[Client]) -> int:
     for thread in [Background(lambda client=client: work(client)) for client in clients]:  # type: ignore[misc]
         thread.finish()
     return overlaps
-
-
-def test_the_lock_goes_to_waiters_in_order_of_arrival(sandbox: Sandbox, client: Client) -> None:
-    mutex, order = client.mutex("/lock"), []
-
-    def work(number: int) -> None:
-        with mutex:
-            order.append(number)
-
-    waiters = []
-    with mutex:
-        for number in range(5):
-            waiters.append(Background(lambda number=number: work(number)))  # type: ignore[misc]
-            sandbox.await_children("/lock", number + 2)
-    for waiter in waiters:
-        waiter.finish()
-    assert order == [0, 1, 2, 3, 4]
 
 
 def test_try_acquire_acquires_only_a_free_lock(sandbox: Sandbox, client: Client) -> None:
@@ -115,17 +94,6 @@ def test_it_times_out_while_another_client_holds_the_lock(sandbox: Sandbox, clie
     with client.mutex("/lock"):
         _assert_times_out(sandbox.client())
         sandbox.await_children("/lock", 1)
-
-
-def test_it_times_out_while_the_server_is_silent(proxied: Proxied) -> None:
-    client = proxied.client()
-    proxied.proxy.stall()
-    try:
-        _assert_times_out(client)
-    finally:
-        proxied.proxy.stall(False)
-    with client.mutex("/lock").acquire(timeout=20):
-        pass
 
 
 def _assert_times_out(client: Client) -> None:

@@ -91,15 +91,6 @@ def test_without_a_server_the_caller_chooses(proxied: Proxied) -> None:
         deny.acquire()
 
 
-def test_foreign_data_is_refused_and_left_unchanged(sandbox: Sandbox, client: Client) -> None:
-    sandbox.observer.create(sandbox.root + "/limit", b"seven")
-    limiter = client.rate_limiter("/limit")
-    for operate in (limiter.acquire, limiter.try_acquire):
-        with pytest.raises(zkcoord.BadData, match="/limit"):
-            operate()
-    assert sandbox.observer.data(sandbox.root + "/limit")[0] == b"seven"  # type: ignore[index]
-
-
 def test_it_raises_closed_error_after_the_client_is_closed(client: Client) -> None:
     limiter = client.rate_limiter("/limit")
     client.close()

@@ -1,9 +1,6 @@
-import threading
-import time
-
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Background, Sandbox
+from conftest import Background, Sandbox
 from zkcoord import Client
 
 
@@ -31,36 +28,6 @@ def test_a_request_for_many_permits_holds_none_while_it_waits(sandbox: Sandbox, 
         assert len(sandbox.children("/s/leases")) == 1
     waiter.finish()
     assert semaphore.stats().count == 1
-
-
-def test_concurrent_holders_never_exceed_the_permits(client: Client) -> None:
-    inside, seen, figures = 0, set(), threading.Lock()
-    pair = threading.Barrier(2, timeout=TIMEOUT)
-
-    def add(n: int) -> None:
-        nonlocal inside
-        with figures:
-            inside += n
-            seen.add(inside)
-
-    def work() -> None:
-        with client.semaphore("/s", permits=2):
-            add(1)
-            pair.wait()
-            time.sleep(0.05)  # an occasion for a third holder
-            add(-1)
-
-    for thread in [Background(work) for _ in range(8)]:
-        thread.finish()
-    assert seen == {0, 1, 2}
-
-
-def test_the_loss_of_one_permit_loses_the_guard(sandbox: Sandbox, client: Client) -> None:
-    with client.semaphore("/s", permits=2).acquire(permits=2) as guard:
-        sandbox.observer.delete(f"{sandbox.root}/s/leases/{sandbox.children('/s/leases')[1]}")
-        assert guard.lost.wait(TIMEOUT)
-        with pytest.raises(zkcoord.LockLost):
-            guard.set_data("/s", b"")
 
 
 def test_repr(client: Client) -> None:

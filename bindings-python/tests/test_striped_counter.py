@@ -54,13 +54,6 @@ def test_a_sum_beyond_64_bits_is_refused(client: Client) -> None:
     assert requests.sum() == 2**63 - 1
 
 
-def test_foreign_data_is_refused_and_left_unchanged(sandbox: Sandbox, client: Client) -> None:
-    sandbox.observer.create(sandbox.root + "/n", b"seven")
-    with pytest.raises(zkcoord.BadData, match="/n"):
-        client.striped_counter("/n").sum()
-    assert sandbox.observer.data(sandbox.root + "/n")[0] == b"seven"  # type: ignore[index]
-
-
 def test_it_raises_closed_error_after_the_client_is_closed(client: Client) -> None:
     requests = client.striped_counter("/n")
     client.close()

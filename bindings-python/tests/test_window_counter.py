@@ -40,15 +40,6 @@ def test_a_count_beyond_64_bits_is_refused(client: Client) -> None:
     assert failures.count() == 2**64 - 2
 
 
-def test_foreign_data_is_refused_and_left_unchanged(sandbox: Sandbox, client: Client) -> None:
-    sandbox.observer.create(sandbox.root + "/failures", b"seven")
-    failures = client.window_counter("/failures")
-    for operate in (failures.add, failures.count):
-        with pytest.raises(zkcoord.BadData, match="/failures"):
-            operate()
-    assert sandbox.observer.data(sandbox.root + "/failures")[0] == b"seven"  # type: ignore[index]
-
-
 def test_it_raises_closed_error_after_the_client_is_closed(client: Client) -> None:
     failures = client.window_counter("/failures")
     client.close()

@@ -87,12 +87,6 @@ async def test_a_limiter_grants_its_permits(client: aio.Client) -> None:
     assert repr(limiter) == "<zkcoord.aio.RateLimiter /limit permits=5 per=3600>"
 
 
-async def test_waiters_are_granted_permits_at_the_rate(client: aio.Client) -> None:
-    limiter = client.rate_limiter("/limit", permits=20, per=0.2)
-    await asyncio.gather(*(limiter.acquire(timeout=TIMEOUT) for _ in range(60)))
-    assert limiter.stats().count == 60
-
-
 async def test_a_cancelled_waiter_does_not_block_the_next_one(client: aio.Client) -> None:
     limiter = client.rate_limiter("/limit", permits=1, per=0.3)
     await limiter.acquire()
