@@ -10,9 +10,17 @@ use std::time::Duration;
 use pyo3::prelude::*;
 use zkcoord::{ErrorCode, Result};
 
+use crate::op::{Op, none};
+
 static HAS_BEGUN: AtomicBool = AtomicBool::new(false);
 
 const DELAY: Duration = Duration::from_secs(3);
+
+/// Begins the grace period of all running functions but `callers`. Returns the wait for them, if any is running.
+#[pyfunction]
+pub(crate) fn drain(callers: Vec<u64>) -> Option<Op> {
+    zkcoord::drain_at_exit(&callers).map(|draining| Op::new(draining, None, none))
+}
 
 /// Closes all clients because the interpreter exits, and waits for the servers as long as the end of any process does.
 #[pyfunction]

@@ -76,7 +76,9 @@ mod util;
 mod values;
 mod work;
 
-pub use client::{Access, Client, ClientBuilder, WeakClient, close_all, close_at_exit, shutdown};
+pub use client::{
+    Access, Client, ClientBuilder, WeakClient, close_all, close_at_exit, drain_at_exit, shutdown,
+};
 pub use counters::{
     Counter, CounterFormat, CounterWatch, StripedCounter, UniqueNumbers, Versioned, WindowCounter,
 };

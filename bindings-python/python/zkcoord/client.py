@@ -241,7 +241,7 @@ class Client(
     def close(self) -> None:
         """Writes the pending additions of striped counters, and ends the session, which releases all its locks.
 
-        The running functions of elections, shards and jobs first get up to 3/8 of the session timeout to end. A function
+        Running functions of elections, shards and jobs first get up to 3/8 of the session timeout to end. A function
         that calls this method itself is not waited for.
 
         Operations in progress raise :class:`~zkcoord.ClosedError`. If no server answers, it waits for a second, or for

@@ -45,8 +45,8 @@ class Election(ElectionOperations):
 
         Args:
             fn: The work of a leader. It should watch ``guard.lost``, and pass ``guard.token`` along with its writes.
-            on_error: Gets each exception of ``fn``, which then does not end this method: the candidate steps down, waits
-                for 1 to 30 seconds, and campaigns again. If the handler raises, so does this method.
+            on_error: Gets each exception of ``fn``, which then does not end this method: the candidate steps down,
+                waits for 1 to 30 seconds, and campaigns again. If the handler raises, so does this method.
 
         Returns:
             The result of ``fn``, or ``None`` after :meth:`resign`.

@@ -174,11 +174,18 @@ async fn closed(supervisor: &Supervisor, deadline: Deadline) -> Result<()> {
     deadline.run(supervisor.closed()).await.ok_or_else(unconfirmed)
 }
 
-/// Begins the close when it is dropped, so that the close also begins if its caller stops waiting.
+/// Begins the close when it is dropped, so that the close also begins if its caller stops waiting. Functions keep their grace.
 struct BeginOnDrop(Arc<Context>);
 
 impl Drop for BeginOnDrop {
     fn drop(&mut self) {
-        self.0.supervisor().begin_close();
+        let context = self.0.clone();
+        if context.shared::<Running>().is_idle() {
+            return context.supervisor().begin_close();
+        }
+        self.0.spawn(async move {
+            drain(&context, grace(&context)).await;
+            context.supervisor().begin_close();
+        });
     }
 }

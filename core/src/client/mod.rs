@@ -48,7 +48,7 @@ pub use access::Access;
 pub use builder::ClientBuilder;
 use close::closing;
 pub use close::{WeakClient, close_all};
-pub use shutdown::{close_at_exit, shutdown};
+pub use shutdown::{close_at_exit, drain_at_exit, shutdown};
 
 /// A connection to a ZooKeeper ensemble, with a session of its own.
 ///

@@ -21,7 +21,7 @@ use super::close::{WeakClient, close_all, drain, grace};
 use crate::locks::thread_owner;
 use crate::op::Op;
 use crate::runtime::callback;
-use crate::work::running::Running;
+use crate::work::running::{Function, Running};
 
 /// The time that the end of a process waits until the servers have released its locks.
 const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -72,7 +72,9 @@ pub fn shutdown() -> Op<()> {
 /// ```
 pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
     let clients = clients.unwrap_or_else(take_open);
-    drain_at_exit(&clients);
+    if let Some((mut draining, grace)) = draining(&clients, |function| function.thread == thread_owner()) {
+        let _bounded = draining.wait_anywhere(grace + EXIT_TIMEOUT);
+    }
     let half = EXIT_TIMEOUT / 2;
     // The second call waits for what the first has begun.
     for _ in 0..2 {
@@ -90,17 +92,24 @@ pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
     );
 }
 
-/// Does step 3.
-fn drain_at_exit(clients: &[WeakClient]) {
-    let thread = thread_owner();
+/// Gives the running functions of all clients their grace period, except those that were started with these owners. For exit handlers
+/// that can let other functions of their thread continue while they wait, such as greenlets. Returns `None` if none is running.
+#[doc(hidden)]
+pub fn drain_at_exit(owners: &[u64]) -> Option<Op<()>> {
+    let (draining, _) = draining(&CLIENTS.load_full()?, |function| owners.contains(&function.owner))?;
+    Some(draining)
+}
+
+/// Begins step 3. Returns the wait and its longest time, unless there is nothing to wait for.
+fn draining(clients: &[WeakClient], is_blocked: impl Fn(&Function) -> bool) -> Option<(Op<()>, Duration)> {
     let mut busy: Vec<_> = clients.iter().filter_map(WeakClient::context).collect();
-    busy.retain(|context| context.shared::<Running>().begin_drain(|function| function.thread == thread));
-    let Some(slowest) = busy.iter().max_by_key(|context| grace(context)).cloned() else { return };
-    let mut draining = Op::new(slowest.runtime(), |_| async move {
+    busy.retain(|context| context.shared::<Running>().begin_drain(&is_blocked));
+    let slowest = busy.iter().max_by_key(|context| grace(context))?.clone();
+    let draining = Op::new(slowest.runtime(), |_| async move {
         join_all(busy.iter().map(|context| drain(context, grace(context)))).await;
         Ok(())
     });
-    let _bounded = draining.wait_anywhere(grace(&slowest) + EXIT_TIMEOUT);
+    Some((draining, grace(&slowest)))
 }
 
 fn take_open() -> Vec<WeakClient> {

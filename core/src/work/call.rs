@@ -17,6 +17,9 @@ use crate::session::Tenant;
 /// How long the end of a function waits for the servers to confirm the release, which then goes on in the background.
 pub(crate) const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The most characters of an error that go into the log.
+const MAX_LOGGED_CHARS: usize = 1000;
+
 /// The state that a loop shares with its calls.
 #[derive(Debug)]
 pub(super) struct Control {
@@ -65,6 +68,7 @@ impl Call {
 
     fn log(&self, outcome: &WorkOutcome, verdict: Verdict) {
         let (WorkOutcome::Failed(error) | WorkOutcome::Interrupted(error)) = outcome else { return };
+        let error: String = error.chars().take(MAX_LOGGED_CHARS).collect();
         let node = &**self.hold.held_node().node();
         match (verdict, outcome) {
             (Verdict::Continue, WorkOutcome::Interrupted(_)) => {}

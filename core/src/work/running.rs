@@ -125,7 +125,11 @@ impl Running {
         self.is_draining.send_replace(true);
         self.entries
             .send_modify(|entries| entries.retain(|_, entry| !entry.as_ref().is_some_and(&is_blocked)));
-        !self.entries.borrow().is_empty()
+        !self.is_idle()
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        self.entries.borrow().is_empty()
     }
 
     /// Does steps 2 and 3.

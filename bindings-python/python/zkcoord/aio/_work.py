@@ -28,7 +28,7 @@ async def finished(fn: object, result: Awaitable[_T] | _T) -> _T:
 
 @contextmanager
 def failing_if_cancelled_elsewhere() -> Iterator[None]:
-    """Surrounds a function. If it ends because something that it awaited was cancelled, that is a failure like any other."""
+    """Surrounds a function. If it ends because something that it awaited was cancelled, it has failed."""
     try:
         yield
     except asyncio.CancelledError as cancelled:
