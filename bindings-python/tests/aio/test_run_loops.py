@@ -1,0 +1,116 @@
+"""What asyncio adds to the core's run loops: cancellations, and child tasks."""
+
+import asyncio
+import contextlib
+import time
+
+import conftest
+import pytest
+import zkcoord
+from conftest import SHORT_SESSION_TIMEOUT, TIMEOUT
+from zkcoord import aio
+
+
+@pytest.fixture(params=["election", "shards"])
+def make(request):
+    return lambda client: client.election("/a") if request.param == "election" else client.shards("/a", 1)
+
+
+async def test_a_swallowed_cancellation_is_repeated_after_the_grace_period(sandbox, make):
+    async with aio.connect(sandbox.hosts, session_timeout=SHORT_SESSION_TIMEOUT) as client:
+        recipe, cancelled_after = make(client), []
+
+        async def work(*_):
+            left = time.monotonic()
+            recipe.leave()
+            for _ in range(3):
+                try:
+                    await asyncio.sleep(TIMEOUT)
+                except asyncio.CancelledError:
+                    cancelled_after.append(time.monotonic() - left)
+
+        await recipe.run(work)
+    assert len(cancelled_after) == 3
+    assert cancelled_after[1] >= SHORT_SESSION_TIMEOUT * 3 / 8
+
+
+async def test_a_loss_does_not_cancel_a_cleanup_that_has_begun(client, make):
+    recipe = make(client)
+
+    async def work(*arguments):
+        guard = arguments[-1]
+        asyncio.current_task().cancel()
+        try:
+            await asyncio.Future()
+        finally:
+            recipe.leave()
+            await guard.lost.wait()
+            await asyncio.sleep(0.3)
+            await guard.create("/checkpoint", b"last")
+
+    await asyncio.wait([asyncio.create_task(recipe.run(work))], timeout=TIMEOUT)
+    assert (await client.value("/checkpoint").get()).data == b"last"
+
+
+async def test_a_cancelled_close_still_gives_the_grace_period(sandbox, client):
+    started, told, go_on = asyncio.Event(), asyncio.Event(), asyncio.Event()
+
+    async def lead(guard):
+        started.set()
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.Future()
+        told.set()
+        await go_on.wait()
+        await guard.create("/checkpoint", b"last")
+
+    leading = asyncio.create_task(client.election("/leader").run(lead))
+    await started.wait()
+    closing = asyncio.create_task(client.close())
+    await told.wait()
+    closing.cancel()
+    await asyncio.sleep(0.2)
+    go_on.set()
+    with pytest.raises(zkcoord.ClosedError):
+        await leading
+    assert "checkpoint" in sandbox.children("")
+
+
+async def test_a_close_in_a_child_task_does_not_wait_for_its_job(client):
+    async def job():
+        async with client.once("/job") as turn:
+            await asyncio.create_task(client.close())
+            turn.guard.check()
+
+    # A job that the close had waited for would have resigned.
+    with pytest.raises(zkcoord.LockLost, match="the session is over"):
+        await job()
+
+
+async def test_on_error_may_be_async(client, make):
+    recipe, errors = make(client), []
+
+    async def handle(*arguments):
+        await asyncio.sleep(0)
+        errors.append(type(arguments[-1]))
+        recipe.leave()
+
+    await recipe.run(lambda *_: 1 / 0, on_error=handle)
+    assert errors == [ZeroDivisionError]
+
+
+async def test_a_job_that_has_finished_counts_although_its_task_is_cancelled(client):
+    for key in range(20):
+        job = client.once("/job", key=str(key))
+        await asyncio.wait([asyncio.create_task(job.run(lambda: asyncio.current_task().cancel(), TIMEOUT))])
+        assert await job.run(lambda: "again", TIMEOUT) is None
+
+
+async def test_a_turn_whose_task_is_cancelled_before_the_job_is_withdrawn(sandbox, client):
+    job = client.once("/job", on="start")
+    call = asyncio.create_task(job.run(lambda: "first", TIMEOUT))
+    await asyncio.sleep(0)
+    # Blocks the loop until the start is recorded, and its response has arrived.
+    assert conftest.eventually(lambda: "record.history" in sandbox.children("/job"))
+    sandbox.client().counter("/later").get()
+    call.cancel()
+    assert await job.run(lambda: "second", TIMEOUT) == "second"

@@ -1,0 +1,100 @@
+"""What Python adds to the core's run loops: threads, contexts, exceptions, the log and the exit."""
+
+import logging
+import sys
+import threading
+
+import pytest
+import zkcoord
+from conftest import SHORT_SESSION_TIMEOUT, TIMEOUT, Background, eventually
+
+
+def warnings(caplog):
+    return [record.getMessage() for record in caplog.records if record.levelno >= logging.WARNING]
+
+
+def test_the_exit_of_the_interpreter_waits_for_a_leader_and_a_job(sandbox, client):
+    program = sandbox.run_python("""
+        client, started, told = zkcoord.connect(hosts, session_timeout=20), threading.Barrier(3), threading.Event()
+
+        def lead(guard):
+            started.wait()
+            guard.lost.wait()
+            told.set()
+            guard.create("/checkpoint", b"last")
+
+        def job():
+            started.wait()
+            told.wait()
+
+        threading.Thread(target=client.election("/leader").run, args=[lead], daemon=True).start()
+        threading.Thread(target=client.once("/job").run, args=[job, 30], daemon=True).start()
+        started.wait()
+    """)
+    assert program.communicate(timeout=TIMEOUT) == ("", "")
+    assert client.value("/checkpoint").get().data == b"last"
+    assert client.once("/job").status().last_success is not None
+
+
+def test_functions_that_close_their_client_do_not_wait_for_each_other(client, caplog):
+    both = threading.Barrier(2)
+
+    def work(shard, guard):
+        both.wait(TIMEOUT)
+        client.close()
+
+    with pytest.raises(zkcoord.ClosedError):
+        client.shards("/closing", 2).run(work)
+    assert not [line for line in warnings(caplog) if "/closing/" in line]
+
+
+def test_a_failure_and_an_overrun_are_logged_while_the_run_still_waits(sandbox, caplog):
+    shards = sandbox.client(SHORT_SESSION_TIMEOUT).shards("/shards", 2)
+    both, go_on = threading.Barrier(2), threading.Event()
+
+    def work(shard, guard):
+        both.wait(TIMEOUT)
+        if shard == 1:
+            raise OSError("the disk\nis full \udc80" + "!" * 100_000)
+        go_on.wait(2 * TIMEOUT)
+
+    running = Background(lambda: shards.run(work))
+    assert eventually(lambda: any("after its grace period" in line for line in warnings(caplog)))
+    (failure,) = (line for line in warnings(caplog) if r"OSError: the disk\nis full" in line)
+    assert len(failure) < 2000
+    go_on.set()
+    with pytest.raises(OSError, match="the disk"):
+        running.finish()
+
+
+def test_a_close_that_no_server_confirms_is_logged(proxied, caplog):
+    client = proxied.client()
+    session = f"session={client.session_id:#x}"
+    proxied.proxy.hold_requests()
+    client.close()
+    assert eventually(
+        lambda: any("confirmed the close" in line and session in line for line in warnings(caplog))
+    )
+
+
+@pytest.mark.parametrize("recipe", ["election", "shards"])
+def test_on_error_cannot_swallow_an_exit_and_ends_the_run_if_it_raises(client, recipe):
+    run = (client.election("/leader") if recipe == "election" else client.shards("/shards", 1)).run
+    with pytest.raises(SystemExit):
+        run(lambda *_: sys.exit(3), on_error=lambda *_: None)
+    with pytest.raises(KeyError):
+        run(lambda *_: 1 / 0, on_error=lambda *_: {}["handler"])
+    with pytest.raises(zkcoord.InvalidArgument, match="on_error"):
+        run(lambda *_: None, on_error="ignore")
+
+
+def test_no_shard_waits_for_the_thread_of_another_to_start(client, monkeypatch):
+    shards, starting, start = client.shards("/shards", 4), threading.Barrier(4), threading.Thread.start
+
+    def slow_start(thread):
+        starting.wait(TIMEOUT)
+        start(thread)
+
+    monkeypatch.setattr(threading.Thread, "start", slow_start)
+    shards.run(lambda shard, guard: shards.leave())
+    assert not starting.broken
