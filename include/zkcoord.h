@@ -678,6 +678,9 @@ zkcoord_status zkcoord_client_request_revoke_async(const zkcoord_client *client,
  * locks. Operations in progress and all later calls fail with ZKCOORD_STATUS_CLOSED. May be called more than once.
  * The client must still be freed.
  *
+ * First it ends the run loops, and waits for the functions that other threads have announced with zkcoord_work_start()
+ * or zkcoord_turn_start(), for 3/8 of the session timeout at most.
+ *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
  */
 ZKCOORD_API zkcoord_status zkcoord_client_close(zkcoord_client *client, int64_t timeout_ms, zkcoord_error **err);
@@ -705,8 +708,10 @@ ZKCOORD_API void zkcoord_client_free(zkcoord_client *client);
  * confirmed it. They must still be freed. New clients may be connected afterwards.
  *
  * A process that returns from main() or calls exit() does so by itself, after the destructors of static objects, and
- * waits for half a second at most. Call this function to wait longer, or before the process ends in another way. Returns
- * ZKCOORD_STATUS_TIMEOUT if a server does not confirm it in time, and ZKCOORD_STATUS_WOULD_DEADLOCK in a callback.
+ * waits for the servers for half a second at most. Call this function to wait longer, or before the process ends in
+ * another way.
+ *
+ * Returns ZKCOORD_STATUS_TIMEOUT if a server does not confirm it in time, and ZKCOORD_STATUS_WOULD_DEADLOCK in a callback.
  */
 ZKCOORD_API zkcoord_status zkcoord_shutdown(int64_t timeout_ms);
 
@@ -1131,7 +1136,7 @@ typedef void (*zkcoord_guard_fn)(zkcoord_status status, zkcoord_guard *guard, co
 ZKCOORD_API uint64_t zkcoord_guard_token(const zkcoord_guard *guard);
 
 /**
- * Returns the number of the shard if zkcoord_shard_worker_next() returned the guard; otherwise -1, also for NULL.
+ * Returns the number of the shard that the guard holds; -1 for other guards and for NULL.
  */
 ZKCOORD_API int64_t zkcoord_guard_shard(const zkcoord_guard *guard);
 
@@ -2449,6 +2454,17 @@ ZKCOORD_API const char *zkcoord_turn_by(const zkcoord_turn *turn);
 ZKCOORD_API int64_t zkcoord_turn_since(const zkcoord_turn *turn);
 
 /**
+ * Announces that the job is about to run on the calling thread. If another thread closes the client or exits the
+ * process, it waits for the end of the turn, for 3/8 of the session timeout at most. Set `can_stop` if the job watches
+ * its guard, which is then lost after two thirds of that time.
+ *
+ * Fails with ZKCOORD_STATUS_CLOSED if the client is being closed; the turn is then withdrawn. Fails with
+ * ZKCOORD_STATUS_LOCK_LOST if the turn is over, and with ZKCOORD_STATUS_INVALID_ARGUMENT if it is not the caller's turn.
+ * The job must not run after a failure.
+ */
+ZKCOORD_API ZKCOORD_MUST_USE zkcoord_status zkcoord_turn_start(const zkcoord_turn *turn, bool can_stop, zkcoord_error **err);
+
+/**
  * Reports that the job has succeeded, so that no client runs it again in this period or for this key, and releases the
  * lock, also if the report fails. Blocks until the server has confirmed it.
  *
@@ -2685,6 +2701,146 @@ zkcoord_status zkcoord_once_forget_async(const zkcoord_once *once,
  */
 ZKCOORD_API void zkcoord_once_free(zkcoord_once *once);
 
+/* Run loops, which decide when the function of a leader or of a shard runs ----------------------------------------- */
+
+/**
+ * A loop that acquires locks in the background and offers each as a piece of work. The caller starts the work, calls its
+ * own function, and reports how that ended; the loop decides what follows. Created by zkcoord_election_run_loop() and
+ * zkcoord_shards_run_loop(). docs/c.md has an example.
+ */
+typedef struct zkcoord_run_loop zkcoord_run_loop;
+
+/**
+ * One call of the caller's function, under one lock.
+ */
+typedef struct zkcoord_work zkcoord_work;
+
+/**
+ * How a function ended.
+ */
+typedef enum {
+    /**
+     * It succeeded, or stopped without an error.
+     */
+    ZKCOORD_WORK_OUTCOME_RETURNED = 0,
+    /**
+     * It failed with ZKCOORD_STATUS_LOCK_LOST or a cancellation. That is a failure only if its own lock is still held.
+     */
+    ZKCOORD_WORK_OUTCOME_INTERRUPTED = 1,
+    /**
+     * It failed with any other error.
+     */
+    ZKCOORD_WORK_OUTCOME_FAILED = 2,
+    /**
+     * It failed in a way that must end the loop, even one that retries.
+     */
+    ZKCOORD_WORK_OUTCOME_ABORTED = 3,
+} zkcoord_work_outcome;
+
+/**
+ * What the caller does with the result or the error of a function.
+ */
+typedef enum {
+    /**
+     * Discard it.
+     */
+    ZKCOORD_VERDICT_CONTINUE = 0,
+    /**
+     * Handle the error. The work is retried after 1 s; the pause doubles with each failure in a row, up to 30 s.
+     */
+    ZKCOORD_VERDICT_REPORT = 1,
+    /**
+     * The loop is ending, and this is its result.
+     */
+    ZKCOORD_VERDICT_RETURN = 2,
+    /**
+     * The loop is ending, and this is its error.
+     */
+    ZKCOORD_VERDICT_RAISE = 3,
+} zkcoord_verdict;
+
+/**
+ * Called when zkcoord_run_loop_next_async() has completed. The callee owns the work, which is NULL after a failure.
+ */
+typedef void (*zkcoord_work_fn)(zkcoord_status status, zkcoord_work *work, const zkcoord_error *error, void *user_data);
+
+/**
+ * Blocks until there is work. Returns new work; free it with zkcoord_work_free(). Returns NULL with ZKCOORD_STATUS_OK
+ * once the loop has ended and all work that was started is complete.
+ *
+ * Fails with ZKCOORD_STATUS_TIMEOUT if no work comes in time; the next call continues. The error that ended the loop
+ * takes the place of NULL: ZKCOORD_STATUS_CLOSED, or one of zkcoord_election_campaign() or zkcoord_shard_worker_next().
+ */
+ZKCOORD_API
+ZKCOORD_MUST_USE
+zkcoord_status zkcoord_run_loop_next(const zkcoord_run_loop *run_loop,
+                                     int64_t timeout_ms,
+                                     zkcoord_work **out,
+                                     zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_run_loop_next().
+ * `done` receives the new work, or NULL with ZKCOORD_STATUS_OK when the loop has ended.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_run_loop_next_async(const zkcoord_run_loop *run_loop,
+                                           int64_t timeout_ms,
+                                           zkcoord_work_fn done,
+                                           void *user_data,
+                                           zkcoord_destroy_fn destroy,
+                                           zkcoord_op **op,
+                                           zkcoord_error **err);
+
+/**
+ * Ends the loop, in the background: no further work starts, and its guards are lost. NULL is allowed. May be called again.
+ */
+ZKCOORD_API void zkcoord_run_loop_leave(const zkcoord_run_loop *run_loop);
+
+/**
+ * Takes ownership of the loop and frees it, which ends it. NULL is allowed. Its work stays valid.
+ */
+ZKCOORD_API void zkcoord_run_loop_free(zkcoord_run_loop *run_loop);
+
+/**
+ * Returns the number of the shard; -1 for the work of a leader, and for NULL.
+ */
+ZKCOORD_API int64_t zkcoord_work_shard(const zkcoord_work *work);
+
+/**
+ * Returns a new guard of the work's lock; free it with zkcoord_guard_free(). Returns NULL for NULL. The function must stop
+ * when the lock is lost.
+ */
+ZKCOORD_API zkcoord_guard *zkcoord_work_guard(const zkcoord_work *work);
+
+/**
+ * Announces that the function is about to run on the calling thread. If another thread closes the client or exits the
+ * process, it waits for zkcoord_work_complete(), for 3/8 of the session timeout at most.
+ *
+ * Returns false if the function must not be called, because the lock is lost or the loop is ending; the work is then
+ * complete. Also returns false for NULL and in a child of fork().
+ */
+ZKCOORD_API ZKCOORD_MUST_USE bool zkcoord_work_start(const zkcoord_work *work);
+
+/**
+ * Reports how the function ended, releases the lock in the background, and returns what follows. `message` describes
+ * a failure for the log, and may be NULL. Later calls have no effect, and return ZKCOORD_VERDICT_CONTINUE. In a child
+ * of fork() the verdict ends the loop.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `outcome` is not a zkcoord_work_outcome.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_work_complete(const zkcoord_work *work,
+                                     int32_t outcome,
+                                     const char *message,
+                                     zkcoord_verdict *out,
+                                     zkcoord_error **err);
+
+/**
+ * Takes ownership of the work and frees it. NULL is allowed. Work that is not complete is offered again once its guards
+ * have been freed too.
+ */
+ZKCOORD_API void zkcoord_work_free(zkcoord_work *work);
+
 /* The election of a leader ----------------------------------------------------------------------------------------- */
 
 /**
@@ -2751,6 +2907,19 @@ zkcoord_status zkcoord_election_campaign_async(const zkcoord_election *election,
                                                zkcoord_error **err);
 
 /**
+ * Starts a loop that campaigns, and offers work whenever this client leads. Returns a new loop; free it with
+ * zkcoord_run_loop_free().
+ *
+ * The loop campaigns again after a loss, and ends when a function returns while it leads. A failure ends it too, unless
+ * `retry` is set: the candidate then steps down, backs off, and campaigns again.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_election_run_loop(const zkcoord_election *election,
+                                         bool retry,
+                                         zkcoord_run_loop **out,
+                                         zkcoord_error **err);
+
+/**
  * Returns whether this client certainly leads at this moment, by a campaign with this object; false for NULL and in a
  * child of fork(). Sends no request.
  */
@@ -2760,8 +2929,16 @@ ZKCOORD_API bool zkcoord_election_is_leader(const zkcoord_election *election);
  * Stops leading: the guard is lost, which is reported as every loss, and the next candidate leads when the guard has been
  * released or freed, after 3/8 of the session timeout at the latest. Returns whether this client led by a campaign with
  * this object; false for NULL and in a child of fork(). Does not block.
+ *
+ * It also ends the run loops of this object, but not a zkcoord_election_campaign() that is waiting.
  */
 ZKCOORD_API bool zkcoord_election_resign(const zkcoord_election *election);
+
+/**
+ * Like zkcoord_election_resign(), but if this object has not started a run loop yet, its first one ends at once. Use it to
+ * shut down, since a signal may arrive before the loop starts. NULL is allowed.
+ */
+ZKCOORD_API void zkcoord_election_leave(const zkcoord_election *election);
 
 /**
  * Reads who leads, and blocks for the server's answers. Returns a new queue with the leader, to be freed with
@@ -3233,7 +3410,20 @@ zkcoord_status zkcoord_shards_owners_async(const zkcoord_shards *shards,
                                            zkcoord_error **err);
 
 /**
- * Lets all workers of these shards leave, as zkcoord_shard_worker_leave() does. NULL is allowed.
+ * Starts a loop that joins as a worker, and offers work for each shard that it gets. Run the functions side by side.
+ * Returns a new loop; free it with zkcoord_run_loop_free().
+ *
+ * A shard whose function returns early is offered again, at most once a second. A failure after the shard has moved is
+ * only logged. An earlier one ends the loop, unless `retry` is set: that shard is then retried, and the others go on.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_shards_run_loop(const zkcoord_shards *shards,
+                                       bool retry,
+                                       zkcoord_run_loop **out,
+                                       zkcoord_error **err);
+
+/**
+ * Lets all workers and run loops of these shards leave, as zkcoord_shard_worker_leave() does. NULL is allowed.
  */
 ZKCOORD_API void zkcoord_shards_leave(const zkcoord_shards *shards);
 

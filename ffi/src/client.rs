@@ -137,6 +137,9 @@ exported! {
     /// locks. Operations in progress and all later calls fail with ZKCOORD_STATUS_CLOSED. May be called more than once.
     /// The client must still be freed.
     ///
+    /// First it ends the run loops, and waits for the functions that other threads have announced with zkcoord_work_start()
+    /// or zkcoord_turn_start(), for 3/8 of the session timeout at most.
+    ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
     fn zkcoord_client_close(client: *mut zkcoord_client, timeout_ms: i64) {
         // SAFETY: borrowed for the call.
@@ -156,8 +159,10 @@ pub extern "C" fn zkcoord_client_free(client: Option<Box<zkcoord_client>>) {
 /// confirmed it. They must still be freed. New clients may be connected afterwards.
 ///
 /// A process that returns from main() or calls exit() does so by itself, after the destructors of static objects, and
-/// waits for half a second at most. Call this function to wait longer, or before the process ends in another way. Returns
-/// ZKCOORD_STATUS_TIMEOUT if a server does not confirm it in time, and ZKCOORD_STATUS_WOULD_DEADLOCK in a callback.
+/// waits for the servers for half a second at most. Call this function to wait longer, or before the process ends in
+/// another way.
+///
+/// Returns ZKCOORD_STATUS_TIMEOUT if a server does not confirm it in time, and ZKCOORD_STATUS_WOULD_DEADLOCK in a callback.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_shutdown(timeout_ms: i64) -> zkcoord_status {
     run(std::ptr::null_mut(), || wait(timed(zkcoord_core::shutdown(), timeout_ms)))

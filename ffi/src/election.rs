@@ -14,6 +14,7 @@ use crate::locks::queue::{zkcoord_queue, zkcoord_queue_fn};
 use crate::op::{call_done, zkcoord_destroy_fn};
 use crate::panic::run_infallible;
 use crate::pointer::{free, given, handle};
+use crate::run_loop::{on_error, zkcoord_run_loop};
 use crate::status::zkcoord_status;
 use crate::subscription::{subscribe, zkcoord_subscription};
 use crate::text::text;
@@ -70,6 +71,17 @@ exported! {
     async fn zkcoord_election_campaign_async(done: zkcoord_guard_fn);
 }
 
+exported! {
+    /// Starts a loop that campaigns, and offers work whenever this client leads. Returns a new loop; free it with
+    /// zkcoord_run_loop_free().
+    ///
+    /// The loop campaigns again after a loss, and ends when a function returns while it leads. A failure ends it too, unless
+    /// `retry` is set: the candidate then steps down, backs off, and campaigns again.
+    fn zkcoord_election_run_loop(election: Option<&zkcoord_election>, retry: bool) -> *mut zkcoord_run_loop {
+        handle(zkcoord_run_loop(given("election", election)?.0.run_loop(on_error(retry))?))
+    }
+}
+
 /// Returns whether this client certainly leads at this moment, by a campaign with this object; false for NULL and in a
 /// child of fork(). Sends no request.
 #[unsafe(no_mangle)]
@@ -80,9 +92,18 @@ pub extern "C" fn zkcoord_election_is_leader(election: Option<&zkcoord_election>
 /// Stops leading: the guard is lost, which is reported as every loss, and the next candidate leads when the guard has been
 /// released or freed, after 3/8 of the session timeout at the latest. Returns whether this client led by a campaign with
 /// this object; false for NULL and in a child of fork(). Does not block.
+///
+/// It also ends the run loops of this object, but not a zkcoord_election_campaign() that is waiting.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_election_resign(election: Option<&zkcoord_election>) -> bool {
     run_infallible(false, || election.is_some_and(|election| election.0.resign()))
+}
+
+/// Like zkcoord_election_resign(), but if this object has not started a run loop yet, its first one ends at once. Use it to
+/// shut down, since a signal may arrive before the loop starts. NULL is allowed.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_election_leave(election: Option<&zkcoord_election>) {
+    run_infallible((), || election.iter().for_each(|election| election.0.leave()));
 }
 
 exported! {

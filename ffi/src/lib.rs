@@ -38,6 +38,8 @@ pub mod locks;
 
 pub mod once;
 
+pub mod run_loop;
+
 pub mod election;
 
 pub mod groups;

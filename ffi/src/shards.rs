@@ -12,6 +12,7 @@ use crate::locks::queue::{zkcoord_queue, zkcoord_queue_fn};
 use crate::number::number;
 use crate::panic::run_infallible;
 use crate::pointer::{free, given, handle};
+use crate::run_loop::{on_error, zkcoord_run_loop};
 use crate::text::text;
 use crate::time::timed;
 
@@ -56,7 +57,18 @@ exported! {
     async fn zkcoord_shards_owners_async(done: zkcoord_queue_fn);
 }
 
-/// Lets all workers of these shards leave, as zkcoord_shard_worker_leave() does. NULL is allowed.
+exported! {
+    /// Starts a loop that joins as a worker, and offers work for each shard that it gets. Run the functions side by side.
+    /// Returns a new loop; free it with zkcoord_run_loop_free().
+    ///
+    /// A shard whose function returns early is offered again, at most once a second. A failure after the shard has moved is
+    /// only logged. An earlier one ends the loop, unless `retry` is set: that shard is then retried, and the others go on.
+    fn zkcoord_shards_run_loop(shards: Option<&zkcoord_shards>, retry: bool) -> *mut zkcoord_run_loop {
+        handle(zkcoord_run_loop(given("shards", shards)?.0.run_loop(on_error(retry))?))
+    }
+}
+
+/// Lets all workers and run loops of these shards leave, as zkcoord_shard_worker_leave() does. NULL is allowed.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_shards_leave(shards: Option<&zkcoord_shards>) {
     run_infallible((), || shards.iter().for_each(|shards| shards.0.leave()));

@@ -5,15 +5,19 @@
 #ifndef ZKCOORD_ELECTION_HPP
 #define ZKCOORD_ELECTION_HPP
 
+#include <exception>
 #include <functional>
 #include <optional>
+#include <type_traits>
 #include <utility>
 
 #include "acquire_options.hpp"
 #include "async.hpp"
 #include "base.hpp"
 #include "guard.hpp"
+#include "job_result.hpp"
 #include "locks.hpp"
+#include "run_loop.hpp"
 
 namespace zkcoord {
 
@@ -65,6 +69,27 @@ private:
  */
 class Election : public detail::AsyncHandle<zkcoord_election, zkcoord_election_free> {
 public:
+    /**
+     * Waits until this client leads, and calls `lead(guard)` on this thread. If it ends while it leads, the next candidate takes
+     * over, and this ends as `lead` did: with its value in a std::optional, with true if it is void, or with its exception.
+     * Returns nothing, or false, after resign() or leave(). A future is waited for, as by Once::run().
+     *
+     * When the guard is lost, `lead` must return, or throw Status::lock_lost or Status::cancelled, which may be nested in another
+     * exception. It is called again when this client leads again. This also throws what campaign() throws.
+     */
+    template <class Lead> auto run(Lead lead) {
+        return drive(lead, false, [](const std::exception_ptr &) {});
+    }
+
+    /**
+     * Like run(lead), but an exception of `lead` goes to `on_error(std::exception_ptr)`. The candidate steps down, waits for 1 to
+     * 30 seconds, and campaigns again. If the handler throws, so does this.
+     */
+    template <class Lead, class OnError> auto run(Lead lead, OnError on_error) {
+        detail::check_not_empty("on_error", on_error);
+        return drive(lead, true, on_error);
+    }
+
     /** Waits until this client leads. It leads for as long as the guard is held. Throws what Mutex::acquire() throws. */
     Guard campaign(Timeout timeout = {}, const AcquireOptions &options = {}) {
         return result<Guard>(zkcoord_election_campaign, timeout, options.capi());
@@ -89,8 +114,15 @@ public:
     /**
      * Stops leading: the guard is lost, and the next candidate leads when it has been released or destroyed, after 3/8 of the
      * session timeout at the latest. Returns whether this client led by a campaign with this object. Does not wait.
+     * It also ends run(), but not a campaign() that is waiting.
      */
     bool resign() const noexcept { return zkcoord_election_resign(capi()); }
+
+    /**
+     * Like resign(), but if no run() of this object has started yet, the first one ends at once. Use it to shut down, since a
+     * signal may arrive before run() starts.
+     */
+    void leave() const noexcept { zkcoord_election_leave(capi()); }
 
     /** Returns the leader, or nothing if there is no candidate. */
     std::optional<Contender> leader(Timeout timeout = {}) const {
@@ -122,6 +154,27 @@ public:
 
 private:
     using AsyncHandle::AsyncHandle;
+
+    template <class Lead, class OnError> auto drive(Lead &lead, bool retry, OnError &&on_error) {
+        using Value = typename detail::JobValue<std::invoke_result_t<Lead &, Guard &>>::Type;
+        using Result = std::conditional_t<std::is_void_v<Value>, bool, std::optional<Value>>;
+        detail::check_not_empty("lead", lead);
+        const auto loop = result<detail::RunLoop>(zkcoord_election_run_loop, retry);
+        while (const auto work = loop.next()) {
+            Result kept{};
+            const auto call_with = [&](Guard &guard) {
+                const auto job = [&]() -> decltype(auto) { return lead(guard); };
+                if constexpr (std::is_void_v<Value>) {
+                    detail::run_to_end(job);
+                    kept = true;
+                } else {
+                    detail::run_to_end(job, [&](auto &&value) { kept.emplace(std::forward<decltype(value)>(value)); });
+                }
+            };
+            if (work->run(call_with, on_error)) return kept;
+        }
+        return Result{};
+    }
 };
 
 }  // namespace zkcoord

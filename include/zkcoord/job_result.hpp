@@ -41,21 +41,37 @@ template <class Result> bool is_suspended([[maybe_unused]] Result &result) {
     return false;
 }
 
-/** Calls `job()` and, if it returns a future, waits for that. Throws if work is left that only its caller could resume. */
-template <class Job> void run_to_end(Job job) {
+/** The value of a job that returns a `Result`, which may be a future. */
+template <class Result, bool = is_future<Result>> struct JobValue {
+    using Type = std::decay_t<Result>;
+};
+template <class Future> struct JobValue<Future, true> : JobValue<decltype(std::declval<Future &>().get())> {};
+
+/**
+ * Calls `job()` and, if it returns a future, waits for that. Passes the value, unless it is void, to `keep`. Throws if work is
+ * left that only its caller could resume.
+ */
+template <class Job, class Keep> void run_to_end(Job job, [[maybe_unused]] Keep keep) {
     if constexpr (std::is_void_v<decltype(job())>) {
         job();
     } else {
         auto &&result = job();
         if constexpr (is_future<decltype(result)>) {
             // get() runs a deferred function, and throws the exception of the work.
-            if (result.valid()) run_to_end([&]() -> decltype(auto) { return result.get(); });
+            if (result.valid()) run_to_end([&]() -> decltype(auto) { return result.get(); }, keep);
         } else if (is_suspended(result)) {
             throw Error(Status::invalid_argument,
                         "job: returned a coroutine or an awaitable, so its work has not been done: wait for it in the "
                         "job, or use begin_async() and succeed_async()");
+        } else {
+            keep(std::forward<decltype(result)>(result));
         }
     }
+}
+
+/** The same, for a job whose value is discarded. */
+template <class Job> void run_to_end(Job job) {
+    run_to_end(std::move(job), [](auto &&) {});
 }
 
 }  // namespace zkcoord::detail

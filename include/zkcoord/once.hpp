@@ -133,6 +133,12 @@ public:
     }
 
     /**
+     * Announces that the job is about to run on this thread, so that Client::close() waits for it; Once::run() does that by
+     * itself. `can_stop` says that the job watches its guard. If this throws, the job must not run; see zkcoord_turn_start().
+     */
+    void start(bool can_stop = true) { call(zkcoord_turn_start, can_stop); }
+
+    /**
      * Reports that the job has succeeded, and releases its lock. Throws Status::lock_lost if the lock was lost before: another
      * client may run the job again. Throws Status::indeterminate if the timeout passes first, or without one the session
      * timeout, and Status::invalid_argument if it is not the caller's turn or was called before.
@@ -141,7 +147,7 @@ public:
 
     /** Starts succeed(). */
     template <class Done> auto succeed_async(Timeout timeout, Done &&done) {
-        return start<void>(std::forward<Done>(done), zkcoord_turn_succeed_async, timeout);
+        return AsyncHandle::start<void>(std::forward<Done>(done), zkcoord_turn_succeed_async, timeout);
     }
 
     /**
@@ -152,7 +158,7 @@ public:
 
     /** Starts withdraw(). */
     template <class Done> auto withdraw_async(Timeout timeout, Done &&done) {
-        return start<void>(std::forward<Done>(done), zkcoord_turn_withdraw_async, timeout);
+        return AsyncHandle::start<void>(std::forward<Done>(done), zkcoord_turn_withdraw_async, timeout);
     }
 
 private:
@@ -173,7 +179,7 @@ public:
     /**
      * Calls `job(guard)`, unless the job has been run or another client runs it, and returns whether it was called. If it throws,
      * the run has failed, and the next client that asks runs the job. While another client runs the job, this waits for the
-     * timeout, to take over if that client fails. Throws what begin() and Turn::succeed() throw.
+     * timeout, to take over if that client fails. Throws what begin(), Turn::start() and Turn::succeed() throw.
      *
      * If the job returns a future, this calls its `get()` while the lock is held. If it returns a coroutine or an awaitable that
      * has not finished, the run has failed, and this throws Status::invalid_argument.
@@ -181,6 +187,7 @@ public:
     template <class Job> bool run(Job job, Timeout timeout = std::chrono::milliseconds(0)) {
         auto turn = begin(timeout);
         if (!turn) return false;
+        turn.start();
         detail::run_to_end([&]() -> decltype(auto) { return job(turn.guard()); });
         turn.succeed();
         return true;
@@ -199,9 +206,12 @@ public:
     }
 
 #if defined(__cpp_lib_jthread)
-    /** Waits as begin() does. Throws Status::cancelled if the token is asked to stop first. */
+    /** Waits as begin() does. Throws Status::cancelled if the token is asked to stop first, and withdraws the turn. */
     Turn begin(std::stop_token stop, Timeout timeout = std::chrono::milliseconds(0)) {
-        return detail::wait_or_stop<Turn>(stop, [&](auto done) { return begin_async(timeout, std::move(done)); });
+        auto turn = detail::wait_or_stop<Turn>(stop, [&](auto done) { return begin_async(timeout, std::move(done)); });
+        if (!turn || !stop.stop_requested()) return turn;
+        turn.withdraw_async({}, [](Outcome<void>) {});
+        throw Error(Status::cancelled, "the stop token was asked to stop before the job started");
     }
 #endif
 

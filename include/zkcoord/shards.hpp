@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <exception>
 #include <future>
 #include <list>
 #include <map>
@@ -19,6 +20,7 @@
 #include "guard.hpp"
 #include "job_result.hpp"
 #include "locks.hpp"
+#include "run_loop.hpp"
 
 namespace zkcoord {
 
@@ -91,41 +93,24 @@ class Shards : public detail::AsyncHandle<zkcoord_shards, zkcoord_shards_free> {
 public:
     /**
      * Joins as a worker, and calls `work(shard, guard)` for each shard that it gets, each on a thread of its own. The work must
-     * return when the guard is lost, or throw the Status::lock_lost of the guard. Work that returns earlier is called again, at
-     * most once a second. Returns after leave(), when all work has ended.
+     * end when the guard is lost; an exception is then only logged. Work that returns earlier is called again, at most once a
+     * second. Returns after leave(), when all work has ended.
      *
-     * If the work throws anything else, the worker leaves, so that others take its shards. This throws that exception when the
-     * rest of the work has ended. It also throws what ShardWorker::next() throws.
+     * If the work throws while it has its shard, the worker leaves, so that others take its shards. This throws that exception
+     * when the rest of the work has ended. It also throws what ShardWorker::next() throws.
      */
     template <class Work> void run(Work work) {
-        auto joined = worker();
-        const auto work_on = [&](Shard given) {
-            // The arguments of std::async may live as long as its future.
-            Shard shard = std::move(given);
-            try {
-                detail::run_to_end([&]() -> decltype(auto) { return work(shard.first, shard.second); });
-            } catch (const Error &error) {
-                if (error.status() == Status::lock_lost && !shard.second.is_held()) return;
-                joined.leave();
-                throw;
-            } catch (...) {
-                joined.leave();
-                throw;
-            }
-        };
-        // Their destructors wait for the threads.
-        std::list<std::future<void>> running;
-        try {
-            std::size_t collect_at = 0;
-            while (auto shard = joined.next()) {
-                running.push_back(std::async(std::launch::async, work_on, std::move(*shard)));
-                if (running.size() > collect_at) collect_at = 2 * collect(running);
-            }
-        } catch (...) {
-            joined.leave();
-            throw;
-        }
-        for (auto &one : running) one.get();
+        drive(work, false, [](std::int64_t, const std::exception_ptr &) {});
+    }
+
+    /**
+     * Like run(work), but an exception of the work goes to `on_error(shard, std::exception_ptr)`, on the shard's thread. That
+     * shard is retried after 1 to 30 seconds, and the others go on. If the handler throws, so does this.
+     */
+    template <class Work, class OnError> void run(Work work, OnError on_error) {
+        detail::check_not_empty("work", work);
+        detail::check_not_empty("on_error", on_error);
+        drive(work, true, on_error);
     }
 
     /** Starts a worker, which joins in the background. For programs that have their own threads or tasks. */
@@ -145,9 +130,40 @@ public:
 private:
     using AsyncHandle::AsyncHandle;
 
+    template <class Function, class OnError> void drive(Function &function, bool retry, OnError &&on_error) {
+        const auto loop = result<detail::RunLoop>(zkcoord_shards_run_loop, retry);
+        const auto work_on = [&](detail::Work work) {
+            auto shard = work.shard();
+            const auto call_with = [&](Guard &guard) {
+                detail::run_to_end([&]() -> decltype(auto) { return function(shard, guard); });
+            };
+            try {
+                work.run(call_with, [&](std::exception_ptr error) { on_error(shard, error); });
+            } catch (...) {
+                loop.leave();
+                throw;
+            }
+        };
+        // Their destructors wait for the threads. Shared, so that get() can throw an exception again.
+        std::list<std::shared_future<void>> running;
+        try {
+            std::size_t collect_at = 0;
+            while (auto work = loop.next()) {
+                running.push_back(std::async(std::launch::async, work_on, std::move(*work)));
+                if (running.size() > collect_at) collect_at = 2 * collect(running);
+            }
+        } catch (...) {
+            loop.leave();
+            // An exception of the work takes precedence.
+            for (auto &one : running) one.get();
+            throw;
+        }
+        for (auto &one : running) one.get();
+    }
+
     /** Removes the work that has ended, and throws its exception. Returns how much is left. */
-    static std::size_t collect(std::list<std::future<void>> &running) {
-        running.remove_if([](std::future<void> &one) {
+    static std::size_t collect(std::list<std::shared_future<void>> &running) {
+        running.remove_if([](const std::shared_future<void> &one) {
             if (one.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return false;
             one.get();
             return true;

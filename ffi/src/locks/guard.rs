@@ -33,7 +33,8 @@ enum Holder {
     Lock(Guard),
     /// The run of a job, which the turn may own too.
     Run(Arc<OnceRun>),
-    Shard(u32, Guard),
+    /// A shard or a leadership, which a piece of work may own too.
+    Work(Option<u32>, Arc<Guard>),
 }
 
 /// Called when an operation that acquires a lock or permits has completed. The callee owns the guard, which is NULL
@@ -55,11 +56,11 @@ pub extern "C" fn zkcoord_guard_token(guard: Option<&zkcoord_guard>) -> u64 {
     guard.map_or(0, |guard| guard.guard.token())
 }
 
-/// Returns the number of the shard if zkcoord_shard_worker_next() returned the guard; otherwise -1, also for NULL.
+/// Returns the number of the shard that the guard holds; -1 for other guards and for NULL.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_guard_shard(guard: Option<&zkcoord_guard>) -> i64 {
     match guard {
-        Some(zkcoord_guard { guard: Holder::Shard(shard, _), .. }) => (*shard).into(),
+        Some(zkcoord_guard { guard: Holder::Work(Some(shard), _), .. }) => (*shard).into(),
         _ => -1,
     }
 }
@@ -264,7 +265,8 @@ impl Deref for Holder {
 
     fn deref(&self) -> &Guard {
         match self {
-            Holder::Lock(guard) | Holder::Shard(_, guard) => guard,
+            Holder::Lock(guard) => guard,
+            Holder::Work(_, guard) => guard,
             Holder::Run(run) => run.guard(),
         }
     }
@@ -277,6 +279,10 @@ impl From<Arc<OnceRun>> for zkcoord_guard {
 }
 
 impl zkcoord_guard {
+    pub(crate) fn of_work(shard: Option<u32>, guard: Arc<Guard>) -> zkcoord_guard {
+        zkcoord_guard::of(Holder::Work(shard, guard))
+    }
+
     fn of(guard: Holder) -> zkcoord_guard {
         // This fails only in a child of fork(), where nothing is acquired.
         let tokens = guard.tokens().unwrap_or_default();
@@ -306,7 +312,7 @@ impl IntoC for Option<(u32, Guard)> {
 
     fn into_c(self) -> *mut zkcoord_guard {
         self.map_or(std::ptr::null_mut(), |(shard, guard)| {
-            handle(zkcoord_guard::of(Holder::Shard(shard, guard)))
+            handle(zkcoord_guard::of_work(Some(shard), guard.into()))
         })
     }
 }

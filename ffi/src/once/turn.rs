@@ -4,7 +4,7 @@ use std::ffi::{CStr, CString, c_char, c_void};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use zkcoord_core::{Error, ErrorCode, OnceRun, Op, Turn, callback};
+use zkcoord_core::{Error, ErrorCode, OnceRun, Op, Turn, callback, thread_owner};
 
 use crate::error::zkcoord_error;
 use crate::exported::exported;
@@ -81,6 +81,20 @@ pub extern "C" fn zkcoord_turn_since(turn: Option<&zkcoord_turn>) -> i64 {
 }
 
 exported! {
+    /// Announces that the job is about to run on the calling thread. If another thread closes the client or exits the
+    /// process, it waits for the end of the turn, for 3/8 of the session timeout at most. Set `can_stop` if the job watches
+    /// its guard, which is then lost after two thirds of that time.
+    ///
+    /// Fails with ZKCOORD_STATUS_CLOSED if the client is being closed; the turn is then withdrawn. Fails with
+    /// ZKCOORD_STATUS_LOCK_LOST if the turn is over, and with ZKCOORD_STATUS_INVALID_ARGUMENT if it is not the caller's turn.
+    /// The job must not run after a failure.
+    #[must_use]
+    fn zkcoord_turn_start(turn: Option<&zkcoord_turn>, can_stop: bool) {
+        run_of(turn)?.start(thread_owner(), can_stop)?;
+    }
+}
+
+exported! {
     /// Reports that the job has succeeded, so that no client runs it again in this period or for this key, and releases the
     /// lock, also if the report fails. Blocks until the server has confirmed it.
     ///
@@ -139,8 +153,12 @@ fn end(
     report: fn(&OnceRun) -> Op<()>,
     timeout_ms: i64,
 ) -> Result<Op<()>, Error> {
+    timed(report(run_of(turn)?), timeout_ms).checked()
+}
+
+fn run_of(turn: Option<&zkcoord_turn>) -> Result<&OnceRun, Error> {
     match &given("turn", turn)?.0 {
-        Answer::Run(run) => timed(report(run), timeout_ms).checked(),
+        Answer::Run(run) => Ok(run),
         Answer::NoTurn { .. } => {
             Err(Error::new(ErrorCode::InvalidArgument, "turn: another client runs the job, or has run it"))
         }

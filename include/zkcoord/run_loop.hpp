@@ -1,0 +1,99 @@
+/**
+ * @file zkcoord/run_loop.hpp
+ * Calls the functions that a run loop asks for, and reports how they ended. Include zkcoord.hpp instead.
+ */
+#ifndef ZKCOORD_RUN_LOOP_HPP
+#define ZKCOORD_RUN_LOOP_HPP
+
+#include <cstdint>
+#include <exception>
+#include <optional>
+
+#include "base.hpp"
+#include "guard.hpp"
+
+namespace zkcoord::detail {
+
+/** Returns whether an exception reports a loss or a cancellation, itself or as a std::nested_exception. */
+inline bool is_interruption(const std::exception_ptr &thrown) noexcept {
+    if (!thrown) return false;
+    try {
+        try {
+            std::rethrow_exception(thrown);
+        } catch (const Error &error) {
+            if (error.status() == Status::lock_lost || error.status() == Status::cancelled) return true;
+            throw;
+        }
+    } catch (const std::nested_exception &wrapper) {
+        return is_interruption(wrapper.nested_ptr());
+    } catch (...) {
+        return false;
+    }
+}
+
+/** One call of a function. */
+class Work : public Handle<zkcoord_work, zkcoord_work_free> {
+public:
+    std::int64_t shard() const noexcept { return zkcoord_work_shard(capi()); }
+
+    /**
+     * Calls `function(guard)` on this thread, unless the work is stale. Returns whether its result is that of the run. Its
+     * exception is thrown, passed to `on_error` or discarded, as the loop decides.
+     */
+    template <class Function, class OnError> bool run(Function &&function, OnError &&on_error) const {
+        if (!zkcoord_work_start(capi())) return false;
+        auto guard = FromC<Guard>::make(zkcoord_work_guard(capi()));
+        try {
+            function(guard);
+            return complete(ZKCOORD_WORK_OUTCOME_RETURNED, nullptr) == ZKCOORD_VERDICT_RETURN;
+        } catch (...) {
+            const auto verdict = fail(std::current_exception());
+            if (verdict == ZKCOORD_VERDICT_RAISE) throw;
+            if (verdict == ZKCOORD_VERDICT_REPORT) on_error(std::current_exception());
+            return false;
+        }
+    }
+
+private:
+    using Handle::Handle;
+
+    zkcoord_verdict complete(zkcoord_work_outcome outcome, const char *message) const {
+        return result<zkcoord_verdict>(zkcoord_work_complete, static_cast<std::int32_t>(outcome), message);
+    }
+
+    zkcoord_verdict fail(const std::exception_ptr &thrown) const {
+        // pthread_exit() and pthread_cancel() unwind without an exception object, and must not be stopped.
+        if (!thrown) return complete(ZKCOORD_WORK_OUTCOME_ABORTED, nullptr);
+        const auto outcome = is_interruption(thrown) ? ZKCOORD_WORK_OUTCOME_INTERRUPTED : ZKCOORD_WORK_OUTCOME_FAILED;
+        try {
+            std::rethrow_exception(thrown);
+        } catch (const std::exception &error) {
+            return complete(outcome, error.what());
+        } catch (...) {
+            return complete(outcome, "an exception that is not a std::exception");
+        }
+    }
+};
+
+/** Ends a loop and waits until its locks are released. An error of the loop must not hide how a function ended. */
+inline void end_run_loop(zkcoord_run_loop *loop) {
+    zkcoord_run_loop_leave(loop);
+    zkcoord_work *stale = nullptr;
+    while (zkcoord_run_loop_next(loop, -1, &stale, nullptr) == ZKCOORD_STATUS_OK && stale) zkcoord_work_free(stale);
+    zkcoord_run_loop_free(loop);
+}
+
+/** The loop of one call of `run`. */
+class RunLoop : public Handle<zkcoord_run_loop, end_run_loop> {
+public:
+    std::optional<Work> next() const { return result<std::optional<Work>>(zkcoord_run_loop_next, Timeout()); }
+
+    void leave() const noexcept { zkcoord_run_loop_leave(capi()); }
+
+private:
+    using Handle::Handle;
+};
+
+}  // namespace zkcoord::detail
+
+#endif  // ZKCOORD_RUN_LOOP_HPP
