@@ -70,8 +70,8 @@ export declare class Client {
   election(path: string, scheme: string, labels: Labels): Outcome<Election>
   /** Core's `Client::shards`; fails at once if an argument is invalid. */
   shards(path: string, count: number, labels: Labels): Outcome<Shards>
-  /** Core's `Client::close`. */
-  close(timeout?: number | undefined | null): Pending<void>
+  /** Core's `Client::close_from`. */
+  close(callers: Array<number>, timeout?: number | undefined | null): Pending<void>
 }
 
 /** A counter. TypeScript has checked that the numbers fit into 64 bits. */
@@ -116,8 +116,10 @@ export declare class CounterWatch {
 
 /** An election of one leader. */
 export declare class Election {
-  /** Core's `Election::campaign`. */
-  campaign(owner?: number | undefined | null): Pending<Guard>
+  /** Core's `Election::run_loop`. */
+  runLoop(retry: boolean, owner?: number | undefined | null): Outcome<RunLoop>
+  /** Core's `Election::leave`. */
+  leave(): void
   /** Core's `Election::is_leader`. */
   get isLeader(): boolean
   /** Core's `Election::resign`. */
@@ -269,6 +271,8 @@ export declare class Once {
 export declare class OnceRun {
   /** Core's `OnceRun::guard`. */
   guard(): Guard
+  /** Core's `OnceRun::start`, for a job that gets its guard. */
+  start(owner: number): Outcome<void>
   /** Core's `OnceRun::succeed`. */
   succeed(timeout?: number | undefined | null): Pending<void>
   /** Core's `OnceRun::withdraw`. */
@@ -307,6 +311,14 @@ export declare class ReentrantMutex {
   stats(): WaitStats
 }
 
+/** The loop of one call of `run`. */
+export declare class RunLoop {
+  /** Core's `RunLoop::next`. */
+  next(): Pending<[Work, Guard] | null>
+  /** Core's `RunLoop::leave`. */
+  leave(): void
+}
+
 /** A read/write lock. */
 export declare class RwLock {
   /** Core's `RwLock::read`. */
@@ -329,20 +341,12 @@ export declare class Semaphore {
 
 /** Pieces of work that are spread over the live workers. */
 export declare class Shards {
-  /** Core's `Shards::worker`. */
-  worker(): Outcome<ShardWorker>
+  /** Core's `Shards::run_loop`. */
+  runLoop(retry: boolean): Outcome<RunLoop>
   /** Core's `Shards::leave`. */
   leave(): void
   /** Core's `Shards::owners`. */
   owners(timeout?: number | undefined | null): Pending<[number, Contender][]>
-}
-
-/** One worker of shards. */
-export declare class ShardWorker {
-  /** Core's `ShardWorker::next`. */
-  next(): Pending<[number, Guard] | null>
-  /** Core's `ShardWorker::leave`. */
-  leave(): void
 }
 
 /**
@@ -424,6 +428,16 @@ export declare class WindowCounter {
   count(timeout?: number | undefined | null): Pending<bigint>
   /** Core's `WindowCounter::reset`. */
   reset(timeout?: number | undefined | null): Pending<void>
+}
+
+/** One call of the user's function. */
+export declare class Work {
+  /** Core's `Work::shard`; 0 for a leader. */
+  get shard(): number
+  /** Core's `Work::start`. */
+  start(owner: number): boolean
+  /** Core's `Work::complete`. Without an error, the function has returned. */
+  complete(error: string | undefined | null, isInterruption: boolean): 'continue' | 'report' | 'return' | 'raise'
 }
 
 /** Core's `Access`. */

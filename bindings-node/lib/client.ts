@@ -9,6 +9,7 @@ import { Counter, type CounterOptions } from './counter.js'
 import { Election, type ElectionOptions } from './election.js'
 import { subscribe } from './events.js'
 import { closeAtExit } from './exit.js'
+import { enclosingFunctions } from './function_scope.js'
 import { Group } from './group.js'
 import { type InspectAllOptions, type ObjectInfo, toObjectInfo } from './inspect.js'
 import { LockManager } from './locks.js'
@@ -66,7 +67,7 @@ export async function connect(hosts: string, options?: ConnectOptions): Promise<
   const connecting = settle(
     () => unwrap(native.connect(servers, checked)),
     signal,
-    (client) => client.close(),
+    (client) => client.close([]),
   )
   return new Client(await connecting, locksPath)
 }
@@ -555,13 +556,17 @@ export class Client {
    * Closes the client: ends its session, which releases all its locks. Pending calls reject with {@link ClosedError}. Can
    * be called again.
    *
+   * First it waits for the functions of {@link Shards.run}, {@link Election.run} and {@link Once.run}, for 3/8 of the session timeout at
+   * most, but not for those that it is called from. The signals of shards and leaders abort at once, those of jobs after two thirds of
+   * that time.
+   *
    * @param options - `timeout` in milliseconds, and `signal`: they end the wait only. The client is still closed, in the
    *   background, even if the signal was aborted before the call
    * @throws {@link AcquireTimeoutError} if it takes longer than the timeout; the signal's reason
    */
   async close(options?: CallOptions): Promise<void> {
     const { timeout, signal } = callbackOptions(options)
-    const pending = this.#native.close(timeout)
+    const pending = this.#native.close(enclosingFunctions(), timeout)
     await settle(() => pending, signal)
   }
 

@@ -1,18 +1,17 @@
 // An election of one leader among all clients that want to lead.
 
 import type { Contender as NativeContender, Election as NativeElection } from '../native.cjs'
-import { onAbort } from './abort.js'
 import { advise } from './advice.js'
 import * as check from './arguments.js'
 import { subscribe } from './events.js'
 import { follow } from './follow.js'
-import { acquireGuard, type Guard } from './guard.js'
+import type { Guard } from './guard.js'
 import { type Contender, toContender } from './inspect.js'
 import type { MutexOptions } from './mutex.js'
-import { call } from './op.js'
+import { call, unwrap } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
 import { currentOwner } from './owner.js'
-import { isOfLoss, runHolding } from './run.js'
+import { drive, loopOptions } from './run_loop.js'
 import { bindToThread } from './thread.js'
 
 /** Options of {@link Client.election}. */
@@ -28,9 +27,6 @@ export interface ElectionOptions {
   name?: string | undefined
 }
 
-/** The reason with which {@link Election.resign} ends a candidacy. */
-const RESIGNED = Symbol('resigned')
-
 /**
  * An election of one leader among all clients of a path. Made by {@link Client.election}. Candidates lead in order of arrival.
  *
@@ -38,8 +34,8 @@ const RESIGNED = Symbol('resigned')
  */
 export class Election {
   readonly #native: NativeElection
-  /** Each ends a call of `run`, with a reason. */
-  readonly #candidacies = new Set<(reason: unknown) => void>()
+  /** Counts the calls that end `run`, after which its signal no longer makes it reject. */
+  #resignations = 0
 
   /** @internal */
   constructor(native: NativeElection, path: string) {
@@ -52,15 +48,17 @@ export class Election {
    *
    * - If `fn` ends while it leads, the next candidate leads, and `run` ends as `fn` did.
    * - If the leadership is lost, `guard.signal` aborts. `run` waits until `fn` has ended, stands again, and calls `fn` again. It then
-   *   takes a {@link LockLostError} or an `AbortError` of `fn` for a consequence of the loss; any other exception ends `run`.
-   * - {@link Election.resign} and `signal` also have `guard.signal` abort, and end `run` when `fn` has ended.
+   *   takes a {@link LockLostError} or an `AbortError` of `fn` for a consequence of the loss, even as the `cause` of another
+   *   error or as every member of an `AggregateError`. Any other exception ends `run`.
+   * - {@link Election.resign}, {@link Election.leave} and `signal` also have `guard.signal` abort, and end `run` when `fn` has ended.
    *
    * Keeps the process alive while it waits. Must not be awaited by `fn` again: it would wait until `fn` ends. Within
    * {@link asOwner} that rejects with {@link WouldDeadlockError}.
    *
    * @param fn - the work of a leader. Pass `guard.signal` to what it calls, and `guard.token` along with what it writes
-   * @param options - `signal`
-   * @returns the result of `fn`, or `null` after {@link Election.resign}
+   * @param options - `signal`, and `onError`, which gets each exception that would end `run`. The candidate then steps down, waits
+   *   for 1 to 30 seconds, and stands again. If the handler throws or rejects, so does `run`
+   * @returns the result of `fn`, or `null` after {@link Election.resign} or {@link Election.leave}
    * @throws the exception of `fn`; the errors of {@link Mutex.acquire}; the signal's reason
    *
    * @example
@@ -72,34 +70,18 @@ export class Election {
    */
   async run<T>(
     fn: (guard: Guard) => T | PromiseLike<T>,
-    options?: { signal?: AbortSignal | undefined },
+    options?: { signal?: AbortSignal | undefined; onError?: ((error: unknown) => unknown) | undefined },
   ): Promise<T | null> {
     check.callable('fn', fn)
-    const signal = check.abortSignal(check.options(options, ['signal']).signal)
-    signal?.throwIfAborted()
-    const candidacy = new AbortController()
-    let guard: Guard | undefined
-    const end = (reason: unknown) => {
-      candidacy.abort(reason)
-      if (guard?.isHeld) this.#native.resign()
-    }
-    this.#candidacies.add(end)
-    const unsubscribe = signal && onAbort(signal, () => end(signal.reason))
-    try {
-      for (;;) {
-        const wait = { timeout: undefined, signal: candidacy.signal }
-        guard = await acquireGuard(wait, () => this.#native.campaign(currentOwner()))
-        // The candidacy may have ended since the lock was granted. Then the next campaign throws the reason.
-        const term = await runHolding(guard, (guard) => (candidacy.signal.aborted ? null : lead(guard, fn)))
-        if (term) return term.result
-      }
-    } catch (error) {
-      if (error === RESIGNED) return null
-      throw error
-    } finally {
-      unsubscribe?.()
-      this.#candidacies.delete(end)
-    }
+    const { signal, onError } = loopOptions(options)
+    const resignations = this.#resignations
+    const loop = unwrap(this.#native.runLoop(onError !== undefined, currentOwner()))
+    return await drive(loop, (_, guard) => fn(guard), {
+      signal,
+      onError: (_, error) => onError?.(error),
+      isSequential: true,
+      isLeaving: () => this.#resignations > resignations,
+    })
   }
 
   /** `true` if this client certainly leads at this moment, in a {@link Election.run} of this object. Costs no round trip. */
@@ -114,9 +96,17 @@ export class Election {
    * @returns `true` if this client led
    */
   resign(): boolean {
-    const led = this.isLeader
-    for (const end of this.#candidacies) end(RESIGNED)
-    return led
+    this.#resignations++
+    return this.#native.resign()
+  }
+
+  /**
+   * Like {@link Election.resign}, but if no {@link Election.run} of this object has started yet, the first one ends at once. Use it
+   * to shut down, since a signal may arrive before `run` starts.
+   */
+  leave(): void {
+    this.#resignations++
+    this.#native.leave()
   }
 
   /**
@@ -184,17 +174,6 @@ export class Election {
 
 const RUN = 'election.run((guard) => ...) calls a function while this client leads'
 advise(Election, { acquire: RUN, campaign: RUN, release: 'election.resign()' })
-
-/** Returns the result of a leader's work, or `null` if the leadership was lost before it ended. */
-async function lead<T>(guard: Guard, fn: (guard: Guard) => T | PromiseLike<T>): Promise<{ result: T } | null> {
-  try {
-    const result = check.finished('fn', await fn(guard))
-    return guard.isLost ? null : { result }
-  } catch (error) {
-    if (isOfLoss(error, guard)) return null
-    throw error
-  }
-}
 
 function orNull(leader: NativeContender | null | undefined): Contender | null {
   return leader ? toContender(leader) : null

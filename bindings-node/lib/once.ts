@@ -4,9 +4,11 @@ import type { Once as NativeOnce, OnceRun, OtherRun } from '../native.cjs'
 import { advise } from './advice.js'
 import * as check from './arguments.js'
 import { argumentError } from './error.js'
+import { inFunctionScope } from './function_scope.js'
 import { Guard, UNDO_TIMEOUT } from './guard.js'
-import { call, settle, settleOrLeave } from './op.js'
-import { type CallOptions, callbackOptions, callOptions } from './options.js'
+import { call, settle, settleOrLeave, unwrap } from './op.js'
+import { type CallOptions, type CheckedCallOptions, callbackOptions, callOptions } from './options.js'
+import { newOwner } from './owner.js'
 import { runHolding } from './run.js'
 import { bindToThread } from './thread.js'
 import { bindMethods } from './unbound.js'
@@ -78,7 +80,7 @@ export class Once {
    *
    * @param fn - the job; its argument is the guard of the job's lock, with the fencing token and the signal of a loss
    * @param options - `timeout` in milliseconds: the time to stand by while another client runs the job, to take over if that
-   *   fails; default 0. `signal`, which ends this wait
+   *   fails; default 0. `signal`, which ends this wait; a job that has started is not affected
    * @returns the result of `fn`, or `null` if it was not called
    * @throws the exception of `fn`; {@link LockLostError} if the lock was lost while `fn` ran, so that another client may run the job
    *   again; {@link IndeterminateError} if no server confirms the success within the session timeout; otherwise the errors of {@link Once.begin}
@@ -91,10 +93,17 @@ export class Once {
    */
   async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: CallOptions): Promise<T | null> {
     check.callable('fn', fn)
-    const turn = await this.begin(options)
-    if (!turn.guard) return null
-    return await runHolding(turn.guard, async (guard) => {
-      const result = check.finished('fn', await fn(guard))
+    const checked = beginOptions(options)
+    const run = await this.#begin(checked)
+    if (checked.signal?.aborted) {
+      await passOn(run)
+      throw checked.signal.reason
+    }
+    if ('why' in run) return null
+    const [turn, owner] = [new Turn(run), newOwner()]
+    return await runHolding(turn.guard as Guard, async (guard) => {
+      unwrap(run.start(owner))
+      const result = check.finished('fn', await inFunctionScope(owner, () => fn(guard)))
       await turn.succeed()
       return result
     })
@@ -119,9 +128,11 @@ export class Once {
    * ```
    */
   async begin(options?: CallOptions): Promise<Turn> {
-    const { timeout, signal } = callOptions(options)
-    const standby = options?.timeout === undefined ? 0 : timeout
-    return new Turn(await settle(() => this.#native.begin(standby), signal, passOn))
+    return new Turn(await this.#begin(beginOptions(options)))
+  }
+
+  #begin({ timeout, signal }: CheckedCallOptions): Promise<OnceRun | OtherRun> {
+    return settle(() => this.#native.begin(timeout), signal, passOn)
   }
 
   /**
@@ -239,7 +250,12 @@ export class Turn {
 advise(Once, { acquire: 'job.run((guard) => ...) calls a function if the job is due' })
 advise(Turn, { release: 'turn.guard.release() gives the turn up, and turn.succeed() reports a success' })
 
-/** Gives up the turn of an aborted call. */
+function beginOptions(options: CallOptions | undefined): CheckedCallOptions {
+  const { timeout, signal } = callOptions(options)
+  return { timeout: options?.timeout === undefined ? 0 : timeout, signal }
+}
+
+/** Withdraws the turn of an aborted call. */
 async function passOn(turn: OnceRun | OtherRun): Promise<void> {
-  if (!('why' in turn)) await turn.guard().release(UNDO_TIMEOUT)
+  if (!('why' in turn)) await turn.withdraw(UNDO_TIMEOUT)
 }

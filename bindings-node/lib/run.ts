@@ -1,7 +1,6 @@
 // Functions that run while a lock is held.
 
 import * as check from './arguments.js'
-import { LockLostError } from './error.js'
 import type { Guard } from './guard.js'
 
 /** The guards of running functions. A function that never ends holds its lock, although nothing else refers to its guard. */
@@ -14,19 +13,16 @@ const held = new Set<Guard>()
  */
 export async function runHolding<T>(guard: Guard, fn: (guard: Guard) => T | PromiseLike<T>): Promise<T> {
   held.add(guard)
+  let hasFailed = false
   try {
     return check.finished('fn', await fn(guard))
+  } catch (error) {
+    hasFailed = true
+    throw error
   } finally {
     held.delete(guard)
-    await guard[Symbol.asyncDispose]()
+    const released = guard[Symbol.asyncDispose]()
+    // The core logs a failed release, which must not hide the function's error.
+    await (hasFailed ? released.catch(() => {}) : released)
   }
-}
-
-/**
- * Returns whether the exception of a function only tells that its guard is lost.
- *
- * @internal
- */
-export function isOfLoss(error: unknown, guard: Guard): boolean {
-  return (error instanceof LockLostError || (error instanceof Error && error.name === 'AbortError')) && guard.isLost
 }

@@ -1,13 +1,12 @@
 // Pieces of work that are spread over the live workers.
 
 import type { Shards as NativeShards } from '../native.cjs'
-import { onAbort } from './abort.js'
 import * as check from './arguments.js'
-import { Guard } from './guard.js'
+import type { Guard } from './guard.js'
 import { type Contender, toContender } from './inspect.js'
-import { call, settle, unwrap } from './op.js'
+import { call, unwrap } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
-import { isOfLoss, runHolding } from './run.js'
+import { drive, loopOptions } from './run_loop.js'
 import { bindToThread } from './thread.js'
 
 /** Options of {@link Client.shards}. */
@@ -37,14 +36,15 @@ export class Shards {
   /**
    * Joins as a worker, and calls `fn` for each shard that it gets. Keeps the process alive.
    *
-   * - If the shard moves or is lost, `guard.signal` aborts. `fn` must end, also by a {@link LockLostError} or an `AbortError`. The next
-   *   owner waits for that, for 3/8 of the session timeout at most.
+   * - If the shard moves or is lost, `guard.signal` aborts. `fn` must end, and an exception is then only logged. The next
+   *   owner waits for that, for 3/8 of the session timeout at most. During a move, guarded writes still succeed.
    * - If `fn` ends earlier, it is called again with a new guard, at most once a second.
-   * - If `fn` throws anything else, this worker leaves, so that others take its shards, and `run` throws it.
+   * - If `fn` throws earlier, this worker leaves, so that others take its shards, and `run` throws it.
    * - {@link Shards.leave} and `signal` end `run`. Whatever ends it, it waits until all calls of `fn` have ended.
    *
    * @param fn - the work on one shard. Pass `guard.signal` to what it calls, and `guard.token` along with what it writes
-   * @param options - `signal`
+   * @param options - `signal`, and `onError`, which gets the shard and each exception of `fn`. The worker then stays: that shard is
+   *   retried after 1 to 30 seconds, and the others go on. If the handler throws or rejects, so does `run`
    * @throws the exception of `fn`; {@link InvalidArgumentError} if live workers of the path have another count;
    *   {@link BadDataError} if the path holds other data; the errors of {@link Mutex.acquire}; the signal's reason
    *
@@ -57,38 +57,11 @@ export class Shards {
    */
   async run(
     fn: (shard: number, guard: Guard) => unknown,
-    options?: { signal?: AbortSignal | undefined },
+    options?: { signal?: AbortSignal | undefined; onError?: ((shard: number, error: unknown) => unknown) | undefined },
   ): Promise<void> {
     check.callable('fn', fn)
-    const signal = check.abortSignal(check.options(options, ['signal']).signal)
-    signal?.throwIfAborted()
-    const worker = unwrap(this.#native.worker())
-    const failures: unknown[] = []
-    const fail = (error: unknown) => {
-      failures.push(error)
-      worker.leave()
-    }
-    const work = async (shard: number, guard: Guard) => {
-      try {
-        check.finished('fn', await fn(shard, guard))
-      } catch (error) {
-        if (!isOfLoss(error, guard)) fail(error)
-      }
-    }
-    const running = new Set<Promise<unknown>>()
-    const unsubscribe = signal && onAbort(signal, () => fail(signal.reason))
-    for (;;) {
-      const granted = await settle(() => worker.next()).catch(fail)
-      if (!granted) break
-      const [shard, native] = granted
-      const working: Promise<unknown> = runHolding(new Guard(native), (guard) => work(shard, guard))
-        .catch(fail)
-        .finally(() => running.delete(working))
-      running.add(working)
-    }
-    await Promise.all(running)
-    unsubscribe?.()
-    if (failures.length > 0) throw failures[0]
+    const checked = loopOptions(options)
+    await drive(unwrap(this.#native.runLoop(checked.onError !== undefined)), fn, checked)
   }
 
   /**

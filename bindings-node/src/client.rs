@@ -419,9 +419,10 @@ impl Client {
         })
     }
 
-    /// Core's `Client::close`.
+    /// Core's `Client::close_from`.
     #[napi(catch_unwind, ts_return_type = "Pending<void>")]
-    pub fn close(&self, timeout: Option<f64>) -> Pending {
-        Pending::new(self.0.close(), timeout, |()| ())
+    pub fn close(&self, callers: Vec<f64>, timeout: Option<f64>) -> Pending {
+        let callers = callers.into_iter().map(|owner| owner as u64).collect();
+        Pending::new(self.0.close_from(callers), timeout, |()| ())
     }
 }

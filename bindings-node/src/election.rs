@@ -6,9 +6,9 @@ use zkcoord::ErrorCode;
 
 use crate::error::Outcome;
 use crate::event::{Subscriber, Subscription};
-use crate::guard::Guard;
 use crate::inspect::Contender;
 use crate::promise::Pending;
+use crate::run_loop::{RunLoop, on_error};
 
 /// An election of one leader.
 #[napi]
@@ -16,15 +16,21 @@ pub struct Election(pub(crate) zkcoord::Election);
 
 #[napi]
 impl Election {
-    /// Core's `Election::campaign`.
-    #[napi(catch_unwind, ts_return_type = "Pending<Guard>")]
-    pub fn campaign(&self, owner: Option<f64>) -> Pending {
+    /// Core's `Election::run_loop`.
+    #[napi(catch_unwind, ts_return_type = "Outcome<RunLoop>")]
+    pub fn run_loop(&self, retry: bool, owner: Option<f64>) -> Outcome<RunLoop> {
         let election = self.0.clone();
         let election = match owner {
             None => election,
             Some(owner) => election.owned_by(owner as u64),
         };
-        Pending::new(election.campaign(), None, Guard::from)
+        Outcome(election.run_loop(on_error(retry)).map(RunLoop))
+    }
+
+    /// Core's `Election::leave`.
+    #[napi(catch_unwind)]
+    pub fn leave(&self) {
+        self.0.leave();
     }
 
     /// Core's `Election::is_leader`.

@@ -9,7 +9,7 @@
 //! - `exit.rs`: closes the clients at the end of a process or worker
 //! - `client.rs`, `mutex.rs`, `reentrant_mutex.rs`, `rw_lock.rs`, `multi_mutex.rs`, `semaphore.rs`, `guard.rs`,
 //!   `counter.rs`, `striped_counter.rs`, `window_counter.rs`, `rate_limiter.rs`, `miss_guard.rs`, `once.rs`,
-//!   `value.rs`, `election.rs`, `group.rs`, `shards.rs`: the core's objects, method by method
+//!   `value.rs`, `election.rs`, `group.rs`, `shards.rs`, `run_loop.rs`: the core's objects, method by method
 //! - `access.rs`, `inspect.rs`, `metrics.rs`, `stats.rs`, `sweep.rs`: the values that these return
 
 // Public because the lint `unreachable_pub` wants everything that `#[napi]` exports to be reachable. No Rust program links
@@ -37,6 +37,7 @@ pub mod options;
 pub mod promise;
 pub mod rate_limiter;
 pub mod reentrant_mutex;
+pub mod run_loop;
 pub mod rw_lock;
 pub mod semaphore;
 pub mod shards;

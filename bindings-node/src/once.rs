@@ -6,6 +6,7 @@ use napi::Either;
 use napi_derive::napi;
 use zkcoord::{Counted, Turn};
 
+use crate::error::Outcome;
 use crate::guard::Guard;
 use crate::inspect::since_1970;
 use crate::promise::{Pending, milliseconds};
@@ -122,6 +123,12 @@ impl OnceRun {
     #[napi]
     pub fn guard(&self) -> Guard {
         Guard::from(self.0.clone())
+    }
+
+    /// Core's `OnceRun::start`, for a job that gets its guard.
+    #[napi(catch_unwind, ts_return_type = "Outcome<void>")]
+    pub fn start(&self, owner: f64) -> Outcome<()> {
+        Outcome(self.0.start(owner as u64, true))
     }
 
     /// Core's `OnceRun::succeed`.

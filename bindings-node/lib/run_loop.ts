@@ -1,0 +1,114 @@
+// Calls the functions that a run loop of the core asks for, and reports how they ended. The core decides what follows.
+
+import type { Guard as NativeGuard, RunLoop, Work } from '../native.cjs'
+import { onAbort } from './abort.js'
+import * as check from './arguments.js'
+import { LockLostError } from './error.js'
+import { inFunctionScope } from './function_scope.js'
+import { Guard } from './guard.js'
+import { settle } from './op.js'
+import { newOwner } from './owner.js'
+
+interface Options<Handler> {
+  signal?: AbortSignal | undefined
+  onError?: Handler | undefined
+}
+
+interface DriveOptions extends Options<(shard: number, error: unknown) => unknown> {
+  /** Asks for no work while a function runs, because that would keep the process alive. */
+  isSequential?: boolean
+  /** Returns whether the run was told to end. Its signal then no longer makes it reject. */
+  isLeaving?: () => boolean
+}
+
+/** Keeps the garbage collector from releasing the lock of a function that never ends. */
+const retained = new Map<Work, [RunLoop, Guard]>()
+
+/**
+ * Checks the options of a `run`, and throws the reason of a signal that has aborted.
+ *
+ * @internal
+ */
+export function loopOptions<Handler>(options: Options<Handler> | undefined): Options<Handler> {
+  const { signal, onError } = check.options(options, ['signal', 'onError'])
+  if (onError !== undefined) check.callable('onError', onError)
+  check.abortSignal(signal)?.throwIfAborted()
+  return { signal, onError }
+}
+
+/**
+ * Drives the loop until it has ended, along with its functions and their error handlers.
+ *
+ * @internal
+ */
+export async function drive<T>(
+  loop: RunLoop,
+  fn: (shard: number, guard: Guard) => T | PromiseLike<T>,
+  { signal, onError, isSequential, isLeaving }: DriveOptions,
+): Promise<T | null> {
+  // How a function ended takes precedence over why the loop did.
+  let end: { result: T } | { error: unknown } | undefined
+  let stop: { error: unknown } | undefined
+  const leave = (error: unknown) => {
+    stop ??= { error }
+    loop.leave()
+  }
+  const calls = new Set<Promise<void>>()
+
+  const call = async (work: Work, guard: Guard, owner: number) => {
+    try {
+      const running = inFunctionScope(owner, () => fn(work.shard, guard)).finally(() => guard.unwatch())
+      const result = check.finished('fn', await running)
+      if (work.complete(null, false) === 'return') end ??= { result }
+    } catch (error) {
+      const verdict = work.complete(...describe(error, signal))
+      if (verdict === 'raise') throw error
+      if (verdict === 'report') await onError?.(work.shard, error)
+    }
+  }
+  const perform = async (work: Work, native: NativeGuard) => {
+    const owner = newOwner()
+    if (!work.start(owner)) return
+    const guard = new Guard(native)
+    retained.set(work, [loop, guard])
+    try {
+      await call(work, guard, owner)
+    } catch (error) {
+      end ??= { error }
+      loop.leave()
+    }
+    retained.delete(work)
+  }
+
+  const unsubscribe = signal && onAbort(signal, () => isLeaving?.() || leave(signal.reason))
+  for (;;) {
+    const offer = await settle(() => loop.next()).catch(leave)
+    if (!offer) break
+    const performing: Promise<void> = perform(...offer).finally(() => calls.delete(performing))
+    calls.add(performing)
+    if (isSequential) await performing
+  }
+  await Promise.all(calls)
+  unsubscribe?.()
+  const outcome = end ?? stop ?? { result: null }
+  if ('error' in outcome) throw outcome.error
+  return outcome.result
+}
+
+/** Returns the text of an error for the log, and whether it only reports a loss or an abort. */
+function describe(thrown: unknown, signal: AbortSignal | undefined): [string, boolean] {
+  const isInterruption = (error: unknown, wrappers: unknown[]): boolean => {
+    if (error instanceof LockLostError || (signal?.aborted && error === signal.reason)) return true
+    if (typeof error !== 'object' || error === null || wrappers.includes(error)) return false
+    // By shape, because Node's own errors belong to another realm under Jest.
+    const { name, cause, errors } = error as Partial<AggregateError>
+    const wrapped = Array.isArray(errors) && errors.length > 0 ? errors : [cause]
+    return name === 'AbortError' || wrapped.every((inner) => isInterruption(inner, [...wrappers, error]))
+  }
+  try {
+    return [String(thrown), isInterruption(thrown, [])]
+  } catch {
+    // Any value can be thrown, and its work must still be completed.
+    return ['a value that cannot be printed', false]
+  }
+}
