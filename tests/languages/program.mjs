@@ -14,13 +14,13 @@ export const here = (name) => fileURLToPath(new URL(name, import.meta.url))
 export const FULL = process.env.ZKCOORD_FULL === '1'
 
 /** Polls until `condition` gives a result, and returns it. The limit has room for a loaded machine. */
-export async function eventually(condition, description) {
+export async function eventually(condition, description, intervalMs = 10) {
   const end = Date.now() + 60_000
   for (;;) {
     const result = await condition()
     if (result) return result
     assert(Date.now() < end, `did not happen within a minute: ${description}`)
-    await sleep(10)
+    await sleep(intervalMs)
   }
 }
 
@@ -31,7 +31,7 @@ export function killPrograms() {
   for (const child of children) child.kill('SIGKILL')
 }
 
-/** Starts a program, and waits until it has printed `line` a number of times. `ended` is awaited for its end. */
+/** Starts a program, and waits until it has printed `line` a number of times. `ended` is awaited for its end, and `output` has its further lines. */
 export async function startProgram([program, ...args], line, times = 1) {
   const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] })
   children.push(child)
@@ -41,5 +41,5 @@ export async function startProgram([program, ...args], line, times = 1) {
     const { value } = await output.next()
     assert.equal(value, line, `${program} ended before it was ready`)
   }
-  return { child, ended }
+  return { child, ended, output }
 }
