@@ -1,0 +1,155 @@
+// What `run` and `close` do with the errors, signals and async contexts of JavaScript.
+
+import assert from 'node:assert/strict'
+import { subscribe } from 'node:diagnostics_channel'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { ClosedError, type Guard, type LogMessage } from 'zkcoord'
+
+import * as page from './page.js'
+import { endsWith, run } from './process.js'
+import { aborted, eventually, SHORT_SESSION, scenario, TIMEOUT, timed } from './support.js'
+
+/** The grace period of the session of `run`, and of `LONG_SESSION`. A close that waits in vain takes this long. */
+const GRACE = 22_500
+const LONG_SESSION = { sessionTimeout: 60_000 }
+
+const log: string[] = []
+subscribe('zkcoord', (line) => log.push((line as LogMessage).message))
+const logged = (pattern: RegExp) => eventually(() => log.some((line) => pattern.test(line)), `the log has ${pattern}`)
+
+scenario('a leader may wrap its loss, but not mix it with another error', async ({ client }) => {
+  const election = (await client()).election('/leader')
+  const survives = (wrap: (loss: unknown) => unknown) => {
+    let terms = 0
+    const lead = async (guard: Guard) => {
+      if (terms++ > 0) return true
+      guard.maxHold(1)
+      throw wrap(await aborted(guard.signal))
+    }
+    return election.run(lead).catch(() => false)
+  }
+  const cyclic = new Error('cyclic')
+  cyclic.cause = cyclic
+  assert(await survives((cause) => new AggregateError([new Error('wrapped', { cause }), AbortSignal.abort().reason])))
+  assert.equal(await survives((loss) => new AggregateError([loss, new Error('other')])), false)
+  for (const other of [new AggregateError([]), cyclic, undefined, Object.create(null), Symbol(), '\ud800']) {
+    assert.equal(await survives(() => other), false)
+  }
+})
+
+scenario('a failure is logged and retried until an async handler rejects', async ({ client }) => {
+  const zk = await client()
+  const [shards, election, bad] = [zk.shards('/retried', { count: 2 }), zk.election('/leader'), new Error('a bad row')]
+  const seen: unknown[] = []
+  const onError = async (...args: unknown[]) => {
+    await sleep(10)
+    if (seen.push(args) % 2 === 0) throw new Error('enough')
+  }
+  const fail = () => Promise.reject(bad)
+  const work = (shard: number, guard: Guard) => (shard === 1 ? fail() : aborted(guard.signal).then(fail))
+  await assert.rejects(shards.run(work, { onError }), /enough/)
+  await assert.rejects(election.run(fail, { onError }), /enough/)
+  assert.deepEqual(seen, [[1, bad], [1, bad], [bad], [bad]])
+  await logged(/will be retried.*\/retried.*a bad row/)
+  await assert.rejects(election.run(fail, { onError: 1 as never }), { argument: 'onError' })
+})
+
+scenario('an election that has left ends normally, even if its signal aborts next', async ({ client }) => {
+  const [election, stop] = [(await client()).election('/leader'), new AbortController()]
+  election.leave()
+  assert.equal(await election.run(() => 'led'), null)
+  const lead = () => [election.resign(), stop.abort()]
+  assert.equal(await election.run(lead, { signal: stop.signal }), null)
+})
+
+scenario('an abort withdraws a job that has not started, and spares one that has', async ({ client }) => {
+  const job = (await client()).once('/job', { on: 'start' })
+  const [early, late] = [new AbortController(), new AbortController()]
+  const call = job.run(() => assert.fail('started'), { signal: early.signal, timeout: TIMEOUT })
+  // The turn is granted while the event loop is blocked.
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000)
+  early.abort()
+  await assert.rejects(call, { name: 'AbortError' })
+  const runs = async () => (await job.run(() => late.abort(), { signal: late.signal, timeout: TIMEOUT })) !== null
+  await eventually(runs, 'the job runs')
+  assert((await job.status()).lastSuccess)
+})
+
+scenario('a close waits for other functions, but not for those around it', async ({ client }) => {
+  const zk = await client(LONG_SESSION)
+  const closing = new AbortController()
+  let job: Promise<unknown> | undefined
+  await new Promise((started) => {
+    const work = (guard: Guard) => {
+      started(guard)
+      return aborted(closing.signal).then(() => sleep(100, 'recorded'))
+    }
+    job = zk.once('/job').run(work, { timeout: TIMEOUT })
+  })
+  let took = Infinity
+  const close = async () => {
+    await sleep(1)
+    closing.abort()
+    took = await timed(zk.close)
+  }
+  const leading = zk.election('/leader').run(() => zk.shards('/shards', { count: 1 }).run(close))
+  await assert.rejects(leading, ClosedError)
+  assert.equal(await job, 'recorded')
+  assert(took < GRACE)
+})
+
+scenario('a function that outlasts a close is logged', async ({ client }) => {
+  const zk = await client(SHORT_SESSION)
+  await new Promise((started) => zk.election('/overrun').run(() => new Promise(started)))
+  await zk.close()
+  await logged(/still running after its grace period.*\/overrun/)
+})
+
+scenario("a failed release does not hide the function's error", async ({ client }) => {
+  const mutex = (await client()).mutex('/lock')
+  const breakRelease = (guard: Guard) => {
+    const { release } = guard
+    Object.defineProperty(guard, 'release', { value: () => release().then(() => assert.fail('of the release')) })
+  }
+  const fail = (guard: Guard) => [breakRelease(guard), assert.fail('of the function')]
+  await assert.rejects(mutex.run(fail), /of the function/)
+  await assert.rejects(mutex.run(breakRelease), /of the release/)
+})
+
+scenario('process.exit does not wait for functions, on any thread', async ({ hosts }) => {
+  const hang = (path: string) => `
+    await new Promise((started) => client.shards('${path}', { count: 1 }).run(() => new Promise(started)))
+    await new Promise((started) => client.once('${path}-job').run(() => new Promise(started), { timeout: 30_000 }))`
+  const worker = `import('zkcoord').then(async ({ connect }) => {
+    const client = await connect('${hosts}', { sessionTimeout: 60_000 })
+    ${hang('/worker')}
+    require('node:worker_threads').parentPort.postMessage('started')
+  })`
+  const code = `
+    import { once } from 'node:events'
+    import { Worker } from 'node:worker_threads'
+    ${hang('/main')}
+    await once(new Worker(${JSON.stringify(worker)}, { eval: true, execArgv: [] }), 'message')
+    process.stdout.write(String(Date.now()), () => process.exit(7))`
+  const end = await run(hosts, code).ended
+  assert.deepEqual(end, endsWith(end.output, 7))
+  assert(Date.now() - Number(end.output) < GRACE)
+})
+
+scenario('a leader that never ends keeps its lock, but not the process alive', async ({ hosts }) => {
+  const code = `
+    const election = client.election('/leader')
+    await new Promise((started) => election.run(() => new Promise(() => started())))
+    for (let round = 0; round < 5; round++) await election.leader().then(() => gc())
+    console.log(election.isLeader)`
+  assert.deepEqual(await run(hosts, code, '--expose-gc').ended, endsWith('true\n'))
+})
+
+scenario('the SIGTERM handler of the manual lets all functions finish', async ({ hosts }) => {
+  const service = page.run(page.write('service.mjs', page.find(page.blocks('node'), 'shards.leave()')), hosts)
+  await eventually(() => service.output().match(/started/g)?.length === 4, 'all shards have started')
+  service.child.kill('SIGTERM')
+  const { code, output } = await service.ended
+  assert.deepEqual([code, output.match(/finished/g)?.length], [0, 4])
+})
