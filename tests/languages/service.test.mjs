@@ -19,8 +19,8 @@ const programs = {
 const LANGUAGES = Object.keys(programs)
 const SHARDS = Array.from({ length: 64 }, (_, shard) => String(shard))
 const CHECKPOINTS = [...SHARDS, 'leader']
-/** No planned hand-over waits for it, and no lease ends merely because the machine is busy. */
-const SESSION_MS = 120_000
+/** So long that no lease ends on a busy machine, and a hand-over that waits out the grace period fails the test. */
+const SESSION_MS = 180_000
 
 const kit = new Kit()
 const folder = mkdtempSync(join(tmpdir(), 'zkcoord-service-'))
@@ -93,14 +93,11 @@ async function start(language, sessionMs = SESSION_MS) {
 }
 
 async function terminate({ child, ended, language, pid }) {
-  const since = log.read().events.length
   child.kill('SIGTERM')
   await until(() => (child.exitCode ?? child.signalCode) !== null, `a worker in ${language} exits`)
   assert.deepEqual(await ended, [0, null], language)
-  assert(
-    log.all('losses', since).some((event) => event.pid === pid),
-    `${language} reported no metrics`,
-  )
+  const last = log.read().events.findLast((event) => event.pid === pid)
+  assert.equal(last.kind, 'losses', `${language} must report its metrics after all its work`)
   assert.deepEqual(log.subjectsOf(pid), [], `${language} exited in the middle of its work`)
 }
 
@@ -147,7 +144,7 @@ async function rollingDeploys() {
 }
 
 async function crashLoop() {
-  const [crashes, sessionMs] = FULL ? [40, 10_000] : [4, SESSION_MS]
+  const [crashes, sessionMs] = FULL ? [60, 20_000] : [4, SESSION_MS]
   const bound = SHARDS.length - Math.ceil(SHARDS.length / (workers.length + 1))
   const sessions = []
   const { least, summary } = await coverage(async () => {

@@ -50,5 +50,6 @@ const runs = [
   client.election('/leader').run((guard) => consume('leader', guard)),
   runJobs(),
 ]
-await Promise.all(runs.map((run) => run.catch(ignoreClosed)))
+// The first error is enough: no run reports the close before all functions have ended.
+await Promise.all(runs).catch(ignoreClosed)
 record('losses', client.metrics().value('zkcoord.lock.losses'))

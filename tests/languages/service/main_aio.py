@@ -11,7 +11,7 @@ from zkcoord import aio
 
 
 async def uninterrupted(coroutine):
-    """Delays one cancellation until the coroutine has finished. The next, at the end of the grace period, gets through."""
+    """Delays a cancellation until the coroutine has finished, or until the grace period ends with another."""
     task = asyncio.create_task(coroutine)
     try:
         await asyncio.shield(task)
