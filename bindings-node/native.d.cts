@@ -70,7 +70,7 @@ export declare class Client {
   election(path: string, scheme: string, labels: Labels): Outcome<Election>
   /** Core's `Client::shards`; fails at once if an argument is invalid. */
   shards(path: string, count: number, labels: Labels): Outcome<Shards>
-  /** Core's `Client::close_from`. */
+  /** Core's `Client::close`. */
   close(callers: Array<number>, timeout?: number | undefined | null): Pending<void>
 }
 
@@ -117,7 +117,7 @@ export declare class CounterWatch {
 /** An election of one leader. */
 export declare class Election {
   /** Core's `Election::run_loop`. */
-  runLoop(retry: boolean, owner?: number | undefined | null): Outcome<RunLoop>
+  runLoop(callers: Array<number>, retry: boolean, owner?: number | undefined | null): Outcome<RunLoop>
   /** Core's `Election::leave`. */
   leave(): void
   /** Core's `Election::is_leader`. */
@@ -260,7 +260,7 @@ export declare class Mutex {
 /** A job that runs at most once per period or per key. */
 export declare class Once {
   /** Core's `Once::begin`. */
-  begin(timeout?: number | undefined | null): Pending<OnceRun | OtherRun>
+  begin(callers: Array<number>, timeout?: number | undefined | null): Pending<OnceRun | OtherRun>
   /** Core's `Once::status`. */
   status(timeout?: number | undefined | null): Pending<JobStatus>
   /** Core's `Once::forget`. */
@@ -342,7 +342,7 @@ export declare class Semaphore {
 /** Pieces of work that are spread over the live workers. */
 export declare class Shards {
   /** Core's `Shards::run_loop`. */
-  runLoop(retry: boolean): Outcome<RunLoop>
+  runLoop(callers: Array<number>, retry: boolean): Outcome<RunLoop>
   /** Core's `Shards::leave`. */
   leave(): void
   /** Core's `Shards::owners`. */

@@ -5,6 +5,7 @@ import { advise } from './advice.js'
 import * as check from './arguments.js'
 import { subscribe } from './events.js'
 import { follow } from './follow.js'
+import { enclosingFunctions } from './function_scope.js'
 import type { Guard } from './guard.js'
 import { type Contender, toContender } from './inspect.js'
 import type { MutexOptions } from './mutex.js'
@@ -75,7 +76,7 @@ export class Election {
     check.callable('fn', fn)
     const { signal, onError } = loopOptions(options)
     const resignations = this.#resignations
-    const loop = unwrap(this.#native.runLoop(onError !== undefined, currentOwner()))
+    const loop = unwrap(this.#native.runLoop(enclosingFunctions(), onError !== undefined, currentOwner()))
     return await drive(loop, (_, guard) => fn(guard), {
       signal,
       onError: (_, error) => onError?.(error),

@@ -4,7 +4,7 @@ import type { Once as NativeOnce, OnceRun, OtherRun } from '../native.cjs'
 import { advise } from './advice.js'
 import * as check from './arguments.js'
 import { argumentError } from './error.js'
-import { inFunctionScope } from './function_scope.js'
+import { enclosingFunctions, inFunctionScope } from './function_scope.js'
 import { Guard, UNDO_TIMEOUT } from './guard.js'
 import { call, settle, settleOrLeave, unwrap } from './op.js'
 import { type CallOptions, type CheckedCallOptions, callbackOptions, callOptions } from './options.js'
@@ -132,7 +132,7 @@ export class Once {
   }
 
   #begin({ timeout, signal }: CheckedCallOptions): Promise<OnceRun | OtherRun> {
-    return settle(() => this.#native.begin(timeout), signal, passOn)
+    return settle(() => this.#native.begin(enclosingFunctions(), timeout), signal, passOn)
   }
 
   /**

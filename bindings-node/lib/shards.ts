@@ -2,6 +2,7 @@
 
 import type { Shards as NativeShards } from '../native.cjs'
 import * as check from './arguments.js'
+import { enclosingFunctions } from './function_scope.js'
 import type { Guard } from './guard.js'
 import { type Contender, toContender } from './inspect.js'
 import { call, unwrap } from './op.js'
@@ -61,7 +62,7 @@ export class Shards {
   ): Promise<void> {
     check.callable('fn', fn)
     const checked = loopOptions(options)
-    await drive(unwrap(this.#native.runLoop(checked.onError !== undefined)), fn, checked)
+    await drive(unwrap(this.#native.runLoop(enclosingFunctions(), checked.onError !== undefined)), fn, checked)
   }
 
   /**

@@ -21,6 +21,7 @@ use crate::once::{Once, OnceOptions};
 use crate::promise::{Pending, milliseconds};
 use crate::rate_limiter::RateLimiter;
 use crate::reentrant_mutex::ReentrantMutex;
+use crate::run_loop::within;
 use crate::rw_lock::RwLock;
 use crate::semaphore::Semaphore;
 use crate::shards::Shards;
@@ -419,10 +420,9 @@ impl Client {
         })
     }
 
-    /// Core's `Client::close_from`.
+    /// Core's `Client::close`.
     #[napi(catch_unwind, ts_return_type = "Pending<void>")]
     pub fn close(&self, callers: Vec<f64>, timeout: Option<f64>) -> Pending {
-        let callers = callers.into_iter().map(|owner| owner as u64).collect();
-        Pending::new(self.0.close_from(callers), timeout, |()| ())
+        Pending::new(within(callers, || self.0.close()), timeout, |()| ())
     }
 }

@@ -8,7 +8,7 @@ use crate::error::Outcome;
 use crate::event::{Subscriber, Subscription};
 use crate::inspect::Contender;
 use crate::promise::Pending;
-use crate::run_loop::{RunLoop, on_error};
+use crate::run_loop::{RunLoop, on_error, within};
 
 /// An election of one leader.
 #[napi]
@@ -18,13 +18,13 @@ pub struct Election(pub(crate) zkcoord::Election);
 impl Election {
     /// Core's `Election::run_loop`.
     #[napi(catch_unwind, ts_return_type = "Outcome<RunLoop>")]
-    pub fn run_loop(&self, retry: bool, owner: Option<f64>) -> Outcome<RunLoop> {
+    pub fn run_loop(&self, callers: Vec<f64>, retry: bool, owner: Option<f64>) -> Outcome<RunLoop> {
         let election = self.0.clone();
         let election = match owner {
             None => election,
             Some(owner) => election.owned_by(owner as u64),
         };
-        Outcome(election.run_loop(on_error(retry)).map(RunLoop))
+        Outcome(within(callers, || election.run_loop(on_error(retry))).map(RunLoop))
     }
 
     /// Core's `Election::leave`.

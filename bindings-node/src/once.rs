@@ -10,6 +10,7 @@ use crate::error::Outcome;
 use crate::guard::Guard;
 use crate::inspect::since_1970;
 use crate::promise::{Pending, milliseconds};
+use crate::run_loop::within;
 
 /// Options of `Client.once`.
 #[napi(object, object_to_js = false)]
@@ -52,9 +53,9 @@ pub struct Once(pub(crate) zkcoord::Once);
 impl Once {
     /// Core's `Once::begin`.
     #[napi(catch_unwind, ts_return_type = "Pending<OnceRun | OtherRun>")]
-    pub fn begin(&self, timeout: Option<f64>) -> Pending {
+    pub fn begin(&self, callers: Vec<f64>, timeout: Option<f64>) -> Pending {
         let other = |why, by, since| Either::B(OtherRun { why, by, since: since_1970(since) });
-        Pending::new(self.0.begin(), timeout, move |turn| match turn {
+        Pending::new(within(callers, || self.0.begin()), timeout, move |turn| match turn {
             Turn::Run(run) => Either::A(OnceRun(Arc::new(run))),
             Turn::Running { by, since } => other("running", by, since),
             Turn::Done { by, since } => other("done", by, since),

@@ -59,3 +59,8 @@ impl Work {
 pub(crate) fn on_error(retry: bool) -> OnError {
     if retry { OnError::Retry } else { OnError::Stop }
 }
+
+/// Core's `within`, for the numbers of JavaScript.
+pub(crate) fn within<T>(callers: Vec<f64>, body: impl FnOnce() -> T) -> T {
+    zkcoord::within(callers.into_iter().map(|owner| owner as u64), body)
+}

@@ -5,7 +5,7 @@ use napi_derive::napi;
 use crate::error::Outcome;
 use crate::inspect::Contender;
 use crate::promise::Pending;
-use crate::run_loop::{RunLoop, on_error};
+use crate::run_loop::{RunLoop, on_error, within};
 
 /// Pieces of work that are spread over the live workers.
 #[napi]
@@ -15,8 +15,8 @@ pub struct Shards(pub(crate) zkcoord::Shards);
 impl Shards {
     /// Core's `Shards::run_loop`.
     #[napi(catch_unwind, ts_return_type = "Outcome<RunLoop>")]
-    pub fn run_loop(&self, retry: bool) -> Outcome<RunLoop> {
-        Outcome(self.0.run_loop(on_error(retry)).map(RunLoop))
+    pub fn run_loop(&self, callers: Vec<f64>, retry: bool) -> Outcome<RunLoop> {
+        Outcome(within(callers, || self.0.run_loop(on_error(retry))).map(RunLoop))
     }
 
     /// Core's `Shards::leave`.

@@ -281,7 +281,7 @@ impl Client {
     }
 
     fn close(&self, timeout: Option<f64>, callers: Vec<u64>) -> Op {
-        Op::new(self.core.close_from(callers), timeout, none)
+        Op::new(zkcoord::within(callers, || self.core.close()), timeout, none)
     }
 }
 

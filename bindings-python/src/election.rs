@@ -21,9 +21,16 @@ pub(crate) struct Election {
 
 #[pymethods]
 impl Election {
-    fn run_loop(&self, py: Python<'_>, retries: bool, owner: Option<u64>) -> PyResult<RunLoop> {
+    fn run_loop(
+        &self,
+        py: Python<'_>,
+        retries: bool,
+        owner: Option<u64>,
+        callers: Vec<u64>,
+    ) -> PyResult<RunLoop> {
         let election = self.core.clone().owned_by(owner_or_thread(owner));
-        Ok(RunLoop { core: election.run_loop(on_error(retries)).or_raise(py)? })
+        let started = zkcoord::within(callers, || election.run_loop(on_error(retries)));
+        Ok(RunLoop { core: started.or_raise(py)? })
     }
 
     fn leave(&self) {

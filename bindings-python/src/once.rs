@@ -19,8 +19,8 @@ pub(crate) struct Once {
 
 #[pymethods]
 impl Once {
-    fn begin(&self, timeout: Option<f64>) -> Op {
-        Op::new(self.core.begin(), timeout, |turn| match turn {
+    fn begin(&self, timeout: Option<f64>, callers: Vec<u64>) -> Op {
+        Op::new(zkcoord::within(callers, || self.core.begin()), timeout, |turn| match turn {
             Turn::Run(run) => Answer::Run(OnceRun { core: Arc::new(run), is_received: false.into() }),
             Turn::Running { by, since } => Answer::NoTurn("running", by, since),
             Turn::Done { by, since } => Answer::NoTurn("done", by, since),

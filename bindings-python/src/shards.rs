@@ -17,8 +17,9 @@ pub(crate) struct Shards {
 
 #[pymethods]
 impl Shards {
-    fn run_loop(&self, py: Python<'_>, retries: bool) -> PyResult<RunLoop> {
-        Ok(RunLoop { core: self.core.run_loop(on_error(retries)).or_raise(py)? })
+    fn run_loop(&self, py: Python<'_>, retries: bool, callers: Vec<u64>) -> PyResult<RunLoop> {
+        let started = zkcoord::within(callers, || self.core.run_loop(on_error(retries)));
+        Ok(RunLoop { core: started.or_raise(py)? })
     }
 
     fn leave(&self) {

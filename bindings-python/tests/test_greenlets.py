@@ -217,3 +217,17 @@ def test_an_idle_client_does_not_keep_the_loop_of_gevent_alive(sandbox: Sandbox)
         gevent.wait()
     """
     assert _run(sandbox, "gevent", program) == "1\n"
+
+
+def test_the_exit_lets_the_greenlets_of_shards_store_their_checkpoints(sandbox, library):
+    program = """
+        def work(shard, guard):
+            started.release()
+            guard.lost.wait()
+            guard.create(f"/checkpoint-{shard}", b"")
+        started = threading.Semaphore(0)
+        threading.Thread(target=client.shards("/shards", 2).run, args=[work], daemon=True).start()
+        started.acquire(), started.acquire()
+    """
+    _run(sandbox, library, program)
+    assert {"checkpoint-0", "checkpoint-1"} <= set(sandbox.children(""))

@@ -98,3 +98,21 @@ def test_no_shard_waits_for_the_thread_of_another_to_start(client, monkeypatch):
     monkeypatch.setattr(threading.Thread, "start", slow_start)
     shards.run(lambda shard, guard: shards.leave())
     assert not starting.broken
+
+
+def test_a_close_ends_nested_runs_while_the_outer_function_still_has_its_grace(sandbox, client):
+    started = threading.Event()
+
+    def lead(guard):
+        with pytest.raises(zkcoord.ClosedError):
+            client.shards("/shards", 1).run(lambda shard, inner: (started.set(), inner.lost.wait()))
+        with pytest.raises(zkcoord.ClosedError):
+            client.once("/job").run(lambda: None, TIMEOUT)
+        guard.create("/checkpoint", b"")
+
+    leading = Background(lambda: client.election("/leader").run(lead))
+    assert started.wait(TIMEOUT)
+    client.close()
+    with pytest.raises(zkcoord.ClosedError):
+        leading.finish()
+    assert "checkpoint" in sandbox.children("")

@@ -99,7 +99,7 @@ pub use session::{Acl, Loss, Sasl, State, Tls};
 pub use shards::{ShardWorker, Shards};
 pub use stats::{HoldStats, WaitStats};
 pub use values::{Stored, Value, ValueWatch};
-pub use work::{OnError, RunLoop, Verdict, Work, WorkOutcome};
+pub use work::{OnError, RunLoop, Verdict, Work, WorkOutcome, within};
 
 /// The Rust code in the READMEs and in `docs/`, which is compiled together with the examples of this crate.
 #[cfg(doctest)]

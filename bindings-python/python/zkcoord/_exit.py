@@ -1,6 +1,6 @@
 """The policy for the end of the interpreter: release everything that clients hold, and run no callback afterwards.
 
-1. Give the functions on other threads their grace period, and close all clients, which frees their locks. The core
+1. Give the functions on other threads or greenlets their grace period, and close all clients. The core
    does this in the same way for all languages (core/src/client/shutdown.rs). From then on, daemon threads that wait do
    not print ``ClosedError``.
 2. Refuse further callbacks, and wait for one that is running.
@@ -13,10 +13,14 @@ import os
 
 from zkcoord import _zkcoord
 from zkcoord._operations import cooperative
+from zkcoord._operations.owner import enclosing_functions
 
 
 def _at_exit() -> None:
     try:
+        # Greenlets run only while this one waits through the hub, which shut_down() does not.
+        if cooperative.Dispatcher.main and (draining := _zkcoord.drain(enclosing_functions.get())):
+            draining.wait()
         _zkcoord.shut_down()
     finally:
         cooperative.flush()  # a thread may be waiting for its callback of a loss

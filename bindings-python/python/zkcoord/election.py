@@ -59,7 +59,7 @@ class Election(ElectionOperations):
         """
         _work.function(fn)
         handler = None if on_error is None else _work.callback("on_error", on_error)
-        run = Run[_T](self._native.run_loop(handler is not None, current_greenlet()), self._client)
+        run = Run[_T](self._run_loop(handler, current_greenlet()), self._client)
         with run:
             while offer := run.native.next().wait():
                 if call := run.start(offer, Guard):

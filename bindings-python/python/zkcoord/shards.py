@@ -58,7 +58,7 @@ class Shards(ShardsOperations):
         """
         _work.function(fn)
         handler = None if on_error is None else _work.callback("on_error", on_error)
-        run = Run[None](self._native.run_loop(handler is not None), self._client)
+        run = Run[None](self._run_loop(handler), self._client)
         threads = set[threading.Thread]()
 
         def work(offer: tuple[_zkcoord.Work, _zkcoord.Guard]) -> None:
@@ -71,17 +71,19 @@ class Shards(ShardsOperations):
                         handler(call.shard, call.error)
             threads.discard(threading.current_thread())
 
-        def launch(offer: tuple[_zkcoord.Work, _zkcoord.Guard]) -> None:
-            context, name = contextvars.copy_context(), f"zkcoord shard {offer[0].shard}"
+        def launch(offer: tuple[_zkcoord.Work, _zkcoord.Guard], context: contextvars.Context) -> None:
+            name = f"zkcoord shard {offer[0].shard}"
             with run.catching():
                 # A daemon, so that a second Ctrl-C ends the process even if a function hangs.
-                threading.Thread(target=context.run, args=(work, offer), name=name, daemon=True).start()
+                thread = threading.Thread(target=context.run, args=(work, offer), name=name, daemon=True)
+                # Tracing libraries patch start() to read the context.
+                context.copy().run(thread.start)
 
         try:
             with run:
                 while offer := run.native.try_next() or run.native.next().wait():
                     # Thread.start() waits for its thread, and then has to win the GIL back from all busy functions.
-                    _thread.start_new_thread(contextvars.copy_context().run, (launch, offer))
+                    _thread.start_new_thread(launch, (offer, contextvars.copy_context()))
         finally:
             for thread in threads.copy():
                 thread.join()

@@ -14,7 +14,7 @@ use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op};
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::Supervisor;
-use crate::work::future::current_owners;
+use crate::work::current_owners;
 use crate::work::running::Running;
 
 /// A reference to a client that does not keep it open. Returned by [`Client::downgrade`].

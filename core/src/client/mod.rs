@@ -42,7 +42,7 @@ use crate::op::Op;
 use crate::path::ZnodePath;
 use crate::runtime::{Runtime, Subscription};
 use crate::session::{State, Supervisor};
-use crate::work::future::current_owners;
+use crate::work::current_owners;
 
 pub use access::Access;
 pub use builder::ClientBuilder;
@@ -599,18 +599,7 @@ impl Client {
     /// # Ok(()) }
     /// ```
     pub fn close(&self) -> Op<()> {
-        self.close_from(current_owners())
-    }
-
-    /// Like [`close`](Client::close), for a caller inside the functions that were [started](crate::Work::start) with these owners. It
-    /// does not wait for them. `close` finds out by itself for `run`, and for functions whose owner is their thread.
-    ///
-    /// # Errors
-    /// As for [`close`](Client::close).
-    ///
-    /// # Cancel safety
-    /// As for [`close`](Client::close).
-    pub fn close_from(&self, owners: Vec<u64>) -> Op<()> {
+        let owners = current_owners();
         Op::attempt(|| {
             let context = self.context.get()?.clone();
             Ok(Op::new(&context.runtime().clone(), move |deadline| closing(context, &owners, deadline)))

@@ -40,6 +40,7 @@ use crate::metrics::labels::Run;
 use crate::metrics::{Instruments, Kind};
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
+use crate::work::running::ClosedDelay;
 
 use begin::Call;
 pub(crate) use key::is_key;
@@ -331,8 +332,16 @@ impl Once {
             let (runtime, counted) = (nodes.context.runtime().clone(), self.counted);
             // The span of the mutex is then a child of the caller's.
             let span = tracing::Span::current();
-            let turn =
-                move |deadline| Call::new(nodes, mutex, rule, counted, deadline).turn().instrument(span);
+            let delay = ClosedDelay::new(&nodes.context);
+            let turn = move |deadline| {
+                let limit = nodes.context.bounded(deadline);
+                let call = Call::new(nodes, mutex, rule, counted, deadline);
+                async move {
+                    let turn = call.turn().instrument(span).await;
+                    limit.run(delay.wait(turn.as_ref().err())).await;
+                    turn
+                }
+            };
             let asking = Op::new(&runtime, turn).observed(|outcome, _| {
                 if let Ok(Turn::Run(run)) = outcome {
                     run.deliver();

@@ -92,7 +92,7 @@ impl Work {
     }
 
     /// Announces that the function is about to run on this thread, so that closing the client waits for it. `owner` identifies the
-    /// function to [`Client::close_from`](crate::Client::close_from); pass [`thread_owner`](crate::thread_owner) if it has the thread
+    /// function to [`within`](crate::within); pass [`thread_owner`](crate::thread_owner) if it has the thread
     /// to itself.
     ///
     /// Returns `false` if the function must not be called, because the lock is lost or the loop is ending. The work is then complete.

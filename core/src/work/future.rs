@@ -1,6 +1,5 @@
 //! Calls functions that return futures: the part of `run` that is specific to Rust.
 
-use std::cell::RefCell;
 use std::fmt::Debug;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -8,37 +7,12 @@ use std::sync::Arc;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
-use super::{RunLoop, Verdict, WorkOutcome};
+use super::{RunLoop, Verdict, WorkOutcome, within};
 use crate::error::Error;
 use crate::locks::held::HoldState;
 use crate::locks::held::hold::Hold;
-use crate::locks::{Guard, thread_owner, unique_owner};
+use crate::locks::{Guard, unique_owner};
 use crate::path::name_of;
-
-thread_local! {
-    /// The owners of the functions that this thread is inside of.
-    static ENTERED: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
-}
-
-/// Returns the owners of all functions that the caller is a part of.
-pub(crate) fn current_owners() -> Vec<u64> {
-    // An exit handler may run after the thread's storage is destroyed.
-    let mut owners = ENTERED.try_with(|owners| owners.borrow().clone()).unwrap_or_default();
-    owners.push(thread_owner());
-    owners
-}
-
-fn enter<T>(owner: u64, body: impl FnOnce() -> T) -> T {
-    struct Exit;
-    impl Drop for Exit {
-        fn drop(&mut self) {
-            ENTERED.with_borrow_mut(Vec::pop);
-        }
-    }
-    ENTERED.with_borrow_mut(|owners| owners.push(owner));
-    let _exit = Exit;
-    body()
-}
 
 /// The future of a function, which has a guard of its own: dropping that guard does not release the lock.
 pub(crate) struct Called<F> {
@@ -51,7 +25,7 @@ impl<F: Future> Called<F> {
     /// Calls `function`, unless the lock is lost.
     pub(crate) fn new(guard: &Guard, owner: u64, function: impl FnOnce(Guard) -> F) -> Option<Called<F>> {
         let guard = guard.share()?;
-        Some(Called { owner, hold: guard.hold().ok()?.clone(), future: enter(owner, || function(guard)) })
+        Some(Called { owner, hold: guard.hold().ok()?.clone(), future: within([owner], || function(guard)) })
     }
 
     /// Awaits the function. One that has dropped its guard cannot learn of a loss, and is dropped then.
@@ -67,7 +41,7 @@ impl<F: Future> Called<F> {
         };
         tokio::select! {
             biased;
-            output = poll_fn(|cx| enter(self.owner, || future.as_mut().poll(cx))) => Some(output),
+            output = poll_fn(|cx| within([self.owner], || future.as_mut().poll(cx))) => Some(output),
             true = is_lost_unheard => None,
         }
     }

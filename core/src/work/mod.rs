@@ -13,11 +13,14 @@ mod call;
 pub(crate) mod future;
 mod run_loop;
 pub(crate) mod running;
+mod scope;
 mod verdict;
 
 pub(crate) use call::RELEASE_TIMEOUT;
 pub use call::Work;
 pub use run_loop::RunLoop;
 pub(crate) use run_loop::{Dispatcher, Loops};
+pub(crate) use scope::current_owners;
+pub use scope::within;
 pub(crate) use verdict::{Backoff, Recipe};
 pub use verdict::{OnError, Verdict, WorkOutcome};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex, mpsc, oneshot};
 
 use super::call::{Call, Control, Work};
-use super::running::Running;
+use super::running::{ClosedDelay, Running};
 use super::verdict::{Backoff, OnError, Recipe, Verdict};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
@@ -155,9 +155,16 @@ impl Loops {
         let (offers, receiver) = mpsc::unbounded_channel();
         let state = Arc::new(State { control, offers: receiver.into(), end: OnceLock::new() });
         let dispatcher = Dispatcher { context: context.clone(), state: state.clone(), offers };
-        let task = task(dispatcher.clone());
+        let (task, delay) = (task(dispatcher.clone()), ClosedDelay::new(context));
+        let task = async move {
+            let end = task.await;
+            delay.wait(end.as_ref().err()).await;
+            drop(dispatcher.state.end.set(end));
+            // Closes the channel, now that the caller can find the end.
+            drop(dispatcher);
+        };
         // A panic drops the locks and the channel, which tells everybody.
-        context.spawn(guarded(Box::pin(async move { dispatcher.end(task.await).await }), Box::new(|| ())));
+        context.spawn(guarded(Box::pin(task), Box::new(|| ())));
         RunLoop { runtime: context.runtime().clone(), state: ProcessBound::new(state) }
     }
 
@@ -223,14 +230,6 @@ impl Dispatcher {
         let verdict = completed.await.unwrap_or(Verdict::Continue);
         owned.0.held_node().ended().await;
         Ok(Instant::now() + backoff.after(verdict, since.elapsed()))
-    }
-
-    async fn end(self, end: Result<()>) {
-        // The error may well end the process, so it waits until the client's other functions have had their grace.
-        if end.as_ref().is_err_and(|error| error.code() == ErrorCode::Closed) {
-            self.context.closing().await;
-        }
-        drop(self.state.end.set(end));
     }
 }
 

@@ -5,6 +5,8 @@
 //! 2. A job counts only if it finishes, so it keeps its lock for two thirds of the grace period. Then it is told to stop too.
 //! 3. The drain ends when no function runs, or with the grace period. It does not wait for a function that called `close` itself, or
 //!    that has overrun the grace period of an earlier loss.
+//! 4. A loop or a job that step 1 has ended fails with `CLOSED` only now, because that error may well end the process. One that is nested
+//!    in a running function fails at once, since the drain waits for it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,8 +16,9 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
+use super::scope::current_owners;
 use crate::context::{Context, PerClient};
-use crate::error::{Error, Result};
+use crate::error::{Error, ErrorCode, Result};
 use crate::locks::held::HoldState;
 use crate::locks::held::hold::Hold;
 use crate::locks::{thread_owner, unique_owner};
@@ -95,6 +98,26 @@ impl Drop for Registration {
     fn drop(&mut self) {
         self.watchdog.iter().for_each(JoinHandle::abort);
         self.running.remove(self.key);
+    }
+}
+
+/// Does step 4 for one call.
+pub(crate) struct ClosedDelay(Option<Arc<Context>>);
+
+impl ClosedDelay {
+    /// To be called on the caller's thread.
+    pub(crate) fn new(context: &Arc<Context>) -> ClosedDelay {
+        let (running, callers) = (context.shared::<Running>(), current_owners());
+        let is_nested =
+            running.entries.borrow().values().flatten().any(|function| callers.contains(&function.owner));
+        ClosedDelay((!is_nested).then(|| context.clone()))
+    }
+
+    pub(crate) async fn wait(self, error: Option<&Error>) {
+        if let Some(context) = self.0.filter(|_| error.is_some_and(|error| error.code() == ErrorCode::Closed))
+        {
+            context.closing().await;
+        }
     }
 }
 

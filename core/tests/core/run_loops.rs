@@ -47,12 +47,14 @@ fn a_close_waits_for_the_leader_which_stores_its_checkpoint_and_counts_no_loss()
     assert_eq!(loss(&guard), Loss::Resigned);
     guard.create("/checkpoint", "7").wait().unwrap();
     assert!(is_waiting(&mut second.next()) && is_waiting(&mut first.next()));
-    assert_eq!(client.once("/job").begin().wait().unwrap_err().code(), ErrorCode::Closed);
+    let mut job = client.once("/job").begin();
+    assert!(is_waiting(&mut job));
 
     assert_eq!(work.complete(WorkOutcome::Returned), Verdict::Continue);
     assert_eq!(guard.set_data("/checkpoint", "8", None).wait().unwrap_err().code(), ErrorCode::LockLost);
     closing.wait().unwrap();
     assert_eq!(first.next().wait().unwrap_err().code(), ErrorCode::Closed);
+    assert_eq!(job.wait().unwrap_err().code(), ErrorCode::Closed);
     assert!(start(&second).1.token() > guard.token());
     loss(&plain);
     drop(plain);

@@ -8,6 +8,7 @@ from typing import Protocol
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations.listeners import Listener, Subscriptions
+from zkcoord._operations.owner import enclosing_functions
 from zkcoord._operations.recipe import Recipe
 from zkcoord.contender import Contender
 
@@ -47,6 +48,10 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
         Use it to shut down, since a signal may arrive before :meth:`run` starts.
         """
         self._native.leave()
+
+    def _run_loop(self, on_error: object, owner: int | None) -> _zkcoord.RunLoop:
+        """``owner`` is the number of the task or greenlet that campaigns, or ``None`` for the calling thread."""
+        return self._native.run_loop(on_error is not None, owner, enclosing_functions.get())
 
     def _leader(self, timeout: float | timedelta | None) -> _zkcoord.Op[Contender | None]:
         return self._native.leader(_arguments.timeout(timeout)).then(_contender)

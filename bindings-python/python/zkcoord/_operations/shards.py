@@ -7,6 +7,7 @@ from datetime import timedelta
 from typing import Generic, TypeVar
 
 from zkcoord import _arguments, _zkcoord
+from zkcoord._operations.owner import enclosing_functions
 from zkcoord._operations.recipe import Recipe
 from zkcoord.contender import Contender
 
@@ -55,6 +56,9 @@ class ShardsOperations(Recipe[_zkcoord.Shards]):
         the session timeout at the latest.
         """
         self._native.leave()
+
+    def _run_loop(self, on_error: object) -> _zkcoord.RunLoop:
+        return self._native.run_loop(on_error is not None, enclosing_functions.get())
 
     def _owners(self, timeout: float | timedelta | None) -> _zkcoord.Op[dict[int, Contender]]:
         owners = self._native.owners(_arguments.timeout(timeout))

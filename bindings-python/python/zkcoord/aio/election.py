@@ -59,7 +59,7 @@ class Election(ElectionOperations):
         """
         _work.async_function(fn)
         handler = None if on_error is None else _arguments.function("on_error", on_error)
-        run = Run[_T](self._native.run_loop(handler is not None, owner()), self._client)
+        run = Run[_T](self._run_loop(handler, owner()), self._client)
         with run:
             while offer := await result_of(run.native.next()):
                 if call := run.start(offer, Guard):

@@ -44,7 +44,7 @@ class Shards(ShardsOperations):
         """
         _work.async_function(fn)
         handler = None if on_error is None else _arguments.function("on_error", on_error)
-        run = Run[None](self._native.run_loop(handler is not None), self._client)
+        run = Run[None](self._run_loop(handler), self._client)
         tasks = set[asyncio.Task[None]]()
 
         async def work(offer: tuple[_zkcoord.Work, _zkcoord.Guard]) -> None:
