@@ -2,16 +2,19 @@
 
 use std::fmt::{self, Debug, Display};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use tokio::sync::watch;
 use tokio::time::timeout;
 use zkcoord::{Client, ErrorCode, Op, Result};
 use zkcoord_ensemble::Millis;
 use zkcoord_world::{self as world, Host};
 
+use crate::outages;
 use crate::plan::Plan;
 use crate::random::{chance, up_to};
+use crate::workloads::span::Span;
 
 /// One task of a program.
 #[derive(Clone)]
@@ -23,6 +26,12 @@ pub struct Caller {
     pub grace: Millis,
     /// Set when the program begins to close the client.
     pub is_closing: Arc<AtomicBool>,
+    /// The time in which the client connected.
+    pub connected: Span,
+    /// The time after which a call may give up, whatever its caller's timeout.
+    pub own_timeout: Option<Millis>,
+    /// Set when the program's service is to end. The service holds a receiver until it has.
+    pub service: Arc<watch::Sender<bool>>,
 }
 
 /// The time for which a caller waits for a call.
@@ -46,6 +55,38 @@ impl Patience {
 }
 
 impl Caller {
+    pub fn is_closing(&self) -> bool {
+        self.is_closing.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether no fault has affected this host since a time.
+    pub fn is_calm_since(&self, time: Millis) -> bool {
+        outages::is_calm(&self.plan, Some(self.host), time)
+    }
+
+    /// Returns a caller for calls that are documented to give up after a time of their own.
+    pub fn giving_up_after(&self, time: Millis) -> Caller {
+        Caller { own_timeout: Some(time), ..self.clone() }
+    }
+
+    /// Returns a caller for calls that try once.
+    pub fn trying(&self) -> Caller {
+        self.giving_up_after(self.plan.session_timeout / 4)
+    }
+
+    /// Tells the program's service to end, and waits until it has.
+    pub async fn retire(&self) {
+        self.service.send_replace(true);
+        if !self.service.is_closed() {
+            self.service.closed().await;
+        }
+    }
+
+    /// Waits until the program's service is to end.
+    pub async fn retirement(&self) {
+        drop(self.service.subscribe().wait_for(|is_retired| *is_retired).await);
+    }
+
     /// Makes a call with random patience. Returns `None` if it was dropped.
     pub async fn call<T: Debug + Send + 'static>(&self, what: impl Display, op: Op<T>) -> Option<Result<T>> {
         self.call_with(what, op, Patience::random()).await
@@ -65,18 +106,18 @@ impl Caller {
             Patience::Timeout(limit) => {
                 let mut op = op.timeout(Duration::from_millis(limit));
                 let allowed = self.grace + if limit == 0 { self.plan.session_timeout } else { limit };
-                match timeout(Duration::from_millis(allowed), &mut op).await {
-                    Ok(outcome) => Some(outcome),
-                    Err(_) => {
-                        if self.host.has_run_since(started) {
-                            world::violation(
-                                "deadline",
-                                format_args!("[{number}] {what} is not back after {allowed} ms"),
-                            );
-                        }
-                        Some(op.await)
-                    }
+                let in_time = timeout(Duration::from_millis(allowed), &mut op).await;
+                if self.host.has_run_since(started) {
+                    check!(
+                        CallMeetsItsDeadline,
+                        in_time.is_ok(),
+                        "[{number}] {what} is not back after {allowed} ms"
+                    );
                 }
+                Some(match in_time {
+                    Ok(outcome) => outcome,
+                    Err(_) => op.await,
+                })
             }
             Patience::Drops(after) => timeout(Duration::from_millis(after), op).await.ok(),
         };
@@ -85,17 +126,44 @@ impl Caller {
             Some(Ok(value)) => world::note(format_args!("[{number}] -> {}", Brief(value))),
             Some(Err(error)) => world::note(format_args!("[{number}] -> {:?}: {error}", error.code())),
         }
-        match outcome.as_ref().map(|outcome| outcome.as_ref().map_err(zkcoord::Error::code)) {
+        match &outcome {
             None => world::count("call: dropped"),
-            Some(Err(ErrorCode::Timeout)) => world::count("call: TIMEOUT"),
-            Some(Err(ErrorCode::Indeterminate)) => world::count("call: INDETERMINATE"),
-            Some(Err(ErrorCode::ConnectionLost)) => world::count("call: CONNECTION_LOST"),
-            Some(Err(ErrorCode::Internal)) => {
-                world::violation("internal error", format_args!("[{number}] {what}"))
+            Some(Err(error)) => {
+                self.check_error(format_args!("[{number}] {what}: {error}"), error.code(), patience, started)
             }
-            Some(_) => {}
+            Some(Ok(_)) => {}
         }
         outcome
+    }
+
+    /// Checks that an error which any call can return has its cause.
+    fn check_error(&self, what: impl Display, code: ErrorCode, patience: Patience, started: Millis) {
+        let given = if let Patience::Timeout(limit) = patience { Some(limit) } else { None };
+        // The host's clock may be fast.
+        let is_due = given
+            .into_iter()
+            .chain(self.own_timeout)
+            .any(|limit| world::now() + 1 + limit / 1000 >= started + limit);
+        match code {
+            ErrorCode::Timeout => check!(TimeoutIsDue, is_due, "{what}"),
+            ErrorCode::Closed => check!(ClosedFollowsClose, self.is_closing(), "{what}"),
+            ErrorCode::ConnectionLost => {
+                let tries_once = given == Some(0) || self.own_timeout.is_some();
+                check!(
+                    ConnectionWasLost,
+                    tries_once && (self.is_closing() || !self.is_calm_since(started)),
+                    "{what}"
+                );
+            }
+            ErrorCode::Indeterminate => {
+                check!(
+                    ResponseWasMissed,
+                    is_due || self.is_closing() || self.host.has_disconnected_since(started),
+                    "{what}"
+                );
+            }
+            code => check!(NoInternalError, code != ErrorCode::Internal, "{what}"),
+        }
     }
 
     /// Makes a call that must succeed, because the faults have ended. Otherwise it never returns.

@@ -8,6 +8,7 @@ use zkcoord_ensemble::{Fault, Millis};
 use zkcoord_world::network::{self, Direction};
 use zkcoord_world::{self as world, Host};
 
+use crate::outages;
 use crate::plan::Plan;
 use crate::random::{chance, one_of, up_to};
 
@@ -35,6 +36,7 @@ pub enum Kind {
 }
 
 pub const MAX_CLOCK_OFFSET: Millis = 2000;
+pub const MAX_LAG: Millis = 3000;
 
 impl Kind {
     /// The kinds that happen one by one, each at a random place.
@@ -100,6 +102,7 @@ pub async fn inject(plan: &Plan, hosts: &Arc<Mutex<Vec<Host>>>) {
 }
 
 async fn fault(kind: Kind, host: Host, server: Option<usize>, servers: usize, time: Millis) {
+    outages::record(kind, host, time);
     let leader = world::ensemble(|ensemble| ensemble.leader());
     let server =
         server.or_else(|| leader.filter(|_| chance(0.4))).unwrap_or_else(|| fastrand::usize(..servers));
@@ -162,7 +165,9 @@ async fn fault(kind: Kind, host: Host, server: Option<usize>, servers: usize, ti
         }
         Kind::KillServer => for_a_time("fault: server killed", Fault::Kill, Fault::Start).await,
         Kind::PauseServer => for_a_time("fault: server paused", Fault::Pause, Fault::Continue).await,
-        Kind::LagFollower => for_a_time("fault: follower lags", Fault::Lag(up_to(3000)), Fault::Lag(0)).await,
+        Kind::LagFollower => {
+            for_a_time("fault: follower lags", Fault::Lag(up_to(MAX_LAG)), Fault::Lag(0)).await
+        }
         Kind::Throttle => {
             for_a_time("fault: server throttles", Fault::Throttle(one_of(&[5, 30, 100])), Fault::Throttle(0))
                 .await;

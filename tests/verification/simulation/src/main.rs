@@ -5,15 +5,21 @@
 //! | `run.rs`, `plan.rs` | the phases and the settings of one run |
 //! | `program.rs`, `caller.rs` | the program of a host, and the checks of every call |
 //! | `workloads/` | the calls of each recipe, and its specification |
-//! | `faults.rs` | the faults |
+//! | `faults.rs`, `outages.rs` | the faults, and what they excuse |
+//! | `checks.rs`, `stored.rs` | the list of all checks, and the servers' past, against which they judge answers |
 //! | `summary.rs` | the figures of many runs |
+
+#[macro_use]
+mod checks;
 
 mod caller;
 mod faults;
+mod outages;
 mod plan;
 mod program;
 mod random;
 mod run;
+mod stored;
 mod summary;
 mod workloads;
 
@@ -96,7 +102,9 @@ impl Search {
             }
             summary.add(seed, report);
         }
+        let unused = if workloads.len() > 1 { summary.unused_checks() } else { Vec::new() };
+        unused.iter().for_each(|check| println!("FAILED {check} never applied"));
         summary.print();
-        !summary.has_failed()
+        !summary.has_failed() && unused.is_empty()
     }
 }

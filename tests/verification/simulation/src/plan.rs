@@ -37,6 +37,11 @@ impl Plan {
         if self.has_chroot { "/app" } else { "" }
     }
 
+    /// Returns the longest time that a write takes without a fault.
+    pub fn round_trip(&self) -> Millis {
+        2 * self.setup.latency + 3 * self.servers.latency + self.servers.backlog + self.servers.log_delay + 2
+    }
+
     pub fn random() -> Plan {
         let mut plan = Plan::with_independent_faults();
         // Drawn apart from the rest, so that the seeds which once failed keep their runs.

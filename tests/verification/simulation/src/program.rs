@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{OptionFuture, join_all};
 use zkcoord::{Acl, Client, SweepOptions};
 use zkcoord_ensemble::Millis;
 use zkcoord_world::{self as world, Host};
@@ -13,13 +13,14 @@ use crate::caller::Caller;
 use crate::plan::Plan;
 use crate::random::{chance, up_to};
 use crate::workloads::Workload;
+use crate::workloads::span::{Moment, Span, value};
 
 /// The time by which a few timers in succession may be late.
 const TIMER_STEPS: Millis = 5;
 
 /// Connects the current host, however long that takes.
 pub async fn connect(plan: &Plan, workload: &dyn Workload) -> Caller {
-    let host = Host::current();
+    let (host, began) = (Host::current(), Moment::now());
     let servers: Vec<_> = (1..=plan.servers.servers).map(|port| format!("127.0.0.1:{port}")).collect();
     let hosts = servers.join(",") + plan.root();
     let builder = Client::builder(hosts).identity(host.to_string());
@@ -34,6 +35,9 @@ pub async fn connect(plan: &Plan, workload: &dyn Workload) -> Caller {
                     plan: plan.clone(),
                     grace: workload.grace() + TIMER_STEPS,
                     is_closing: Arc::default(),
+                    connected: Span::since(began),
+                    own_timeout: None,
+                    service: Arc::default(),
                 };
             }
             Err(error) => world::note(format_args!("cannot connect: {error}")),
@@ -45,6 +49,13 @@ pub async fn connect(plan: &Plan, workload: &dyn Workload) -> Caller {
 /// Works until the time `end`. A program that ends with the run returns its client, which is still connected.
 pub async fn work(plan: Plan, workload: Arc<dyn Workload>, end: Millis) -> Option<Caller> {
     let caller = connect(&plan, &*workload).await;
+    if workload.serve(&caller).is_some() {
+        let (caller, workload, running) = (caller.clone(), workload.clone(), caller.service.subscribe());
+        caller.host.spawn(async move {
+            OptionFuture::from(workload.serve(&caller)).await;
+            drop(running);
+        });
+    }
     let tasks = (0..plan.tasks).map(|_| caller.host.spawn(take_steps(caller.clone(), workload.clone(), end)));
     let tasks = join_all(tasks.collect::<Vec<_>>());
     if end >= plan.duration {
@@ -58,6 +69,7 @@ pub async fn work(plan: Plan, workload: Arc<dyn Workload>, end: Millis) -> Optio
         drop(caller.client.close().await);
     }
     tasks.await;
+    caller.retire().await;
     world::note("ends");
     if chance(0.7) {
         drop(caller.client.close().await);
@@ -69,7 +81,7 @@ async fn take_steps(caller: Caller, workload: Arc<dyn Workload>, end: Millis) {
     loop {
         if caller.plan.has_sweeps && chance(0.1) {
             let options = SweepOptions::new().empty_directories(chance(0.5));
-            caller.call("sweep", caller.client.sweep("/", options)).await;
+            value(caller.call("sweep", caller.client.sweep("/", options)).await, &[]);
         }
         workload.step(&caller).await;
         // Tasks that wake in the same millisecond share requests, which takes other paths through the core.

@@ -1,7 +1,7 @@
 //! One run, which its seed decides.
 //!
 //! 1. Hosts work while faults happen. A host that ends or is killed is replaced.
-//! 2. The faults end. Every call must come back.
+//! 2. The faults end. Every call must come back, and the services that lived through the faults must recover.
 //! 3. The clients stay connected and idle. They must leave no ephemeral node and no watch on the servers, and no write may have got
 //!    the response to another.
 //! 4. The clients are closed. They must leave no task.
@@ -65,7 +65,7 @@ fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
     let mut builder = Builder::new_current_thread();
     let runtime = builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
     runtime.build().expect("a runtime is made").block_on(async {
-        world::begin(plan.setup, Ensemble::new(plan.servers.clone()), detail);
+        world::begin(plan.setup, Ensemble::with_journal(plan.servers.clone()), detail);
         world::note(format_args!("{name}: {plan:?}"));
         let workload = make(&plan);
         tokio::select! {
@@ -95,6 +95,10 @@ async fn phases(plan: &Plan, workload: Arc<dyn Workload>) {
     world::note("all calls are back, and the faults have ended");
     // Servers find each other, the sessions of dead hosts expire, and locks stop lingering.
     world::sleep(plan.servers.sync_limit * plan.servers.tick + 4 * plan.session_timeout + 10_000).await;
+    if callers.iter().any(|caller| workload.serve(caller).is_some()) {
+        workload.check_recovery().await;
+        join_all(callers.iter().map(Caller::retire)).await;
+    }
     world::sleep(workload.settling_time()).await;
     check_servers(plan);
 
@@ -102,8 +106,8 @@ async fn phases(plan: &Plan, workload: Arc<dyn Workload>) {
     join_all(callers.into_iter().map(|caller| caller.host.spawn(close(caller)))).await;
     // Periodic tasks notice the close at their next turn.
     world::sleep(8 * plan.session_timeout).await;
-    if let Some(host) = hosts.iter().find(|host| host.tasks() > 0) {
-        world::violation("task left behind", format_args!("{host} has {} after its close", host.tasks()));
+    for host in hosts {
+        check!(NoTaskIsLeft, host.tasks() == 0, "{host} has {} after its close", host.tasks());
     }
 
     let plan = plan.clone();
@@ -156,15 +160,14 @@ fn check_servers(plan: &Plan) {
             ensemble.watches().first().map(ToString::to_string),
         )
     });
-    node.inspect(|node| world::violation("node left behind", node));
+    check!(NoNodeIsLeft, node.is_none(), "{node:?}");
     // zookeeper-client does not repeat the removal of a watch that a server has throttled.
-    watch
-        .filter(|_| !plan.faults.contains(&faults::Kind::Throttle))
-        .inspect(|watch| world::violation("watch left behind", watch));
+    if !plan.faults.contains(&faults::Kind::Throttle) {
+        check!(NoWatchIsLeft, watch.is_none(), "{watch:?}");
+    }
     // Without the patch, a handshake that comes late can cause this (`barrier.rs` in the core). None does while connections only flap.
-    world::ensemble(|ensemble| ensemble.misanswered())
-        .filter(|_| plan.setup.is_patched || plan.faults == [faults::Kind::FlapConnections])
-        .inspect(|(connection, xid)| {
-            world::violation("wrong response", format_args!("to request {xid} of #{connection}"))
-        });
+    if plan.setup.is_patched || plan.faults == [faults::Kind::FlapConnections] {
+        let request = world::ensemble(|ensemble| ensemble.misanswered());
+        check!(WriteGetsItsOwnResponse, request.is_none(), "connection and request {request:?}");
+    }
 }

@@ -6,10 +6,13 @@ use zkcoord_ensemble::Millis;
 use zkcoord_world::{Detail, Violation};
 
 use crate::run::{Report, run};
-use crate::workloads;
+use crate::{checks, workloads};
 
 /// The number of lines of a history that are shown before a violation.
 const LINES: usize = 25;
+
+/// The number of seeds, of all workloads, within which every check must apply.
+const LONG_SEARCH: u64 = 2000;
 
 #[derive(Default)]
 pub struct Summary {
@@ -38,6 +41,12 @@ impl Summary {
 
     pub fn has_failed(&self) -> bool {
         !self.failed.is_empty()
+    }
+
+    /// Returns the checks that never applied, if the search was long enough to expect all.
+    pub fn unused_checks(&self) -> Vec<&'static str> {
+        let is_unused = |check: &&str| self.seeds >= LONG_SEARCH && !self.counts.contains_key(check);
+        checks::ALL.iter().copied().filter(is_unused).collect()
     }
 
     pub fn print(&self) {

@@ -17,7 +17,9 @@
 //! | `leader.rs` | the expiry of sessions |
 //! | `replication.rs` | the way of a request through the leader |
 //! | `membership.rs` | faults of servers, and elections |
+//! | `journal.rs` | the past of every node |
 
+mod journal;
 mod leader;
 mod membership;
 mod protocol;
@@ -27,6 +29,7 @@ mod tree;
 
 use std::collections::{BTreeMap, VecDeque};
 
+pub use journal::{Commit, Incarnation, Journal};
 use leader::Leader;
 pub use membership::Fault;
 pub use protocol::*;
@@ -96,6 +99,7 @@ pub struct Ensemble {
     timers_set: u64,
     /// The messages that wait for a paused server or for the end of a partition.
     held: Vec<Envelope>,
+    journal: Option<Journal>,
 }
 
 /// One server, with its place in the ensemble.
@@ -175,6 +179,7 @@ impl Ensemble {
             timers: BTreeMap::new(),
             timers_set: 0,
             held: Vec::new(),
+            journal: None,
             config,
         };
         ensemble.peers.iter_mut().for_each(|peer| peer.server.tree.is_old = ensemble.config.is_old);
@@ -183,6 +188,22 @@ impl Ensemble {
         ensemble.set_timer(ensemble.config.tick / 2, Timer::Expiry);
         ensemble.set_timer(ensemble.config.container_interval, Timer::Containers);
         ensemble
+    }
+
+    /// Makes an ensemble that keeps a [`Journal`], which grows with every write.
+    pub fn with_journal(config: Config) -> Ensemble {
+        Ensemble { journal: Some(Journal::default()), ..Ensemble::new(config) }
+    }
+
+    pub fn journal(&self) -> &Journal {
+        self.journal.as_ref().expect("the ensemble keeps a journal")
+    }
+
+    /// Returns the time of the first commit that a read after a `sync` can miss, because a replaced leader answers it.
+    pub fn stale_since(&self) -> Option<Millis> {
+        let is_replaced = |peer: &&Peer| matches!(peer.role, Role::Leading(epoch, _) if epoch < self.epoch);
+        let applied = self.peers.iter().filter(is_replaced).map(|peer| peer.server.applied).min()?;
+        self.journal().times.get(applied).copied()
     }
 
     pub fn config(&self) -> &Config {

@@ -12,7 +12,7 @@ use crate::leader::{Leader, Outstanding};
 use crate::protocol::{Code, ConnectionId, Millis, Request, SessionId, ToClient, ToServer, User};
 use crate::server::{Connection, WaitsFor};
 use crate::tree::{Action, Origin, Transaction};
-use crate::{Ensemble, Envelope, Peer, Role, START, Timer};
+use crate::{Commit, Ensemble, Envelope, Peer, Role, START, Timer};
 
 /// The default of `jute.maxbuffer`. A server closes the connection at a larger request.
 const MAX_REQUEST: usize = 0xfffff;
@@ -259,7 +259,13 @@ impl Ensemble {
     pub(crate) fn apply(&mut self, at: usize, length: usize) {
         let server = &mut self.peers[at].server;
         while server.applied < length {
-            server.commit(&self.log[server.applied - self.truncated]);
+            let txn = &self.log[server.applied - self.truncated];
+            let events = server.commit(txn);
+            if let Some(journal) =
+                self.journal.as_mut().filter(|journal| journal.times.len() < server.applied)
+            {
+                journal.record(Commit { zxid: txn.zxid, time: self.now }, &events, &server.tree);
+            }
         }
         let applied = self.peers.iter().map(|peer| peer.server.applied).min().unwrap_or(0);
         self.log.drain(..applied - self.truncated);

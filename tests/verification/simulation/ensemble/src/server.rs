@@ -56,15 +56,16 @@ impl Server {
         self.answer_reads(session);
     }
 
-    pub(crate) fn commit(&mut self, txn: &Transaction) {
+    /// Applies a transaction, and returns its events.
+    pub(crate) fn commit(&mut self, txn: &Transaction) -> Vec<Trigger> {
         let (result, events) = self.tree.apply(txn);
         self.applied += 1;
-        for Trigger { path, event, only_reader } in events {
+        for Trigger { path, event, only_reader } in &events {
             for (id, connection) in &mut self.connections {
                 let fired =
                     event.fires().iter().filter(|kind| connection.watches.remove(&(**kind, path.clone())));
                 if fired.count() > 0 && only_reader.is_none_or(|reader| connection.user == Some(reader)) {
-                    self.outbox.push((*id, ToClient::Event { path: path.clone(), event }));
+                    self.outbox.push((*id, ToClient::Event { path: path.clone(), event: *event }));
                 }
             }
         }
@@ -86,6 +87,7 @@ impl Server {
             self.close_connections_of(txn.session);
         }
         self.answer_reads(txn.session);
+        events
     }
 
     pub(crate) fn synced(&mut self, session: SessionId) {

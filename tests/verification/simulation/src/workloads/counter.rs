@@ -2,20 +2,23 @@
 //!
 //! The hosts move on to a new counter, with a second one below it, when the history of one would be too long to check.
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
-use zkcoord::{Counter, CounterFormat, ErrorCode, Op};
-use zkcoord_world::{self as world, sleep};
+use zkcoord::{Counter, CounterFormat, ErrorCode, Op, Result};
+use zkcoord_world::{Host, sleep};
 
 use super::Workload;
-use super::linearizability::{Action, Answer, Call, MAX_CALLS, unexplained};
-use super::span::{Moment, Span, change, is_missing, may_race_to_create, value};
+use super::linearizability::{Action, Answer, Call, DAMAGED, MAX_CALLS, unexplained};
+use super::span::{Moment, Span, change, has_raced_to_create, value};
+use super::watches::{check_current, current_period};
 use crate::caller::{Caller, Patience};
 use crate::random::{chance, one_of, up_to};
+use crate::stored::Period;
 
 /// The number of changes without an answer from which on a counter gets no more calls.
 const MAX_OPEN: usize = 8;
@@ -26,10 +29,14 @@ pub struct Counters {
     /// The number of counters in use at a time. The second is below the first.
     depth: usize,
     deletes: bool,
+    /// Another program writes foreign bytes, which the hosts repair.
+    is_damaged: bool,
     /// Some handles have `exactly_once(false)`.
     without_records: bool,
     calls_per_counter: usize,
     histories: Mutex<Vec<Vec<Call>>>,
+    /// The beginning of the latest add of each host to each counter that succeeded, so that the host had its record then.
+    recorded: Mutex<BTreeMap<(Host, usize), Moment>>,
 }
 
 impl Counters {
@@ -41,10 +48,26 @@ impl Counters {
             default: one_of(&[0, 0, 10, range(format).end() - 20, range(format).start() + 20]),
             depth,
             deletes: chance(0.5),
+            is_damaged: false,
+            recorded: Mutex::default(),
             without_records: chance(0.25),
             calls_per_counter: one_of(&[4, 20, 100]),
             histories: Mutex::new(vec![Vec::new(); depth]),
         }
+    }
+
+    pub fn damaged() -> Counters {
+        Counters { is_damaged: true, deletes: false, depth: 1, ..Counters::new() }
+    }
+
+    fn decode(&self, data: &[u8]) -> i64 {
+        let value = match self.format {
+            _ if data.is_empty() => Some(self.default),
+            CounterFormat::I64 => data.try_into().ok().map(i64::from_be_bytes),
+            CounterFormat::I32 => data.try_into().ok().map(|bytes| i32::from_be_bytes(bytes).into()),
+            _ => String::from_utf8_lossy(data).parse().ok(),
+        };
+        value.unwrap_or(DAMAGED)
     }
 
     fn path(&self, number: usize) -> String {
@@ -92,13 +115,19 @@ impl Workload for Counters {
             let histories = std::mem::take(&mut *self.histories.lock());
             for (number, mut calls) in histories.into_iter().enumerate() {
                 let (counter, began) = (self.counter(caller, number), Moment::now());
-                let answer = Some(Answer::Value(caller.expect("get", counter.get()).await));
+                let answer =
+                    reading(caller.call_with("get", counter.get(), Patience::Unlimited).await, |value| value)
+                        .map(answer_to);
                 let (span, bounds) = (Span::since(began), range(self.format));
                 calls.push(Call { what: "last get", action: Action::Get, bounds, span, answer });
-                if let Some(history) = unexplained(self.default, &calls) {
-                    let path = counter.path().unwrap_or_default();
-                    world::violation("counter not linearizable", format!("{path}: {history}"));
-                }
+                let problem = unexplained(self.default, &calls);
+                check!(
+                    CounterIsLinearizable,
+                    problem.is_none(),
+                    "{}: {}",
+                    self.path(number),
+                    problem.unwrap_or_default()
+                );
             }
         }
         .boxed()
@@ -128,16 +157,7 @@ impl Handle<'_> {
             0 | 1 => self.read("get", Moment::now(), counter.get(), |value| value).await,
             2 => self.read("versioned", Moment::now(), counter.versioned(), |read| read.value).await,
             3 => self.read("get_stale", Moment::FIRST, counter.get_stale(), |value| value).await,
-            4 => {
-                let (began, watch) = (Moment::now(), counter.watch());
-                for _ in 0..2 {
-                    let next =
-                        self.caller.call_with("watch", watch.next(), Patience::Timeout(up_to(5000))).await;
-                    if let Some(value) = value(next, &[]) {
-                        self.record("watch", Action::Get, Span::since(began), Some(Answer::Value(value)));
-                    }
-                }
-            }
+            4 => self.watch().await,
             5 => self.change("set", Action::Set(new), counter.set(new), done).await,
             6 => self.change("swap", Action::GetAndSet(new), counter.get_and_set(new), Answer::Value).await,
             7 | 8 => {
@@ -150,10 +170,32 @@ impl Handle<'_> {
                 let last = |numbers: RangeInclusive<i64>| Answer::Value(numbers.start() + (n - 1));
                 self.change("reserve", Action::Add(n), counter.reserve(n), last).await;
             }
+            11 if self.workload.is_damaged => {
+                let op = self.caller.client.value(self.workload.path(self.number)).set("foreign");
+                self.change("damage", Action::Damage, op, done).await;
+            }
+            12..15 if self.workload.is_damaged => {
+                self.change("repair", Action::Repair(new), counter.repair(new), Answer::Done).await
+            }
             11 | 12 if self.workload.deletes => {
                 self.change("delete", Action::Set(default), counter.delete(), done).await;
             }
             _ => self.change("add", Action::Add(n), counter.add(n), Answer::Value).await,
+        }
+    }
+
+    async fn watch(&self) {
+        let (began, watch, mut seen) = (Moment::now(), self.counter.watch(), None);
+        for _ in 0..2 {
+            let next = self.caller.call_with("watch", watch.next(), Patience::Timeout(up_to(5000))).await;
+            if let Some(value) = reading(next, |value| value) {
+                check!(WatchReportsOnlyChanges, seen.replace(value) != Some(value), "{value} twice");
+                self.record("watch", Action::Get, Span::since(began), Some(answer_to(value)));
+            } else if let Some(period) = current_period(self.caller, began.time) {
+                check_current(period, &self.workload.path(self.number), seen, |data| {
+                    self.workload.decode(data)
+                });
+            }
         }
     }
 
@@ -164,8 +206,8 @@ impl Handle<'_> {
         op: Op<T>,
         of: impl FnOnce(T) -> i64,
     ) {
-        if let Some(read) = value(self.caller.call(format!("{what} at {}", self.number), op).await, &[]) {
-            self.record(what, Action::Get, Span::since(began), Some(Answer::Value(of(read))));
+        if let Some(read) = reading(self.caller.call(format!("{what} at {}", self.number), op).await, of) {
+            self.record(what, Action::Get, Span::since(began), Some(answer_to(read)));
         }
     }
 
@@ -179,15 +221,16 @@ impl Handle<'_> {
         let mut span = Span::begin();
         let Some(index) = self.record(what, action, span, None) else { return };
         let path = self.workload.path(self.number);
-        // Nodes beside the counter are deleted too: other counters, and the records of the counter above it.
-        let has_deletes_beside = self.workload.deletes || !self.number.is_multiple_of(self.workload.depth);
-        let may_race =
-            may_race_to_create(self.caller, &path) || has_deletes_beside && is_missing(self.caller, &path);
+        let key = (self.caller.host, self.number);
+        let recorded = self.workload.recorded.lock().get(&key).copied().unwrap_or(Moment::FIRST);
         let is_cause = || {
             let calls = &self.workload.histories.lock()[self.number];
-            may_race
-                || !self.exactly_once
-                || calls.iter().enumerate().any(|(other, call)| other != index && call.what == "delete")
+            let took_the_record =
+                |call: &Call| call.what == "delete" && call.span != Span::NONE && recorded < call.span.ended;
+            !self.exactly_once
+                || matches!(action, Action::Damage)
+                || has_raced_to_create(Period::since(self.caller, span.began.time), &path)
+                || calls.iter().enumerate().any(|(other, call)| other != index && took_the_record(call))
         };
         let outcome =
             change(self.caller, &format!("{what} {action:?} at {}", self.number), op, is_cause).await;
@@ -196,11 +239,18 @@ impl Handle<'_> {
                 span.ended = Moment::now();
                 Some(Answer::Overflow)
             }
+            Some(Err(error)) if error.code() == ErrorCode::BadData => {
+                span.ended = Moment::now();
+                Some(Answer::BadData)
+            }
             outcome => {
                 span.end(&outcome);
                 value(outcome, &[ErrorCode::Indeterminate]).map(of)
             }
         };
+        if self.exactly_once && matches!((action, answer), (Action::Add(_), Some(Answer::Value(_)))) {
+            self.workload.recorded.lock().insert(key, span.began);
+        }
         let call = &mut self.workload.histories.lock()[self.number][index];
         (call.span, call.answer) = (span, answer);
     }
@@ -219,6 +269,18 @@ impl Handle<'_> {
             calls.len() - 1
         })
     }
+}
+
+/// Returns the value that a read has found.
+fn reading<T>(outcome: Option<Result<T>>, of: impl FnOnce(T) -> i64) -> Option<i64> {
+    match outcome {
+        Some(Err(error)) if error.code() == ErrorCode::BadData => Some(DAMAGED),
+        outcome => value(outcome, &[]).map(of),
+    }
+}
+
+fn answer_to(value: i64) -> Answer {
+    if value == DAMAGED { Answer::BadData } else { Answer::Value(value) }
 }
 
 fn range(format: CounterFormat) -> RangeInclusive<i64> {

@@ -6,17 +6,21 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use zkcoord::{ErrorCode, Group, GroupWatch, Member};
-use zkcoord_world::{self as world, sleep};
+use zkcoord_world::sleep;
 
 use super::Workload;
 use super::span::value;
 use crate::caller::Caller;
 use crate::random::{chance, one_of, up_to};
+use crate::stored::{Node, Period};
 
 const PATH: &str = "/groups/workers";
 
 /// The number of an update that stands for the leave.
 const LEFT: usize = usize::MAX;
+
+/// The time for which a client watches for a create that may come late.
+pub const LATE_JOINS: u64 = 600_000;
 
 pub struct Groups {
     names: usize,
@@ -35,6 +39,30 @@ fn numbers(member: &Member) -> (usize, usize) {
     let parsed =
         text.split_once(' ').and_then(|(member, update)| member.parse().ok().zip(update.parse().ok()));
     parsed.expect("only members write")
+}
+
+/// Checks that a list has the members of the whole period, only those of some part of it, and in the order of joining.
+pub fn check_members(period: Period, path: &str, members: &[Member]) {
+    let nodes = period.entries(path);
+    let is_at = |member: &Member, node: &Node| {
+        node.path == format!("{path}/{}", member.name)
+            && node.owner == member.session_id
+            && node.has_held(&member.data)
+    };
+    for member in members {
+        check!(MemberExists, nodes.iter().any(|node| is_at(member, node)), "{member:?}");
+    }
+    let mut lasting: Vec<_> = nodes
+        .iter()
+        .filter(|node| node.is_lasting)
+        .map(|node| {
+            let position = members.iter().position(|member| is_at(member, node));
+            check!(MemberIsListed, position.is_some(), "{} is missing", node.path);
+            (node.created, position)
+        })
+        .collect();
+    lasting.sort();
+    check!(MembersAreInOrder, lasting.is_sorted_by_key(|(_, position)| position), "{members:?}");
 }
 
 impl Watcher {
@@ -65,14 +93,18 @@ impl Groups {
 
     async fn list(&self, caller: &Caller, group: &Group) {
         let confirmed = self.confirmed.lock().clone();
-        let members = value(caller.call("members", group.members()).await, &[]).unwrap_or_default();
+        let period = Period::begin(caller);
+        let Some(members) = value(caller.call("members", group.members()).await, &[]) else { return };
+        check_members(period, PATH, &members);
         for (member, update) in members.iter().map(numbers) {
             let Some(&confirmed) = confirmed.get(member) else { continue };
             // Only a busy leader can apply a lost create after the leave. The end of the run shows whether that node is deleted.
             let may_be_late = confirmed == LEFT && caller.plan.servers.backlog > 0;
-            if update < confirmed && !may_be_late {
-                world::violation("stale member", format!("{member} is listed with its update {update}"));
-            }
+            check!(
+                MemberIsCurrent,
+                update >= confirmed || may_be_late,
+                "{member} is listed with its update {update}"
+            );
         }
     }
 
@@ -88,9 +120,16 @@ impl Groups {
         };
         let (name, session) =
             (format!("worker-{}", fastrand::usize(..self.names)), caller.client.session_id());
+        let period = Period::begin(caller);
         let joined =
             caller.call(format!("join {member} as {name}"), group.join(&name, format!("{member} 0"))).await;
         let Some(membership) = value(joined, &[ErrorCode::WouldDeadlock]) else { return };
+        let nodes = period.nodes(&format!("{PATH}/{name}"));
+        check!(
+            JoinIsStored,
+            nodes.iter().any(|node| node.has_held(format!("{member} 0"))),
+            "{member} as {name}"
+        );
         let updates = fastrand::usize(..4);
         for update in 1..=updates {
             sleep(up_to(caller.plan.pause)).await;
@@ -100,16 +139,17 @@ impl Groups {
             }
         }
         watcher.await_update(caller, member, Some(updates)).await;
-        if membership.rejoins() > 0 {
-            world::count("member: joined again");
-            if session.is_ok_and(|id| id != 0 && caller.client.session_id().is_ok_and(|now| now == id)) {
-                world::violation("member put out", format!("{member} was out although its session lives"));
-            }
+        if session.is_ok_and(|id| id != 0 && caller.client.session_id().is_ok_and(|now| now == id)) {
+            check!(
+                MemberStaysWithItsSession,
+                membership.rejoins() == 0,
+                "{member} was out although its session lives"
+            );
         }
         // After a close the node goes with the session, which nothing confirms.
         if chance(0.7)
             && value(caller.call(format!("leave {member}"), membership.leave()).await, &[]).is_some()
-            && !caller.is_closing.load(std::sync::atomic::Ordering::Relaxed)
+            && !caller.is_closing()
         {
             self.confirmed.lock()[member] = LEFT;
         }
@@ -127,9 +167,8 @@ impl Workload for Groups {
         .boxed()
     }
 
-    /// The client watches for a create that may come late for ten minutes.
     fn settling_time(&self) -> u64 {
-        600_000
+        LATE_JOINS
     }
 
     fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
@@ -137,9 +176,7 @@ impl Workload for Groups {
             let group = caller.client.group(PATH);
             let _membership = caller.expect("join", group.join("worker-0", "")).await;
             let members = caller.expect("members", group.members()).await;
-            if members.len() != 1 {
-                world::violation("wrong members", format!("{members:?}"));
-            }
+            check!(GroupEmpties, members.len() == 1, "{members:?}");
         }
         .boxed()
     }

@@ -7,14 +7,21 @@
 //! 5. No conflicting call still waits that was in the queue before this one began, unless its session has ended.
 //!
 //! A guard whose node somebody deletes is excused from all of that. But if the node was deleted before its turn, it is never granted.
+//!
+//! A guard is lost only for a reason that is true, and a lock is refused only if somebody else has or wants it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use zkcoord::Guard;
+use zkcoord::{Guard, Loss};
 use zkcoord_ensemble::{Millis, SessionId};
 use zkcoord_world::{self as world, Host};
+
+use super::queues::is_reader;
+use crate::caller::Caller;
+use crate::outages;
+use crate::stored::{Node, Period};
 
 /// The locks that a call asks for.
 #[derive(Clone, Debug)]
@@ -28,6 +35,8 @@ pub struct Claim {
     pub may_be_local: bool,
     /// The [order](world::order) at which the call began, which also names it.
     pub began: u64,
+    /// The time at which it began.
+    pub asked: Millis,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +79,8 @@ struct Waiter {
 pub struct Holders {
     holders: Vec<Holder>,
     waiters: BTreeMap<u64, Waiter>,
+    /// The calls that ask for a lock, with the times at which they returned.
+    calls: BTreeMap<u64, (Claim, Millis)>,
     /// The largest token of a path for readers (true) and for others, with its claim.
     tokens: BTreeMap<(String, bool), (u64, Claim)>,
     /// The nodes that somebody has tried to delete, and those that were deleted before their turn.
@@ -89,27 +100,28 @@ impl Holders {
         }
     }
 
+    pub fn asks(&mut self, claim: &Claim) {
+        self.calls.insert(claim.began, (claim.clone(), Millis::MAX));
+    }
+
     pub fn has_returned(&mut self, claim: &Claim) {
+        self.calls.insert(claim.began, (claim.clone(), world::now()));
         self.waiters.remove(&claim.began);
     }
 
-    /// Checks a guard that an acquire has just returned. `root` is the chroot.
-    pub fn grant(&mut self, claim: Claim, guard: &Arc<Guard>, root: &str) {
-        if self.deleted_early.contains(guard.node()) && guard.is_held() {
-            world::violation("granted on a deleted node", guard.node());
+    /// Checks a guard that an acquire has just returned.
+    pub fn grant(&mut self, caller: &Caller, claim: Claim, guard: &Arc<Guard>) {
+        if !self.deleted_early.is_empty() && guard.is_held() {
+            check!(DeletedWaiterQueuesAgain, !self.deleted_early.contains(guard.node()), "{}", guard.node());
         }
         if !guard.is_held() || self.excused.contains(guard.node()) {
             return;
         }
-        world::count("lock: granted");
+
         self.check_exclusion(&claim);
         self.check_tokens(&claim, guard);
         self.check_order(&claim);
-        if !world::ensemble(|ensemble| {
-            ensemble.tree().nodes().contains_key(&format!("{root}{}", guard.node()))
-        }) {
-            world::violation("granted on a deleted node", guard.node());
-        }
+        check!(GrantHasANode, !Period::begin(caller).nodes(guard.node()).is_empty(), "{}", guard.node());
         let is_told = Arc::new(AtomicBool::new(false));
         let tell = is_told.clone();
         drop(guard.on_lost(move |loss| {
@@ -120,9 +132,57 @@ impl Holders {
         self.holders.push(Holder { claim, guard: Arc::downgrade(guard), granted: world::now(), is_told });
     }
 
-    /// Returns whether a writer with a larger token has been granted the lock.
-    pub fn is_superseded(&self, path: &str, token: u64) -> bool {
-        self.tokens.get(&(path.to_owned(), false)).is_some_and(|(largest, _)| *largest > token)
+    /// Checks the state of a guard that was asked for at a time, and is about to be given up.
+    pub fn check_loss(&self, caller: &Caller, guard: &Guard, asked: Millis) {
+        let (node, Ok(loss), false) = (guard.node(), guard.loss(), caller.is_closing()) else { return };
+        let has_lapsed = matches!(loss, Some(Loss::LeaseEnded | Loss::SessionGone));
+        let may_lapse = outages::may_end_lease(&caller.plan, caller.host, asked);
+        if caller.is_calm_since(asked) {
+            check!(NoLossWithoutAFault, !has_lapsed, "{node}: {loss:?}");
+        } else if !may_lapse {
+            check!(ShortOutageLosesNothing, !has_lapsed, "{node}: {loss:?}");
+        }
+        if loss == Some(Loss::NodeDeleted) && !may_lapse {
+            check!(LostNodeWasDeleted, self.excused.contains(node), "{node}");
+        }
+    }
+
+    /// Checks that others held or wanted the lock at some time of a call that was refused.
+    pub fn check_refusal(&self, claim: &Claim, period: Period) {
+        // Calls of one client also wait for each other before they have a node, and for a guard whose node is gone.
+        let is_local = |other: &Claim| {
+            other.host == claim.host
+                && other.began != claim.began
+                && other.paths.iter().any(|path| claim.paths.contains(path))
+        };
+        let has_local_rival =
+            self.calls.values().any(|(other, returned)| *returned >= period.from && is_local(other))
+                || self.holders.iter().any(|holder| {
+                    is_local(&holder.claim)
+                        && holder.guard.upgrade().is_some_and(|guard| self.excused.contains(guard.node()))
+                });
+        let has_rival = |directory: &str| {
+            let is_own =
+                |node: &Node| node.created.time >= period.from && node.has_held(claim.host.to_string());
+            let nodes = period.entries(directory);
+            match claim.share {
+                Share::Read => !nodes.iter().all(is_reader),
+                _ => nodes.len() > 1 || !nodes.iter().all(is_own),
+            }
+        };
+        let is_taken = |path: &&str| match claim.share {
+            Share::Permits { taken, of } => {
+                has_rival(&format!("{path}/locks"))
+                    || period.entries(&format!("{path}/leases")).len() + taken > of
+            }
+            _ => has_rival(path),
+        };
+        check!(
+            RefusedLockIsTaken,
+            has_local_rival || claim.paths.iter().any(is_taken),
+            "{claim:?} since {}",
+            period.from
+        );
     }
 
     /// Checks 1 and 2.
@@ -141,18 +201,19 @@ impl Holders {
             if let (true, Share::Permits { taken, .. }) = (is_held, other.share) {
                 permits += taken;
             }
-            if is_held && claim.conflicts_with(other) {
-                world::violation("two holders", format_args!("{claim:?} beside {other:?}"));
-            } else if is_lost
-                && claim.conflicts_with(other)
-                && other.host.has_run_since(*granted)
-                && !is_told.load(Ordering::Relaxed)
-            {
-                world::violation("loss reported late", format_args!("{claim:?} before {other:?} was told"));
+            if claim.conflicts_with(other) {
+                check!(OneHolder, !is_held, "{claim:?} beside {other:?}");
+                if is_lost && other.host.has_run_since(*granted) {
+                    check!(
+                        LossIsReportedFirst,
+                        is_told.load(Ordering::Relaxed),
+                        "{claim:?} before {other:?} was told"
+                    );
+                }
             }
         }
-        if matches!(claim.share, Share::Permits { of, .. } if permits > of) {
-            world::violation("too many permits", format_args!("{permits} with {claim:?}"));
+        if let Share::Permits { of, .. } = claim.share {
+            check!(PermitsSuffice, permits <= of, "{permits} with {claim:?}");
         }
     }
 
@@ -163,10 +224,11 @@ impl Holders {
                 [true, false].iter().filter_map(|reads| self.tokens.get(&(path.clone(), *reads)))
             {
                 let may_be_equal = claim.host == other.host && (claim.may_be_local || other.may_be_local);
-                if claim.conflicts_with(other) && (token < *largest || (token == *largest && !may_be_equal)) {
-                    world::violation(
-                        "token",
-                        format_args!("{token} of {claim:?} after {largest} of {other:?}"),
+                if claim.conflicts_with(other) {
+                    check!(
+                        TokensGrow,
+                        token > *largest || (token == *largest && may_be_equal),
+                        "{token} of {claim:?} after {largest} of {other:?}"
                     );
                 }
             }
@@ -181,12 +243,12 @@ impl Holders {
     /// Check 5.
     fn check_order(&self, claim: &Claim) {
         for Waiter { claim: other, queued } in self.waiters.values().filter(|_| !claim.may_be_local) {
-            let Some((_, session)) = queued.filter(|(order, _)| *order < claim.began) else { continue };
+            let Some((order, session)) = *queued else { continue };
             if claim.conflicts_with(other)
                 && self.excused.is_empty()
-                && world::ensemble(|ensemble| ensemble.tree().has_session(session))
+                && world::observe(|ensemble| ensemble.tree().has_session(session))
             {
-                world::violation("order of arrival", format_args!("{claim:?} has overtaken {other:?}"));
+                check!(OrderOfArrival, claim.began < order, "{claim:?} has overtaken {other:?}");
             }
         }
     }

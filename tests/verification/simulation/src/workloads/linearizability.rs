@@ -8,8 +8,11 @@ use super::span::Span;
 /// The most calls in a history: the bits of a set.
 pub const MAX_CALLS: usize = 128;
 
-/// The number of states after which a history passes unexplained.
-const MAX_STATES: usize = 50_000;
+/// The number of states after which the search gives up, which fails the run.
+const MAX_STATES: usize = 20_000_000;
+
+/// The value that stands for bytes that are no counter. No add reaches it.
+pub const DAMAGED: i64 = i64::MAX / 3;
 
 #[derive(Clone, Copy, Debug)]
 pub enum Action {
@@ -19,6 +22,8 @@ pub enum Action {
     Set(i64),
     GetAndSet(i64),
     CompareAndSet(i64, i64),
+    Damage,
+    Repair(i64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +31,7 @@ pub enum Answer {
     Value(i64),
     Done(bool),
     Overflow,
+    BadData,
 }
 
 #[derive(Clone, Debug)]
@@ -42,6 +48,10 @@ impl Call {
     /// The specification: returns the value after the call, and its answer.
     fn apply(&self, before: i64) -> (i64, Answer) {
         let (after, answer) = match self.action {
+            Action::Damage => return (DAMAGED, Answer::Done(true)),
+            Action::Repair(new) if before == DAMAGED => (Some(new), Some(Answer::Done(true))),
+            Action::Repair(_) => return (before, Answer::Done(false)),
+            _ if before == DAMAGED => return (before, Answer::BadData),
             Action::Get => return (before, Answer::Value(before)),
             Action::CompareAndSet(expected, _) if expected != before => return (before, Answer::Done(false)),
             Action::Add(n) => (before.checked_add(n), None),
@@ -60,7 +70,7 @@ impl Call {
     fn only_reads(&self) -> bool {
         matches!(
             (self.action, self.answer),
-            (Action::Get, _) | (_, Some(Answer::Done(false) | Answer::Overflow))
+            (Action::Get, _) | (_, Some(Answer::Done(false) | Answer::Overflow | Answer::BadData))
         )
     }
 }
@@ -102,7 +112,7 @@ pub fn unexplained(first: i64, calls: &[Call]) -> Option<String> {
             }
         }
     }
-    None
+    Some(format!("the search gave up after {MAX_STATES} states; so far {}", describe(&calls, furthest)))
 }
 
 fn describe(calls: &[&Call], (stuck, value): (usize, i64)) -> String {

@@ -6,15 +6,20 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use zkcoord::{AcquireOptions, ErrorCode, Guard, Loss, Op, Scheme};
+use zkcoord::{AcquireOptions, CounterFormat, ErrorCode, Guard, Loss, Op, Scheme};
 use zkcoord_ensemble::{Millis, Request, Write};
 use zkcoord_world as world;
 
 use super::Workload;
+use super::guarded_writes::GuardedWrites;
 use super::holders::{Claim, Holders, Share};
+use super::queues;
+use super::span::value;
 use crate::caller::{Caller, Patience};
+use crate::outages;
 use crate::plan::Plan;
 use crate::random::{chance, one_of, up_to};
+use crate::stored::Period;
 
 const PATHS: [&str; 3] = ["/locks/a", "/locks/b", "/other/deep/c"];
 
@@ -33,14 +38,16 @@ pub struct Locks {
     paths: &'static [&'static str],
     scheme: Scheme,
     permits: usize,
+    /// An operator changes the number of permits.
+    resizes: bool,
     /// The chance of each option in a call. Most runs have none, because options take a call off the fastest paths.
     options: f64,
     /// The chance that a mutex has `handoff` or `linger`.
     local: f64,
-    /// The chance that a holder deletes the node of a waiter, as an operator might.
+    /// The chance that a holder deletes its own node or that of a waiter, as an operator might.
     deletes: f64,
     longest_hold: Millis,
-    root: &'static str,
+    writes: GuardedWrites,
     holders: Arc<Mutex<Holders>>,
 }
 
@@ -68,9 +75,17 @@ impl Workload for Locks {
             owner,
             may_be_local: false,
             began: 0,
+            asked: 0,
         };
         match self.recipe {
             _ if chance(0.03) => self.inspect(caller, path).boxed(),
+            _ if self.resizes && chance(0.1) => async move {
+                value(
+                    caller.call("resize", resize(caller, path, fastrand::usize(1..=4))).await,
+                    &[ErrorCode::Indeterminate],
+                );
+            }
+            .boxed(),
             Recipe::Mutex => self.mutex(caller, claim).boxed(),
             Recipe::Reentrant if chance(0.3) => self.mutex(caller, claim).boxed(),
             Recipe::Reentrant | Recipe::ReadWrite => self.nested(caller, claim).boxed(),
@@ -83,7 +98,11 @@ impl Workload for Locks {
 
     fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
         Box::pin(async move {
+            self.writes.check(caller);
             for path in self.paths {
+                if self.resizes {
+                    caller.expect("resize", resize(caller, path, self.permits)).await;
+                }
                 let acquire = match self.recipe {
                     Recipe::Semaphore => caller.client.semaphore(path, self.permits).acquire(self.permits),
                     Recipe::ReadWrite => caller.client.rw_lock(path).write().acquire(),
@@ -107,7 +126,8 @@ impl Locks {
             local: one_of(&[0.0, 0.0, 0.3, 1.0]),
             deletes: if recipe == Recipe::Mutex && !plan.has_acl { one_of(&[0.0, 0.0, 0.1]) } else { 0.0 },
             longest_hold: one_of(&[plan.pause, plan.pause, 2 * plan.session_timeout]),
-            root: plan.root(),
+            writes: GuardedWrites::default(),
+            resizes: recipe == Recipe::Semaphore && chance(0.25),
             holders: Arc::default(),
         }
     }
@@ -119,9 +139,11 @@ impl Locks {
         let mutex = caller.client.mutex(claim.paths[0]).scheme(self.scheme).handoff(handoff);
         let calls = calls!(mutex.linger(Duration::from_millis(linger)));
         let what = format!("mutex with handoff {handoff}, linger {linger}");
-        if let Some(guard) = self.acquire(caller, &what, &claim, calls).await {
+        if let Some(guard) = self.acquire(caller, &what, &mut claim, calls).await {
             if chance(self.deletes) {
                 self.delete_a_waiter(caller, claim.paths[0], &guard).await;
+            } else if chance(self.deletes) {
+                self.delete_the_holder(caller, &guard).await;
             }
             self.hold(caller, &claim, guard).await;
         }
@@ -142,7 +164,9 @@ impl Locks {
             };
             claim.share = share;
             guards.extend(
-                self.acquire(caller, "owned lock", &claim, calls).await.map(|guard| (claim.clone(), guard)),
+                self.acquire(caller, "owned lock", &mut claim, calls)
+                    .await
+                    .map(|guard| (claim.clone(), guard)),
             );
             claim.may_be_local = true;
             if chance(0.3) && !guards.is_empty() {
@@ -156,10 +180,12 @@ impl Locks {
     }
 
     async fn semaphore(&self, caller: &Caller, mut claim: Claim) {
-        let taken = if chance(0.6) { 1 } else { fastrand::usize(1..=self.permits) };
-        claim.share = Share::Permits { taken, of: self.permits };
-        let calls = calls!(caller.client.semaphore(claim.paths[0], self.permits), taken);
-        if let Some(guard) = self.acquire(caller, "semaphore", &claim, calls).await {
+        let stored = stored_permits(Period::begin(caller), claim.paths[0])[0];
+        let of = stored.filter(|_| chance(0.8)).unwrap_or(self.permits);
+        let taken = if chance(0.6) { 1 } else { fastrand::usize(1..=of) };
+        claim.share = Share::Permits { taken, of };
+        let calls = calls!(caller.client.semaphore(claim.paths[0], of), taken);
+        if let Some(guard) = self.acquire(caller, "semaphore", &mut claim, calls).await {
             self.hold(caller, &claim, guard).await;
         }
     }
@@ -169,90 +195,147 @@ impl Locks {
         fastrand::shuffle(&mut claim.paths);
         claim.paths.truncate(fastrand::usize(1..=3));
         let calls = calls!(caller.client.multi_mutex(&claim.paths).scheme(self.scheme));
-        if let Some(guard) = self.acquire(caller, "multi-mutex", &claim, calls).await {
+        if let Some(guard) = self.acquire(caller, "multi-mutex", &mut claim, calls).await {
             self.hold(caller, &claim, guard).await;
         }
     }
 
-    async fn election(&self, caller: &Caller, claim: Claim) {
+    async fn election(&self, caller: &Caller, mut claim: Claim) {
         let election = caller.client.election(claim.paths[0]).scheme(self.scheme);
         let _following =
             chance(0.3).then(|| election.on_change(|_leader| world::count("election: change reported")));
         let try_acquire = caller.client.mutex(claim.paths[0]).scheme(self.scheme).try_acquire();
         let calls = Calls { acquire: election.campaign(), try_acquire };
-        let Some(guard) = self.acquire(caller, "election", &claim, calls).await else { return };
+        let Some(guard) = self.acquire(caller, "election", &mut claim, calls).await else { return };
         if chance(0.3) {
             world::sleep(up_to(self.longest_hold)).await;
             world::note("resigns");
-            if election.resign() && election.is_leader() {
-                world::violation("two holders", "a leader that has resigned still leads");
+            let led = election.is_leader();
+            check!(LeaderHoldsTheLock, !led || guard.is_held(), "{}", guard.node());
+            let has_resigned = election.resign();
+            if led {
+                check!(
+                    ResignEndsTheLead,
+                    has_resigned && !election.is_leader() && matches!(guard.loss(), Ok(Some(Loss::Resigned))),
+                    "{}",
+                    guard.node()
+                );
             }
         }
         self.hold(caller, &claim, guard).await;
     }
 
     async fn inspect(&self, caller: &Caller, path: &str) {
-        let client = &caller.client;
+        let (client, period) = (&caller.client, Period::begin_synced(caller));
         let queue = match self.recipe {
-            Recipe::Election => return drop(caller.call("leader", client.election(path).leader()).await),
+            Recipe::Election => {
+                if let Some(leader) = value(caller.call("leader", client.election(path).leader()).await, &[])
+                {
+                    queues::check_holder(&period.entries(path), leader.as_ref());
+                }
+                return;
+            }
             Recipe::Semaphore => client.semaphore(path, self.permits).inspect(),
             _ => client.mutex(path).inspect(),
         };
-        let Some(Ok(queue)) = caller.call(format!("inspect {path}"), queue).await else { return };
+        let Some(queue) = value(caller.call(format!("inspect {path}"), queue).await, &[]) else { return };
+        if self.recipe == Recipe::Semaphore {
+            let [leases, waiters] = ["leases", "locks"].map(|name| period.entries(&format!("{path}/{name}")));
+            queues::check_semaphore(&leases, &waiters, &queue);
+        } else {
+            queues::check_queue(&period.entries(path), &queue);
+        }
         if let Some(contender) = queue.contenders.first().filter(|_| chance(self.options)) {
-            caller.call("request_revoke", client.request_revoke(&contender.node)).await;
+            let outcome = caller.call("request_revoke", client.request_revoke(&contender.node)).await;
+            let Some(exists) = value(outcome, &[]) else { return };
+            let is_right = period
+                .nodes(&contender.node)
+                .iter()
+                .any(|node| if exists { node.has_held("__REVOKE__") } else { node.deleted.is_some() });
+            check!(RevocationIsStored, is_right, "{}: {exists}", contender.node);
         }
     }
 
-    async fn acquire(&self, caller: &Caller, what: &str, claim: &Claim, calls: Calls) -> Option<Arc<Guard>> {
-        let (claim, patience) = (Claim { began: world::order(), ..claim.clone() }, Patience::random());
+    async fn acquire(
+        &self,
+        caller: &Caller,
+        what: &str,
+        claim: &mut Claim,
+        calls: Calls,
+    ) -> Option<Arc<Guard>> {
+        claim.asked = world::now();
+        let (mut claim, patience) = (Claim { began: world::order(), ..claim.clone() }, Patience::random());
         let what = format!("{what} {:?} {:?} [{}]", claim.paths, claim.share, claim.began);
-        let is_try = chance(0.15);
+        let (is_try, period) = (chance(0.15), Period::begin(caller));
+        let max_waiters = (!is_try && chance(self.options / 2.0)).then(|| fastrand::usize(..3));
+        self.holders.lock().asks(&claim);
         let outcome = if is_try {
-            caller.call_with(format!("try {what}"), calls.try_acquire, patience).await
+            caller.trying().call_with(format!("try {what}"), calls.try_acquire, patience).await
         } else {
-            let options = self.options(caller, &claim, patience);
-            let what = format!("acquire {what} {options:?}");
+            let options = self.options(caller, &claim, patience, max_waiters);
+            let (what, caller) = (
+                format!("acquire {what} {options:?}"),
+                Caller { own_timeout: max_waiters.map(|_| 0), ..caller.clone() },
+            );
             caller
                 .call_with(what, calls.acquire.options(options), patience)
                 .await
                 .map(|outcome| outcome.map(Some))
         };
-        self.holders.lock().has_returned(&claim);
-        match outcome? {
-            Ok(guard) => {
-                let guard = Arc::new(guard?);
-                self.holders.lock().grant(claim, &guard, self.root);
+        let mut holders = self.holders.lock();
+        holders.has_returned(&claim);
+        match (outcome?.map_err(|error| (error.code(), error)), &mut claim.share) {
+            (Ok(Some(guard)), share) => {
+                if let Share::Permits { of, .. } = share {
+                    let stored = stored_permits(period, claim.paths[0]);
+                    check!(GrantHasTheStoredPermits, stored.contains(&Some(*of)), "{what}: {stored:?}");
+                    // The number may have been raised since the grant.
+                    *of = stored.into_iter().flatten().fold(*of, usize::max);
+                }
+                let guard = Arc::new(guard);
+                holders.grant(caller, claim, &guard);
                 return Some(guard);
             }
-            Err(error) => {
-                let is_try = is_try || patience == Patience::Timeout(0);
-                let is_expected = match error.code() {
-                    ErrorCode::Timeout => {
-                        is_try || self.options > 0.0 || matches!(patience, Patience::Timeout(_))
-                    }
-                    ErrorCode::ConnectionLost => is_try,
-                    ErrorCode::Closed => caller.plan.lifetime.is_some(),
-                    ErrorCode::WouldDeadlock => self.recipe == Recipe::ReadWrite && claim.may_be_local,
-                    _ => false,
+            (Ok(None), _) => holders.check_refusal(&claim, period),
+            (Err((ErrorCode::Timeout, _)), _) => {
+                let limit = match patience {
+                    Patience::Timeout(limit @ 1..) => limit,
+                    _ => caller.plan.session_timeout / 4,
                 };
-                if !is_expected {
-                    world::violation("wrong error", format_args!("{what}: {:?} {error}", error.code()));
+                if caller.is_calm_since(period.from) && limit > 30 * caller.plan.round_trip() {
+                    holders.check_refusal(&claim, period);
                 }
             }
+            (Err((ErrorCode::InvalidArgument, _)), Share::Permits { of, .. }) => {
+                let stored = stored_permits(period, claim.paths[0]);
+                check!(
+                    RefusedPermitsDiffer,
+                    stored.iter().flatten().any(|stored| stored != of),
+                    "{what}: {stored:?}"
+                );
+            }
+            (Err((ErrorCode::WouldDeadlock, _)), Share::Exclusive)
+                if self.recipe == Recipe::ReadWrite && claim.may_be_local => {}
+            (Err((_, error)), _) => return value(Some(Err(error)), &[]),
         }
         None
     }
 
-    fn options(&self, caller: &Caller, claim: &Claim, patience: Patience) -> AcquireOptions {
+    fn options(
+        &self,
+        caller: &Caller,
+        claim: &Claim,
+        patience: Patience,
+        max_waiters: Option<usize>,
+    ) -> AcquireOptions {
         let options = AcquireOptions::new()
             .max_hold(chance(self.options).then(|| Duration::from_millis(up_to(self.longest_hold))));
-        if chance(self.options / 2.0) {
-            return options.max_waiters(fastrand::usize(..3));
+        if let Some(max_waiters) = max_waiters {
+            return options.max_waiters(max_waiters);
         } else if !chance(self.options) {
             return options;
         }
-        if patience == Patience::Unlimited && !claim.may_be_local && claim.paths.len() == 1 {
+        if patience == Patience::Unlimited && !claim.may_be_local && claim.paths.len() == 1 && !self.resizes {
             self.holders.lock().waits(claim);
         }
         let (holders, call, client) = (self.holders.clone(), claim.began, caller.client.clone());
@@ -266,52 +349,81 @@ impl Locks {
         if chance(0.9) {
             world::sleep(up_to(self.longest_hold)).await;
         }
-        if chance(0.1) && claim.share == Share::Exclusive && claim.paths.len() == 1 {
-            let is_superseded = self.holders.lock().is_superseded(claim.paths[0], guard.token());
-            let written =
-                caller.call("guarded write", guard.create(format!("/written-{}", world::order()), "")).await;
-            if is_superseded && matches!(written, Some(Ok(()))) {
-                world::violation("guarded write of a former holder", guard.node());
-            }
+        if chance(0.1) {
+            self.writes.write(caller, &guard).await;
         }
-        // A program that ends may close its client under its own guards.
-        let is_calm = caller.plan.faults.is_empty() && caller.plan.lifetime.is_none() && self.deletes == 0.0;
-        match guard.loss() {
-            Ok(Some(loss @ (Loss::LeaseEnded | Loss::SessionGone | Loss::NodeDeleted))) if is_calm => {
-                world::violation("lost without a fault", format_args!("{}: {loss}", guard.node()));
-            }
-            _ => world::note(format_args!("gives up {}", guard.node())),
-        }
+        self.holders.lock().check_loss(caller, &guard, claim.asked);
+        world::note(format_args!("gives up {}", guard.node()));
         let guard = Arc::into_inner(guard).expect("the specification keeps no guard");
         if chance(0.6) {
-            caller.call("release", guard.release()).await;
+            // Other guards may share the node, and that of a lost lock is deleted in the background.
+            let is_last = guard.is_held()
+                && self.local == 0.0
+                && !matches!(self.recipe, Recipe::Reentrant | Recipe::ReadWrite);
+            let began = world::now();
+            if value(caller.call("release", guard.release()).await, &[]).is_some()
+                && is_last
+                && !caller.is_closing()
+                && !outages::may_end_lease(&caller.plan, caller.host, began)
+            {
+                check!(
+                    ReleaseDeletesTheNode,
+                    Period::begin(caller).nodes(guard.node()).iter().all(|node| node.deleted.is_some()),
+                    "{}",
+                    guard.node()
+                );
+            }
         }
     }
 
-    /// Deletes a node behind that of `guard`, through a session of its own.
+    /// Deletes a node behind that of `guard`.
     async fn delete_a_waiter(&self, caller: &Caller, path: &str, guard: &Guard) {
-        let prefix = format!("{}{path}/", self.root);
-        let behind: Vec<String> = world::ensemble(|ensemble| {
-            let nodes = ensemble.tree().nodes().iter();
-            let behind = nodes
-                .filter(|(path, node)| path.starts_with(&prefix) && node.stat.czxid as u64 > guard.token());
-            behind.map(|(path, _)| path.clone()).collect()
-        });
-        let Some(path) = fastrand::choice(behind) else { return };
-        let node = path[self.root.len()..].to_owned();
+        let mut behind = Period::begin(caller).entries(path);
+        behind.retain(|node| node.created.zxid as u64 > guard.token());
+        let Some(node) = fastrand::choice(behind) else { return };
+        if self.delete(caller, &node.path).await
+            && guard.is_held()
+            && !self.holders.lock().excused.contains(guard.node())
+        {
+            self.holders.lock().deleted_early.insert(node.path);
+        }
+    }
+
+    async fn delete_the_holder(&self, caller: &Caller, guard: &Guard) {
+        let began = world::now();
+        if !self.delete(caller, guard.node()).await {
+            return;
+        } else if chance(0.7) {
+            return self.writes.write(caller, guard).await;
+        }
+        // A node is watched once it has been held for a second.
+        world::sleep(1500 + 4 * caller.plan.round_trip()).await;
+        if caller.is_calm_since(began) {
+            check!(DeletionIsNoticed, !guard.is_held(), "{}", guard.node());
+        }
+    }
+
+    /// Deletes a node through a session of its own, and returns whether that was confirmed.
+    async fn delete(&self, caller: &Caller, node: &str) -> bool {
         let (server, timeout) = (fastrand::usize(..caller.plan.servers.servers), Duration::from_secs(4));
         let Ok((client, work)) = world::client::connect(server, None, timeout, timeout / 4, None).await
         else {
-            return;
+            return false;
         };
         caller.host.spawn(work);
         world::note(format_args!("deletes {node}"));
-        self.holders.lock().excused.insert(node.clone());
-        let deleted = client.request(Request::Write(Write::Delete { path, version: None })).await;
-        let mut holders = self.holders.lock();
-        if deleted.is_ok() && guard.is_held() && !holders.excused.contains(guard.node()) {
-            world::count("lock: node of a waiter deleted");
-            holders.deleted_early.insert(node);
-        }
+        self.holders.lock().excused.insert(node.to_owned());
+        let path = format!("{}{node}", caller.plan.root());
+        client.request(Request::Write(Write::Delete { path, version: None })).await.is_ok()
     }
+}
+
+fn resize(caller: &Caller, path: &str, permits: usize) -> Op<()> {
+    caller.client.counter(path).format(CounterFormat::I32).set(permits as i64)
+}
+
+/// Returns the numbers of permits that a semaphore had in a period.
+fn stored_permits(period: Period, path: &str) -> Vec<Option<usize>> {
+    let decode = |data: Vec<u8>| Some(u32::from_be_bytes(data.try_into().ok()?) as usize);
+    period.contents(path).into_iter().map(decode).collect()
 }

@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use zkcoord::{ErrorCode, LoadTurn, Lookup, MissGuard, OnUnreachable, SharedLookup};
-use zkcoord_world::{self as world, sleep};
+use zkcoord_world::sleep;
 
 use super::Workload;
 use super::span::{Clocks, Moment, Span, millis, value};
@@ -75,21 +75,26 @@ impl MissGuards {
                 })
             }
         };
+        // The choice applies only while no server answers.
+        let is_served = caller.is_calm_since(began.time);
+        let choice = if is_served { OnUnreachable::Raise } else { choice };
         match (lookup, choice) {
             (Some(SharedLookup::Load(turn)), _) => {
                 self.load(caller, key, turn, choice != OnUnreachable::Allow).await
             }
-            (Some(SharedLookup::Absent), OnUnreachable::Raise) => self.check_absent(key, Span::since(began)),
+            (Some(SharedLookup::Absent), OnUnreachable::Raise | OnUnreachable::Allow) => {
+                self.check_absent(key, Span::since(began))
+            }
             (Some(SharedLookup::Loaded(value)), OnUnreachable::Raise) => {
                 let is_current = |&(of, loaded): &(usize, Moment)| {
                     of == key && !self.keys[key].lock().was_forgotten(loaded, began)
                 };
-                if !value.downcast_ref().is_some_and(is_current) {
-                    world::violation(
-                        "old value shared",
-                        format!("key {key}, lookup of {}", Span::since(began)),
-                    );
-                }
+                check!(
+                    SharedValueIsCurrent,
+                    value.downcast_ref().is_some_and(is_current),
+                    "key {key}, lookup of {}",
+                    Span::since(began)
+                );
             }
             _ => {}
         }
@@ -103,8 +108,8 @@ impl MissGuards {
             history.lock().loading = Some(span.began);
         }
         sleep(one_of(&[0, 10, 10, 150, 4000])).await;
-        if is_exclusive && turn.is_held() && history.lock().loading != Some(span.began) {
-            world::violation("two loads at once", format!("key {key}, load of {span}"));
+        if is_exclusive && turn.is_held() {
+            check!(OneLoadAtATime, history.lock().loading == Some(span.began), "key {key}, load of {span}");
         }
         if chance(0.12) {
             return if chance(0.5) { turn.abandon() } else { drop(turn) };
@@ -147,9 +152,11 @@ impl MissGuards {
                 && !history.was_forgotten(miss.began, lookup.began)
                 && !history.finds.iter().any(is_found)
         };
-        if !history.misses.iter().rev().any(explains) {
-            world::violation("absent without a miss", format!("key {key}, lookup of {lookup}"));
-        }
+        check!(
+            AbsenceFollowsAMiss,
+            history.misses.iter().rev().any(explains),
+            "key {key}, lookup of {lookup}"
+        );
     }
 }
 
@@ -185,16 +192,15 @@ impl Workload for MissGuards {
             for key in 0..self.keys.len() as u8 {
                 caller.expect("forget", guard.forget([key])).await;
                 for misses in 0..=self.threshold {
-                    match (caller.expect("look up", guard.begin([key])).await, misses < self.threshold) {
-                        (Lookup::Load(turn), true) => caller.expect("missed", turn.missed()).await,
-                        (Lookup::Absent, false) => {}
-                        (_, loads) => world::violation(
-                            if loads { "absent without a miss" } else { "too many loads" },
-                            format!(
-                                "key {key} after {misses} misses, with a threshold of {}",
-                                self.threshold
-                            ),
-                        ),
+                    let lookup = caller.expect("look up", guard.begin([key])).await;
+                    check!(
+                        KeyIsAbsentAtItsThreshold,
+                        matches!(lookup, Lookup::Absent) == (misses == self.threshold),
+                        "key {key} after {misses} of {} misses",
+                        self.threshold
+                    );
+                    if let Lookup::Load(turn) = lookup {
+                        caller.expect("missed", turn.missed()).await;
                     }
                 }
             }

@@ -3,18 +3,22 @@
 mod counter;
 mod digits;
 mod groups;
+mod guarded_writes;
 mod holders;
+mod limits;
 mod linearizability;
 mod locks;
 mod miss_guard;
 mod once;
 mod permits;
+mod queues;
 mod rate_limiter;
 mod shards;
-mod span;
+pub mod span;
 mod striped_counter;
 mod unique_numbers;
 mod value;
+mod watches;
 mod window_counter;
 
 use std::sync::Arc;
@@ -28,6 +32,16 @@ use crate::plan::Plan;
 pub trait Workload: Send + Sync {
     /// Makes a few calls. Several tasks of several hosts take steps at the same time, and a host may be killed at any await.
     fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()>;
+
+    /// Returns the work that each program does beside its steps until its [retirement](Caller::retirement), if there is any.
+    fn serve<'a>(&'a self, _caller: &'a Caller) -> Option<BoxFuture<'a, ()>> {
+        None
+    }
+
+    /// Judges the services that are still running when the hosts have recovered from the last fault.
+    fn check_recovery(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
 
     /// Returns the time for which the recipe may keep ephemeral nodes after its last call.
     fn settling_time(&self) -> Millis {
@@ -54,6 +68,7 @@ const ALL: &[Choice] = &[
     ("multi-mutex", |plan| Arc::new(locks::Locks::new(locks::Recipe::Several, plan))),
     ("election", |plan| Arc::new(locks::Locks::new(locks::Recipe::Election, plan))),
     ("counter", |_| Arc::new(counter::Counters::new())),
+    ("damaged-counter", |_| Arc::new(counter::Counters::damaged())),
     ("unique-numbers", |_| Arc::new(unique_numbers::UniqueNumbers::default())),
     ("striped-counter", |_| Arc::new(striped_counter::StripedCounters::new())),
     ("window-counter", |plan| Arc::new(window_counter::WindowCounters::new(plan))),
@@ -61,6 +76,7 @@ const ALL: &[Choice] = &[
     ("rate-limiter", |plan| Arc::new(rate_limiter::RateLimiters::new(plan))),
     ("miss-guard", |plan| Arc::new(miss_guard::MissGuards::new(plan))),
     ("group", |_| Arc::new(groups::Groups::new())),
+    ("watches", |_| Arc::new(watches::Watches)),
     ("once", |plan| Arc::new(once::Jobs::new(plan))),
     ("shards", |plan| Arc::new(shards::Shards::new(plan))),
 ];

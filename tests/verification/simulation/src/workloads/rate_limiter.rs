@@ -9,11 +9,16 @@ use zkcoord::{Decision, ErrorCode, OnUnreachable, RateLimiter};
 use zkcoord_world::{self as world, Host, sleep};
 
 use super::Workload;
+use super::limits::{Limit, Limits};
 use super::permits::{Permits, Transfer};
 use super::span::{Clocks, Moment, Span, millis, value};
 use crate::caller::{Caller, Patience};
+use crate::outages;
 use crate::plan::Plan;
 use crate::random::{chance, one_of};
+use crate::stored::Period;
+
+const PATH: &str = "/limits/api";
 
 pub struct RateLimiters {
     clocks: Clocks,
@@ -23,29 +28,14 @@ pub struct RateLimiters {
     deployed: Option<Mutex<BTreeMap<Host, Limit>>>,
     updates: bool,
     refunds: bool,
+    resets: bool,
+    given: Mutex<Limits>,
     permits: Mutex<Permits>,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Limit {
-    permits: u64,
-    per: u64,
-    burst: Option<u64>,
-}
-
 impl Limit {
-    fn at_once(self) -> u64 {
-        self.burst.unwrap_or(self.permits)
-    }
-
-    /// Returns the most permits in a window, and the length of that window.
-    fn window(self) -> (u64, u64) {
-        let most = self.permits.max(self.at_once());
-        (most, self.per * most / self.permits)
-    }
-
     fn limiter(self, caller: &Caller) -> RateLimiter {
-        let limiter = caller.client.rate_limiter("/limits/api", self.permits, millis(self.per));
+        let limiter = caller.client.rate_limiter(PATH, self.permits, millis(self.per));
         self.burst.into_iter().fold(limiter, RateLimiter::burst)
     }
 }
@@ -58,7 +48,11 @@ impl RateLimiters {
             let burst = (bursts && chance(0.5)).then(|| one_of(&[1, permits / 2 + 1, 3 * permits]));
             Limit { permits, per: if same_per { per } else { per * one_of(&[1, 2, 5]) }, burst }
         };
-        let limits: Vec<Limit> = (0..one_of(&[1, 2, 3])).map(limit).collect();
+        let limits: Vec<Limit> = if chance(0.2) {
+            vec![Limit { permits: one_of(&[8, 20]), per, burst: Some(one_of(&[1, 3])) }]
+        } else {
+            (0..one_of(&[1, 2, 3])).map(limit).collect()
+        };
         world::note(format!("{limits:?}"));
         RateLimiters {
             clocks: Clocks::of(plan),
@@ -66,23 +60,27 @@ impl RateLimiters {
             deployed: chance(0.67).then(Mutex::default),
             updates: chance(0.33),
             refunds: chance(0.33),
+            resets: chance(0.2),
+            given: Mutex::new(Limits {
+                margin: Clocks::of(plan).error(plan.duration) + 2 * plan.round_trip(),
+                ..Limits::default()
+            }),
             permits: Mutex::default(),
         }
     }
 
-    fn give(&self, limit: Limit) -> Limit {
-        let (given, most) = (&mut self.permits.lock().given, limit.window().0);
-        if given.last().is_none_or(|(_, highest)| *highest < most) {
-            given.push((Moment::now(), most));
-        }
-        limit
+    fn in_force(&self, caller: &Caller, from: u64, until: u64) -> Vec<Limit> {
+        let nodes = Period::since(caller, until).nodes(PATH);
+        self.given.lock().in_force(from, until, nodes.first().map(|node| node.created.time))
     }
 
     async fn any_call(&self, caller: &Caller) {
         let any = one_of(&self.limits);
-        let limit = self.give(
-            self.deployed.as_ref().map_or(any, |hosts| *hosts.lock().entry(caller.host).or_insert(any)),
-        );
+        let (limit, connected) = match &self.deployed {
+            Some(hosts) => (*hosts.lock().entry(caller.host).or_insert(any), caller.connected),
+            None => (any, Span { ended: Moment::NEVER, ..caller.connected }),
+        };
+        self.given.lock().offer(caller.host, limit, connected);
         let choice = if chance(0.25) {
             one_of(&[OnUnreachable::Allow, OnUnreachable::Deny])
         } else {
@@ -94,19 +92,26 @@ impl RateLimiters {
         let expected: &[_] = if may_be_too_many { &[ErrorCode::InvalidArgument] } else { &[] };
         let (what, began) =
             (|call| format!("{call} {permits} of {}, {choice:?}", limit.permits), Moment::now());
-        let is_granted = match fastrand::u32(..20) {
+        let (kind, trying) = (fastrand::u32(..20), caller.trying());
+        match kind {
             0 if self.updates && chance(0.33) => return self.update(caller, &limiter).await,
+            0 if self.resets && chance(0.33) => return self.reset(caller, &limiter).await,
             1 | 2 if self.refunds => return self.refund(caller, &limiter, permits).await,
-            3 | 4 => {
-                let decision = value(caller.call(what("peek"), limiter.peek(permits)).await, expected);
-                return decision.into_iter().for_each(|decision| self.check(decision));
+            _ => {}
+        }
+        let ask = self.permits.lock().asks.len();
+        self.permits.lock().asks.push(Transfer { host: caller.host, permits, span: Span::begin() });
+        let is_peek = matches!(kind, 3 | 4);
+        let is_allowed = match kind {
+            3..9 => {
+                let (call, op) =
+                    if is_peek { ("peek", limiter.peek(permits)) } else { ("check", limiter.check(permits)) };
+                let decision = value(trying.call(what(call), op).await, expected);
+                decision
+                    .inspect(|decision| self.check(caller, *decision, began, choice))
+                    .map(|decision| decision.allowed)
             }
-            5..9 => value(caller.call(what("check"), limiter.check(permits)).await, expected)
-                .inspect(|decision| self.check(*decision))
-                .is_some_and(|decision| decision.allowed),
-            9..12 => {
-                value(caller.call(what("try"), limiter.try_acquire(permits)).await, expected) == Some(true)
-            }
+            9..12 => value(trying.call(what("try"), limiter.try_acquire(permits)).await, expected),
             _ => {
                 // The queue of a slow limiter would outlast the run.
                 let patience = match Patience::random() {
@@ -115,11 +120,22 @@ impl RateLimiters {
                     }
                     patience => patience,
                 };
+                // It fails at once if its turn would come after its timeout.
+                let gives_up = matches!(patience, Patience::Timeout(_)) || choice == OnUnreachable::Deny;
+                let caller = Caller { own_timeout: gives_up.then_some(0), ..caller.clone() };
                 value(caller.call_with(what("acquire"), limiter.acquire(permits), patience).await, expected)
-                    .is_some()
+                    .map(|()| true)
             }
         };
-        if is_granted && choice != OnUnreachable::Allow {
+        self.permits.lock().asks[ask].span.ended = Moment::now();
+        if is_allowed == Some(false) && choice != OnUnreachable::Deny {
+            self.check_refusal(caller, permits, began);
+        }
+        if is_allowed == Some(true) && !is_peek && choice != OnUnreachable::Allow {
+            if caller.is_calm_since(caller.connected.began.time) {
+                self.given.lock().offer(caller.host, limit, connected).confirmed.push(Span::since(began));
+            }
+
             // The permits were granted just now, or before a pause of the host.
             let mut span = Span::since(began);
             if caller.host.has_run_since(span.ended.time.saturating_sub(2)) {
@@ -139,29 +155,74 @@ impl RateLimiters {
         value(outcome, &[ErrorCode::Indeterminate]);
     }
 
+    async fn reset(&self, caller: &Caller, limiter: &RateLimiter) {
+        let (mut span, index) = (Span::begin(), self.permits.lock().resets.len());
+        self.permits.lock().resets.push(span);
+        let outcome = caller.call("reset", limiter.reset()).await;
+        span.end(&outcome);
+        self.permits.lock().resets[index] = span;
+        value(outcome, &[ErrorCode::Indeterminate]);
+    }
+
     async fn update(&self, caller: &Caller, limiter: &RateLimiter) {
-        let limit = (chance(0.67)).then(|| self.give(one_of(&self.limits)));
+        let limit = (chance(0.67)).then(|| one_of(&self.limits));
         let (per, burst) =
             (limit.filter(|_| chance(0.5)).map(|l| millis(l.per)), limit.and_then(|l| l.burst));
         // Without a burst, the update keeps that of any other limit.
         let kept = self.limits.iter().filter_map(|limit| limit.burst).max();
-        let most = limit.map(|limit| limit.permits.max(burst.or(kept).unwrap_or(0)));
-        let (mut span, index) = (Span::begin(), self.permits.lock().updates.len());
-        self.permits.lock().updates.push((span, most));
+        let updated = limit.map(|limit| Limit { burst: burst.or(kept), ..limit });
+        let (mut span, index) = (Span::begin(), self.given.lock().updates.len());
+        self.given.lock().updates.push((span, updated));
         let op = limiter.update(limit.map(|limit| limit.permits as f64), per, burst);
         let outcome = caller.call(format!("update to {limit:?}, {per:?}"), op).await;
         span.end(&outcome);
-        self.permits.lock().updates[index].0 = span;
+        self.given.lock().updates[index].0 = span;
         value(outcome, &[ErrorCode::Indeterminate]);
     }
 
-    fn check(&self, decision: Decision) {
+    fn check(&self, caller: &Caller, decision: Decision, began: Moment, choice: OnUnreachable) {
         let most = self.limits.iter().map(|limit| limit.window().0).max();
-        if !self.limits.iter().any(|limit| limit.permits == decision.limit)
-            || Some(decision.remaining) > most
-            || decision.allowed != decision.retry_after.is_zero()
-        {
-            world::violation("decision wrong", format!("{decision:?}"));
+        check!(
+            DecisionIsConsistent,
+            Some(decision.remaining) <= most && decision.allowed == decision.retry_after.is_zero(),
+            "{decision:?}"
+        );
+        // A decision that was made without a server does not say so, and may name the limit of its handle.
+        let limits = if choice == OnUnreachable::Raise {
+            self.in_force(caller, began.time, world::now())
+        } else {
+            self.limits.clone()
+        };
+        check!(
+            DecisionNamesTheLimitInForce,
+            limits.iter().any(|limit| limit.permits == decision.limit),
+            "{decision:?}, not one of {limits:?}"
+        );
+    }
+
+    /// Checks that other calls explain a refusal. Clients prefetch and waiters reserve, so they count twice.
+    fn check_refusal(&self, caller: &Caller, permits: u64, began: Moment) {
+        let [limit] = self.limits[..] else { return };
+        let (window, round_trip) = (limit.window().1, caller.plan.round_trip());
+        let from = began.time.saturating_sub(2 * window + self.clocks.error(window) + 1000);
+        if 16 * round_trip < window && outages::is_calm(&caller.plan, None, 0) {
+            let others = self.permits.lock().asked_since(from) - permits;
+            check!(
+                RefusedPermitsAreTaken,
+                2 * others + permits > limit.at_once(),
+                "{permits} of {limit:?} beside {others}"
+            );
+        }
+    }
+
+    /// Checks that a small burst spreads the permits. Each may be used up to an eighth of the period late.
+    fn check_burst(&self, limit: Limit) {
+        let length = limit.per / 8;
+        let stretched = 2 * length + self.clocks.error(length);
+        let most = limit.at_once() * (1 + (limit.permits * stretched) / (limit.per * limit.at_once()));
+        if most < limit.permits {
+            let excess = self.permits.lock().excess(length, |_, _| most);
+            check!(BurstIsKept, excess.is_none(), "{limit:?}: {excess:?}");
         }
     }
 
@@ -169,18 +230,21 @@ impl RateLimiters {
     async fn check_free(&self, caller: &Caller, limit: Limit) {
         let (limiter, permits) = (limit.limiter(caller), limit.at_once());
         let decision = caller.expect("check", limiter.check(permits)).await;
-        if (decision.limit, decision.per) != (limit.permits, millis(limit.per)) {
-            return world::violation("limit not in force", format!("{limit:?}: {decision:?}"));
-        }
-        if !decision.allowed {
-            return world::violation("permits not free", format!("{limit:?}: {decision:?}"));
-        }
+        check!(
+            IdleLimiterGrantsABurst,
+            decision.allowed && (decision.limit, decision.per) == (limit.permits, millis(limit.per)),
+            "{limit:?}: {decision:?}"
+        );
         let refusal = caller.expect("check", limiter.check(permits)).await;
         let wait = refusal.retry_after.as_millis() as u64;
         sleep(wait + self.clocks.error(wait) + 100).await;
-        if !refusal.allowed && !caller.expect("try", limiter.try_acquire(permits)).await {
-            world::violation("permits not free after retry_after", format!("{limit:?}: {refusal:?}"));
+        if !refusal.allowed {
+            let is_free = caller.expect("try", limiter.try_acquire(permits)).await;
+            check!(RetryAfterSuffices, is_free, "{limit:?}: {refusal:?}");
         }
+        caller.expect("reset", limiter.reset()).await;
+        let decision = caller.expect("check", limiter.check(permits)).await;
+        check!(ResetFreesPermits, decision.allowed, "{limit:?}: {decision:?}");
     }
 }
 
@@ -193,10 +257,16 @@ impl Workload for RateLimiters {
         async move {
             let window = |limit: &Limit| if self.limits.len() == 1 { limit.window().1 } else { limit.per };
             let shortest = self.limits.iter().map(window).min().unwrap_or(0);
-            if let Some(excess) =
-                self.permits.lock().excess(shortest.saturating_sub(self.clocks.error(shortest)))
-            {
-                world::violation("limit exceeded", excess);
+            let limit = |from, until| {
+                self.in_force(caller, from, until).iter().map(|limit| limit.window().0).max().unwrap_or(0)
+            };
+            let length = shortest.saturating_sub(self.clocks.error(shortest));
+            if length > 0 {
+                let excess = self.permits.lock().excess(length, limit);
+                check!(LimitIsKept, excess.is_none(), "{excess:?}");
+            }
+            if let [limit] = self.limits[..] {
+                self.check_burst(limit);
             }
             // A limit that is new ends the queue of the old one, but not the permits that were used. An update may combine limits.
             let most = self.limits.iter().map(|limit| limit.window().0).max().unwrap_or(1);

@@ -1,7 +1,6 @@
 //! The time in which a call was under way, and what its outcome says about its effect.
 
 use std::fmt::{self, Debug, Display};
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use zkcoord::{ErrorCode, Op, Result};
@@ -10,6 +9,7 @@ use zkcoord_world as world;
 use crate::caller::{Caller, Patience};
 use crate::faults::{Kind, MAX_CLOCK_OFFSET};
 use crate::plan::Plan;
+use crate::stored::Period;
 
 /// A moment of the run. `order` tells apart the moments of one millisecond.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,28 +71,29 @@ impl Display for Span {
     }
 }
 
-/// Returns the value of a call that succeeded. Any error but those of an outage and `expected` is a violation.
+/// Returns the value of a call that succeeded. An error must be `expected`, or one whose cause the caller has checked.
 pub fn value<T>(outcome: Option<Result<T>>, expected: &[ErrorCode]) -> Option<T> {
     let outage = [ErrorCode::Timeout, ErrorCode::ConnectionLost, ErrorCode::Closed];
     let error = match outcome? {
         Ok(value) => return Some(value),
         Err(error) => error,
     };
-    if !outage.contains(&error.code()) && !expected.contains(&error.code()) {
-        world::violation("unexpected error", format!("{:?}: {error}", error.code()));
-    }
+    check!(
+        ErrorIsDocumented,
+        outage.contains(&error.code()) || expected.contains(&error.code()),
+        "{:?}: {error}",
+        error.code()
+    );
     None
 }
 
-/// Returns whether a write that begins now may have to create the node, while other clients come and go. If its response is lost, its
-/// outcome can stay unknown (docs/guarantees.md).
-pub fn may_race_to_create(caller: &Caller, path: &str) -> bool {
-    caller.plan.lifetime.is_some() && is_missing(caller, path)
-}
-
-pub fn is_missing(caller: &Caller, path: &str) -> bool {
-    let path = format!("{}{path}", caller.plan.root());
-    !world::ensemble(|ensemble| ensemble.tree().nodes().contains_key(&path))
+/// Returns whether a write may have had to create the node, while something beside or below it was deleted. If its response is lost,
+/// its outcome can stay unknown (docs/guarantees.md).
+pub fn has_raced_to_create(period: Period, path: &str) -> bool {
+    let directory = &path[..path.rfind('/').unwrap_or(0)];
+    let near = [period.nodes(directory), period.children(directory), period.children(path)];
+    !period.nodes(path).iter().any(|node| node.is_lasting)
+        && near.iter().flatten().any(|node| node.deleted.is_some())
 }
 
 /// Makes a change that is applied exactly once. Before its deadline, it may be `INDETERMINATE` only if there `is_cause` for that.
@@ -107,9 +108,10 @@ pub async fn change<T: Debug + Send + 'static>(
     let is_due = matches!(patience, Patience::Timeout(limit) if world::now() + 1 >= began + limit);
     if let Some(Err(error)) = &outcome
         && error.code() == ErrorCode::Indeterminate
-        && !(is_due || is_cause() || caller.is_closing.load(Ordering::Relaxed))
+        && !is_due
+        && !caller.is_closing()
     {
-        world::violation("indeterminate without a cause", format_args!("{what}, {patience:?}: {error}"));
+        check!(IndeterminateHasACause, is_cause(), "{what}, {patience:?}: {error}");
     }
     outcome
 }
@@ -123,6 +125,11 @@ pub struct Clocks {
 impl Clocks {
     pub fn of(plan: &Plan) -> Clocks {
         Clocks { jumps: plan.faults.contains(&Kind::OffsetClock) }
+    }
+
+    /// Returns by how much it may differ from the true time.
+    pub fn offset(self) -> u64 {
+        if self.jumps { MAX_CLOCK_OFFSET + 3 } else { 3 }
     }
 
     /// Returns by how much a period may be shorter or longer than it should. The jumps of a clock add up, so a share of it is allowed.

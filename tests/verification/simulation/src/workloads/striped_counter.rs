@@ -1,7 +1,5 @@
 //! Striped counters: an add that was flushed is in every later sum exactly once, until exactly one `sum_then_reset` takes it.
 
-use std::sync::atomic::Ordering;
-
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -69,7 +67,7 @@ impl StripedCounters {
         let began = Moment::now();
         let outcome = caller.call(format!("flush at {number}"), counter.flush()).await;
         // A close cuts short the search for the outcome of a lost write, as for the other counters.
-        let is_closing = caller.is_closing.load(Ordering::Relaxed);
+        let is_closing = caller.is_closing();
         if value(outcome, if is_closing { &[ErrorCode::Indeterminate] } else { &[] }).is_some() {
             for (host, add) in &mut self.histories.lock()[number].adds {
                 if *host == caller.host && add.is_open() && add.began < began {
@@ -126,9 +124,8 @@ impl Workload for StripedCounters {
                     let result = Some(sum.wrapping_mul(self.sign) as u64);
                     history.sums.push(Sum { span: Span::since(began), resets: false, result });
                 }
-                if let Some(problem) = history.sums.iter().find_map(|sum| history.problem(sum)) {
-                    world::violation("striped sum wrong", format!("counter {number}: {problem}"));
-                }
+                let problem = history.sums.iter().find_map(|sum| history.problem(sum));
+                check!(StripedSumIsExact, problem.is_none(), "counter {number}: {problem:?}");
             }
         }
         .boxed()

@@ -6,7 +6,6 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use zkcoord::ErrorCode;
-use zkcoord_world as world;
 
 use super::Workload;
 use super::span::value;
@@ -22,9 +21,7 @@ pub struct UniqueNumbers {
 
 impl UniqueNumbers {
     fn note(&self, number: i64) {
-        if !self.given.lock().insert(number) {
-            world::violation("number given twice", format!("{number}"));
-        }
+        check!(NumberIsUnique, self.given.lock().insert(number), "{number}");
     }
 }
 
@@ -45,9 +42,7 @@ impl Workload for UniqueNumbers {
                 let before = highest;
                 for number in outcomes.into_iter().filter_map(|next| value(next, &[ErrorCode::Indeterminate]))
                 {
-                    if number <= before {
-                        world::violation("numbers do not increase", format!("{number} after {before}"));
-                    }
+                    check!(NumbersIncrease, number > before, "{number} after {before}");
                     self.note(number);
                     highest = highest.max(number);
                 }

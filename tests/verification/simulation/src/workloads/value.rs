@@ -10,13 +10,14 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use zkcoord::{ErrorCode, Op, Stored, Value};
-use zkcoord_world as world;
 
 use super::Workload;
 use super::linearizability::{Action, Answer, Call, MAX_CALLS, unexplained};
-use super::span::{Moment, Span, value};
+use super::span::{Moment, Span, change, value};
+use super::watches::{check_current, current_period};
 use crate::caller::{Caller, Patience};
 use crate::random::{chance, one_of, up_to};
+use crate::stored::Period;
 
 /// The number of changes without an answer from which on a value gets no more calls.
 const MAX_OPEN: usize = 8;
@@ -52,12 +53,7 @@ impl Values {
     }
 
     fn handle<'a>(&'a self, caller: &'a Caller, number: usize) -> Handle<'a> {
-        Handle {
-            workload: self,
-            caller,
-            number,
-            value: caller.client.value(format!("/values/{number}/value")),
-        }
+        Handle { workload: self, caller, number, value: caller.client.value(path(number)) }
     }
 }
 
@@ -74,9 +70,13 @@ impl Workload for Values {
                 let stored = caller.expect("get", handle.value.get()).await;
                 let mut calls = std::mem::take(&mut self.histories.lock()[number]);
                 calls.push(reading("last get", began, &stored));
-                if let Some(history) = unexplained(0, &calls) {
-                    world::violation("value not linearizable", format!("value {number}: {history}"));
-                }
+                let problem = unexplained(0, &calls);
+                check!(
+                    ValueIsLinearizable,
+                    problem.is_none(),
+                    "value {number}: {}",
+                    problem.unwrap_or_default()
+                );
             }
         }
         .boxed()
@@ -95,14 +95,7 @@ impl Handle<'_> {
         match fastrand::u32(..12) {
             0 | 1 => drop(self.read("get", Moment::now(), self.value.get()).await),
             2 => drop(self.read("get_stale", Moment::FIRST, self.value.get_stale()).await),
-            3 => {
-                let (began, watch) = (Moment::now(), self.value.watch());
-                for _ in 0..2 {
-                    let next =
-                        self.caller.call_with("watch", watch.next(), Patience::Timeout(up_to(5000))).await;
-                    value(next, &[]).and_then(|stored| self.record(reading("watch", began, &stored)));
-                }
-            }
+            3 => self.watch().await,
             4..7 => {
                 let new = self.workload.last_set.fetch_add(1, Ordering::Relaxed) + 1;
                 let op = self.value.set(new.to_string());
@@ -116,6 +109,19 @@ impl Handle<'_> {
                 self.change("delete", Action::Set(0), self.value.delete(None), of).await;
             }
             _ => self.compare_and_set().await,
+        }
+    }
+
+    async fn watch(&self) {
+        let (began, watch, mut seen) = (Moment::now(), self.value.watch(), None);
+        for _ in 0..2 {
+            let next = self.caller.call_with("watch", watch.next(), Patience::Timeout(up_to(5000))).await;
+            if let Some(stored) = value(next, &[]) {
+                self.record(reading("watch", began, &stored));
+                seen = Some(stored.map(|stored| stored.data).unwrap_or_default());
+            } else if let Some(period) = current_period(self.caller, began.time) {
+                check_current(period, &path(self.number), seen.clone(), <[u8]>::to_vec);
+            }
         }
     }
 
@@ -153,7 +159,16 @@ impl Handle<'_> {
     ) {
         let mut span = Span::begin();
         let Some(index) = self.record(call(what, action, span, None)) else { return };
-        let outcome = self.caller.call(format!("{what} {action:?} at {}", self.number), op).await;
+        // The table in docs/groups.md: a lost write is resolved if the node stays, and holds nothing new but the bytes of a set.
+        let is_cause = || {
+            let nodes = Period::since(self.caller, span.began.time).nodes(&path(self.number));
+            let is_own =
+                |data: &Vec<u8>| matches!(action, Action::Set(new) if data == new.to_string().as_bytes());
+            what == "delete"
+                || !nodes.iter().any(|node| node.is_lasting && node.contents[1..].iter().all(is_own))
+        };
+        let outcome =
+            change(self.caller, &format!("{what} {action:?} at {}", self.number), op, is_cause).await;
         span.end(&outcome);
         let shown = value(outcome, &[ErrorCode::Indeterminate]).map(of);
         let (action, answer) = shown.map_or((action, None), |(action, answer)| (action, Some(answer)));
@@ -168,6 +183,10 @@ impl Handle<'_> {
             calls.len() - 1
         })
     }
+}
+
+fn path(number: usize) -> String {
+    format!("/values/{number}/value")
 }
 
 fn call(what: &'static str, action: Action, span: Span, answer: Option<Answer>) -> Call {

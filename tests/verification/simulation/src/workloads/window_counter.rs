@@ -1,27 +1,49 @@
 //! Window counters: an event counts once, for at least the window, and for little more than the window and a bucket.
+//!
+//! A reset forgets it. Until then, or until it expires, calls with another window are refused.
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use zkcoord::{ErrorCode, WindowCounter};
-use zkcoord_world::{self as world, sleep};
+use zkcoord::{ErrorCode, Result, WindowCounter};
+use zkcoord_world::sleep;
 
 use super::Workload;
 use super::digits::{MAX_ADDS, amount, is_sum_of, times};
-use super::span::{Clocks, Moment, Span, change, may_race_to_create, millis, value};
-use crate::caller::Caller;
+use super::span::{Clocks, Moment, Span, change, has_raced_to_create, millis, value};
+use crate::caller::{Caller, Patience};
+use crate::outages;
 use crate::plan::Plan;
 use crate::random::{chance, one_of};
+use crate::stored::Period;
 
 pub struct WindowCounters {
     clocks: Clocks,
-    window: u64,
+    /// The windows that calls give.
+    windows: Vec<u64>,
+    resets: bool,
     buckets: u32,
-    session_timeout: u64,
+
     /// The number of counters in use at a time. The second is below the first.
     depth: usize,
-    /// The adds of each counter.
-    adds: Mutex<Vec<Vec<Span>>>,
+    histories: Mutex<Vec<History>>,
+}
+
+#[derive(Clone, Default)]
+struct History {
+    /// Each add, with its window.
+    adds: Vec<(Span, u64)>,
+    resets: Vec<Span>,
+}
+
+impl History {
+    fn was_reset(&self, add: Span, call: Span) -> bool {
+        self.resets.iter().any(|reset| add.ended < reset.began && reset.ended < call.began)
+    }
+
+    fn may_be_reset(&self, add: Span, call: Span) -> bool {
+        self.resets.iter().any(|reset| add.began < reset.ended && reset.began < call.ended)
+    }
 }
 
 impl WindowCounters {
@@ -29,11 +51,12 @@ impl WindowCounters {
         let depth = one_of(&[1, 1, 2]);
         WindowCounters {
             clocks: Clocks::of(plan),
-            window: one_of(&[200, 1000, 7001, 60_000, 3_600_000]),
+            windows: (0..one_of(&[1, 1, 2])).map(|_| one_of(&[200, 1000, 7001, 60_000, 3_600_000])).collect(),
+            resets: chance(0.3),
             buckets: one_of(&[1, 3, 60, 200]),
-            session_timeout: plan.session_timeout,
+
             depth,
-            adds: Mutex::new(vec![Vec::new(); depth]),
+            histories: Mutex::new(vec![History::default(); depth]),
         }
     }
 
@@ -41,62 +64,78 @@ impl WindowCounters {
         format!("/windows/{}{}", number / self.depth, "/below".repeat(number % self.depth))
     }
 
-    fn counter(&self, caller: &Caller, number: usize) -> WindowCounter {
-        caller.client.window_counter(self.path(number), millis(self.window), self.buckets)
+    fn counter(&self, caller: &Caller, number: usize, window: u64) -> WindowCounter {
+        caller.client.window_counter(self.path(number), millis(window), self.buckets)
     }
 
-    async fn add(&self, caller: &Caller, number: usize) {
-        let mut span = Span::begin();
-        let add = {
-            let mut adds = self.adds.lock();
-            if adds[number].len() == MAX_ADDS {
-                return adds.extend(vec![Vec::new(); self.depth]);
-            }
-            adds[number].push(span);
-            adds[number].len() - 1
-        };
-        let may_race = may_race_to_create(caller, &self.path(number));
-        let outcome = change(
-            caller,
-            &format!("add {add} at {number}"),
-            self.counter(caller, number).add(amount(add)),
-            || may_race,
-        )
+    async fn add(&self, caller: &Caller, number: usize, window: u64) {
+        let (mut span, period) = (Span::begin(), Period::begin(caller));
+        let add = self.histories.lock()[number].adds.len();
+        if add == MAX_ADDS {
+            return self.histories.lock().extend(vec![History::default(); self.depth]);
+        }
+        self.histories.lock()[number].adds.push((span, window));
+        let (began, op) = (span.began, self.counter(caller, number, window).add(amount(add)));
+        let outcome = change(caller, &format!("add {add} at {number} for {window}"), op, || {
+            has_raced_to_create(period, &self.path(number))
+        })
         .await;
         span.end(&outcome);
-        self.adds.lock()[number][add] = span;
-        if let Some(count) = value(outcome, &[ErrorCode::Indeterminate]) {
-            self.check(number, span, count, false);
-        }
+        self.histories.lock()[number].adds[add].0 = span;
+        self.check(caller, number, window, Span::since(began), outcome);
     }
 
-    /// Checks a count. In a fault, the round trips by which an event may count longer are long.
-    fn check(&self, number: usize, span: Span, count: u64, is_calm: bool) {
-        let adds = &self.adds.lock()[number];
-        let report =
-            |kind, text| world::violation(kind, format!("counter {number}, count of {span}: {text}"));
-        if !is_sum_of(count, adds.len()) {
-            return report(
-                "window count wrong",
-                format!("{count:#x} has an add twice, or one that nobody made"),
-            );
+    async fn reset(&self, caller: &Caller, number: usize, window: u64) {
+        let (mut span, index) = (Span::begin(), self.histories.lock()[number].resets.len());
+        self.histories.lock()[number].resets.push(span);
+        let (period, op) = (Period::begin(caller), self.counter(caller, number, window).reset());
+        let outcome = change(caller, &format!("reset at {number}"), op, || {
+            has_raced_to_create(period, &self.path(number))
+        })
+        .await;
+        span.end(&outcome);
+        self.histories.lock()[number].resets[index] = span;
+        value(outcome, &[ErrorCode::Indeterminate]);
+    }
+
+    async fn count(&self, caller: &Caller, number: usize, window: u64, patience: Patience) {
+        let (counter, began) = (self.counter(caller, number, window), Moment::now());
+        let op = if chance(0.25) { counter.add(0) } else { counter.count() };
+        let outcome = caller.call_with(format!("count at {number} for {window}"), op, patience).await;
+        self.check(caller, number, window, Span::since(began), outcome);
+    }
+
+    fn check(&self, caller: &Caller, number: usize, window: u64, span: Span, outcome: Option<Result<u64>>) {
+        let (history, plan) = (&self.histories.lock()[number], &caller.plan);
+        let may_count = |add: Span, window: u64| {
+            // An event may count a round trip longer, which in a fault is long.
+            let is_calm =
+                outages::is_calm(plan, None, add.began.time.saturating_sub(4 * plan.session_timeout));
+            let round_trips = if is_calm { 100 + 4 * plan.round_trip() } else { 5 * plan.session_timeout };
+            let longest = window + window / u64::from(self.buckets) + self.clocks.error(window) + round_trips;
+            add != Span::NONE && span.began.time <= add.ended.time + longest && !history.was_reset(add, span)
+        };
+        if matches!(&outcome, Some(Err(error)) if error.code() == ErrorCode::InvalidArgument) {
+            let differs = history.adds.iter().any(|&(add, other)| other != window && may_count(add, other));
+            return check!(RefusedWindowDiffers, differs, "counter {number}, call of {span}");
         }
-        let error = self.clocks.error(self.window);
-        let round_trips = if is_calm { 1000 } else { 5 * self.session_timeout };
-        let longest = self.window + self.window / u64::from(self.buckets) + error + round_trips;
-        for (index, add) in adds.iter().enumerate() {
-            let is_young = span.ended.time + error < add.began.time + self.window;
-            match times(count, index) {
-                0 if is_young && (add.ended < span.began || *add == span) => {
-                    report("event lost", format!("add {index} of {add} is missing"));
-                }
-                1 if *add == Span::NONE => {
-                    report("window count wrong", format!("add {index} failed, and counts"))
-                }
-                1 if add.ended.time + longest < span.began.time => {
-                    report("event counts too long", format!("add {index} of {add} still counts"));
-                }
-                _ => {}
+        let Some(count) = value(outcome, &[ErrorCode::Indeterminate]) else { return };
+        check!(
+            EventCountsOnce,
+            is_sum_of(count, history.adds.len()),
+            "counter {number}: {count:#x} in {span}"
+        );
+        for (index, &(add, own)) in history.adds.iter().enumerate() {
+            let counts = times(count, index) == 1;
+            let is_young = span.ended.time + self.clocks.error(own) < add.began.time + own;
+            if is_young
+                && (add.ended < span.began || add.began == span.began)
+                && !history.may_be_reset(add, span)
+            {
+                check!(EventCountsInItsWindow, counts, "counter {number}: add {index} of {add} in {span}");
+            }
+            if own != window || !may_count(add, own) {
+                check!(EventStopsCounting, !counts, "counter {number}: add {index} of {add} in {span}");
             }
         }
     }
@@ -105,20 +144,16 @@ impl WindowCounters {
 impl Workload for WindowCounters {
     fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
         async move {
-            let number = self.adds.lock().len() - 1 - fastrand::usize(..self.depth);
+            let number = self.histories.lock().len() - 1 - fastrand::usize(..self.depth);
+            let window = one_of(&self.windows);
             if chance(0.05) {
                 // Some calls come at the moment at which the last events expire, and the node is deleted.
-                sleep(fastrand::u64(..2 * self.window.min(30_000))).await;
+                sleep(fastrand::u64(..2 * window.min(30_000))).await;
             }
-            if chance(0.5) {
-                return self.add(caller, number).await;
-            }
-            let (counter, began) = (self.counter(caller, number), Moment::now());
-            let op = if chance(0.25) { counter.add(0) } else { counter.count() };
-            if let Some(count) =
-                value(caller.call(format!("count at {number}"), op).await, &[ErrorCode::Indeterminate])
-            {
-                self.check(number, Span::since(began), count, false);
+            match fastrand::u8(..20) {
+                0 if self.resets => self.reset(caller, number, window).await,
+                0..10 => self.add(caller, number, window).await,
+                _ => self.count(caller, number, window, Patience::random()).await,
             }
         }
         .boxed()
@@ -126,23 +161,19 @@ impl Workload for WindowCounters {
 
     fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
         async move {
-            let counters = self.adds.lock().len();
+            let (counters, window) = (self.histories.lock().len(), self.windows[0]);
             for number in 0..counters {
-                let began = Moment::now();
-                let count = caller.expect("count", self.counter(caller, number).count()).await;
-                self.check(number, Span::since(began), count, false);
+                self.count(caller, number, window, Patience::Unlimited).await;
             }
             // An add that nobody disturbs.
-            let span = Span::begin();
-            self.adds.lock().push(vec![span]);
-            let counter = self.counter(caller, counters);
-            caller.expect("add", counter.add(amount(0))).await;
-            self.adds.lock()[counters][0].ended = Moment::now();
+            let began = Moment::now();
+            caller.expect("add", self.counter(caller, counters, window).add(amount(0))).await;
+            self.histories
+                .lock()
+                .push(History { adds: vec![(Span::since(began), window)], resets: Vec::new() });
             for _ in 0..5 {
-                sleep(fastrand::u64(..self.window.min(60_000))).await;
-                let began = Moment::now();
-                let count = caller.expect("count", counter.count()).await;
-                self.check(counters, Span::since(began), count, true);
+                sleep(fastrand::u64(..window.min(60_000))).await;
+                self.count(caller, counters, window, Patience::Unlimited).await;
             }
         }
         .boxed()

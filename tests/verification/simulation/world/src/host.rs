@@ -27,6 +27,7 @@ pub(crate) struct State {
     /// The speed of its clock, where 1 is exact.
     speed: f64,
     last_pause_ended: Millis,
+    pub(crate) last_disconnect: Option<Millis>,
     /// For each server, the time until which nothing passes to it, and from it.
     pub(crate) stalled: Vec<[Millis; 2]>,
 }
@@ -59,6 +60,7 @@ impl Host {
                 uptime_at_start: Duration::from_millis(fastrand::u64(60_000..1 << 34)),
                 speed: 1.0 + MAX_DRIFT * (2.0 * fastrand::f64() - 1.0),
                 last_pause_ended: 0,
+                last_disconnect: None,
                 stalled: vec![[0; 2]; world.ensemble.config().servers],
             });
             Host(world.hosts.len() - 1)
@@ -114,6 +116,11 @@ impl Host {
     /// Returns whether it has run without a pause from a time until now.
     pub fn has_run_since(self, time: Millis) -> bool {
         self.with(|state| state.status == Status::Running && state.last_pause_ended < time)
+    }
+
+    /// Returns whether one of its connections has ended since a time.
+    pub fn has_disconnected_since(self, time: Millis) -> bool {
+        self.with(|state| state.last_disconnect >= Some(time))
     }
 
     pub fn pause(self) {

@@ -85,6 +85,11 @@ pub fn setup() -> Setup {
     with(|world| world.setup)
 }
 
+/// Lets a check look at the servers without affecting the run.
+pub fn observe<T>(look: impl FnOnce(&Ensemble) -> T) -> T {
+    with(|world| look(&world.ensemble))
+}
+
 /// Lets a fault or a check reach the servers.
 pub fn ensemble<T>(work: impl FnOnce(&mut Ensemble) -> T) -> T {
     with(|world| {

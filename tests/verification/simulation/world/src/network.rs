@@ -145,6 +145,7 @@ impl World {
     /// Ends a connection for its client at once. Messages on their way to the server still arrive.
     fn reset(&mut self, id: ConnectionId) {
         self.send_to_server(id, ToServer::Close);
+        self.hosts[self.network.connections[id].host.0].last_disconnect = Some(self.now());
         let connection = &mut self.network.connections[id];
         (connection.inbox, connection.is_closed) = (None, true);
     }

@@ -1,0 +1,48 @@
+//! The past of every node, against which a test can judge what a client has read.
+
+use std::collections::BTreeMap;
+
+use crate::protocol::{Data, Event, Millis, SessionId};
+use crate::tree::{Tree, Trigger};
+
+/// A transaction, and the true time at which the first server applied it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Commit {
+    pub zxid: i64,
+    pub time: Millis,
+}
+
+/// One node, from its creation to its deletion.
+#[derive(Debug)]
+pub struct Incarnation {
+    pub owner: SessionId,
+    /// The first one created the node.
+    pub writes: Vec<(Commit, Data)>,
+    pub deleted: Option<Commit>,
+}
+
+#[derive(Debug, Default)]
+pub struct Journal {
+    pub nodes: BTreeMap<String, Vec<Incarnation>>,
+    /// The time of each transaction in the log.
+    pub(crate) times: Vec<Millis>,
+}
+
+impl Journal {
+    /// Records a transaction that `tree` has just applied. A node that it both created and deleted leaves no trace.
+    pub(crate) fn record(&mut self, commit: Commit, events: &[Trigger], tree: &Tree) {
+        self.times.push(commit.time);
+        for Trigger { path, event, .. } in events.iter().filter(|it| it.event != Event::ChildrenChanged) {
+            let past = self.nodes.entry(path.clone()).or_default();
+            match (past.last_mut().filter(|last| last.deleted.is_none()), tree.nodes().get(path)) {
+                (Some(live), _) if *event == Event::Deleted => live.deleted = Some(commit),
+                (Some(live), Some(node)) => live.writes.push((commit, node.data.clone())),
+                (None, Some(node)) => {
+                    let writes = vec![(commit, node.data.clone())];
+                    past.push(Incarnation { owner: node.stat.owner, writes, deleted: None });
+                }
+                (_, None) => {}
+            }
+        }
+    }
+}

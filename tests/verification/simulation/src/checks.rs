@@ -1,0 +1,77 @@
+//! The promises that are checked. Each use is counted, because a check whose precondition never holds cannot fail.
+
+/// Counts a check, and records a violation with the given text unless the condition holds.
+macro_rules! check {
+    ($check:ident, $holds:expr, $($text:tt)+) => {{
+        let name = $crate::checks::Check::$check.name();
+        zkcoord_world::count(name);
+        let holds: bool = $holds;
+        if !holds {
+            zkcoord_world::violation(stringify!($check), format_args!($($text)+));
+        }
+    }};
+}
+
+macro_rules! checks {
+    ($($check:ident,)+) => {
+        #[derive(Clone, Copy)]
+        pub enum Check {
+            $($check,)+
+        }
+
+        /// The names under which the checks are counted.
+        pub const ALL: &[&str] = &[$(concat!("check: ", stringify!($check)),)+];
+    };
+}
+
+impl Check {
+    pub fn name(self) -> &'static str {
+        ALL[self as usize]
+    }
+}
+
+checks! {
+    // caller.rs
+    CallMeetsItsDeadline, TimeoutIsDue, ClosedFollowsClose, ConnectionWasLost, ResponseWasMissed,
+    NoInternalError,
+    // run.rs
+    NoTaskIsLeft, NoNodeIsLeft, NoWatchIsLeft, WriteGetsItsOwnResponse,
+    // counter.rs
+    CounterIsLinearizable, WatchReportsOnlyChanges,
+    // groups.rs
+    MemberExists, MemberIsListed, MembersAreInOrder, MemberIsCurrent, JoinIsStored, MemberStaysWithItsSession,
+    GroupEmpties,
+    // guarded_writes.rs
+    LostGuardCannotWrite, UnawareGuardCannotWrite, HeldGuardCanWrite, GuardedWriteComparesVersions,
+    GuardedWriteReportsItsEffect, GuardedWriteNeedsItsLock,
+    // holders.rs
+    DeletedWaiterQueuesAgain, GrantHasANode, NoLossWithoutAFault, ShortOutageLosesNothing, LostNodeWasDeleted,
+    RefusedLockIsTaken, OneHolder, LossIsReportedFirst, PermitsSuffice, TokensGrow, OrderOfArrival,
+    // locks.rs
+    LeaderHoldsTheLock, ResignEndsTheLead, RevocationIsStored, GrantHasTheStoredPermits, RefusedPermitsDiffer,
+    ReleaseDeletesTheNode, DeletionIsNoticed,
+    // miss_guard.rs
+    SharedValueIsCurrent, OneLoadAtATime, AbsenceFollowsAMiss, KeyIsAbsentAtItsThreshold,
+    // once.rs
+    StatusShowsSuccess, StatusShowsTheRun, NextRunIsOnSchedule, OneRunAtATime, DoneJobHasRun,
+    JobRunsOnlyWhenDue, RunningJobIsLocked,
+    // queues.rs
+    ContenderExists, ContenderHasItsRole, QueueIsComplete, QueueIsInOrder, HolderIsNamed,
+    // rate_limiter.rs
+    DecisionIsConsistent, DecisionNamesTheLimitInForce, RefusedPermitsAreTaken, BurstIsKept,
+    IdleLimiterGrantsABurst, RetryAfterSuffices, ResetFreesPermits, LimitIsKept,
+    // shards.rs
+    SurvivorsShareEvenly, NewWorkersShareEvenly, FewestShardsMove, ShardWaitsForItsWork,
+    // span.rs
+    ErrorIsDocumented, IndeterminateHasACause,
+    // striped_counter.rs
+    StripedSumIsExact,
+    // unique_numbers.rs
+    NumberIsUnique, NumbersIncrease,
+    // value.rs
+    ValueIsLinearizable,
+    // watches.rs
+    WatchCatchesUp,
+    // window_counter.rs
+    RefusedWindowDiffers, EventCountsOnce, EventCountsInItsWindow, EventStopsCounting,
+}
