@@ -125,7 +125,10 @@ impl Call {
             };
             match soon().answer(self.read()).await {
                 Ok(Reading::Done(record)) => return Ok(record.into_done()),
-                Ok(Reading::Unfinished(record)) => return Ok(record.into_running()),
+                Ok(Reading::Unfinished(record)) => {
+                    let Some(timeout) = timeout else { return Ok(record.into_running()) };
+                    return soon().answer(self.confirm(record)).await.ok().flatten().ok_or(timeout);
+                }
                 Ok(Reading::Due) if self.asked.elapsed() < DECIDING_LIMIT => sleep(DECIDING_PAUSE).await,
                 Ok(Reading::Due) => match (self.holder(soon()).await?, timeout) {
                     (Some(turn), _) => return Ok(turn),
@@ -189,6 +192,18 @@ impl Call {
             true => self.mutex.try_acquire().await,
             false => self.mutex.acquire().until(self.deadline).await.map(Some),
         }
+    }
+
+    /// Returns what has become of an unfinished run, or `None` if it has failed. A timeout alone does not show that the mutex is taken.
+    async fn confirm(&self, record: Record) -> Result<Option<Turn>> {
+        if self.nodes.is_locked().await? {
+            return Ok(Some(record.into_running()));
+        }
+        Ok(match self.read().await? {
+            Reading::Done(record) => Some(record.into_done()),
+            Reading::Unfinished(next) if next != record => Some(next.into_running()),
+            Reading::Unfinished(_) | Reading::Due => None,
+        })
     }
 
     /// Returns the answer of a holder that has not written yet that it runs, or `None` if the mutex is free.
