@@ -122,6 +122,9 @@ node_types_fit() {
     tsc --project "$package" --emitDeclarationOnly || return
     # With private members, a class would fit only itself.
     sed -i -E '/^ +(#private;|private )/d' "$package"/dist/*.d.ts
+    # A program passes the Sasl and the Client of the package that it has installed.
+    sed -i "s#'./sasl.js'#'zkcoord'#" "$package/dist/options.d.ts"
+    find "$package/dist" -name '*.d.ts' -exec grep -qE 'function \w+\(client: Client' {} \; -exec sed -i "s#'./client.js'#'zkcoord'#" {} +
     # A new recipe adds a kind of object, as in the other languages. CHANGELOG.md lists these.
     sed -i "s/kind: 'mutex' |/kind: 'group' | 'shards' | 'mutex' |/" "$package"/dist/*.d.ts
     {
@@ -136,6 +139,7 @@ node_types_fit() {
 check_node() {
     keeps_members node
     # Without its name the release is no longer the package `zkcoord`, so its programs find this build.
+    rm -f "$sources/package.json"
     echo '{ "type": "module" }' >"$sources/bindings-node/package.json"
     ln -sfn "$PWD/bindings-node/node_modules" "$sources/bindings-node/node_modules"
     count "$release: the Node declarations" node_types_fit
