@@ -73,7 +73,7 @@ impl Call {
         match (verdict, outcome) {
             (Verdict::Continue, WorkOutcome::Interrupted(_)) => {}
             (Verdict::Continue, _) => {
-                tracing::warn!(node, ?error, "a function failed after it was told to stop")
+                tracing::warn!(node, ?error, "a function failed after it was told to stop");
             }
             (Verdict::Report, _) => tracing::warn!(node, ?error, "a function failed and will be retried"),
             _ => tracing::warn!(node, ?error, "a function failed, which ends its run"),
