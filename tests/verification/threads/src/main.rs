@@ -24,10 +24,12 @@ macro_rules! thread_local {
 #[path = "../../../../core/src"]
 mod files {
     pub(crate) mod context;
+    pub(crate) mod defaults;
     pub(crate) mod error;
     pub(crate) mod format;
     pub(crate) mod op;
     pub(crate) mod path;
+    pub(crate) mod ranges;
     pub(crate) mod stats;
     pub(crate) mod util;
 }
