@@ -1,8 +1,7 @@
 //! Makes the calls of a workload, and checks what holds for every call.
 
 use std::fmt::{self, Debug, Display};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -24,8 +23,8 @@ pub struct Caller {
     pub plan: Plan,
     /// The time that a call may take beyond its timeout.
     pub grace: Millis,
-    /// Set when the program begins to close the client.
-    pub is_closing: Arc<AtomicBool>,
+    /// The time at which the program began to close the client.
+    pub closed: Arc<OnceLock<Millis>>,
     /// The time in which the client connected.
     pub connected: Span,
     /// The time after which a call may give up, whatever its caller's timeout.
@@ -56,7 +55,12 @@ impl Patience {
 
 impl Caller {
     pub fn is_closing(&self) -> bool {
-        self.is_closing.load(Ordering::Relaxed)
+        self.closed.get().is_some()
+    }
+
+    pub fn close(&self) -> Op<()> {
+        self.closed.get_or_init(world::now);
+        self.client.close()
     }
 
     /// Returns whether no fault has affected this host since a time.

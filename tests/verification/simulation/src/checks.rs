@@ -38,6 +38,11 @@ checks! {
     NoTaskIsLeft, NoNodeIsLeft, NoWatchIsLeft, WriteGetsItsOwnResponse,
     // counter.rs
     CounterIsLinearizable, WatchReportsOnlyChanges,
+    // crash_loop.rs
+    CrashLoopCostsOneShare,
+    // functions.rs
+    OneCallPerShardAndProcess, SuccessorWaitsForTheGrace, NewCountWaitsForOldFunctions,
+    CloseWaitsForFunctions, CloseIsPrompt, HandOverIsNoLoss,
     // groups.rs
     MemberExists, MemberIsListed, MembersAreInOrder, MemberIsCurrent, JoinIsStored, MemberStaysWithItsSession,
     GroupEmpties,
@@ -47,6 +52,9 @@ checks! {
     // holders.rs
     DeletedWaiterQueuesAgain, GrantHasANode, NoLossWithoutAFault, ShortOutageLosesNothing, LostNodeWasDeleted,
     RefusedLockIsTaken, OneHolder, LossIsReportedFirst, PermitsSuffice, TokensGrow, OrderOfArrival,
+    // job_outcomes.rs
+    JobReturnsItsResult, CloseLetsAJobFinish, FinishedJobIsRecorded, UnusedTurnIsWithdrawn,
+    FailedJobCountsOnlyByItsStart,
     // locks.rs
     LeaderHoldsTheLock, ResignEndsTheLead, RevocationIsStored, GrantHasTheStoredPermits, RefusedPermitsDiffer,
     ReleaseDeletesTheNode, DeletionIsNoticed,
@@ -60,6 +68,10 @@ checks! {
     // rate_limiter.rs
     DecisionIsConsistent, DecisionNamesTheLimitInForce, RefusedPermitsAreTaken, BurstIsKept,
     IdleLimiterGrantsABurst, RetryAfterSuffices, ResetFreesPermits, LimitIsKept,
+    // run_loops.rs
+    BadShardStopsNoOther, BadShardIsRetried, AllWorkResumes, EndingRunStartsNothing, LastCheckpointIsStored,
+    OnlyFailuresAreReported, RetryBacksOff, RunEndsForItsReason, EveryFailureIsReported,
+    RunWaitsForItsFunctions,
     // shards.rs
     SurvivorsShareEvenly, NewWorkersShareEvenly, FewestShardsMove, ShardWaitsForItsWork,
     // span.rs

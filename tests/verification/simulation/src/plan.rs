@@ -42,6 +42,11 @@ impl Plan {
         2 * self.setup.latency + 3 * self.servers.latency + self.servers.backlog + self.servers.log_delay + 2
     }
 
+    /// Returns the time that a function has to end after it was told to stop.
+    pub fn grace_period(&self) -> Millis {
+        self.session_timeout * 3 / 8
+    }
+
     pub fn random() -> Plan {
         let mut plan = Plan::with_independent_faults();
         // Drawn apart from the rest, so that the seeds which once failed keep their runs.

@@ -1,7 +1,6 @@
 //! The program of one host: it connects, lets its tasks take steps of the workload, and ends in one of the ways in which programs do.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join_all};
@@ -19,7 +18,7 @@ use crate::workloads::span::{Moment, Span, value};
 const TIMER_STEPS: Millis = 5;
 
 /// Connects the current host, however long that takes.
-pub async fn connect(plan: &Plan, workload: &dyn Workload) -> Caller {
+pub async fn connect(plan: &Plan, grace: Millis) -> Caller {
     let (host, began) = (Host::current(), Moment::now());
     let servers: Vec<_> = (1..=plan.servers.servers).map(|port| format!("127.0.0.1:{port}")).collect();
     let hosts = servers.join(",") + plan.root();
@@ -33,8 +32,8 @@ pub async fn connect(plan: &Plan, workload: &dyn Workload) -> Caller {
                     client,
                     host,
                     plan: plan.clone(),
-                    grace: workload.grace() + TIMER_STEPS,
-                    is_closing: Arc::default(),
+                    grace: grace + TIMER_STEPS,
+                    closed: Arc::default(),
                     connected: Span::since(began),
                     own_timeout: None,
                     service: Arc::default(),
@@ -48,7 +47,7 @@ pub async fn connect(plan: &Plan, workload: &dyn Workload) -> Caller {
 
 /// Works until the time `end`. A program that ends with the run returns its client, which is still connected.
 pub async fn work(plan: Plan, workload: Arc<dyn Workload>, end: Millis) -> Option<Caller> {
-    let caller = connect(&plan, &*workload).await;
+    let caller = connect(&plan, workload.grace()).await;
     if workload.serve(&caller).is_some() {
         let (caller, workload, running) = (caller.clone(), workload.clone(), caller.service.subscribe());
         caller.host.spawn(async move {
@@ -65,8 +64,7 @@ pub async fn work(plan: Plan, workload: Arc<dyn Workload>, end: Millis) -> Optio
     if chance(0.3) {
         world::sleep(end.saturating_sub(world::now())).await;
         world::note("closes its client while its tasks work");
-        caller.is_closing.store(true, Ordering::Relaxed);
-        drop(caller.client.close().await);
+        drop(caller.close().await);
     }
     tasks.await;
     caller.retire().await;

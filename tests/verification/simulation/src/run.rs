@@ -98,6 +98,8 @@ async fn phases(plan: &Plan, workload: Arc<dyn Workload>) {
     if callers.iter().any(|caller| workload.serve(caller).is_some()) {
         workload.check_recovery().await;
         join_all(callers.iter().map(Caller::retire)).await;
+        // They leave in the background.
+        world::sleep(10_000).await;
     }
     world::sleep(workload.settling_time()).await;
     check_servers(plan);
@@ -112,7 +114,7 @@ async fn phases(plan: &Plan, workload: Arc<dyn Workload>) {
 
     let plan = plan.clone();
     let last = async move {
-        let caller = program::connect(&plan, &*workload).await;
+        let caller = program::connect(&plan, workload.grace()).await;
         workload.finish(&caller).await;
         close(caller).await;
     };

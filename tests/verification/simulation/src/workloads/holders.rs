@@ -47,6 +47,19 @@ pub enum Share {
 }
 
 impl Claim {
+    pub fn exclusive(caller: &Caller, path: &'static str) -> Claim {
+        let order = world::order();
+        Claim {
+            paths: vec![path],
+            share: Share::Exclusive,
+            host: caller.host,
+            owner: order,
+            may_be_local: false,
+            began: order,
+            asked: world::now(),
+        }
+    }
+
     fn meets(&self, other: &Claim) -> bool {
         self.owner != other.owner && self.paths.iter().any(|path| other.paths.contains(path))
     }

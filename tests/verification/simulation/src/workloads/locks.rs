@@ -67,16 +67,8 @@ macro_rules! calls {
 
 impl Workload for Locks {
     fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
-        let (path, owner) = (one_of(self.paths), world::order());
-        let claim = Claim {
-            paths: vec![path],
-            share: Share::Exclusive,
-            host: caller.host,
-            owner,
-            may_be_local: false,
-            began: 0,
-            asked: 0,
-        };
+        let path = one_of(self.paths);
+        let claim = Claim::exclusive(caller, path);
         match self.recipe {
             _ if chance(0.03) => self.inspect(caller, path).boxed(),
             _ if self.resizes && chance(0.1) => async move {

@@ -1,10 +1,13 @@
 //! The calls of each recipe, with a specification that shares no code with the core.
 
 mod counter;
+mod crash_loop;
 mod digits;
+mod functions;
 mod groups;
 mod guarded_writes;
 mod holders;
+mod job_outcomes;
 mod limits;
 mod linearizability;
 mod locks;
@@ -13,6 +16,7 @@ mod once;
 mod permits;
 mod queues;
 mod rate_limiter;
+mod run_loops;
 mod shards;
 pub mod span;
 mod striped_counter;
@@ -79,6 +83,9 @@ const ALL: &[Choice] = &[
     ("watches", |_| Arc::new(watches::Watches)),
     ("once", |plan| Arc::new(once::Jobs::new(plan))),
     ("shards", |plan| Arc::new(shards::Shards::new(plan))),
+    ("shards-run", |plan| Arc::new(run_loops::RunLoops::new(run_loops::Recipe::Shards, plan))),
+    ("election-run", |plan| Arc::new(run_loops::RunLoops::new(run_loops::Recipe::Election, plan))),
+    ("once-run", |_| Arc::new(job_outcomes::JobOutcomes::new())),
 ];
 
 /// Returns the workload with a name, or all.

@@ -18,7 +18,7 @@ use zkcoord_world::{self as world, Host};
 
 use super::Workload;
 use super::groups::LATE_JOINS;
-use super::holders::{Claim, Holders, Share};
+use super::holders::{Claim, Holders};
 use super::queues;
 use super::span::value;
 use crate::caller::Caller;
@@ -28,7 +28,7 @@ use crate::random::{chance, one_of, up_to};
 use crate::stored::Period;
 
 const PATH: &str = "/shards";
-const SHARDS: [&str; 7] = ["0", "1", "2", "3", "4", "5", "6"];
+pub const SHARDS: [&str; 7] = ["0", "1", "2", "3", "4", "5", "6"];
 
 pub struct Shards {
     count: usize,
@@ -169,16 +169,8 @@ impl Shards {
     /// Checks a grant.
     fn grant(&self, caller: &Caller, shard: u32, guard: Guard) -> Arc<Guard> {
         world::note(format_args!("gets shard {shard} as {}", guard.node()));
-        let (guard, order, now) = (Arc::new(guard), world::order(), world::now());
-        let claim = Claim {
-            paths: vec![SHARDS[shard as usize]],
-            share: Share::Exclusive,
-            host: caller.host,
-            owner: order,
-            may_be_local: false,
-            began: order,
-            asked: now,
-        };
+        let (guard, now) = (Arc::new(guard), world::now());
+        let claim = Claim::exclusive(caller, SHARDS[shard as usize]);
         self.holders.lock().grant(caller, claim, &guard);
         // Check 1. After a fault or a close, the end of the session may free the shard earlier.
 
