@@ -2458,7 +2458,7 @@ ZKCOORD_API int64_t zkcoord_turn_since(const zkcoord_turn *turn);
  * process, it waits for the end of the turn, for 3/8 of the session timeout at most. Set `can_stop` if the job watches
  * its guard, which is then lost after two thirds of that time.
  *
- * Fails with ZKCOORD_STATUS_CLOSED if the client is being closed; the turn is then withdrawn. Fails with
+ * Fails with ZKCOORD_STATUS_CLOSED if the session is about to close; the turn is then withdrawn. Fails with
  * ZKCOORD_STATUS_LOCK_LOST if the turn is over, and with ZKCOORD_STATUS_INVALID_ARGUMENT if it is not the caller's turn.
  * The job must not run after a failure.
  */

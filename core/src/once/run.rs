@@ -112,8 +112,8 @@ impl OnceRun {
     /// guard is then lost. Otherwise the job has the whole period.
     ///
     /// # Errors
-    /// `CLOSED` if the client is being closed; the turn is then withdrawn. `LOCK_LOST` if the turn is over; `FORKED`. The job must not
-    /// run after any of them.
+    /// `CLOSED` if the client is being closed and waits for no other function; the turn is then withdrawn. `LOCK_LOST` if the turn is
+    /// over; `FORKED`. The job must not run after any of them.
     ///
     /// # Examples
     /// ```no_run

@@ -6,7 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
-use super::running::Registration;
+use super::running::{Registration, Running};
 use super::verdict::{OnError, Recipe, Verdict, WorkOutcome};
 use crate::context::Context;
 use crate::locks::Guard;
@@ -103,7 +103,9 @@ impl Work {
         // Taken before the check, so that a loop that ends either waits for the function or refuses it.
         let active = call.control.active.subscribe();
         match Registration::function(&call.context, &call.hold, owner, true) {
-            Ok(registration) if !call.is_stopped() => {
+            Ok(registration)
+                if !call.is_stopped() && call.context.shared::<Running>().check_open().is_ok() =>
+            {
                 call.started = Some((registration, active));
                 *slot.lock() = Some(call);
                 true

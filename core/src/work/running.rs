@@ -1,6 +1,6 @@
 //! The running functions of a client, and the grace that they get when it is closed.
 //!
-//! 1. The close begins with a drain: no further function starts, and the run loops give up their locks, which tells their functions
+//! 1. The close begins with a drain: no further work is handed out, and the run loops give up their locks, which tells their functions
 //!    to stop. The client still serves all other calls, so a function can store its last checkpoint.
 //! 2. A job counts only if it finishes, so it keeps its lock for two thirds of the grace period. Then it is told to stop too.
 //! 3. The drain ends when no function runs, or with the grace period. It does not wait for a function that called `close` itself, or
@@ -61,7 +61,8 @@ impl Registration {
     /// Registers a function that is about to start on this thread. It `can_stop` if it would notice the loss of its lock.
     ///
     /// # Errors
-    /// `CLOSED` if the drain has begun.
+    /// `CLOSED` if the drain has begun and waits for no other function. Otherwise a job that has its turn joins the others, because this
+    /// call cannot hold its error back (step 4).
     pub(crate) fn function(
         context: &Context,
         hold: &Arc<Hold>,
@@ -71,7 +72,9 @@ impl Registration {
         let function = Function { owner, thread: thread_owner(), hold: hold.clone(), can_stop };
         let mut registration = Registration::new(context, Some(function));
         // Checked after the insertion, so that a drain either sees the function or refuses it.
-        registration.running.check_open()?;
+        if registration.running.entries.borrow().values().flatten().nth(1).is_none() {
+            registration.running.check_open()?;
+        }
         let (running, key, node) = (registration.running.clone(), registration.key, hold.held_node().clone());
         registration.watchdog = context.spawn(async move {
             if let HoldState::Lost(_) = node.ended().await {

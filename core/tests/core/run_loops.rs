@@ -105,16 +105,16 @@ fn a_job_that_finishes_during_a_close_counts_and_one_that_was_told_to_stop_does_
     }
     let mut closing = client.close();
     assert!(is_waiting(&mut closing));
-    assert_eq!(late.start(unique_owner(), true).unwrap_err().code(), ErrorCode::Closed);
+    late.start(unique_owner(), true).unwrap();
+    late.succeed().wait().unwrap();
     short.succeed().wait().unwrap();
     assert_eq!(loss(long.guard()), Loss::Resigned);
     deaf.succeed().wait().unwrap();
     assert_eq!(long.succeed().wait().unwrap_err().code(), ErrorCode::LockLost);
     closing.wait().unwrap();
     let other = sandbox.client();
-    assert!(other.once("/late").status().wait().unwrap().last_failure.is_none());
     let is_due = ["/short", "/long", "/deaf", "/late"].map(|path| turn(&other.once(path)).is_some());
-    assert_eq!(is_due, [false, true, false, true]);
+    assert_eq!(is_due, [false, true, false, false]);
 }
 
 #[test]
@@ -137,6 +137,22 @@ fn a_turn_that_nobody_receives_is_withdrawn() {
     drop(outcomes.recv_timeout(TIMEOUT).unwrap());
     assert!(turn(&job).is_some());
     assert!(turn(&job).is_none());
+}
+
+#[test]
+fn a_turn_is_withdrawn_if_its_job_would_be_all_that_a_close_waits_for() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let run = turn(&client.once("/job").counted(Counted::Start)).unwrap();
+    // A turn that nobody has received yet keeps the session open.
+    let (sender, outcomes) = std::sync::mpsc::channel();
+    client.once("/other").begin().on_outcome(move |outcome| sender.send(outcome).unwrap());
+    let (undelivered, mut closing) = (outcomes.recv_timeout(TIMEOUT).unwrap(), client.close());
+    assert!(is_waiting(&mut closing));
+    assert_eq!(run.start(unique_owner(), true).unwrap_err().code(), ErrorCode::Closed);
+    drop(undelivered);
+    closing.wait().unwrap();
+    assert!(turn(&sandbox.client().once("/job")).is_some());
 }
 
 #[test]
