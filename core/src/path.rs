@@ -4,6 +4,9 @@ use std::sync::Arc;
 
 use crate::error::{Error, Result};
 
+/// The name of the ephemeral child with which a sweep pins a node that it is about to delete.
+pub(crate) const SWEEP_PIN: &str = "_zkcoord-sweep";
+
 /// An absolute path below the client's chroot, checked by ZooKeeper's rules before anything is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct ZnodePath(Arc<str>);

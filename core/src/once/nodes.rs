@@ -3,15 +3,17 @@
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use futures_util::future::{join, join3};
+use tokio::time::sleep;
 
 use super::history::History;
 use super::record::Record;
 use crate::context::Context;
 use crate::error::Result;
 use crate::op::Retry;
-use crate::path::ZnodePath;
+use crate::path::{SWEEP_PIN, ZnodePath};
 use crate::session::{Connection, Entry, Fault, Refusal, Written, time_probe};
 
 /// The name of the mutex's directory.
@@ -22,6 +24,9 @@ pub(crate) const RECORD: &str = "record";
 
 /// The name of the history's node.
 pub(crate) const HISTORY: &str = "record.history";
+
+/// The pause before a record that a sweep has pinned is deleted again.
+const PINNED_PAUSE: Duration = Duration::from_millis(50);
 
 /// The nodes below the directory of a job.
 #[derive(Clone, Debug)]
@@ -110,9 +115,19 @@ impl Nodes {
             is_sent.store(true, Ordering::Relaxed);
             let (history, record) =
                 join(link.delete(self.history.as_str()), link.delete(self.record.as_str())).await;
-            found(history).and(found(record)).map(drop)
+            found(history)?;
+            if let Err(Fault::Refused(Refusal::NotEmpty)) = record {
+                let children = found(link.children(self.record.as_str()).await)?;
+                if children.iter().flatten().all(|name| name == SWEEP_PIN) {
+                    return Ok(false);
+                }
+            }
+            found(record).map(|_| true)
         };
-        self.request("deleting", delete).await
+        while !self.request("deleting", delete).await? {
+            sleep(PINNED_PAUSE).await;
+        }
+        Ok(())
     }
 
     fn decode(&self, entry: Option<&Entry>) -> Result<Option<Record>> {

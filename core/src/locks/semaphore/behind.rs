@@ -12,7 +12,7 @@ use std::sync::Arc;
 use futures_util::future::join;
 use tokio::sync::Notify;
 
-use super::count::{Stored, children, subject};
+use super::count::{Stored, children, count_held, subject};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::locks::queue::{Blocker, first_contender};
@@ -84,7 +84,7 @@ impl Behind {
     async fn wait_until_taken(&self, link: &Arc<Connection>) -> Result<Taken, Fault> {
         loop {
             let (held, queue) = join(children(link, &self.leases), children(link, &self.gate)).await;
-            let (held, queue) = (held?.len(), queue?);
+            let (held, queue) = (count_held(held?.as_ref()), queue?);
             if held + self.wanted > self.total {
                 return Ok(Taken { held, queue });
             }

@@ -11,7 +11,7 @@ use crate::locks::queue::identity;
 use crate::locks::queue::inspect::{self, Contender, Queue};
 use crate::locks::queue::node_name::Library;
 use crate::op::Retry;
-use crate::path::{ZnodePath, name_of};
+use crate::path::{SWEEP_PIN, ZnodePath, name_of};
 use crate::session::{Connection, Fault, Names, Refusal, Watch};
 
 /// The most permits that one acquire may ask for: their nodes are created in one transaction, which must fit in a packet.
@@ -100,6 +100,11 @@ pub(super) async fn children(link: &Arc<Connection>, directory: &ZnodePath) -> R
     }
 }
 
+/// Returns the number of permits among the children of the directory of leases.
+pub(super) fn count_held(names: &[String]) -> usize {
+    names.iter().filter(|name| *name != SWEEP_PIN).count()
+}
+
 /// Describes the permits that are held, for the message of a timeout: `all are held by web-1:4711, web-2:17`. Returns `None`
 /// if that cannot be found out now.
 pub(super) async fn describe_holders(
@@ -120,7 +125,7 @@ pub(super) async fn describe_holders(
         true => String::new(),
         false => format!(" by {}{more}", holders.join(", ")),
     };
-    Some(format!("{}{by}", held(names.len(), total)))
+    Some(format!("{}{by}", held(count_held(&names), total)))
 }
 
 /// Describes the number of permits that are held.

@@ -20,11 +20,8 @@ use super::requests;
 use crate::context::{Context, PerClient};
 use crate::locks::queue::inspect::GROUP;
 use crate::once;
-use crate::path::name_of;
+use crate::path::{SWEEP_PIN, name_of};
 use crate::session::{Connection, Fault, Link, NodeMode, Refusal, Session, Write};
-
-/// The name of the pin.
-const PIN: &str = "_zkcoord-sweep";
 
 /// Locked while a client may have pins. Two sweeps of one session could not tell theirs apart.
 #[derive(Default)]
@@ -47,7 +44,7 @@ pub(super) async fn delete(
     let (reply, outcomes) = oneshot::channel();
     let _detached = context.spawn(async move {
         let _pinning = pinning;
-        let pin = |node: &Garbage| (node.kind != Kind::Record).then(|| format!("{}/{PIN}", node.path));
+        let pin = |node: &Garbage| (node.kind != Kind::Record).then(|| format!("{}/{SWEEP_PIN}", node.path));
         let pins: Vec<_> = garbage.iter().map(pin).collect();
         let outcomes = pin_and_delete(&link, &garbage, &pins).await;
         let is_lost = outcomes.is_err();

@@ -10,7 +10,7 @@ use crate::error::{Error, Result};
 use crate::locks::guard::Guard;
 use crate::locks::held::HeldNode;
 use crate::locks::semaphore::behind;
-use crate::locks::semaphore::count::{self, Stored};
+use crate::locks::semaphore::count::{self, Stored, count_held};
 use crate::session::parents::{ParentsError, make_directory};
 use crate::session::{Connection, Fault, NodeMode, Refusal, Tenant, Watch, Write, Written};
 
@@ -71,7 +71,7 @@ impl PermitAttempt {
             join(Stored::read(link, &self.path), link.watch_children(self.leases.as_str())).await;
         let stored = stored?;
         let (held, watch) = match listed {
-            Ok((names, watch)) => (names.len(), watch),
+            Ok((names, watch)) => (count_held(&names), watch),
             Err(Fault::Refused(Refusal::NoNode)) => return self.make_leases(link).await,
             Err(fault) => return Err(fault.into()),
         };
