@@ -3,6 +3,7 @@
 use pyo3::prelude::*;
 
 use crate::contender::queue;
+use crate::error::OrRaise;
 use crate::guard::Guard;
 use crate::op::Op;
 use crate::options::AcquireOptions;
@@ -19,6 +20,11 @@ pub(crate) struct Semaphore {
 impl Semaphore {
     fn acquire(&self, permits: usize, timeout: Option<f64>, options: AcquireOptions) -> Op {
         Guard::acquire(self.core.acquire(permits), timeout, options)
+    }
+
+    /// Raises now what an acquire of so many permits would raise when it starts.
+    fn check(&self, py: Python<'_>, permits: usize) -> PyResult<()> {
+        self.core.acquire(permits).checked().map(drop).or_raise(py)
     }
 
     fn try_acquire(&self, permits: usize, timeout: Option<f64>) -> Op {
