@@ -32,9 +32,10 @@ def test_connections_are_information(proxied: Proxied, caplog: pytest.LogCapture
         proxied.proxy.refuse()
         for text in ("connected, with a new session", "the connection is lost; connecting again"):
             assert eventually(lambda text=text: text in caplog.text), text  # type: ignore[misc]
-    assert {record.levelno for record in caplog.records} == {logging.INFO}
-    # In hexadecimal, as in the logs of ZooKeeper.
-    assert caplog.text.count(f"session={session:#x}\n") == 2
+        assert {record.levelno for record in caplog.records} == {logging.INFO}
+        # In hexadecimal, as in the logs of ZooKeeper.
+        assert caplog.text.count(f"session={session:#x}\n") == 2
+    assert eventually(lambda: "no server confirmed the close" in caplog.text)
 
 
 def test_no_line_contains_a_secret(proxied: Proxied, caplog: pytest.LogCaptureFixture) -> None:
