@@ -18,9 +18,14 @@ target_test() {
 target_check() {
     # Two suites compare this build with the releases, which they take from the history.
     [ "$(git rev-parse --is-shallow-repository)" != true ] || git fetch --quiet --unshallow --tags
+    (
+        renice -n 19 -p $BASHPID >/dev/null || true
+        suites 1 headers house simulation
+    ) &
+    suites 1 "rust check"
     # These share cargo's lock on the build.
-    suites 1 "rust check" lint rustdoc plain libzkcoord &
-    suites 1 simulation releases "python check" "node check" headers house
+    suites 1 lint rustdoc plain libzkcoord &
+    suites 1 releases "python check" "node check"
     wait
 }
 
