@@ -297,6 +297,7 @@ fn holders(contenders: &[ContenderName<'_>]) -> Vec<bool> {
         let exclusive: Vec<_> = equals.iter().filter(|it| it.kind() != Kind::Read).collect();
         for this in equals {
             let holds = match this.kind() {
+                _ if exclusive.len() > 1 => false,
                 Kind::Read => !exclusive_ahead && is_first(this, exclusive.iter().copied()),
                 _ => !any_ahead && is_first(this, equals.iter()),
             };
@@ -309,12 +310,8 @@ fn holders(contenders: &[ContenderName<'_>]) -> Vec<bool> {
 
 /// Returns whether `this` is the first of those with its number that exclude it.
 fn is_first<'a>(this: &ContenderName<'_>, excluding: impl Iterator<Item = &'a ContenderName<'a>>) -> bool {
-    let mut others = excluding.filter(|other| other.name != this.name);
-    match (others.next(), others.next()) {
-        (None, _) => true,
-        (Some(twin), None) => twin.shares_position_with(this),
-        (Some(_), Some(_)) => false,
-    }
+    // A write lock has several twins while the node of a cancelled downgrade is being deleted.
+    excluding.filter(|other| other.name != this.name).all(|twin| twin.shares_position_with(this))
 }
 
 #[cfg(test)]
@@ -323,10 +320,11 @@ mod tests {
 
     /// Returns the same as [`holders`] for one contender, straight from the definition.
     fn is_holder(this: &ContenderName<'_>, all: &[ContenderName<'_>]) -> bool {
-        let twin = all.iter().find(|other| other.shares_position_with(this));
+        let writers = all.iter().filter(|it| it.sequence == this.sequence && it.kind() != Kind::Read).count();
+        let is_twin = |other: &ContenderName<'_>| writers == 1 && other.shares_position_with(this);
         let excluding = |other: &&ContenderName<'_>| {
             let is_exclusive = other.kind() != Kind::Read || this.kind() != Kind::Read;
-            is_exclusive && other.name != this.name && Some(*other) != twin && other.sequence <= this.sequence
+            is_exclusive && other.name != this.name && !is_twin(other) && other.sequence <= this.sequence
         };
         all.iter().all(|it| it.sequence >= 0 && it.sequence < i32::MAX)
             && !all.iter().any(|it| excluding(&it))
