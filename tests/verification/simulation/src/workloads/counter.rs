@@ -37,6 +37,8 @@ pub struct Counters {
     histories: Mutex<Vec<Vec<Call>>>,
     /// The beginning of the latest add of each host to each counter that succeeded, so that the host had its record then.
     recorded: Mutex<BTreeMap<(Host, usize), Moment>>,
+    /// The changes with `exactly_once(false)`: their counters, and their places in the histories.
+    unrecorded: Mutex<Vec<(usize, usize)>>,
 }
 
 impl Counters {
@@ -50,6 +52,7 @@ impl Counters {
             deletes: chance(0.5),
             is_damaged: false,
             recorded: Mutex::default(),
+            unrecorded: Mutex::default(),
             without_records: chance(0.25),
             calls_per_counter: one_of(&[4, 20, 100]),
             histories: Mutex::new(vec![Vec::new(); depth]),
@@ -76,6 +79,15 @@ impl Counters {
 
     fn counter(&self, caller: &Caller, number: usize) -> Counter {
         caller.client.counter(self.path(number)).format(self.format).default(self.default)
+    }
+
+    /// Returns whether the counter was deleted during a change without a record, which may then overwrite a new node (docs/counters.md).
+    fn was_deleted_under_a_write(&self, number: usize, calls: &[Call]) -> bool {
+        let overlap =
+            |a: Span, b: Span| a != Span::NONE && b != Span::NONE && a.began < b.ended && b.began < a.ended;
+        self.unrecorded.lock().iter().filter(|(counter, _)| *counter == number).any(|(_, index)| {
+            calls.iter().any(|call| call.what == "delete" && overlap(call.span, calls[*index].span))
+        })
     }
 
     fn choose(&self) -> usize {
@@ -120,6 +132,9 @@ impl Workload for Counters {
                         .map(answer_to);
                 let (span, bounds) = (Span::since(began), range(self.format));
                 calls.push(Call { what: "last get", action: Action::Get, bounds, span, answer });
+                if self.was_deleted_under_a_write(number, &calls) {
+                    continue;
+                }
                 let problem = unexplained(self.default, &calls);
                 check!(
                     CounterIsLinearizable,
@@ -221,6 +236,9 @@ impl Handle<'_> {
         let mut span = Span::begin();
         let Some(index) = self.record(what, action, span, None) else { return };
         let path = self.workload.path(self.number);
+        if !self.exactly_once && what != "delete" {
+            self.workload.unrecorded.lock().push((self.number, index));
+        }
         let key = (self.caller.host, self.number);
         let recorded = self.workload.recorded.lock().get(&key).copied().unwrap_or(Moment::FIRST);
         let is_cause = || {
