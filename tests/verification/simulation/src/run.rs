@@ -68,9 +68,11 @@ fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
         world::begin(plan.setup, Ensemble::with_journal(plan.servers.clone()), detail);
         world::note(format_args!("{name}: {plan:?}"));
         let workload = make(&plan);
+        // A workload itself sleeps for up to four pauses at a time: in its last steps, and while it waits for the recovery.
+        let end = plan.duration + 12 * plan.pause + PATIENCE;
         tokio::select! {
             () = phases(&plan, workload) => {}
-            () = world::sleep(plan.duration + PATIENCE) => world::violation("progress", "a call has not come back"),
+            () = world::sleep(end) => world::violation("progress", "a call has not come back"),
             () = violated() => {}
         }
         let (simulated, mut history) = (world::now(), world::take_history());
