@@ -67,6 +67,8 @@ pub(crate) async fn run(
         Error::new(ErrorCode::Timeout, format!("{path} was not written: not connected within the timeout"))
     };
     let link = match deadline.is_once() {
+        // A holder that has resigned is not told again when its session ends.
+        true if session.is_gone() => return Err(lost(0)),
         true => session.linked_now().ok_or_else(|| {
             Error::new(ErrorCode::ConnectionLost, format!("{path} was not written: not connected"))
         })?,
