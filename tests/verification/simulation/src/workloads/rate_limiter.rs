@@ -205,7 +205,10 @@ impl RateLimiters {
         let [limit] = self.limits[..] else { return };
         let (window, round_trip) = (limit.window().1, caller.plan.round_trip());
         let from = began.time.saturating_sub(2 * window + self.clocks.error(window) + 1000);
-        if 16 * round_trip < window && outages::is_calm(&caller.plan, None, 0) {
+        // No call overtakes a waiter of its own client.
+        let is_behind =
+            self.permits.lock().asks.iter().any(|ask| ask.host == caller.host && ask.span.is_open());
+        if !is_behind && 16 * round_trip < window && outages::is_calm(&caller.plan, None, 0) {
             let others = self.permits.lock().asked_since(from) - permits;
             check!(
                 RefusedPermitsAreTaken,
