@@ -32,7 +32,7 @@ TIMEOUT: timed out acquiring lock /locks/report: held by web-2:4711
 ```
 
 If no message helps, `zkcoord doctor PATH` [looks for problems](cli.md#zkcoord-doctor) of the servers, the access rights
-and the lock. [errors.md](errors.md) describes the codes for programs, and [logging.md](logging.md) the log."""
+and the lock. [errors.md](errors.md) describes the codes for programs, and [metrics.md](metrics.md#the-log) the log."""
 
 
 def literals() -> str:

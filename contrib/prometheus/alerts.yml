@@ -1,4 +1,4 @@
-# Alert rules for the metrics of zkcoord's clients and of `zkcoord metrics`. docs/operations.md says for each alert what to do.
+# Alert rules for the metrics of zkcoord's clients and of `zkcoord metrics`. docs/metrics.md says what to do about each.
 groups:
   - name: zkcoord
     rules:
