@@ -1,7 +1,7 @@
 """Runs every command and code block of README.md and docs/, in the order of their index, as a reader would.
 
     .ci/suites/guide.sh              runs them, and ends with `guide: N passed, M failed, S seconds`
-    .ci/suites/guide.sh PAGE...      runs those of some pages, such as README.md docs/c.md
+    .ci/suites/guide.sh PAGE...      runs those of some pages, such as README.md docs/installation.md
     .ci/suites/guide.sh --check      runs nothing: checks that somebody runs the language of each block
     .ci/suites/guide.sh --tested js  runs nothing: checks that the tests which ran last had all blocks of a language
 
@@ -28,6 +28,8 @@ from documents import INDEX, README, ROOT, lines, read
 
 # How to install the crate. The README leads there.
 RUST = "core/README.md"
+# Pages without a program, and the page whose first program tries what they install.
+TRIED_WITH = {RUST: "docs/rust.md", "docs/installation.md": "docs/c.md"}
 # A row of the README's table of installations, with a command.
 INSTALL = re.compile(r"\| .* \| `([^`]+)` \| \[(\w+\.md)\]\(")
 
@@ -234,7 +236,7 @@ class Reader:
 
     def types(self, block: Block) -> bool:
         """Runs a command or builds a project, and runs the first program of the page with the result."""
-        program = self.write_program("docs/rust.md" if block.page == RUST else block.guide or block.page)
+        program = self.write_program(block.guide or TRIED_WITH.get(block.page, block.page))
         code = block.code.replace("/path/to/", f"{self.home}/")
         if block.language == "toml":
             (self.project / "Cargo.toml").write_text(CARGO + code)

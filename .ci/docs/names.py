@@ -52,7 +52,7 @@ FOREIGN = """
     CLIENT_FOUND_ROWS O_EXCL PER_CLIENT createClient execv extend owned quick_exit reacquire
 """
 # Documents about other libraries alone.
-ABOUT_OTHERS = ("docs/scenarios.md", "core/tests/core/scenarios/README.md")
+ABOUT_OTHERS = ("core/tests/core/scenarios/README.md",)
 
 SOURCE = re.compile(r"Makefile|.*\.(c|cjs|cpp|h|hpp|in|java|js|mjs|py|pyi|rs|sh|toml|ts)")
 PREFIXED = re.compile(

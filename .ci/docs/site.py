@@ -142,7 +142,7 @@ def make(source: Path) -> None:
         for path in paths:
             below = is_source(path) and (ROOT / path).is_file()
             summary.append(f"{'  ' * below}- [{title(path)}]({page_of(path)})")
-    summary += ["", "# Reference", "", f"- [API references]({API})"]
+    summary += ["", "# API", "", f"- [API references]({API})"]
     (source / "SUMMARY.md").write_text("\n".join(summary) + "\n")
 
 

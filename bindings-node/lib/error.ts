@@ -1,4 +1,4 @@
-// The error classes, one for each code of the table that all languages share (docs/errors.md).
+// The error classes, one for each code of the table that all languages share (docs/troubleshooting.md).
 
 /** The base class of all errors of this package. Programs should decide on the class or on `code`. */
 export abstract class ZkcoordError extends Error {

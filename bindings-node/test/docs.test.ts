@@ -27,8 +27,9 @@ scenario('the job that runs on one host', async ({ hosts, client }) => {
   assert.deepEqual(await program('cleanUp', hosts).ended, prints('another host cleans up today\n'))
 })
 
-const limited = { express: find(page, 'express'), fastify: find(blocks('frameworks'), 'rateLimiter') }
-for (const [framework, code] of Object.entries(limited)) {
+const limiters = blocks('frameworks').filter((block) => block.includes('rateLimiter'))
+for (const framework of ['express', 'fastify']) {
+  const code = find(limiters, framework)
   scenario(`the HTTP server with a rate limit, in ${framework}`, async ({ hosts }) => {
     // The deadline is not the subject, and a request that misses it would pass uncounted.
     const file = write(`${framework}.mjs`, code.replace('timeout: 500', 'timeout: 30_000'))

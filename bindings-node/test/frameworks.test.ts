@@ -27,7 +27,7 @@ const pay = (address: string) =>
   fetch(`${address}/orders/7/payment`, { method: 'POST', headers: { connection: 'close' } })
 
 scenario('Express pays under a lock', async (context) => {
-  const file = write('recipe-express.mjs', OWN_CODE + find(blocks('frameworks'), 'express'))
+  const file = write('recipe-express.mjs', OWN_CODE + find(blocks('frameworks'), '/payment'))
   const end = await serve(file, context, async (address) => {
     const response = await pay(address)
     assert.deepEqual([response.status, await response.text()], [200, 'paid\n'])

@@ -7,7 +7,7 @@ import zkcoord
 from conftest import REFUSING
 from zkcoord import _zkcoord, errors
 
-# The built-in base classes, as documented in docs/errors.md.
+# The built-in base classes, as documented in docs/troubleshooting.md.
 BUILT_IN_BASES = {
     "AcquireTimeout": TimeoutError,
     "ConnectionLost": ConnectionError,

@@ -1,6 +1,6 @@
 //! The error table of all languages, and the error type of this one.
 //!
-//! C statuses, Python classes and JavaScript codes are derived from [`ErrorCode`]; `docs/errors.md` is its text.
+//! C statuses, Python classes and JavaScript codes are derived from [`ErrorCode`]; `docs/troubleshooting.md` is its text.
 
 mod argument;
 mod units;

@@ -115,4 +115,5 @@ pub use work::{OnError, RunLoop, Verdict, Work, WorkOutcome, within};
 #[doc = include_str!("../../docs/rust.md")]
 #[doc = include_str!("../../docs/shards.md")]
 #[doc = include_str!("../../docs/tls-and-acls.md")]
+#[doc = include_str!("../../docs/values.md")]
 mod pages {}

@@ -7,7 +7,7 @@ use zkcoord::{Error, ErrorCode};
 
 #[test]
 fn the_page_has_the_rows_of_the_table() {
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/errors.md");
+    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/troubleshooting.md");
     let page = std::fs::read_to_string(page).unwrap();
     let rows: Vec<Vec<String>> = page
         .lines()

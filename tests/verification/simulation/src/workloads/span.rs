@@ -47,7 +47,7 @@ impl Span {
         Span { began, ended: Moment::now() }
     }
 
-    /// Ends the span of a write as docs/errors.md says: after `INDETERMINATE`, or without an outcome, it may take effect at any time.
+    /// Ends the span of a write as docs/troubleshooting.md says: after `INDETERMINATE`, or without an outcome, it may take effect at any time.
     pub fn end<T>(&mut self, outcome: &Option<Result<T>>) {
         match outcome.as_ref().map(|outcome| outcome.as_ref().map_err(|error| error.code())) {
             Some(Ok(_)) => self.ended = Moment::now(),
