@@ -5,17 +5,25 @@ import assert from 'node:assert/strict'
 import { blocks, find, prints, run, write } from './page.js'
 import { eventually, scenario } from './support.js'
 
-const pages = ['node', 'rate-limits', 'once', 'election', 'groups', 'locks', 'counters', 'miss-guard', 'migration']
+const pages = [
+  'node',
+  'rate-limits',
+  'once',
+  'election',
+  'groups',
+  'values',
+  'locks',
+  'counters',
+  'miss-guard',
+  'migration',
+]
 const page = pages.flatMap((name) => blocks(name))
 const program = (mark: string, hosts: string) => run(write(`${mark}.mjs`, find(page, mark)), hosts)
 
 scenario('the program with a lock', async ({ hosts, client }) => {
   assert.deepEqual(await program('writeReport', hosts).ended, prints('written, with the fencing token of the lock\n'))
   const guard = await (await client()).mutex('/locks/report').acquire()
-  assert.deepEqual(
-    await program('writeReport', hosts).ended,
-    prints('another program held the lock for five seconds\n'),
-  )
+  assert.deepEqual(await program('writeReport', hosts).ended, prints('the lock is busy, or ZooKeeper is unreachable\n'))
   guard.check()
 })
 
@@ -109,5 +117,5 @@ scenario('the snippets between the programs', async ({ hosts }) => {
     const database = { findUser: () => null }
     const [migrate, schedule, writeReport] = [() => {}, () => {}, () => {}]`
   const code = [prologue, ...snippets.map((snippet) => `{\n${snippet}}`), `await client.close()`].join('\n')
-  assert.deepEqual(await run(write('snippets.mjs', code), hosts).ended, prints('report exclusive\n3n 4n 4n\n99n\n[]\n'))
+  assert.deepEqual(await run(write('snippets.mjs', code), hosts).ended, prints('3n 4n 4n\n99n\nreport exclusive\n[]\n'))
 })

@@ -59,7 +59,7 @@ def test_the_programs_print_what_they_claim(sandbox: Sandbox, client: Client) ->
         waiting = [_run(sandbox, program) for program in PROGRAMS]
         for running in waiting:
             assert running.communicate(timeout=TIMEOUT) == (
-                "another program held the lock for five seconds\n",
+                "the lock is busy, or ZooKeeper is unreachable\n",
                 "",
             )
 
