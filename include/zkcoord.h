@@ -773,8 +773,8 @@ ZKCOORD_API const char *zkcoord_objects_path(const zkcoord_objects *objects, siz
 
 /**
  * Returns the kind of the object: "mutex", "rw_lock", "semaphore", "election", "group", "once", "counter", "striped_counter",
- * "shards", "window_counter", "rate_limiter" or "miss_guard". "directory" is no object, but a node with children, and "unreadable" a
- * node that the client may not read.
+ * "shards", "window_counter", "rate_limiter", "miss_guard" or "value". "directory" is a plain node with children, and
+ * "unreadable" a node that the client may not read.
  */
 ZKCOORD_API
 const char *zkcoord_objects_kind(const zkcoord_objects *objects,

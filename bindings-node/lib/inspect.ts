@@ -61,6 +61,7 @@ export interface ObjectInfo {
     | 'shards'
     | 'directory'
     | 'unreadable'
+    | 'value'
   /** The identity of the client that holds it: of several, the first in the queue. For a job, the client that runs it. */
   holder: string | null
   /** The time when the holder queued, or when the last run of a job began, by the server's clock. */

@@ -165,6 +165,12 @@ impl Client {
         Op::new(self.core.sweep(path, options.into()), timeout, sweep::Report::from)
     }
 
+    fn identify(&self, path: &str, timeout: Option<f64>) -> Op {
+        Op::new(self.core.identify(path), timeout, |objects| {
+            objects.into_iter().map(object).collect::<Vec<_>>()
+        })
+    }
+
     fn inspect_all(&self, path: &str, recursive: bool, timeout: Option<f64>) -> Op {
         let depth = if recursive { Depth::All } else { Depth::Children };
         Op::new(self.core.inspect_all(path, depth), timeout, |objects| {

@@ -70,6 +70,7 @@ striped.add(1)
 """
 CALLS = """{
     "Client.access": lambda: client.access("/held"),
+    "Client.identify": lambda: client.identify("/"),
     "Client.inspect_all": lambda: client.inspect_all("/"),
     "Client.request_revoke": lambda: client.request_revoke(guard.node),
     "Client.sweep": lambda: client.sweep("/"),

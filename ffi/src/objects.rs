@@ -72,8 +72,8 @@ pub extern "C" fn zkcoord_objects_path(objects: Option<&zkcoord_objects>, index:
 }
 
 /// Returns the kind of the object: "mutex", "rw_lock", "semaphore", "election", "group", "once", "counter", "striped_counter",
-/// "shards", "window_counter", "rate_limiter" or "miss_guard". "directory" is no object, but a node with children, and "unreadable" a
-/// node that the client may not read.
+/// "shards", "window_counter", "rate_limiter", "miss_guard" or "value". "directory" is a plain node with children, and
+/// "unreadable" a node that the client may not read.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_objects_kind(objects: Option<&zkcoord_objects>, index: usize) -> *const c_char {
     found(objects, index).map_or(std::ptr::null(), |found| found.kind.as_ptr())

@@ -178,6 +178,17 @@ class Client(
         """
         return self._access(path, timeout).wait()
 
+    def identify(self, path: str, *, timeout: float | timedelta | None = None) -> list[ObjectInfo]:
+        """Returns the objects at ``path`` itself, as :meth:`inspect_all` lists them, without reading every child.
+
+        There is usually one or none, but a lock can share its path with a job, a counter or a value.
+
+        Example::
+
+            print([found.kind for found in client.identify("/limits/gpus")])
+        """
+        return self._identify(path, timeout).wait()
+
     def inspect_all(
         self, path: str, *, recursive: bool = False, timeout: float | timedelta | None = None
     ) -> list[ObjectInfo]:

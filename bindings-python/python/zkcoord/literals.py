@@ -24,6 +24,7 @@ ObjectKind: TypeAlias = Literal[
     "miss_guard",
     "directory",
     "unreadable",
+    "value",
 ]
 # The node names of a lock.
 Scheme: TypeAlias = Literal["curator", "kazoo"]

@@ -278,6 +278,32 @@ impl Client {
     /// # Ok(()) }
     /// ```
     pub fn inspect_all(&self, path: impl AsRef<str>, depth: Depth) -> Op<Vec<ObjectInfo>> {
+        self.objects(path, Some(depth))
+    }
+
+    /// Returns the objects at `path` itself, as [`inspect_all`](Client::inspect_all) lists them, without reading every child.
+    ///
+    /// There is usually one or none, but a lock can share its path with a job, a counter or a value.
+    ///
+    /// # Errors
+    /// As for [`inspect_all`](Client::inspect_all).
+    ///
+    /// # Cancel safety
+    /// Safe: it only reads.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// for object in client.identify("/limits/gpus").await? {
+    ///     println!("{}: {}", object.kind.name(), object.detail);
+    /// }
+    /// # Ok(()) }
+    /// ```
+    pub fn identify(&self, path: impl AsRef<str>) -> Op<Vec<ObjectInfo>> {
+        self.objects(path, None)
+    }
+
+    fn objects(&self, path: impl AsRef<str>, depth: Option<Depth>) -> Op<Vec<ObjectInfo>> {
         Op::attempt(|| {
             let context = self.context.get()?.clone();
             let path = match path.as_ref() {

@@ -17,45 +17,49 @@ use crate::shards::WORKERS;
 /// The end of the name of the lock that goes with kazoo's semaphore. It is a sibling of the semaphore.
 const GATE: &str = "-__lock__";
 
-/// Returns the objects at and below `root`, sorted by path.
-pub(super) fn list(root: Option<Node>, depth: Depth) -> Vec<ObjectInfo> {
+/// The nodes in which the servers keep their own settings.
+const OF_SERVERS: [&str; 2] = ["/zookeeper/config", "/zookeeper/quota"];
+
+/// Returns the objects at `root` and, with a `depth`, below it, sorted by path.
+pub(super) fn list(root: Option<Node>, depth: Option<Depth>) -> Vec<ObjectInfo> {
     let mut found = Vec::new();
     // Nodes whose own turn has not come. The first is the root.
     let mut waiting: Vec<_> = root.iter().map(|root| (root, None)).collect();
     let mut is_root = true;
     while let Some((node, gate)) = waiting.pop() {
-        let object = identify(node, gate);
-        if object.as_ref().is_some_and(|object| object.kind == ObjectKind::Once) {
-            // The nodes of a job are below its path, which may be that of a lock too.
-            found.extend(node.queue.as_ref().and_then(|queue| lock(node, queue)));
-        }
-        if is_root || depth == Depth::All {
-            let kind = object.as_ref().map(|object| object.kind);
-            let others = node.children.iter().filter(|child| !is_part(kind, child) && !is_gate(child, node));
+        let objects = identify(node, gate);
+        if depth.is_some_and(|depth| is_root || depth == Depth::All) {
+            let others =
+                node.children.iter().filter(|child| !is_part(node, &objects, child) && !is_gate(child, node));
             waiting.extend(others.map(|child| (child, node.child(&format!("{}{GATE}", child.name())))));
         }
-        let is_directory = !is_root && depth == Depth::Children && node.count > 0;
-        found.extend(object.or_else(|| {
-            is_directory
-                .then(|| object_of(node, ObjectKind::Directory, children(node.count, "child", "children")))
-        }));
+        let is_directory = match &objects[..] {
+            [] => node.count > 0,
+            [only] => only.kind == ObjectKind::Value && node.members > 0,
+            _ => false,
+        };
+        if is_directory && !is_root && depth == Some(Depth::Children) {
+            found.push(object_of(node, ObjectKind::Directory, children(node.count, "child", "children")));
+        }
+        found.extend(objects);
         is_root = false;
     }
     found.sort_unstable_by(|a, b| (&a.path, a.kind.name()).cmp(&(&b.path, b.kind.name())));
     found
 }
 
-/// Returns whether the node belongs to its parent, an object of this kind, or is held by a client.
-fn is_part(parent: Option<ObjectKind>, node: &Node) -> bool {
+/// Returns whether the node belongs to one of the objects at its parent, or is held by a client.
+fn is_part(parent: &Node, objects: &[ObjectInfo], node: &Node) -> bool {
     let name = node.name();
     matches!(node.data, Data::Identity(_))
-        || match parent {
-            Some(ObjectKind::Semaphore) => [LEASES, LOCKS].contains(&name),
-            Some(ObjectKind::Once) => [once::LOCK, once::RECORD, once::HISTORY].contains(&name),
-            Some(ObjectKind::Shards) => name == WORKERS,
-            Some(ObjectKind::MissGuard) => is_key(name),
+        || parent.queue.as_ref().is_some_and(|queue| queue.first == name)
+        || objects.iter().any(|object| match object.kind {
+            ObjectKind::Semaphore => [LEASES, LOCKS].contains(&name),
+            ObjectKind::Once => [once::LOCK, once::RECORD, once::HISTORY].contains(&name),
+            ObjectKind::Shards => name == WORKERS,
+            ObjectKind::MissGuard => is_key(name),
             _ => false,
-        }
+        })
 }
 
 /// Returns whether the node belongs to a semaphore of kazoo beside it.
@@ -64,24 +68,35 @@ fn is_gate(node: &Node, parent: &Node) -> bool {
     semaphore.is_some_and(|semaphore| matches!(semaphore.data, Data::Number(_)))
 }
 
-/// Returns the object at this node, if there is one. `gate` is the node beside it that a semaphore of kazoo would have.
-fn identify(node: &Node, gate: Option<&Node>) -> Option<ObjectInfo> {
-    let of = |kind, detail: String| Some(object_of(node, kind, detail));
-    match node.child(once::RECORD).map(|record| &record.data) {
-        Some(Data::Run(run)) => return Some(job(node, run)),
-        Some(Data::NewerRun(newer)) => return of(ObjectKind::Once, newer.clone()),
-        _ => {}
-    }
-    if let Some(semaphore) = semaphore(node).or_else(|| kazoo_semaphore(node, gate)) {
-        return Some(semaphore);
-    }
-    if let Some(queue) = &node.queue {
-        return lock(node, queue);
-    }
+/// Returns the objects at this node: its data and its children may belong to different ones. `gate` is the node beside it that a
+/// semaphore of kazoo would have.
+fn identify(node: &Node, gate: Option<&Node>) -> Vec<ObjectInfo> {
+    let job = match node.child(once::RECORD).map(|record| &record.data) {
+        Some(Data::Run(run)) => Some(job(node, run)),
+        Some(Data::NewerRun(newer)) => Some(object_of(node, ObjectKind::Once, newer.clone())),
+        _ => None,
+    };
+    let lock = node.queue.as_ref().and_then(|queue| lock(node, queue));
+    let others = match semaphore(node).or_else(|| kazoo_semaphore(node, gate)) {
+        Some(semaphore) => [Some(semaphore), None],
+        None => [stored(node), miss_guard(node).or_else(|| group(node))],
+    };
+    [job, lock].into_iter().chain(others).flatten().collect()
+}
+
+/// Returns the miss guard at this node, if it has a key.
+fn miss_guard(node: &Node) -> Option<ObjectInfo> {
     let is_missed = |key: &Node| {
         let is_loaded = key.queue.as_ref().is_some_and(|queue| queue.purpose == Some(Kind::Load));
         is_key(key.name()) && (is_loaded || key.has_tombstone || matches!(key.data, Data::Misses))
     };
+    let has_key = node.children.iter().any(is_missed);
+    has_key.then(|| object_of(node, ObjectKind::MissGuard, children(node.keys, "key", "keys")))
+}
+
+/// Returns the object that owns the node's data.
+fn stored(node: &Node) -> Option<ObjectInfo> {
+    let of = |kind, detail: String| Some(object_of(node, kind, detail));
     match (&node.data, node.stripes) {
         (_, Some(stripes)) => of(ObjectKind::StripedCounter, children(stripes, "stripe", "stripes")),
         (Data::Window(window), _) => of(ObjectKind::WindowCounter, window.clone()),
@@ -92,10 +107,11 @@ fn identify(node: &Node, gate: Option<&Node>) -> Option<ObjectInfo> {
         }
         (Data::Number(value), _) => of(ObjectKind::Counter, value.to_string()),
         (Data::Unreadable, _) => of(ObjectKind::Unreadable, String::new()),
-        _ if node.children.iter().any(is_missed) => {
-            of(ObjectKind::MissGuard, children(node.keys, "key", "keys"))
-        }
-        _ => group(node),
+        _ if node.path == "/" || OF_SERVERS.iter().any(|own| node.path.starts_with(own)) => None,
+        (Data::Value(0), _) if node.count > 0 => None,
+        // Only the size, because a value may be a secret.
+        (Data::Value(size), _) => of(ObjectKind::Value, children(*size, "byte", "bytes")),
+        _ => None,
     }
 }
 
@@ -104,7 +120,8 @@ fn group(node: &Node) -> Option<ObjectInfo> {
     let read = node.children.iter().filter(|child| may_be_member(child.name()));
     let (members, others): (Vec<_>, Vec<_>) = read.partition(|child| matches!(child.data, Data::Identity(_)));
     let detail = children(node.members - others.len(), "member", "members");
-    (!members.is_empty() && node.path != "/").then(|| object_of(node, ObjectKind::Group, detail))
+    (node.may_be_group() && !members.is_empty() && node.path != "/")
+        .then(|| object_of(node, ObjectKind::Group, detail))
 }
 
 fn object_of(node: &Node, kind: ObjectKind, detail: String) -> ObjectInfo {
@@ -208,7 +225,7 @@ mod tests {
         let node = |path| (0, Node::new(path, Data::Number(1), 0, &[]));
         let users = (0..100_000).map(|number| format!("/users/{number}"));
         let paths = ["/users".to_owned()].into_iter().chain(users).chain([format!("/users/7{GATE}")]);
-        let found = list(assemble(paths.map(node).collect()), Depth::Children);
+        let found = list(assemble(paths.map(node).collect()), Some(Depth::Children));
         assert_eq!(found.len(), 100_001);
         let semaphores = found.iter().filter(|object| object.kind == ObjectKind::Semaphore);
         assert_eq!(semaphores.map(|object| &object.path).collect::<Vec<_>>(), ["/users/7"]);

@@ -87,6 +87,8 @@ pub enum ObjectKind {
     Group,
     /// Shards, with their workers and their locks.
     Shards,
+    /// A value: a persistent node whose bytes are not in any other object's format.
+    Value,
 }
 
 impl ObjectKind {
@@ -110,6 +112,7 @@ impl ObjectKind {
             ObjectKind::MissGuard => "miss_guard",
             ObjectKind::Group => "group",
             ObjectKind::Shards => "shards",
+            ObjectKind::Value => "value",
             ObjectKind::Directory => "directory",
             ObjectKind::Unreadable => "unreadable",
         }
@@ -145,11 +148,11 @@ pub struct ObjectInfo {
     pub detail: String,
 }
 
-/// Lists the objects at and below `path`, sorted by path. `None` stands for the root.
+/// Lists the objects at `path` and, with a `depth`, below it, sorted by path. No `path` stands for the root.
 pub(crate) async fn inspect_all(
     context: &Context,
     path: Option<&ZnodePath>,
-    depth: Depth,
+    depth: Option<Depth>,
     retry: Retry,
 ) -> Result<Vec<ObjectInfo>> {
     let path = path.map_or("/", ZnodePath::as_str);

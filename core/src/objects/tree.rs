@@ -61,14 +61,16 @@ pub(super) enum Data {
     Shards(String),
     Misses,
     Number(i64),
-    /// The node is empty, or belongs to another program.
-    Other,
+    /// Plain bytes, of this length.
+    Value(usize),
+    /// The node is empty, and has or had children.
+    Directory,
     /// This client may not read it, or it has too many children to list them.
     Unreadable,
 }
 
 impl Data {
-    fn read(entry: &Entry) -> Data {
+    fn read(name: &str, entry: &Entry) -> Data {
         let data = &entry.data[..];
         if entry.owner != 0 {
             return Data::Identity(identity(data));
@@ -82,8 +84,11 @@ impl Data {
         let described = described.or_else(|| Record::FORMAT.describe_newer(data).map(Data::NewerRun));
         described.unwrap_or_else(|| match likely_value(data) {
             Some(value) => Data::Number(value),
-            None if has_misses(data) => Data::Misses,
-            None => Data::Other,
+            None if is_key(name) && has_misses(data) => Data::Misses,
+            None if data.is_empty() && (entry.children.count > 0 || entry.children.deleted > 0) => {
+                Data::Directory
+            }
+            None => Data::Value(data.len()),
         })
     }
 }
@@ -117,6 +122,12 @@ impl Node {
         }
     }
 
+    /// Returns whether ephemeral children would make the node a group.
+    pub(super) fn may_be_group(&self) -> bool {
+        let is_plain = matches!(self.data, Data::Directory | Data::Value(_) | Data::Number(_));
+        is_plain && self.queue.is_none() && self.stripes.is_none()
+    }
+
     /// Returns the paths of the children to read: all that may be objects if `all` is set, and otherwise those that belong to the node.
     /// A node that `is_listed` may be a group, which one of its children shows.
     fn next(&self, mut names: Vec<String>, all: bool, is_listed: bool) -> Vec<String> {
@@ -124,7 +135,7 @@ impl Node {
             // There may be thousands of locks, which add nothing to the object.
             names.retain(|name| name != LOCKS && name != shards::DRAINING);
         }
-        let may_be_group = is_listed && self.queue.is_none() && matches!(self.data, Data::Other);
+        let may_be_group = is_listed && self.may_be_group();
         let member = names.iter().filter(|name| may_be_group && may_be_member(name)).min().cloned();
         let first = self.queue.as_ref().map(|queue| queue.first.as_str());
         let is_private = |name: &str| is_record(name) || is_stripe(name) || name.starts_with(TOMBSTONE);
@@ -148,12 +159,19 @@ pub(super) fn may_be_member(name: &str) -> bool {
 }
 
 /// Reads the node at `root` and those below it. One request reads up to `group` nodes. Returns `None` if there is no such node.
-pub(super) async fn read(link: &Link, root: &str, depth: Depth, group: usize) -> Result<Option<Node>, Fault> {
+///
+/// Without a `depth`, it reads only the nodes that identify `root`.
+pub(super) async fn read(
+    link: &Link,
+    root: &str,
+    depth: Option<Depth>,
+    group: usize,
+) -> Result<Option<Node>, Fault> {
     // Each node with the index of its parent, which precedes it.
     let mut nodes: Vec<(usize, Node)> = Vec::new();
     let mut level = vec![(0, root.to_owned())];
     while !level.is_empty() {
-        let all = depth == Depth::All || nodes.is_empty();
+        let all = depth.is_some_and(|depth| depth == Depth::All || nodes.is_empty());
         let groups = level.chunks(group).map(|paths| read_group(link, paths, group));
         let mut groups = stream::iter(groups.collect::<Vec<_>>()).buffered(MAX_IN_FLIGHT / group);
         let mut found = Vec::with_capacity(level.len());
@@ -216,7 +234,7 @@ async fn read_group(link: &Link, paths: &[(usize, String)], group: usize) -> Res
     let mut nodes = Vec::with_capacity(paths.len());
     for ((parent, path), (entry, names)) in paths.iter().zip(answers) {
         let (mut data, created) = match entry {
-            Ok(entry) => (Data::read(&entry), entry.ctime),
+            Ok(entry) => (Data::read(name_of(path), &entry), entry.ctime),
             Err(Fault::Refused(Refusal::NoNode)) => continue,
             Err(Fault::Refused(_)) => (Data::Unreadable, 0),
             Err(fault) => return Err(fault),

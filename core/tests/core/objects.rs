@@ -57,11 +57,15 @@ fn all_kinds_of_objects_are_listed_with_their_holders_and_waiters() {
             ("rate_limiter", "/limits/api", None, 0, "100 per 1s"),
             ("semaphore", "/limits/gpus", by_holder, 0, "2 of 5 permits held"),
             ("rw_lock", "/locks/catalog", by_holder, 0, "2 readers"),
+            ("value", "/locks/config", None, 0, "10 bytes"),
             ("rw_lock", "/locks/kazoo", by_holder, 0, ""),
             ("mutex", "/locks/report", by_holder, 1, ""),
             ("miss_guard", "/misses", None, 0, "1 key"),
         ]
     );
+    for object in &all {
+        assert_eq!(other.identify(&object.path).wait().unwrap(), std::slice::from_ref(object));
+    }
     // The server runs on this machine, so its clock is the same.
     let held = all.iter().filter(|object| object.holder.is_some());
     assert!(held.clone().all(|object| object.since.is_some_and(|since| since > before)), "{all:?}");
@@ -125,6 +129,38 @@ fn one_request_reads_many_nodes() {
     let requests = proxy.frames().into_iter().filter(|frame| frame.is_request(Op::Any));
     let requests = requests.filter(|frame| !frame.is_request(Op::Ping)).count();
     assert_eq!(requests, 22, "sync, the root, and 15 nodes in each of the others");
+
+    proxy.clear_frames();
+    assert_eq!(client.identify("/").timeout(TIMEOUT).wait().unwrap(), []);
+    let requests = proxy.frames().into_iter().filter(|frame| frame.is_request(Op::Any));
+    assert_eq!(
+        requests.filter(|frame| !frame.is_request(Op::Ping)).count(),
+        3,
+        "sync, the root, and one child"
+    );
+}
+
+#[test]
+fn values_are_listed_even_if_they_are_empty_locked_or_parents() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    for (path, data) in [("/empty", ""), ("/locked", "true"), ("/parent", "disabled"), ("/parent/child", "x")]
+    {
+        client.value(path).set(data).wait().unwrap();
+    }
+    let _guard = client.mutex("/locked").acquire().wait().unwrap();
+    client.mutex("/free").acquire().wait().unwrap().release().wait().unwrap();
+    let objects = client.inspect_all("/", Depth::Children).wait().unwrap();
+    assert_eq!(
+        objects.iter().map(|it| (it.kind.name(), &*it.path, &*it.detail)).collect::<Vec<_>>(),
+        [
+            ("value", "/empty", "0 bytes"),
+            ("mutex", "/locked", ""),
+            ("value", "/locked", "4 bytes"),
+            ("directory", "/parent", "1 child"),
+            ("value", "/parent", "8 bytes"),
+        ]
+    );
 }
 
 #[test]

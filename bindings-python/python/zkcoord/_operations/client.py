@@ -147,6 +147,9 @@ class ClientOperations(PublicObject):
     def _access(self, path: str, timeout: float | timedelta | None) -> _zkcoord.Op[Access]:
         return self._native.access(_arguments.text("path", path), _arguments.timeout(timeout)).then(access)
 
+    def _identify(self, path: str, timeout: float | timedelta | None) -> _zkcoord.Op[list[ObjectInfo]]:
+        return self._native.identify(_arguments.text("path", path), _arguments.timeout(timeout)).then(objects)
+
     def _inspect_all(
         self, path: str, recursive: bool, timeout: float | timedelta | None
     ) -> _zkcoord.Op[list[ObjectInfo]]:

@@ -114,6 +114,10 @@ class Client(
         """Returns what this client may do at ``path``. As :meth:`zkcoord.Client.access`."""
         return await result_of(self._access(path, timeout))
 
+    async def identify(self, path: str, *, timeout: float | timedelta | None = None) -> list[ObjectInfo]:
+        """Returns the objects at ``path`` itself. As :meth:`zkcoord.Client.identify`."""
+        return await result_of(self._identify(path, timeout))
+
     async def inspect_all(
         self, path: str, *, recursive: bool = False, timeout: float | timedelta | None = None
     ) -> list[ObjectInfo]:
