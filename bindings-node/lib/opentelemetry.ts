@@ -6,7 +6,7 @@
 import native from '../native.cjs'
 import * as check from './arguments.js'
 import type { Client } from './client.js'
-import { checkClient, total } from './exported.js'
+import { Clients, checkClient } from './exported.js'
 import type { Metric, Series } from './metrics.js'
 import { type Tracer, tracingOf } from './span.js'
 
@@ -34,10 +34,7 @@ interface Providers {
   tracerProvider?: { getTracer(name: string, version: string): Tracer } | undefined
 }
 
-/** The clients of a meter, each with its series as they were at the last collection. */
-type Reported = Map<Client, Map<string, Series>>
-
-const reportedTo = new WeakMap<Meter, Reported>()
+const reportedTo = new WeakMap<Meter, Clients>()
 
 /**
  * Reports the metrics of the client to OpenTelemetry at each collection, and makes a span for each acquire of one of its locks. The
@@ -63,16 +60,16 @@ export function instrument(client: Client, providers: Providers): () => void {
   if (tracerProvider) check.callable('tracerProvider.getTracer', tracerProvider.getTracer)
   const meter = meterProvider?.getMeter('zkcoord', native.VERSION)
   const reported = meter && (reportedTo.get(meter) ?? createInstruments(meter, client.metrics().metrics))
-  reported?.set(client, reported.get(client) ?? new Map())
+  reported?.add(client)
   if (tracerProvider) tracingOf(client).tracer = tracerProvider.getTracer('zkcoord', native.VERSION)
   return () => {
-    reported?.delete(client)
+    reported?.remove(client)
     if (tracerProvider) tracingOf(client).tracer = undefined
   }
 }
 
-function createInstruments(meter: Meter, metrics: readonly Metric[]): Reported {
-  const reported: Reported = new Map()
+function createInstruments(meter: Meter, metrics: readonly Metric[]): Clients {
+  const [reported, recorded] = [new Clients(), new Map<string, Series>()]
   const [histograms, observed] = [new Map<string, Histogram>(), new Map<string, object>()]
   // All histograms have the same buckets.
   const { buckets = [] } = metrics.flatMap(({ series }) => series).find(({ buckets }) => buckets.length > 0) ?? {}
@@ -84,12 +81,9 @@ function createInstruments(meter: Meter, metrics: readonly Metric[]): Reported {
   }
   // The SDK calls back before it reads the histograms.
   const collect = (observer: Observer) => {
-    const all = [...reported].map(([client, last]) => {
-      const { metrics } = client.metrics()
-      catchUp(metrics, last, histograms)
-      return metrics
-    })
-    for (const { name, series } of total(all)) {
+    const total = reported.total()
+    catchUp(total, recorded, histograms)
+    for (const { name, series } of total) {
       const instrument = observed.get(name)
       if (instrument) for (const { value, labels } of series) observer.observe(instrument, value, labels)
     }
@@ -99,7 +93,7 @@ function createInstruments(meter: Meter, metrics: readonly Metric[]): Reported {
   return reported
 }
 
-/** Records the durations of one client that are new. */
+/** Records the durations that are new. */
 function catchUp(metrics: readonly Metric[], last: Map<string, Series>, histograms: Map<string, Histogram>): void {
   for (const { name, series: all } of metrics) {
     const histogram = histograms.get(name)

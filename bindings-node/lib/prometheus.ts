@@ -2,7 +2,7 @@
 
 import * as check from './arguments.js'
 import type { Client } from './client.js'
-import { checkClient, total } from './exported.js'
+import { Clients, checkClient } from './exported.js'
 import type { Metric } from './metrics.js'
 
 /**
@@ -17,10 +17,10 @@ interface Registry {
 const sources = new WeakMap<Registry, Source>()
 
 /**
- * Lets a registry of prom-client read the metrics of the client at each scrape, also after its close. The figures of several
+ * Lets a registry of prom-client read the metrics of the client at each scrape, until it is closed. The figures of several
  * clients are added up, and so are those of a cluster's workers by an `AggregatorRegistry`.
  *
- * @returns a function that removes the client again
+ * @returns a function that removes the client. Its counts stay in the sums, as do those of a closed client
  * @throws {@link InvalidArgumentError} if an argument is invalid
  *
  * @example
@@ -43,18 +43,18 @@ export function registerMetrics(client: Client, registry: Registry): () => void 
     if (!registry.getSingleMetric(metric.prometheusName))
       registry.registerMetric(collector(metric, index, source) as never)
   }
-  return () => void source.clients.delete(client)
+  return () => source.clients.remove(client)
 }
 
 /** The clients of one registry. */
 class Source {
-  readonly clients = new Set<Client>()
+  readonly clients = new Clients()
   #metrics: Metric[] | undefined
 
   /** Returns their figures. A scrape asks for all metrics at one moment, and gets them from one reading. */
   read(): Metric[] {
     if (!this.#metrics) queueMicrotask(() => (this.#metrics = undefined))
-    this.#metrics ??= total([...this.clients].map((client) => client.metrics().metrics))
+    this.#metrics ??= this.clients.total()
     return this.#metrics
   }
 }

@@ -66,6 +66,20 @@ scenario('the SDK gets the figures of the clients', async ({ client }) => {
   }
 })
 
+scenario('a replaced client keeps its counts, and none is reported twice', async ({ client }) => {
+  const reader = new Reader()
+  const providers = { meterProvider: new MeterProvider({ readers: [reader] }) }
+  const [first, second] = [await client(), await client()]
+  for (const [before, each] of [first, second, first].entries()) {
+    const remove = instrument(each, providers)
+    await each.mutex('/lock').run(() => each.counter('/counter').add())
+    remove()
+    const points = await reader.points()
+    assert.equal(points.get('zkcoord.counters.changes counter  ok'), before + 1)
+    assert.equal((points.get('zkcoord.lock.hold.duration mutex  released') as Histogram).count, before + 1)
+  }
+})
+
 scenario('an acquire has a span below its parent', async ({ client }) => {
   const [one, exporter] = [await client(), new InMemorySpanExporter()]
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())

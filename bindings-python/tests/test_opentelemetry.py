@@ -88,6 +88,18 @@ def test_clients_are_added_up_until_they_are_removed(sandbox: Sandbox, sdk: Sdk)
         instrument(one, meter_provider=sdk.tracers)  # type: ignore[arg-type]
 
 
+def test_a_replaced_client_keeps_its_counts_and_none_is_reported_twice(sandbox: Sandbox, sdk: Sdk) -> None:
+    first, second = sandbox.client(), sandbox.client()
+    for count, client in enumerate([first, second, first], 1):
+        remove = instrument(client, **sdk.providers)
+        with client.mutex("/lock"):
+            client.counter("/counter").add()
+        remove()
+        points = sdk.points()
+        assert points["zkcoord.counters.changes", "counter", "", "ok"].value == count
+        assert points["zkcoord.lock.hold.duration", "mutex", "", "released"].count == count
+
+
 def test_an_acquire_has_a_span_below_its_parent(client: zkcoord.Client, sdk: Sdk) -> None:
     instrument(client, **sdk.providers)
     mutex = client.mutex("/lock", name="a")

@@ -1,5 +1,8 @@
 """The collector for prometheus-client."""
 
+import gc
+import weakref
+
 import pytest
 import zkcoord
 import zkcoord.prometheus
@@ -35,9 +38,24 @@ def test_clients_are_added_up(sandbox: Sandbox) -> None:
     labels = {"kind": "mutex", "name": "", "end": "released", "le": "+Inf"}
     assert registry.get_sample_value("zkcoord_lock_hold_duration_seconds_bucket", labels) == 2
     removals[1]()
-    assert registry.get_sample_value("zkcoord_lock_hold_duration_seconds_bucket", labels) == 1
+    assert registry.get_sample_value("zkcoord_lock_hold_duration_seconds_bucket", labels) == 2
     with pytest.raises(zkcoord.InvalidArgument, match="client"):
         zkcoord.prometheus.register(registry, registry)  # type: ignore[arg-type]
+
+
+def test_a_closed_client_leaves_only_its_counts(sandbox: Sandbox) -> None:
+    registry, labels = CollectorRegistry(), {"kind": "counter", "name": "", "result": "ok"}
+    with zkcoord.connect(sandbox.hosts) as client:
+        zkcoord.prometheus.register(client, registry)
+        client.counter("/counter").add()
+        assert registry.get_sample_value("zkcoord_session_state", {"state": "connected"}) == 1
+    assert registry.get_sample_value("zkcoord_session_state", {"state": "connected"}) == 0
+    closed = weakref.ref(client)
+    del client
+    gc.collect()
+    assert closed() is None
+    assert registry.get_sample_value("zkcoord_counters_changes_total", labels) == 1
+    assert registry.get_sample_value("zkcoord_session_state", {"state": "closed"}) == 1
 
 
 def test_a_child_of_fork_reports_only_its_own_client(sandbox: Sandbox) -> None:

@@ -87,6 +87,42 @@ tests:
           - exp_labels: { severity: warning, kind: once, path: /late }
             exp_annotations: { summary: The job /late is overdue }
 
+  - name: the leader of another service does not hide a missing one
+    interval: 1m
+    input_series:
+      - { series: 'zkcoord_election_leader{job="billing", instance="a"}', values: 0x5 }
+      - { series: 'zkcoord_election_leader{job="billing", instance="a", name="main"}', values: 1x5 }
+      - { series: 'zkcoord_election_leader{job="mail", instance="b"}', values: 1x5 }
+      - { series: 'zkcoord_election_leader{job="mail", instance="c"}', values: 0x5 }
+      - { series: 'zkcoord_election_leader{job="mail", instance="b", name="main"}', values: 0x5 }
+    alert_rule_test:
+      - alertname: ZkcoordNoLeader
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: billing }
+            exp_annotations: { summary: The election "" has no leader }
+          - exp_labels: { severity: critical, job: mail, name: main }
+            exp_annotations: { summary: The election "main" has no leader }
+
+  - name: a job fails, even before the first scrape, and no replica of the same service succeeds
+    interval: 1m
+    input_series:
+      - { series: 'zkcoord_job_runs_total{job="billing", instance="a", name="report", result="failed"}', values: 0x69 1+1x30 }
+      - { series: 'zkcoord_job_runs_total{job="billing", instance="a", name="report", result="succeeded"}', values: 7x100 }
+      - { series: 'zkcoord_job_runs_total{job="mail", instance="b", name="report", result="failed"}', values: 0x69 1x30 }
+      - { series: 'zkcoord_job_runs_total{job="mail", instance="c", name="report", result="succeeded"}', values: _x80 1x20 }
+      - { series: 'zkcoord_job_runs_total{job="mail", instance="d", name="migrate", result="failed"}', values: _x70 1 stale }
+      - { series: 'zkcoord_job_runs_total{job="mail", instance="b", name="old", result="failed"}', values: 3x100 }
+    alert_rule_test:
+      - { alertname: ZkcoordJobFailing, eval_time: 79m }
+      - alertname: ZkcoordJobFailing
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: billing, name: report, result: failed }
+            exp_annotations: { summary: 'The job "report" of billing has failed, with no success in the last hour' }
+          - exp_labels: { severity: warning, job: mail, name: migrate, result: failed }
+            exp_annotations: { summary: 'The job "migrate" of mail has failed, with no success in the last hour' }
+
   - name: sequence numbers run out, also of a lock that is free at the moment
     interval: 1m
     input_series:

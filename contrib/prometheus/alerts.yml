@@ -22,11 +22,12 @@ groups:
         annotations:
           summary: "{{ $labels.path }} has had the same holder for 15 minutes; waiters: {{ $value }}"
 
+      # Services are judged separately, because their elections may have the same name, or none.
       # The first part needs the metrics of all candidates. The second needs only `zkcoord metrics`, to which an election without
       # candidates is invisible, so it looks for one that was there within a day.
       - alert: ZkcoordNoLeader
         expr: |
-          sum by (name) (zkcoord_election_leader) == 0
+          sum by (cluster, namespace, job, name) (zkcoord_election_leader) == 0
           or (
             max_over_time(zkcoord_object_holders{kind="election"}[1d])
             unless zkcoord_object_holders > 0
@@ -45,6 +46,25 @@ groups:
           severity: warning
         annotations:
           summary: "The job {{ $labels.path }} is overdue"
+
+      # As for losses, a new series counts in full: a job may run before its process is first scraped.
+      - record: job:zkcoord_job_runs:increase1h
+        expr: |
+          sum by (cluster, namespace, job, name, result) (
+            (max_over_time(zkcoord_job_runs_total[1h]) unless last_over_time(zkcoord_job_runs_total[1d] offset 1h))
+            or increase(zkcoord_job_runs_total[1h])
+          )
+
+      # Unlike ZkcoordJobOverdue, this needs no exporter, and covers jobs with a key.
+      - alert: ZkcoordJobFailing
+        expr: |
+          job:zkcoord_job_runs:increase1h{result="failed"} > 0
+          unless ignoring (result) job:zkcoord_job_runs:increase1h{result="succeeded"} > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The job "{{ $labels.name }}" of {{ $labels.job }} has failed, with no success in the last hour'
 
       # A lock has no series while it is free.
       - alert: ZkcoordSequenceNumbersRunOut

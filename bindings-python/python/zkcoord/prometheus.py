@@ -29,12 +29,12 @@ _collectors: WeakKeyDictionary[CollectorRegistry, _Collector] = WeakKeyDictionar
 def register(
     client: zkcoord.Client | zkcoord.aio.Client, registry: CollectorRegistry = prometheus_client.REGISTRY
 ) -> Callable[[], None]:
-    """Lets the registry read the metrics of the client at each scrape, also after its close.
+    """Lets the registry read the metrics of the client at each scrape, until the client is closed.
 
     The figures of several clients are added up. A child of ``fork()`` reports only the clients that it has made.
 
     Returns:
-        A function that removes the client again.
+        A function that removes the client. Its counts stay in the sums, as do those of a closed client.
 
     Raises:
         InvalidArgument: An argument is invalid.

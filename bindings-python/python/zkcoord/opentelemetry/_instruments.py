@@ -7,6 +7,7 @@ that are new. The core has only their buckets and their sum, so durations are ch
 from __future__ import annotations
 
 import math
+import os
 import threading
 import time
 from collections.abc import Iterator
@@ -28,22 +29,21 @@ class Instruments:
     def __init__(self, meter: Meter) -> None:
         self._meter = meter
         self._clients = Clients()
-        self._recorded: dict[ClientOperations, _Recorded] = {}
+        # By process, because the totals start afresh in a child of fork().
+        self._recorded: dict[int, _Recorded] = {}
         self._histograms: dict[str, Histogram] = {}
 
     def add(self, client: ClientOperations) -> None:
         """Reports the client from now on. Makes the instruments with the first one."""
         self._clients.add(client)
-        self._recorded.setdefault(client, _Recorded())
         if not self._histograms:
             figures = client.metrics()
             for metric in figures.metrics:
                 self._create(metric, _bounds(figures))
 
     def remove(self, client: ClientOperations) -> None:
-        """Does not report the client any more."""
+        """Stops reading the client, and keeps what it has counted."""
         self._clients.remove(client)
-        self._recorded.pop(client, None)
 
     def _create(self, metric: Metric, bounds: list[float]) -> None:
         meter, name, unit, description = self._meter, metric.name, metric.unit, metric.description
@@ -57,18 +57,17 @@ class Instruments:
             meter.create_observable_up_down_counter(name, [partial(self._observe, name)], unit, description)
 
     def _observe(self, name: str, options: CallbackOptions) -> list[Observation]:
+        total = self._clients.total()
         # Once in each collection. The SDK calls back before it reads the histograms.
         if name == "zkcoord.session.state":
             deadline = time.monotonic() + options.timeout_millis / 1000 * _SHARE_OF_TIMEOUT
-            for client, figures in self._clients.read().items():
-                if (recorded := self._recorded.get(client)) is not None:
-                    recorded.catch_up(figures, self._histograms, deadline)
-        metrics = (metric for metric in self._clients.total() if metric.name == name)
+            self._recorded.setdefault(os.getpid(), _Recorded()).catch_up(total, self._histograms, deadline)
+        metrics = (metric for metric in total if metric.name == name)
         return [Observation(series.value, series.labels) for metric in metrics for series in metric.series]
 
 
 class _Recorded:
-    """The durations of one client that the histograms have got."""
+    """The durations that the histograms have received."""
 
     def __init__(self) -> None:
         self._busy = threading.Lock()
@@ -76,10 +75,10 @@ class _Recorded:
         self._counts: dict[tuple[str, ...], list[int]] = {}
         self._sums: dict[tuple[str, ...], float] = {}
 
-    def catch_up(self, figures: Metrics, histograms: dict[str, Histogram], deadline: float) -> None:
+    def catch_up(self, total: list[Metric], histograms: dict[str, Histogram], deadline: float) -> None:
         """Records the durations that are new, until the deadline."""
         with self._busy:
-            for metric in figures.metrics:
+            for metric in total:
                 for series in metric.series if metric.name in histograms else ():
                     for duration in self._take_new(metric.name, series):
                         histograms[metric.name].record(duration, series.labels)
