@@ -56,3 +56,24 @@ def test_watch_prints_the_queue_after_each_change(sandbox: Sandbox) -> None:
         assert json.loads(watching.line())["contenders"] == []
     watching.signal(2)
     assert watching.finish() == (130, "", "")
+
+
+def test_every_permit_of_a_semaphore_is_held(sandbox: Sandbox, client: Client) -> None:
+    with client.semaphore("/gpus", 3).acquire(permits=2):
+        for path in ("/gpus", "/gpus/leases"):
+            found = call(sandbox, "inspect", "--json", path).json()
+            assert ([each["role"] for each in found["contenders"]], found["warnings"]) == (["holder"] * 2, [])
+
+
+def test_a_semaphore_in_the_layout_of_kazoo(sandbox: Sandbox, client: Client) -> None:
+    client.value("/gpus").set(b"1")
+    with client.group("/gpus").join("0a" * 16, b"web-1"), client.mutex("/gpus-__lock__", scheme="kazoo"):
+        holder, waiter = call(sandbox, "inspect", "--json", "/gpus").json()["contenders"]
+    assert (holder["identity"], holder["role"], waiter["role"]) == ("web-1", "holder", "waiter")
+
+
+def test_a_job_that_runs_for_a_key_is_not_free(sandbox: Sandbox, client: Client) -> None:
+    with client.once("/job", key="a").begin() as turn:
+        for path in ("/job", "/job/key=a"):
+            (holder,) = call(sandbox, "inspect", "--json", path).json()["contenders"]
+            assert holder["node"] == turn.guard.node

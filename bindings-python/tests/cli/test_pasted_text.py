@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 from conftest import REFUSING, Sandbox
+from zkcoord.cli import secret
 from zkcoord.cli.options import duration
 from zkcoord_command import call
 
@@ -67,3 +68,23 @@ def test_empty_hosts_are_refused(sandbox: Sandbox) -> None:
 def test_a_misplaced_password_is_not_shown(sandbox: Sandbox, arguments: list[str]) -> None:
     ran = call(sandbox, *arguments)
     assert (ran.code, "s3cret" in ran.out + ran.err) == (64, False), ran
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("form", ["{}", "{}\r\n", "{}\r", "{}\n \t\n\n", "\r\n{}\r\n\r\n"])
+def test_a_secret_file_may_have_blank_lines(tmp_path: Path, form: str, encoding: str) -> None:
+    (file := tmp_path / "secret").write_bytes(form.format("sé cret ").encode(encoding))
+    assert secret.read("--auth", f"@{file}") == "sé cret ".encode()
+
+
+@pytest.mark.parametrize("option", ["--auth", "--sasl", "--tls-key-password"])
+@pytest.mark.parametrize("text", ["digest:a:s3cret\n# old: s3cret\n", "digest:a:s3cret\r\rdigest:b:s3cret"])
+def test_a_second_line_is_refused_and_not_shown(tmp_path: Path, option: str, text: str) -> None:
+    (file := tmp_path / "secret").write_text(text)
+    for given, source in ((f"@{file}", f"the file {file}"), (text, "the value")):
+        ran = call(None, "--hosts", REFUSING, option, given, "ls", "/")
+        assert (ran.code, f"{option}: {source} has a second line" in ran.err, "s3cret" in ran.err) == (
+            64,
+            True,
+            False,
+        )

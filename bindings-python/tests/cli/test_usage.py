@@ -1,3 +1,4 @@
+import json
 import re
 import subprocess
 import sys
@@ -9,7 +10,7 @@ from conftest import REFUSING, Sandbox
 from zkcoord.cli import main
 from zkcoord_command import call, environment, run
 
-COMMANDS = ("lock", "once", "elect", "inspect", "counter", "limit", "doctor")
+COMMANDS = ("lock", "once", "elect", "inspect", "counter", "limit", "doctor", "value", "revoke")
 
 
 @pytest.mark.parametrize(
@@ -48,6 +49,9 @@ COMMANDS = ("lock", "once", "elect", "inspect", "counter", "limit", "doctor")
         (["counter", "/n", "add", "many"], "must be an integer: 'many'"),
         (["counter", "/n", "add", "9223372036854775808"], "must fit in a signed 64-bit integer"),
         (["counter", "/n", "set"], "set: missing the new value"),
+        (["value", "/v", "set"], "set: missing the new value"),
+        (["value", "/v", "delete", "x"], "takes no data"),
+        (["lock", "--max-hold", "0", "/lock", "--", "true", "--json"], "error: --max-hold 0: must be more"),
         (["counter", "/n", "watch", "3"], "takes no number"),
         (["--auth", "secret", "inspect", "/lock"], "--auth: must be SCHEME:SECRET"),
         (["--auth", "@/nowhere/file", "inspect", "/lock"], "No such file"),
@@ -59,6 +63,8 @@ def test_invalid_usage_is_reported(sandbox: Sandbox, arguments: list[str], messa
     assert (code, out) == (64, ""), err
     assert message in err
     assert "secret" not in err
+    code, out, err = call(sandbox, "--json", *arguments)
+    assert (code, out, json.loads(err)["error"]["code"]) == (64, "", "INVALID_ARGUMENT")
 
 
 def test_a_path_that_is_not_valid_utf8_is_refused(sandbox: Sandbox) -> None:

@@ -1,7 +1,8 @@
 """The command line ``zkcoord``: runs commands under a lock, shows queues, counts, and finds problems. See docs/cli.md.
 
 Each command has its own module here. They share ``options.py`` (arguments, and the client made from them),
-``console.py`` (output), ``exit_codes.py`` and ``interruption.py`` (Ctrl-C and similar signals).
+``kinds.py`` (what is at a path), ``console.py`` (output),
+``exit_codes.py`` and ``interruption.py`` (Ctrl-C and similar signals).
 """
 
 from __future__ import annotations
@@ -31,8 +32,10 @@ from zkcoord.cli import (
     metrics,
     once,
     options,
+    revoke,
     streams,
     sweep,
+    value,
 )
 from zkcoord.cli.interruption import Interrupted, interruptible
 from zkcoord.cli.program import CannotRun
@@ -41,24 +44,26 @@ from zkcoord.errors import ZkcoordError
 _DESCRIPTION = "Locks and counters over ZooKeeper, from the command line."
 _EPILOG = """\
 examples:
-  zkcoord lock /locks/report -- ./make-report        run it while no other host does
+  zkcoord lock /locks/report -- ./make-report        run it on one host at a time
   zkcoord lock --try /locks/report -- ./make-report  the same, but do not wait
   zkcoord once --every 1d /jobs/report -- ./report   run it on one host each day
   zkcoord elect /leader -- ./scheduler               keep it running on one host
-  zkcoord inspect /locks/report                      list the holder and the waiters of a lock
+  zkcoord inspect /locks/report                      list a lock's holder and waiters
   zkcoord members /workers                           list the live members of a group
   zkcoord ls -r /                                    list all locks, counters and other objects
-  zkcoord sweep /limits                              delete idle limiters and the like
+  zkcoord sweep /limits                              delete idle limiters and other expired nodes
   zkcoord counter /counters/runs add                 add 1, and print the new value
   zkcoord limit /limits/api set --permits 50         change a rate limit for all programs
-  zkcoord metrics --port 9181 /locks /jobs           report them to Prometheus
+  zkcoord value /config/primary set db-2:5432        store a value
+  zkcoord metrics --port 9281 /locks /jobs           export them to Prometheus
   zkcoord doctor /locks/report                       look for problems
   zkcoord dev                                        run a throwaway ZooKeeper to try all this
 
-environment: ZKCOORD_HOSTS, ZKCOORD_AUTH, ZKCOORD_SASL and ZKCOORD_TLS_KEY_PASSWORD are the defaults
-of --hosts, --auth, --sasl and --tls-key-password.
-exit codes: 0 success, 64 invalid usage, 69 no server reachable, 75 timed out, 77 not authorized;
-lock, once and elect otherwise exit with the code of their command. All exit codes: docs/cli.md.
+environment: ZKCOORD_HOSTS, ZKCOORD_AUTH, ZKCOORD_SASL and ZKCOORD_TLS_KEY_PASSWORD set the defaults
+for --hosts, --auth, --sasl and --tls-key-password.
+exit codes: 0 success, 64 usage error, 65 another kind of object at PATH, 69 no server reachable,
+75 timed out, 77 not authorized; lock, once and elect otherwise pass on their command's exit code.
+For the full list, see docs/cli.md.
 """
 
 
@@ -66,19 +71,37 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Runs one command, by default that of this process's arguments, and returns the exit code."""
     streams.repair()
     parser = options.parser(_DESCRIPTION, _EPILOG)
-    commands = parser.add_subparsers(metavar="COMMAND", required=True)
-    for command in (lock, once, elect, inspect, members, ls, sweep, counter, limit, metrics, doctor, dev):
+    commands = parser.add_subparsers(title="commands", metavar="COMMAND")
+    for command in (
+        lock,
+        once,
+        elect,
+        ls,
+        inspect,
+        revoke,
+        members,
+        counter,
+        limit,
+        value,
+        sweep,
+        metrics,
+        doctor,
+        dev,
+    ):
         command.add_to(commands)
     completions.add_to(commands, parser)
     manual.add_to(commands, parser)
-    out = console.Console(json=False)
+    arguments = sys.argv[1:] if arguments is None else arguments
+    out = console.Console(json=options.wants_json(arguments))
     try:
         parsed = options.parse(parser, arguments)
-        out = console.Console(json=parsed.json)
         with interruptible():
             code: int = parsed.run(parsed, out)
             console.flush_results()
             return code
+    except options.UsageError as error:
+        out.usage_error(*error.args)
+        return exit_codes.USAGE
     except ZkcoordError as error:
         out.error(error.code, str(error))
         return exit_codes.of(error)

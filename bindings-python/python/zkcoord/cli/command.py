@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import time
 
 from zkcoord.cli import options, program
 from zkcoord.cli.console import Console
@@ -19,15 +20,13 @@ def add_options(parser: options.Parser) -> None:
         "--grace",
         metavar="S",
         type=options.duration,
-        help="seconds from SIGTERM to SIGKILL; default: a quarter of the session timeout, at most 3/8 of it",
+        help="seconds between SIGTERM and SIGKILL, at most 3/8 of the session timeout; default: 1/4 of it",
     )
     verbosity = parser.add_mutually_exclusive_group()
     verbosity.add_argument(
-        "-v", "--verbose", action="store_true", help="show the progress of the wait even without a terminal"
+        "-v", "--verbose", action="store_true", help="report progress even without a terminal"
     )
-    verbosity.add_argument(
-        "-q", "--quiet", action="store_true", help="show no progress, only errors and losses"
-    )
+    verbosity.add_argument("-q", "--quiet", action="store_true", help="report only errors and losses")
 
 
 def check(given: argparse.Namespace) -> None:
@@ -43,6 +42,13 @@ def check(given: argparse.Namespace) -> None:
     program.check(given.command[0])
 
 
+def time_left(client: Client, deadline: float | None) -> float | None:
+    """Returns the timeout for a read that precedes an acquire. After the deadline, it gets as long as a try."""
+    if deadline is None:
+        return None
+    return max(0.0, deadline - time.monotonic()) or client.session_timeout / 4
+
+
 class LockedCommand:
     """The command, and the client whose locks it runs under."""
 
@@ -53,8 +59,8 @@ class LockedCommand:
         self._out = out
         self._supervisor = Supervisor(out, client, given.grace, is_quiet=given.quiet, is_service=is_service)
 
-    def run(self, guard: Guard) -> Ended:
-        """Runs the command until its process group is gone, or until the lock is about to be lost.
+    def run(self, guard: Guard, max_hold: float | None = None) -> Ended:
+        """Runs the command until its process group is gone, the lock is about to be lost, or ``max_hold`` is over.
 
         Raises:
             CannotRun: It could not be started.
@@ -69,7 +75,7 @@ class LockedCommand:
             value = environment.get(name, "")
             if not value.startswith("@") and not (name == "ZKCOORD_SASL" and value.startswith("kerberos")):
                 environment.pop(name, None)
-        ended = self._supervisor.run(guard, self._given.command, environment)
+        ended = self._supervisor.run(guard, self._given.command, environment, max_hold)
         if self._out.json:
             self._out.event("ended", "", code=ended.code)
         return ended

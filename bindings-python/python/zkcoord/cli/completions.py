@@ -11,7 +11,7 @@ from functools import partial
 from zkcoord.cli import exit_codes, options
 from zkcoord.cli.console import Console
 
-_DESCRIPTION = "Prints the script with which a shell completes the commands and options of zkcoord."
+_DESCRIPTION = "Prints a shell completion script for zkcoord's commands and options."
 _EPILOG = """\
 examples:
   zkcoord completions bash > ~/.local/share/bash-completion/completions/zkcoord

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import io
 import json
 import os
 import sys
@@ -32,6 +34,15 @@ class Console:
         with _writing_result():
             print(json.dumps(value) if self.json else text, file=sys.stdout, flush=True)
 
+    def data(self, value: object, data: bytes) -> None:
+        """Prints a result on stdout: ``value`` as JSON, or ``data``, which is escaped only for a terminal."""
+        if not self.json and isinstance(sys.stdout, io.TextIOWrapper) and not sys.stdout.isatty():
+            with _writing_result():
+                sys.stdout.buffer.write(data)
+        elif self.json or data:
+            lines = data.decode(errors="backslashreplace").removesuffix("\n").split("\n")
+            self.result(value, "\n".join(map(printable, lines)))
+
     def event(self, kind: str, text: str, **details: object) -> None:
         """Prints an event on stderr."""
         self._print_stderr(json.dumps({"event": kind, **details}) if self.json else f"zkcoord: {text}")
@@ -40,6 +51,13 @@ class Console:
         """Prints an error on stderr."""
         as_json = json.dumps({"error": {"code": code, "message": message}})
         self._print_stderr(as_json if self.json else f"zkcoord: error: {printable(message)}")
+
+    def usage_error(self, usage: str, program: str, message: str) -> None:
+        """Prints an error in the arguments on stderr."""
+        if self.json:
+            self.error("INVALID_ARGUMENT", message)
+        else:
+            self._print_stderr(f"{usage}{program}: error: {printable(message)}")
 
     def status(self, text: str) -> None:
         """Shows a status line, which the next one replaces. An empty text removes it."""
@@ -100,6 +118,15 @@ def _writing_result() -> Iterator[None]:
 def printable(text: str) -> str:
     """Returns the text with control characters escaped, because it was written by others and goes to a terminal."""
     return "".join(each if each.isprintable() else each.encode("unicode_escape").decode() for each in text)
+
+
+def data_fields(data: bytes) -> dict[str, str | None]:
+    """Returns bytes for JSON: as text if they are UTF-8, and always in Base64."""
+    try:
+        text = data.decode()
+    except UnicodeDecodeError:
+        text = None
+    return {"data": text, "data_base64": base64.b64encode(data).decode()}
 
 
 def seconds(value: float) -> str:

@@ -5,13 +5,15 @@ from __future__ import annotations
 import argparse
 import re
 
-from zkcoord.cli import exit_codes, options
+from zkcoord.cli import exit_codes, kinds, options
 from zkcoord.cli.console import Console
+from zkcoord.client import Client
+from zkcoord.errors import BadData
 
 _DESCRIPTION = """\
-Prints the value of the counter at PATH; changes it and prints the new value; or prints
-every new value. A change is applied exactly once or not at all. If the outcome cannot be
-known, the exit code is 74.
+Prints the value of the counter at PATH, after applying the change if there is one. A change
+is applied exactly once or not at all; if the outcome is unknown, the exit code is 74.
+For a striped counter, get prints the sum.
 """
 _EPILOG = """\
 examples:
@@ -20,7 +22,7 @@ examples:
   zkcoord counter /counters/stock add -3
   zkcoord counter /counters/runs set 0
   zkcoord counter /counters/runs delete       remove its node
-  zkcoord counter /counters/runs repair 0     set the value only if the node holds no counter
+  zkcoord counter /counters/runs repair 0     overwrite the node only if it is not a valid counter
   zkcoord counter /counters/jobs watch        print a line for every change
 """
 
@@ -31,10 +33,10 @@ def add_to(commands: options.Commands) -> None:
         commands,
         "counter",
         run,
-        summary="read, change or follow a counter",
+        summary="read, change or watch a counter",
         description=_DESCRIPTION,
         epilog=_EPILOG,
-        path="the node of the counter, like /counters/runs",
+        path="the counter's path, like /counters/runs",
     )
     parser.usage = "zkcoord counter [options] PATH [get | add [N] | set N | delete | repair N | watch]"
     parser.add_argument(
@@ -50,9 +52,8 @@ def add_to(commands: options.Commands) -> None:
     parser.add_argument(
         "--format",
         choices=("i64", "i32", "text"),
-        default="i64",
-        help="the format of the node: i64 as Curator's DistributedAtomicLong, i32 as its SharedCount, text as kazoo's "
-        "Counter; default: i64",
+        help="how the number is stored: i64 for Curator's DistributedAtomicLong, i32 for its SharedCount, text for "
+        "kazoo's Counter; default: i64",
     )
     options.add_timeout(parser, default=10.0)
 
@@ -67,12 +68,15 @@ def run(given: argparse.Namespace, out: Console) -> int:
     if given.action in ("get", "delete", "watch") and number is not None:
         given.parser.error(f"{given.action}: takes no number, but got {number}")
     with options.connect(given) as client:
-        counter = client.counter(given.path, format=given.format)
+        counter = client.counter(given.path, format=given.format or "i64")
+        kind = _checked_kind(client, given)
 
         def show(value: int) -> None:
             out.result({"path": given.path, "value": value}, str(value))
 
-        if given.action == "watch":
+        if kind == "striped_counter":
+            show(client.striped_counter(given.path).sum(timeout=given.timeout))
+        elif given.action == "watch":
             with counter.watch() as values:
                 for value in values:
                     show(value)
@@ -90,6 +94,28 @@ def run(given: argparse.Namespace, out: Console) -> int:
         else:
             show(counter.get(timeout=given.timeout))
     return exit_codes.OK
+
+
+def _checked_kind(client: Client, given: argparse.Namespace) -> str | None:
+    """Returns the kind of object at the path, or raises ``BadData`` if the action would misread or damage it."""
+    accepted = ["counter", "striped_counter"]
+    # A damaged counter is listed as a value, and so is a binary one whose bytes happen to be printable.
+    if given.action == "repair" or given.format:
+        accepted.append("value")
+    found = kinds.expect(kinds.at(client, given.path, given.timeout), "a counter", accepted)
+    if found is None:
+        return None
+    if found.kind == "striped_counter" and given.action != "get":
+        raise BadData(
+            f"cannot {given.action} {given.path}: its kind is striped_counter, which supports only get"
+        )
+    if found.kind == "counter" and not given.format:
+        stored = kinds.counter_format(client, found, given.timeout)
+        if stored != "i64":
+            raise BadData(
+                f"{given.path} is a counter in the {stored} format; pass --format {stored} before the path"
+            )
+    return found.kind
 
 
 def _integer(text: str) -> int:

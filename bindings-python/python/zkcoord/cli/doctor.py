@@ -17,11 +17,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass
 from typing import Literal
 
-from zkcoord.cli import exit_codes, options
+from zkcoord.cli import exit_codes, options, queues
 from zkcoord.cli.console import Console, printable
 from zkcoord.cli.servers import Server, addresses, ask
 from zkcoord.client import Client
-from zkcoord.errors import InvalidArgument, ZkcoordError
+from zkcoord.errors import BadData, InvalidArgument, ZkcoordError
 from zkcoord.tls import Tls
 
 _DESCRIPTION = """\
@@ -198,7 +198,11 @@ def _check_permissions(given: argparse.Namespace, client: Client) -> Iterator[Ch
 
 
 def _check_queue(given: argparse.Namespace, client: Client, next_number: int) -> Iterator[Check]:
-    queue = client.mutex(given.path).inspect(timeout=given.timeout)
+    try:
+        queue = queues.read(client, given.path, given.timeout)
+    except BadData as other_kind:
+        yield Check("queue", "ok", str(other_kind))
+        return
     holders = [each.identity for each in queue if each.role == "holder"]
     if queue:
         yield Check("queue", "ok", f"held by {', '.join(holders)}; {len(queue) - len(holders)} waiting")

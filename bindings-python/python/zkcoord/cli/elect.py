@@ -5,26 +5,26 @@ from __future__ import annotations
 import argparse
 import sys
 
-from zkcoord.cli import command, options
+from zkcoord.cli import command, kinds, options
 from zkcoord.cli.console import Console, printable
 from zkcoord.contender import Contender
 from zkcoord.guard import Guard
 
 _DESCRIPTION = """\
-Waits until this host leads, and runs a command for as long as it does. If the leadership is
-lost, the command is ended before another host can lead, and runs again when this host leads
-again. When the command ends by itself, the next host leads, and zkcoord exits with its exit
-code. Start it on every host, by a service manager that starts it again.
+Runs a command for as long as this host is the leader. If the host loses the leadership, the
+command is stopped before another host can take over, and restarted on re-election. When the
+command exits on its own, the next host takes over and zkcoord exits with the same code. Run
+it on every host, under a service manager that restarts it.
 
-The command has the same environment, signals and end as in zkcoord lock. If a signal ends it,
-the processes that it leaves behind get SIGTERM.
+The environment and signals work as for zkcoord lock. If a signal kills the command, any
+processes it leaves behind get SIGTERM.
 """
 _EPILOG = """\
 examples:
   zkcoord elect /services/billing/leader -- ./scheduler
   zkcoord inspect /services/billing/leader      # the leader and the candidates
 
-exit codes: as zkcoord lock.
+exit codes: the same as for zkcoord lock.
 """
 
 
@@ -37,7 +37,7 @@ def add_to(commands: options.Commands) -> None:
         summary="keep a command running on one host, the leader",
         description=_DESCRIPTION,
         epilog=_EPILOG,
-        path="the directory of the election, like /services/billing/leader",
+        path="the election's path, like /services/billing/leader",
         takes_command=True,
     )
     parser.usage = "zkcoord elect [options] PATH -- CMD..."
@@ -51,6 +51,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
     with options.connect(given) as client:
         locked = command.LockedCommand(given, out, client, is_service=True)
         election = client.election(given.path, scheme=given.scheme)
+        kinds.expect_lock(client, given.path, "an election", None)
 
         def report(leader: Contender | None) -> None:
             identity = leader.identity if leader else None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from zkcoord import errors
 
 OK = 0
-# doctor has found something broken, or a job is overdue.
+# doctor has found something broken, a job is overdue, or a value or a holder does not exist.
 PROBLEMS_FOUND = 1
 # EX_USAGE, EX_DATAERR, EX_UNAVAILABLE, EX_SOFTWARE, EX_OSERR, EX_CANTCREAT, EX_IOERR, EX_TEMPFAIL, EX_NOPERM.
 USAGE = 64

@@ -5,15 +5,14 @@ from __future__ import annotations
 import argparse
 import time
 
-from zkcoord.cli import exit_codes, options
+from zkcoord.cli import exit_codes, options, queues
 from zkcoord.cli.console import Console, printable
 from zkcoord.contender import Contender, Queue
-from zkcoord.errors import AcquireTimeout, ConnectionLost, SessionExpired
+from zkcoord.errors import AcquireTimeout, BadData, ConnectionLost, SessionExpired
 
 _DESCRIPTION = """\
-Lists the holders and waiters of the lock at PATH in order, whatever library they use. The
-lock may be a mutex or a read/write lock. Warns about libraries that do not see each other.
-The holders of a semaphore are at PATH/leases, its waiters at PATH/locks.
+Lists the holders and waiters of the lock, semaphore, election or job at PATH in order,
+whichever library they use. Warns about libraries that do not see each other.
 """
 _EPILOG = """\
 examples:
@@ -29,18 +28,20 @@ def add_to(commands: options.Commands) -> None:
         commands,
         "inspect",
         run,
-        summary="list the holders and waiters of a lock",
+        summary="list a lock's holders and waiters",
         description=_DESCRIPTION,
         epilog=_EPILOG,
-        path="the directory of the lock, like /locks/report",
+        path="the lock's path, like /locks/report",
     )
-    parser.add_argument("--watch", action="store_true", help="continue, and list the queue after each change")
+    parser.add_argument(
+        "--watch", action="store_true", help="keep running, and reprint the queue when it changes"
+    )
     parser.add_argument(
         "--interval",
         metavar="S",
         type=options.duration,
         default=1.0,
-        help="seconds between two checks for changes; default: 1",
+        help="seconds between checks with --watch; default: 1",
     )
     options.add_timeout(parser, default=10.0)
 
@@ -48,42 +49,30 @@ def add_to(commands: options.Commands) -> None:
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
     with options.connect(given) as client:
-        mutex = client.mutex(given.path)
         if not given.watch:
-            queue = mutex.inspect(timeout=given.timeout)
+            queue = queues.read(client, given.path, given.timeout)
             out.result(_as_json(given.path, queue), _as_text(given.path, queue, out))
             return exit_codes.OK
         shown: object = None
         while True:
             try:
-                queue = mutex.inspect(timeout=given.timeout)
-                if shown != (list(queue), queue.warnings):
-                    shown = (list(queue), queue.warnings)
-                    text = out.clear_screen() + _as_text(given.path, queue, out)
-                    out.result(_as_json(given.path, queue), text)
+                queue = queues.read(client, given.path, given.timeout)
+            except BadData:
+                if shown is None:
+                    raise
+                queue = Queue()  # the lock is free, which leaves only the data at its path
             except (AcquireTimeout, ConnectionLost, SessionExpired) as error:
                 out.event("unanswered", str(error), code=error.code)
+                time.sleep(given.interval)
+                continue
+            if shown != (list(queue), queue.warnings):
+                shown = (list(queue), queue.warnings)
+                out.result(_as_json(given.path, queue), out.clear_screen() + _as_text(given.path, queue, out))
             time.sleep(given.interval)
 
 
 def _as_json(path: str, queue: Queue) -> dict[str, object]:
-    return {
-        "path": path,
-        "contenders": [
-            {
-                "node": each.node,
-                "identity": each.identity,
-                # A string, because many JSON readers lack 64-bit integers. In the form of ZooKeeper's own tools.
-                "session_id": f"{each.session_id & (2**64 - 1):#x}",
-                "role": each.role,
-                "mode": each.mode,
-                "library": each.library,
-                "waiting_since": each.waiting_since.isoformat(),
-            }
-            for each in queue
-        ],
-        "warnings": queue.warnings,
-    }
+    return {"path": path, "contenders": list(map(queues.as_json, queue)), "warnings": queue.warnings}
 
 
 def _as_text(path: str, queue: Queue, out: Console) -> str:

@@ -5,21 +5,20 @@ from __future__ import annotations
 import argparse
 import math
 
-from zkcoord.cli import exit_codes, options
+from zkcoord.cli import exit_codes, kinds, options
 from zkcoord.cli.console import Console
 from zkcoord.client import Client
-from zkcoord.errors import BadData
 
 _DESCRIPTION = """\
-Prints the limit in force at PATH and the permits that are free, after the change if there is
-one. It uses no permit. A limit that is set here applies to all programs until it is unset.
+Applies the change, if any, and prints the rate limit at PATH and the available permits,
+without using one. A limit set here overrides that of all programs until you unset it.
 """
 _EPILOG = """\
 examples:
   zkcoord limit /limits/api                           print the limit and the free permits
   zkcoord limit /limits/api set --permits 50          change the permits, and keep the period
   zkcoord limit /limits/api set --permits 9 --per 1h
-  zkcoord limit /limits/api unset                     the limit of the programs applies again
+  zkcoord limit /limits/api unset                     go back to the programs' own limit
   zkcoord limit /limits/user-42 reset                 forget the used permits
 """
 _NUMBERS: tuple[str, ...] = ("limit", "per", "remaining", "retry_after", "reset_after")
@@ -34,7 +33,7 @@ def add_to(commands: options.Commands) -> None:
         summary="show, change or reset a rate limiter",
         description=_DESCRIPTION,
         epilog=_EPILOG,
-        path="the node of the rate limiter, like /limits/api",
+        path="the rate limiter's path, like /limits/api",
     )
     parser.usage = (
         "zkcoord limit [options] PATH [show | set [--permits N] [--per S] [--burst N] | unset | reset]"
@@ -44,11 +43,11 @@ def add_to(commands: options.Commands) -> None:
         "action",
         choices=("show", "set", "unset", "reset"),
         nargs="?",
-        help="default: show, or set with a value",
+        help="default: show, or set if you pass a new limit",
     )
-    add("--permits", metavar="N", type=_number, help="the permits of each period; may have a fraction")
-    add("--per", metavar="S", type=options.period, help="the period: seconds, or like 5m, 12h or 1d")
-    add("--burst", metavar="N", type=options.count, help="the permits that may be used at once")
+    add("--permits", metavar="N", type=_number, help="permits per period; may be fractional")
+    add("--per", metavar="S", type=options.period, help="the period, in seconds or like 5m, 12h or 1d")
+    add("--burst", metavar="N", type=options.count, help="how many permits may be used at once")
     options.add_timeout(parser, default=10.0)
 
 
@@ -82,12 +81,10 @@ def run(given: argparse.Namespace, out: Console) -> int:
 
 def _detail(client: Client, given: argparse.Namespace) -> str | None:
     """Returns the limit as ``zkcoord ls`` shows it, or ``None`` if the node has none."""
-    for found in client.inspect_all(given.path, timeout=given.timeout):
-        if found.path == given.path and found.kind == "rate_limiter":
-            return found.detail
-        if found.path == given.path and found.kind != "directory":
-            raise BadData(f"{given.path} is no rate limiter: its kind is {found.kind}")
-    return None
+    found = kinds.expect(kinds.at(client, given.path, given.timeout), "a rate limiter", ("rate_limiter",))
+    if found is None:
+        client.value(given.path).get(stale=True, timeout=given.timeout)  # fails if an ACL hides the limit
+    return found.detail if found else None
 
 
 def _number(text: str) -> float:

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 
-from zkcoord.cli import command, exit_codes, options
+from zkcoord.cli import command, exit_codes, kinds, options
 from zkcoord.cli.console import Console
 from zkcoord.cli.progress import Progress
 from zkcoord.client import Client
@@ -15,13 +15,12 @@ from zkcoord.errors import AcquireTimeout, InvalidArgument
 from zkcoord.guard import Guard
 
 _DESCRIPTION = """\
-Acquires the lock at PATH, runs a command, and releases the lock when the command has
-ended: after a signal or a loss, when all processes of its group have. Exits with the exit
-code of the command.
+Acquires the lock at PATH, runs a command, releases the lock, and exits with the command's
+exit code. After a signal or a loss, it waits for the command's whole process group.
 
-The command finds the fencing token in ZKCOORD_TOKEN and PATH in ZKCOORD_LOCK. It runs in
-its own process group, to which signals are forwarded. When the lock is about to be lost,
-the group gets SIGTERM, and SIGKILL before the servers can grant the lock to others.
+The command gets the fencing token in ZKCOORD_TOKEN and the lock's path in ZKCOORD_LOCK. It
+runs in its own process group, and signals are forwarded to it. If the lock is about to be lost,
+the group gets SIGTERM, and then SIGKILL before anyone else can acquire the lock.
 """
 _EPILOG = """\
 examples:
@@ -30,10 +29,11 @@ examples:
   zkcoord lock --try /locks/report -- ./make-report || [ $? -eq 75 ]   # skip it if the lock is held
   zkcoord lock --permits 3 /limits/downloads -- ./download             # at most three at a time
   zkcoord lock --shared /locks/catalogue -- ./look-up                  # other readers may hold it too
+  zkcoord lock --max-hold 1h /locks/report -- ./make-report            # stop it if it hangs
 
-exit codes: that of the command, or 128 + N if signal N has ended it; 75 timed out; 76 the
-lock was lost, although the command ended with 0; 127 command not found; 126 the command
-cannot be run; 64, 69, 77: see zkcoord --help.
+exit codes: the command's, or 128 + N if signal N killed it; 75 timed out; 76 the command
+exited with 0, but had lost the lock or exceeded --max-hold; 126 command not executable;
+127 command not found. For 64, 65, 69 and 77, see zkcoord --help.
 """
 
 
@@ -43,10 +43,10 @@ def add_to(commands: options.Commands) -> None:
         commands,
         "lock",
         run,
-        summary="run a command while a lock is held",
+        summary="run a command while holding a lock",
         description=_DESCRIPTION,
         epilog=_EPILOG,
-        path="the directory of the lock, like /locks/report",
+        path="the lock's path, like /locks/report",
         takes_command=True,
     )
     parser.usage = "zkcoord lock [options] PATH -- CMD..."
@@ -61,15 +61,15 @@ def add_to(commands: options.Commands) -> None:
         "--try", dest="timeout", action="store_const", const=0.0, help="do not wait; same as --timeout 0"
     )
     kind = parser.add_mutually_exclusive_group()
-    kind.add_argument("--shared", action="store_true", help="the read side of a read/write lock")
+    kind.add_argument("--shared", action="store_true", help="take a read lock, shared with other readers")
     kind.add_argument(
-        "--write", action="store_true", help="its write side; only needed beside Curator's read/write locks"
+        "--write", action="store_true", help="take a write lock; only needed with Curator's read/write locks"
     )
     kind.add_argument(
         "--permits",
         metavar="N",
         type=options.count,
-        help="a semaphore with N permits; all clients must give the same N",
+        help="use a semaphore with N permits; all clients must pass the same N",
     )
     parser.add_argument(
         "--take",
@@ -77,6 +77,12 @@ def add_to(commands: options.Commands) -> None:
         type=options.count,
         default=1,
         help="the number of permits to acquire; default: 1",
+    )
+    parser.add_argument(
+        "--max-hold",
+        metavar="S",
+        type=options.period,
+        help="stop the command after S seconds: SIGTERM, then SIGKILL after --grace; default: no limit",
     )
     options.add_scheme(parser)
     command.add_options(parser)
@@ -89,14 +95,30 @@ def run(given: argparse.Namespace, out: Console) -> int:
         raise InvalidArgument(f"--scheme {given.scheme}: semaphores support only the scheme curator")
     if given.take > (given.permits or 1):
         raise InvalidArgument(f"--take {given.take}: must be at most {given.permits or 1}, see --permits")
+    if given.max_hold == 0:
+        raise InvalidArgument("--max-hold 0: must be more than 0")
     deadline = None if given.timeout is None else time.monotonic() + given.timeout
     with options.connect(given, within=given.timeout) as client:
         locked = command.LockedCommand(given, out, client)
+        _check_kind(given, out, client, command.time_left(client, deadline))
         guard = _acquire(given, out, client, deadline)
         if guard is None:
             return exit_codes.TIMED_OUT
         with guard:
-            return locked.run(guard).code
+            return locked.run(guard, given.max_hold).code
+
+
+def _check_kind(given: argparse.Namespace, out: Console, client: Client, timeout: float | None) -> None:
+    if given.permits:
+        # All that remains of an idle semaphore is its number of permits, which looks like a 32-bit counter.
+        found = kinds.expect(kinds.at(client, given.path, timeout), "a semaphore", ("semaphore", "counter"))
+        if found and found.kind == "counter" and kinds.counter_format(client, found, timeout) != "i32":
+            raise kinds.refusal(found, "a semaphore")
+        return
+    objects = kinds.expect_lock(client, given.path, "a mutex or read/write lock", timeout)
+    if any(each.kind == "once" for each in objects) and not given.quiet:
+        text = f"{given.path} is also a job of zkcoord once, whose runs this lock does not exclude"
+        out.event("warning", text, message=text)
 
 
 def _acquire(given: argparse.Namespace, out: Console, client: Client, deadline: float | None) -> Guard | None:

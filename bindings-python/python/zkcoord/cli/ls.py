@@ -9,13 +9,13 @@ from zkcoord.cli.console import Console, printable
 from zkcoord.object_info import ObjectInfo
 
 _DESCRIPTION = """\
-Lists the locks, semaphores, counters, rate limiters, jobs, elections and groups at and below PATH,
-whatever library made them, each with its holder and the number of callers that wait. Locks that
-nobody holds are not listed, because the servers delete them.
+Lists the locks, counters, rate limiters, jobs, groups, values and other objects at and under
+PATH, whichever library created them, with their holders and the number of waiters. Free locks
+are not listed, because the servers delete them.
 """
 _EPILOG = """\
 examples:
-  zkcoord ls /                 the objects and directories at the top
+  zkcoord ls /                 the top-level objects and directories
   zkcoord ls -r /              everything
   zkcoord ls -r --json / | jq -r '.objects[] | select(.waiters > 0).path'
 """
@@ -28,13 +28,13 @@ def add_to(commands: options.Commands) -> None:
         commands,
         "ls",
         run,
-        summary="list the locks, counters and other objects below a path",
+        summary="list the locks, counters and other objects under a path",
         description=_DESCRIPTION,
         epilog=_EPILOG,
         path="any path, like /locks or /",
     )
     parser.add_argument(
-        "-r", "--recursive", action="store_true", help="everything below PATH, not only its children"
+        "-r", "--recursive", action="store_true", help="list everything under PATH, not just its children"
     )
     # One call reads all nodes, and there may be hundreds of thousands.
     options.add_timeout(parser, default=60.0)

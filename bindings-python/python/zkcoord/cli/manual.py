@@ -10,7 +10,7 @@ import zkcoord
 from zkcoord.cli import exit_codes, options
 from zkcoord.cli.console import Console
 
-_DESCRIPTION = "Prints the manual page zkcoord(1), in the format of man."
+_DESCRIPTION = "Prints the zkcoord(1) man page."
 _EPILOG = """\
 examples:
   zkcoord manual | man -l -

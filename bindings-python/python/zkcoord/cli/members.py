@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import argparse
-import base64
 
-from zkcoord.cli import exit_codes, options
-from zkcoord.cli.console import Console, printable
+from zkcoord.cli import exit_codes, kinds, options
+from zkcoord.cli.console import Console, data_fields, printable
 from zkcoord.member import Member
 
 _DESCRIPTION = """\
-Lists the live members of the group at PATH in the order in which they joined, with their
-data. Those of Curator's GroupMember and of kazoo's Party are listed too.
+Lists the live members of the group at PATH, with their data, in the order they joined.
+Also works for Curator's GroupMember, kazoo's Party, and the workers of shards.
 """
 _EPILOG = """\
 examples:
@@ -33,10 +32,10 @@ def add_to(commands: options.Commands) -> None:
         summary="list the live members of a group",
         description=_DESCRIPTION,
         epilog=_EPILOG,
-        path="the directory of the group, like /workers",
+        path="the group's path, like /workers",
     )
     parser.add_argument(
-        "--watch", action="store_true", help="continue, and list the members after each change"
+        "--watch", action="store_true", help="keep running, and reprint the list when it changes"
     )
     options.add_timeout(parser, default=10.0)
 
@@ -50,7 +49,12 @@ def run(given: argparse.Namespace, out: Console) -> int:
         out.result(as_json, out.clear_screen() + text if given.watch else text)
 
     with options.connect(given) as client:
-        group = client.group(given.path)
+        objects = kinds.at(client, given.path, given.timeout)
+        # The node of a group may have data, and then it is just a value while the group is empty.
+        found = kinds.expect(
+            objects, "a group", ("group", "shards", "value") if given.watch else ("group", "shards")
+        )
+        group = client.group(f"{given.path}/workers" if found and found.kind == "shards" else given.path)
         if given.watch:
             with group.watch() as lists:
                 for members in lists:
@@ -61,14 +65,9 @@ def run(given: argparse.Namespace, out: Console) -> int:
 
 
 def _as_json(member: Member) -> dict[str, object]:
-    try:
-        text = member.data.decode()
-    except UnicodeDecodeError:
-        text = None
     return {
         "name": member.name,
-        "data": text,
-        "data_base64": base64.b64encode(member.data).decode(),
+        **data_fields(member.data),
         "since": member.since.isoformat(),
         # A string, because many JSON readers lack 64-bit integers. In the form of ZooKeeper's own tools.
         "session_id": f"{member.session_id & (2**64 - 1):#x}",

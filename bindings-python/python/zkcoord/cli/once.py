@@ -9,7 +9,7 @@ import time
 from contextlib import suppress
 from datetime import datetime
 
-from zkcoord.cli import command, exit_codes, options
+from zkcoord.cli import command, exit_codes, kinds, options
 from zkcoord.cli.console import Console, printable, seconds
 from zkcoord.cli.program import CannotRun
 from zkcoord.client import Client
@@ -107,6 +107,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
     with options.connect(given) as client:
         locked = command.LockedCommand(given, out, client)
         try:
+            _check_kind(given, client, max(given.timeout, client.session_timeout / 4))
             asked = _job(given, client).begin(timeout=max(0.0, deadline - time.monotonic()))
         except AcquireTimeout as error:
             # Exit code 75 would claim that another host runs the job.
@@ -123,6 +124,12 @@ def _job(given: argparse.Namespace, client: Client) -> Once:
     return client.once(
         given.path, every=given.every, schedule=given.schedule, tz=given.tz, key=given.key, on=given.on
     )
+
+
+def _check_kind(given: argparse.Namespace, client: Client, timeout: float) -> None:
+    # A job can share its path, and nothing shows it there before its first run, or if it has keys.
+    shared = (*kinds.LOCKS, *kinds.DATA) if given.command or given.key is not None else ()
+    kinds.expect(kinds.at(client, given.path, timeout), "a job", ("once", *shared))
 
 
 def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.LockedCommand, turn: Turn) -> int:
@@ -154,6 +161,7 @@ def _administer(given: argparse.Namespace, out: Console) -> int:
         given.parser.error(f"{'--status' if given.status else '--forget'} runs no command")
     timeout = given.timeout or _ANSWER_TIMEOUT
     with options.connect(given) as client:
+        _check_kind(given, client, timeout)
         if given.forget:
             _job(given, client).forget(timeout)
             return exit_codes.OK

@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import argparse
-import codecs
 import math
 import os
 import re
-import sys
 from collections.abc import Callable, Sequence
-from pathlib import Path
+from itertools import takewhile
 from typing import NoReturn, TypeAlias
 
 import zkcoord
-from zkcoord.cli import exit_codes
-from zkcoord.cli.console import flush_results, printable
+from zkcoord.cli import secret
+from zkcoord.cli.console import flush_results
 from zkcoord.client import Client
 from zkcoord.sasl import Sasl
 from zkcoord.tls import Tls
+
+
+class UsageError(Exception):
+    """An error in the arguments. Its ``args`` are the usage text, the command's name and the message."""
 
 
 class Parser(argparse.ArgumentParser):
@@ -28,9 +30,8 @@ class Parser(argparse.ArgumentParser):
         super().__init__(allow_abbrev=False, **settings)  # type: ignore[arg-type]
 
     def error(self, message: str) -> NoReturn:
-        """Prints an error about the arguments and exits."""
-        self.print_usage(sys.stderr)
-        self.exit(exit_codes.USAGE, f"{self.prog}: error: {printable(message)}\n")
+        """Raises a :class:`UsageError`."""
+        raise UsageError(self.format_usage(), self.prog, message)
 
     def exit(self, status: int = 0, message: str | None = None) -> NoReturn:
         """Exits, and fails if --help or --version could not be written."""
@@ -105,7 +106,7 @@ def add_timeout(parser: Parser, *, default: float) -> None:
         metavar="S",
         type=duration,
         default=default,
-        help=f"seconds to wait for each answer; default: {default:g}",
+        help=f"seconds to wait for each response; default: {default:g}",
     )
 
 
@@ -115,7 +116,7 @@ def add_scheme(parser: Parser) -> None:
         "--scheme",
         choices=("curator", "kazoo"),
         default="curator",
-        help="the library whose node names to use; default: curator",
+        help="which library's node names to use; default: curator",
     )
 
 
@@ -136,16 +137,16 @@ def _common() -> Parser:
         "--session-timeout",
         metavar="S",
         type=period,
-        help="seconds after which the servers end a silent session; default: 10",
+        help="seconds of silence before the servers expire the session; default: 10",
     )
-    add("--connect-timeout", metavar="S", type=period, help="seconds connecting may take; default: 10")
-    add("--identity", metavar="TEXT", help="the text that others see in the queue; default: host:pid")
+    add("--connect-timeout", metavar="S", type=period, help="seconds to wait for a connection; default: 10")
+    add("--identity", metavar="TEXT", help="the name that other clients see in the queue; default: host:pid")
     add(
         "--auth",
         metavar="SCHEME:SECRET",
         type=_credentials,
-        help="credentials like digest:user:password, or @FILE for a file that contains them; default: $ZKCOORD_AUTH. "
-        "All users of this machine can see arguments, but not the file and the environment",
+        help="credentials like digest:user:password, or @FILE to read them from a file; default: $ZKCOORD_AUTH. "
+        "Prefer the file or the variable: other users of this machine can see arguments",
     )
     add(
         "--sasl",
@@ -156,22 +157,22 @@ def _common() -> Parser:
     add(
         "--acl",
         choices=("open", "creator", "read"),
-        help="the permissions of created nodes; default: open",
+        help="the permissions for new nodes; default: open",
     )
     add(
         "--tls",
         action="store_true",
-        help="encrypt connections and trust the system's authorities; each of the next options implies it",
+        help="use TLS and trust the system's CAs; implied by the options below",
     )
-    add("--tls-ca", metavar="FILE", help="the only authorities to trust")
-    add("--tls-cert", metavar="FILE", help="the certificate to present")
-    add("--tls-key", metavar="FILE", help="the private key of the certificate")
+    add("--tls-ca", metavar="FILE", help="trust only the CAs in this file")
+    add("--tls-cert", metavar="FILE", help="the client certificate")
+    add("--tls-key", metavar="FILE", help="the client certificate's private key")
     add(
         "--tls-key-password",
         metavar="SECRET",
-        help="the password of an encrypted key, or @FILE; default: $ZKCOORD_TLS_KEY_PASSWORD",
+        help="the password for an encrypted key, or @FILE; default: $ZKCOORD_TLS_KEY_PASSWORD",
     )
-    add("--no-verify-hostname", action="store_true", help="accept a certificate for another host")
+    add("--no-verify-hostname", action="store_true", help="accept a certificate issued for another host")
     return made
 
 
@@ -194,14 +195,27 @@ _DEFAULTS = {
 }
 
 
-def parse(parser: Parser, arguments: Sequence[str] | None) -> argparse.Namespace:
+def wants_json(arguments: Sequence[str]) -> bool:
+    """Returns whether ``--json`` was passed, even if the other arguments are invalid."""
+    return "--json" in takewhile(lambda word: word != "--", arguments)
+
+
+def parse(parser: Parser, arguments: Sequence[str]) -> argparse.Namespace:
     """Parses the arguments. Those after ``--`` become the list ``command``, which is ``None`` without ``--``."""
-    words = list(sys.argv[1:] if arguments is None else arguments)
+    words = list(arguments)
     command = None
     if "--" in words:
         at = words.index("--")
         words, command = words[:at], words[at + 1 :]
     parsed, unknown = parser.parse_known_args(words, argparse.Namespace(**_DEFAULTS, command=command))
+    if "run" not in parsed:
+        listing = "".join(f"  {name:13}{summary}\n" for name, summary, _ in parser.commands())
+        usage = f"usage: zkcoord [options] COMMAND ...\n\ncommands:\n{listing}\n"
+        raise UsageError(
+            usage, parser.prog, "the following arguments are required: COMMAND; see zkcoord --help"
+        )
+    if command and len(command) == 1 and getattr(parsed, "data", "") is None:
+        parsed.data, command = command[0], None
     has_secret = parsed.auth or parsed.sasl or parsed.tls_key_password
     if has_secret and isinstance(paths := getattr(parsed, "path", None), list) and len(paths) > 1:
         # The rest of a password would be shown as an invalid path.
@@ -279,8 +293,10 @@ def tls(options: argparse.Namespace) -> Tls | None:
         return None
     if key and password is None:
         password = os.environ.get("ZKCOORD_TLS_KEY_PASSWORD")
-    secret = _secret("--tls-key-password", password) if password else None
-    return Tls(ca=ca, cert=cert, key=key, key_password=secret, verify_hostname=not options.no_verify_hostname)
+    key_password = secret.read("--tls-key-password", password) if password else None
+    return Tls(
+        ca=ca, cert=cert, key=key, key_password=key_password, verify_hostname=not options.no_verify_hostname
+    )
 
 
 def connect(options: argparse.Namespace, within: float | None = None, *, wait: bool = True) -> Client:
@@ -319,10 +335,10 @@ def _auth(options: argparse.Namespace) -> tuple[str, bytes] | None:
     given = _unquoted(options.auth or os.environ.get("ZKCOORD_AUTH", ""))
     if not given:
         return None
-    scheme, colon, secret = _unquoted(os.fsdecode(_secret("--auth", given))).partition(":")
+    scheme, colon, credentials = _unquoted(os.fsdecode(secret.read("--auth", given))).partition(":")
     if not scheme or not colon:
         raise zkcoord.InvalidArgument(f"--auth: {_AUTH_FORM}")
-    return scheme, os.fsencode(secret)
+    return scheme, os.fsencode(credentials)
 
 
 _SASL_FORM = "must be digest:USER:PASSWORD, kerberos, kerberos:SERVICE[/HOST] or @FILE"
@@ -339,7 +355,7 @@ def _sasl(options: argparse.Namespace) -> Sasl | None:
     given = _unquoted(options.sasl or os.environ.get("ZKCOORD_SASL", ""))
     if not given:
         return None
-    match _unquoted(_secret("--sasl", given).decode(errors="surrogateescape")).split(":", 2):
+    match _unquoted(secret.read("--sasl", given).decode(errors="surrogateescape")).split(":", 2):
         case ["digest", user, password]:
             return Sasl.digest(user, password)
         case ["kerberos"]:
@@ -356,16 +372,3 @@ def _unquoted(text: str) -> str:
     text = text.lstrip().rstrip("\r\n")
     is_quoted = len(text) > 1 and text[0] == text[-1] and text[0] in "\"'"
     return text[1:-1] if is_quoted else text
-
-
-def _secret(option: str, given: str) -> bytes:
-    """Returns the value of an option, or the line in the file that ``@FILE`` names."""
-    if not given.startswith("@"):
-        return os.fsencode(given)
-    try:
-        return Path(given[1:].rstrip("\r\n")).read_bytes().removeprefix(codecs.BOM_UTF8).rstrip(b"\r\n")
-    except OSError as error:
-        # A password may begin with "@".
-        raise zkcoord.InvalidArgument(
-            f"{option}: the file behind @ cannot be read: {error.strerror}"
-        ) from None

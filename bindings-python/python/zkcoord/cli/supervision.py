@@ -10,11 +10,13 @@
    after the grace or as in 4, whichever comes first.
 6. After a signal or a loss, all of this goes on until the whole group is gone. A command that ends undisturbed has
    finished its work: what it leaves in the background, such as a daemon, continues without the lock.
+7. After ``max_hold``, the group is ended as in 5. The lock is kept until it is gone, which ``guard.max_hold`` would not do.
 """
 
 from __future__ import annotations
 
 import errno
+import math
 import os
 import signal
 import time
@@ -97,7 +99,9 @@ class Supervisor:
         self._out = out
         self._rules = _Rules(grace, timeout / 32, is_quiet, is_service)
 
-    def run(self, guard: Guard, command: list[str], environment: Mapping[str, str]) -> Ended:
+    def run(
+        self, guard: Guard, command: list[str], environment: Mapping[str, str], max_hold: float | None
+    ) -> Ended:
         """Runs the command until it has ended, and after a signal or a loss until its whole process group is gone.
 
         Raises:
@@ -116,7 +120,7 @@ class Supervisor:
             terminal.give_foreground(group.id)
             # It may have used the terminal before it got the foreground, and been stopped.
             group.signal(signal.SIGCONT)
-            supervised = _SupervisedCommand(group, guard, terminal, reports, self._rules)
+            supervised = _SupervisedCommand(group, guard, terminal, reports, self._rules, max_hold)
             code = supervised.wait(wakeups)
             after_exception.pop_all()
             terminal.take_foreground(group.id)
@@ -161,11 +165,17 @@ class _SupervisedCommand:
     Attributes:
         was_terminated: ``True`` if it got SIGTERM because of its lock.
         was_cut_short: ``True`` if processes were ended because of the lock in a way that the exit code does not show:
-            by SIGKILL, or after the end of the command.
+            by SIGKILL, by ``max_hold``, or after the end of the command.
     """
 
     def __init__(
-        self, group: ProcessGroup, guard: Guard, terminal: Terminal, out: _Reports, rules: _Rules
+        self,
+        group: ProcessGroup,
+        guard: Guard,
+        terminal: Terminal,
+        out: _Reports,
+        rules: _Rules,
+        max_hold: float | None,
     ) -> None:
         self._group = group
         self._guard = guard
@@ -173,6 +183,7 @@ class _SupervisedCommand:
         self._out = out
         self._rules = rules
         self._lease_end = _now() + guard.lease_remaining
+        self._hold_end = _now() + (max_hold or math.inf)
         self._terminated: float | None = None
         self._suspended: float | None = None
         self._got_sigterm = False
@@ -219,26 +230,27 @@ class _SupervisedCommand:
             self._group.signal(signal.SIGCONT)
 
     def _check_lease(self) -> float | None:
-        """Performs steps 3 to 5. Returns the seconds after which to check again."""
+        """Performs steps 3 to 5, and 7. Returns the seconds after which to check again."""
         now = _now()
         if remaining := self._guard.lease_remaining:
             self._lease_end = now + remaining
         lost = self._guard.lost.is_set()
         kill_at = self._lease_end - self._rules.margin
         safe_until = kill_at - self._rules.grace
-        if not lost and now < safe_until:
+        is_over = now >= self._hold_end
+        if not lost and not is_over and now < safe_until:
             if self._terminated is not None:
                 self._terminated = None
                 self._out.event("kept", "the servers answer again, the lock is kept")
-            return safe_until - now
+            return min(safe_until, self._hold_end) - now
         if self._terminated is None:
             self._terminated = now
             self.was_terminated = self._was_disturbed = True
-            self.was_cut_short |= self._group.code is not None
-            self._report_danger()
+            self.was_cut_short |= is_over or self._group.code is not None
+            self._report_danger(is_over)
             # A group that was stopped until it is too late must not run again, not even for a moment.
             (self._send if now < kill_at else self._group.signal)(signal.SIGTERM)
-        if lost:
+        if lost or is_over:
             kill_at = min(kill_at, self._terminated + self._rules.grace)
         if now < kill_at:
             return kill_at - now
@@ -248,7 +260,10 @@ class _SupervisedCommand:
             self._out.event("killed", "the command gets SIGKILL")
         return None
 
-    def _report_danger(self) -> None:
+    def _report_danger(self, is_over: bool) -> None:
+        if is_over:
+            self._out.event("max_hold", "--max-hold is exceeded: the command gets SIGTERM")
+            return
         try:
             self._guard.check()
         except LockLost as error:

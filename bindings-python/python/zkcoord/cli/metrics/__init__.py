@@ -17,15 +17,15 @@ from zkcoord.cli.metrics.scan import Scanner
 from zkcoord.errors import InvalidArgument, ZkcoordError
 
 _DESCRIPTION = """\
-Reports the locks, elections, jobs, groups and counters at and below each PATH in Prometheus's
-text format, whatever library made them. Prints the figures once, or serves them with --port.
-The figure zkcoord_up is 0 if the servers could not be read.
+Exports the locks, elections, jobs, groups and counters at and under each PATH in Prometheus's
+text format, whichever library created them. Prints the metrics once, or serves them with
+--port. zkcoord_up is 0 if the servers could not be read.
 """
 _EPILOG = """\
 examples:
   zkcoord metrics /locks /jobs
-  zkcoord metrics --port 9181 /locks /jobs              at http://127.0.0.1:9181/metrics
-  zkcoord metrics --port 9181 --address 0.0.0.0 /locks  also for other machines
+  zkcoord metrics --port 9281 /locks /jobs              at http://127.0.0.1:9281/metrics
+  zkcoord metrics --port 9281 --address 0.0.0.0 /locks  reachable from other machines
 """
 _LOOPBACK = "127.0.0.1"
 
@@ -36,20 +36,20 @@ def add_to(commands: options.Commands) -> None:
         commands,
         "metrics",
         run,
-        summary="report the objects below some paths to Prometheus",
+        summary="export locks, jobs, groups and counters to Prometheus",
         description=_DESCRIPTION,
         epilog=_EPILOG,
-        path="any paths, like /locks or /",
+        path="one or more paths, like /locks or /",
         paths="+",
     )
-    parser.add_argument("--port", type=_port, help="serve the figures on this port; 0 chooses a free one")
+    parser.add_argument("--port", type=_port, help="serve the metrics on this port; 0 picks a free one")
     parser.add_argument("--address", metavar="HOST", help=f"the address to listen on; default: {_LOOPBACK}")
     parser.add_argument(
         "--max-objects",
         metavar="N",
         type=options.count,
         default=1000,
-        help="the most objects to report; default: 1000",
+        help="report at most N objects; default: 1000",
     )
     # Prometheus gives up after 10 s by default, and would then not learn that the servers are to blame.
     parser.add_argument(
@@ -57,7 +57,7 @@ def add_to(commands: options.Commands) -> None:
         metavar="S",
         type=options.period,
         default=8.0,
-        help="seconds that reading all paths may take; default: 8",
+        help="seconds allowed for reading all paths; default: 8",
     )
 
 

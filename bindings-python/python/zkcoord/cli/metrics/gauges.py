@@ -1,4 +1,4 @@
-"""The figures of ``zkcoord metrics``, and Prometheus's text format. docs/cli.md lists them."""
+"""The figures of ``zkcoord metrics``, and Prometheus's text format. docs/metrics.md lists them."""
 
 from __future__ import annotations
 

@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from typing import NamedTuple
 
+from zkcoord.cli.kinds import JOB_KEY
 from zkcoord.cli.metrics.gauges import Gauge, Sample
 from zkcoord.client import Client
 from zkcoord.contender import Contender
@@ -35,8 +36,7 @@ _RANKS = {
     "striped_counter": 2,
     "counter": 2,
 }
-# The directory of a job's key (docs/znodes.md). There may be one for each day or each order, so they come last.
-_KEY = re.compile(r"/key[=%#][^/]*$")
+# A job may have a key for each day or each order, so keys come last.
 _KEY_RANK = 3
 _LAST_NUMBER = 2**31 - 1
 # The objects that are read at a time, so that their round trips overlap.
@@ -104,7 +104,7 @@ class Scanner:
 
     def _rank(self, found: ObjectInfo) -> tuple[bool, int, int, float, str]:
         """Step 2: the given paths come first, and among locks the long queues and the old holders."""
-        rank = _KEY_RANK if found.kind == "once" and _KEY.search(found.path) else _RANKS[found.kind]
+        rank = _KEY_RANK if found.kind == "once" and JOB_KEY.search(found.path) else _RANKS[found.kind]
         since = found.since.timestamp() if found.since and found.kind in _LOCKS else 0.0
         return found.path not in self._paths, rank, -found.waiters, since, found.path
 

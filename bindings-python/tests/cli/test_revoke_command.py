@@ -1,0 +1,24 @@
+from conftest import TIMEOUT, Sandbox, eventually
+from zkcoord import Client
+from zkcoord_command import Running, call
+
+
+def test_a_request_leaves_the_lock_held_and_force_passes_it_on(sandbox: Sandbox, client: Client) -> None:
+    assert call(sandbox, "revoke", "/lock") == (0, "nobody holds /lock\n", "")
+    with client.mutex("/lock").acquire() as guard:
+        waiting = Running(sandbox, "lock", "/lock", "--", "echo", "next")
+        sandbox.await_children("/lock", 2)
+        assert call(sandbox, "revoke", "/lock").code == 0
+        assert eventually(lambda: guard.revoke_requested)
+        guard.check()
+        assert "only fencing tokens" in call(sandbox, "revoke", "--force", "/lock").err
+        assert guard.lost.wait(TIMEOUT)
+        assert waiting.finish() == (0, "next\n", "")
+
+
+def test_one_of_several_holders_can_be_chosen(sandbox: Sandbox, client: Client) -> None:
+    semaphore = client.semaphore("/gpus", 2)
+    with semaphore.acquire() as first, semaphore.acquire() as second:
+        assert call(sandbox, "revoke", "--force", "--holder", "nobody", "/gpus").code == 1
+        assert call(sandbox, "revoke", "--force", "--holder", second.node, "/gpus").code == 0
+        assert [each.node for each in semaphore.inspect()] == [first.node]
