@@ -76,7 +76,7 @@ scenario('a replaced client keeps its counts, and none is reported twice', async
     remove()
     const points = await reader.points()
     assert.equal(points.get('zkcoord.counters.changes counter  ok'), before + 1)
-    assert.equal((points.get('zkcoord.lock.hold.duration mutex  released') as Histogram).count, before + 1)
+    assert.equal((points.get('zkcoord.lock.hold.duration released mutex ') as Histogram).count, before + 1)
   }
 })
 

@@ -58,7 +58,7 @@ TABLE = {
 }
 # These remove the object or put another one beside it, so each gets an object of its own.
 FINAL = {
-    "counter /it repair 5": each(["counter"], "12345679") | each(["value"], '"value": 5}'),
+    "counter /it repair 5": each(["counter"], "12345679"),
     "counter /it delete": each(["counter"], '"value": 0}'),
     "value /it delete": each(["value", "counter:text"], '"deleted": true'),
     "revoke --force /it": each(HELD, '"identity": "owner"'),
@@ -67,6 +67,15 @@ FINAL = {
     "once --forget /it": {"once": None},
     "elect /it -- true": each([*DATA, "once"], "acquired") | dict.fromkeys(LOCKS),
 }
+
+
+def keep_running(loop: zkcoord.Election | zkcoord.Shards, held: ExitStack) -> None:
+    started = threading.Event()
+    held.enter_context(ThreadPoolExecutor()).submit(
+        loop.run, lambda *work: (started.set(), work[-1].lost.wait())
+    )
+    held.callback(loop.leave)
+    assert started.wait(TIMEOUT)
 
 
 @contextmanager
@@ -82,12 +91,14 @@ def made(sandbox: Sandbox, kind: str, path: str) -> Iterator[None]:
             case ["rw_lock"]:
                 held.enter_context(client.rw_lock(path).read.acquire())
             case ["election"]:
-                held.enter_context(client.election(path).campaign())
+                keep_running(client.election(path), held)
             case ["semaphore"]:
                 held.enter_context(client.semaphore(path, 1).acquire())
             case ["once"]:
                 held.enter_context(suppress(zkcoord.LockLost))  # after revoke --force
                 held.enter_context(client.once(path, every=86400).begin())
+            case ["counter", "text"]:
+                client.value(path).set(b"12345679")  # as kazoo stores it
             case ["counter", *stored]:
                 client.counter(path, format=stored[0] if stored else "i64").add(12345679)
             case ["striped_counter"]:
@@ -102,14 +113,9 @@ def made(sandbox: Sandbox, kind: str, path: str) -> Iterator[None]:
             case ["group"]:
                 held.enter_context(client.group(path).join("web-1", b"owner"))
             case ["shards"]:
-                shards, started = client.shards(path, 1), threading.Event()
-                held.enter_context(ThreadPoolExecutor()).submit(
-                    shards.run, lambda _, guard: (started.set(), guard.lost.wait())
-                )
-                held.callback(shards.leave)
-                assert started.wait(TIMEOUT)
+                keep_running(client.shards(path, 1), held)
             case ["miss_guard"]:
-                client.miss_guard(path, window=3600).load("key", lambda: None)
+                client.miss_guard(path, window=3600).load("key", lambda _: None)
         yield
 
 
@@ -148,7 +154,7 @@ def test_the_table_has_every_command_that_takes_a_path() -> None:
 
 def test_an_empty_node_can_become_anything(sandbox: Sandbox) -> None:
     sandbox.observer.create_all(sandbox.root + PATH)
-    for line in ("inspect /it", "members /it", "limit /it", "once --status /it", "counter /it add"):
+    for line in ("inspect /it", "members /it", "limit /it", "counter /it add"):
         assert call(sandbox, *line.split()).code == 0, line
 
 

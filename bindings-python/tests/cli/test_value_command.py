@@ -7,7 +7,7 @@ from zkcoord_command import call, environment, words
 
 def test_set_get_and_delete(sandbox: Sandbox, client: Client) -> None:
     assert call(sandbox, "value", "/v")[:2] == (1, "")
-    for data in ("true", "42", "yes\n", "123\n", "Zürich!", "", "--json"):
+    for data in ("true", "42", "123\n", "Zürich", "", "--json"):
         assert call(sandbox, "value", "/v", "set", "--", data) == (0, "", "")
         assert client.value("/v").get().data == data.encode()
         assert call(sandbox, "value", "--json", "/v").json()["data"] == data

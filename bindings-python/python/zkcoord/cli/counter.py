@@ -90,6 +90,10 @@ def run(given: argparse.Namespace, out: Console) -> int:
             show(number)
         elif number is not None:
             repaired = counter.repair(number, timeout=given.timeout)
+            if kind == "value" and not (repaired or given.format):
+                raise BadData(
+                    f"{given.path} may be a counter, but its kind is value; see `zkcoord value`, or pass --format"
+                )
             show(number if repaired else counter.get(timeout=given.timeout))
         else:
             show(counter.get(timeout=given.timeout))

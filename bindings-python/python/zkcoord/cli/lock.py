@@ -114,6 +114,10 @@ def _check_kind(given: argparse.Namespace, out: Console, client: Client, timeout
         found = kinds.expect(kinds.at(client, given.path, timeout), "a semaphore", ("semaphore", "counter"))
         if found and found.kind == "counter" and kinds.counter_format(client, found, timeout) != "i32":
             raise kinds.refusal(found, "a semaphore")
+        if found and found.kind == "counter" and found.detail != str(given.permits):
+            raise InvalidArgument(
+                f"--permits {given.permits}: {given.path} is a counter, or a semaphore with {found.detail} permits"
+            )
         return
     objects = kinds.expect_lock(client, given.path, "a mutex or read/write lock", timeout)
     if any(each.kind == "once" for each in objects) and not given.quiet:

@@ -10,7 +10,7 @@
    after the grace or as in 4, whichever comes first.
 6. After a signal or a loss, all of this goes on until the whole group is gone. A command that ends undisturbed has
    finished its work: what it leaves in the background, such as a daemon, continues without the lock.
-7. After ``max_hold``, the group is ended as in 5. The lock is kept until it is gone, which ``guard.max_hold`` would not do.
+7. After ``max_hold``, the group is ended as in 5. Unlike ``guard.max_hold``, that keeps the lock until it is gone.
 """
 
 from __future__ import annotations
