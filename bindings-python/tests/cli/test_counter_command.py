@@ -40,6 +40,7 @@ def test_formats_of_other_libraries(sandbox: Sandbox) -> None:
     ran = call(sandbox, "counter", "/n")
     assert (ran.code, ran.out) == (65, "")
     assert "/n" in ran.err
+    assert call(sandbox, "counter", "/n", "--format", "text", "add", "-1") == (0, "-13\n", "")
     ran = call(sandbox, "counter", "--json", "--format", "i32", "/m", "set", "2147483648")
     assert ran.code == 65
     assert json.loads(ran.err)["error"]["code"] == "OVERFLOW"

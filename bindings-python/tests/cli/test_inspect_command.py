@@ -69,6 +69,7 @@ def test_a_semaphore_in_the_layout_of_kazoo(sandbox: Sandbox, client: Client) ->
     client.value("/gpus").set(b"1")
     with client.group("/gpus").join("0a" * 16, b"web-1"), client.mutex("/gpus-__lock__", scheme="kazoo"):
         holder, waiter = call(sandbox, "inspect", "--json", "/gpus").json()["contenders"]
+        assert "held by kazoo" in call(sandbox, "revoke", "/gpus").err
     assert (holder["identity"], holder["role"], waiter["role"]) == ("web-1", "holder", "waiter")
 
 

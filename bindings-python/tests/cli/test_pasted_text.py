@@ -39,6 +39,8 @@ def test_credentials_with_a_line_end_or_quotes_are_the_same_user(sandbox: Sandbo
     for given in (f"{owner}\n", f"{owner}\r", f'"{owner}"', f"'{owner}'\r\n", f'"@{file}"', f"@{file}\r"):
         assert call(sandbox, "counter", "/n", ZKCOORD_AUTH=given) == (0, "1\n", ""), given
     assert call(sandbox, "counter", "/n", ZKCOORD_AUTH=f"{owner} ").code == 77
+    file.write_text(f"{owner} \n")
+    assert "trailing space" in call(sandbox, "counter", "/n", ZKCOORD_AUTH=f"@{file}").err
 
 
 def test_pasted_hosts_reach_the_same_root_and_the_doctor_finds_their_server(sandbox: Sandbox) -> None:

@@ -116,9 +116,7 @@ def _checked_kind(client: Client, given: argparse.Namespace) -> str | None:
     if found.kind == "counter" and not given.format:
         stored = kinds.counter_format(client, found, given.timeout)
         if stored != "i64":
-            raise BadData(
-                f"{given.path} is a counter in the {stored} format; pass --format {stored} before the path"
-            )
+            raise BadData(f"{given.path} is a counter in the {stored} format; pass --format {stored}")
     return found.kind
 
 

@@ -12,7 +12,7 @@ from typing import NoReturn, TypeAlias
 
 import zkcoord
 from zkcoord.cli import secret
-from zkcoord.cli.console import flush_results
+from zkcoord.cli.console import Console, flush_results
 from zkcoord.client import Client
 from zkcoord.sasl import Sasl
 from zkcoord.tls import Tls
@@ -214,6 +214,12 @@ def parse(parser: Parser, arguments: Sequence[str]) -> argparse.Namespace:
         raise UsageError(
             usage, parser.prog, "the following arguments are required: COMMAND; see zkcoord --help"
         )
+    actions = next((each.choices for each in parsed.parser.arguments() if each.dest == "action"), ())
+    if unknown and unknown[0] in actions and words.count(parsed.path) == words.count(unknown[0]) == 1:
+        # In Python 3.11, argparse stops looking for the action at an option that follows PATH.
+        words.remove(parsed.path)
+        words.insert(words.index(unknown[0]), parsed.path)
+        parsed, unknown = parser.parse_known_args(words, argparse.Namespace(**_DEFAULTS, command=command))
     if command and len(command) == 1 and getattr(parsed, "data", "") is None:
         parsed.data, command = command[0], None
     has_secret = parsed.auth or parsed.sasl or parsed.tls_key_password
@@ -335,7 +341,11 @@ def _auth(options: argparse.Namespace) -> tuple[str, bytes] | None:
     given = _unquoted(options.auth or os.environ.get("ZKCOORD_AUTH", ""))
     if not given:
         return None
-    scheme, colon, credentials = _unquoted(os.fsdecode(secret.read("--auth", given))).partition(":")
+    line = os.fsdecode(secret.read("--auth", given))
+    if given.startswith("@") and line.endswith((" ", "\t")):
+        text = "--auth: the file's trailing space is part of the password; remove it, or quote the line"
+        Console(json=options.json).event("warning", text, message=text)
+    scheme, colon, credentials = _unquoted(line).partition(":")
     if not scheme or not colon:
         raise zkcoord.InvalidArgument(f"--auth: {_AUTH_FORM}")
     return scheme, os.fsencode(credentials)

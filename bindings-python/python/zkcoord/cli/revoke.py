@@ -6,6 +6,7 @@ import argparse
 
 from zkcoord.cli import exit_codes, options, queues
 from zkcoord.cli.console import Console, printable
+from zkcoord.errors import Unsupported
 
 _DESCRIPTION = """\
 Asks the holders of the lock, semaphore, election or job at PATH to release it. A holder is
@@ -57,6 +58,8 @@ def run(given: argparse.Namespace, out: Console) -> int:
             return exit_codes.PROBLEMS_FOUND
         if given.force:
             revoked = [each for each in holders if client.value(each.node).delete(timeout=given.timeout)]
+        elif holders and all(each.library == "kazoo" for each in holders):
+            raise Unsupported(f"{given.path} is held by kazoo, which ignores such requests; see --force")
         else:
             revoked = [each for each in holders if client.request_revoke(each.node, given.timeout)]
     names = ", ".join(dict.fromkeys(printable(each.identity or each.node) for each in revoked))
