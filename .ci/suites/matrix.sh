@@ -41,8 +41,8 @@ skipped_in_3_5+=(every_kind_of_counter_above a_deletion_removes_all_records_and_
     a_close_with_nothing_to_flush)
 # Curator's GroupMember uses persistent watches if its own jar of ZooKeeper has them, and 3.5 has none.
 skipped_in_3_5+=(members_of_curator_and_of_zkcoord)
-# 3.5 cannot demand SASL.
-skipped_in_3_5+=(sasl::a_server_that_demands)
+# 3.5 cannot demand SASL, and has no audit log.
+skipped_in_3_5+=(sasl::a_server_that_demands the_audit_log)
 skipped_in_3_6=(throttled_requests a_create_that_is_put_off)
 # Each generation of Keeper runs the main tests of each recipe. A name also selects those that end with it, like `multi_mutex::`.
 # `keeper::` has the tests of lost connections there, with proxies of its own, and runs with the other versions.

@@ -1,6 +1,7 @@
 """Logins by DIGEST-MD5 and Kerberos, at servers that demand them."""
 
 import logging
+import re
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -139,6 +140,24 @@ def test_a_paused_kdc_costs_no_lock(kit: Kit, kerberos: ZooKeeper, use: Use) -> 
             assert guard.is_held
         finally:
             kerberos.pause_kdc(False)
+
+
+def test_a_ticket_that_is_due_for_a_refresh_still_works_while_the_kdc_is_silent(
+    kerberos: ZooKeeper, use: Use
+) -> None:
+    use(KRB5CCNAME="aging.cache", KRB5_CLIENT_KTNAME="alice.keytab")
+    connect(kerberos.hosts, KERBEROS).close()
+    # The cache has the time of the refresh as text.
+    cache = Path(f"{kerberos.sasl}/aging.cache")
+    aged, count = re.subn(rb"(?s)(refresh_time.*?\0\0\0\n)\d{10}", rb"\g<1>1000000000", cache.read_bytes())
+    assert count == 1
+    cache.write_bytes(aged)
+    kerberos.pause_kdc()
+    try:
+        with zkcoord.connect(kerberos.hosts, sasl=KERBEROS) as client:
+            assert client.counter("/aging").add(1, timeout=TIMEOUT) == 1
+    finally:
+        kerberos.pause_kdc(False)
 
 
 def test_a_missing_kerberos_is_named_with_its_package(digest: ZooKeeper, tmp_path: Path) -> None:

@@ -147,6 +147,7 @@ pub struct Error {
     code: ErrorCode,
     message: Arc<str>,
     argument: Option<Arc<Argument>>,
+    is_unreachable: bool,
 }
 
 impl Error {
@@ -160,7 +161,12 @@ impl Error {
     /// assert_eq!(error.to_string(), "UNSUPPORTED: not in this build");
     /// ```
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Error {
-        Error { code, message: message.into().into(), argument: None }
+        Error {
+            code,
+            message: message.into().into(),
+            argument: None,
+            is_unreachable: code == ErrorCode::ConnectionLost,
+        }
     }
 
     /// Returns the error for an invalid argument: its name, its value, and the problem with it. The value must not be a secret.
@@ -222,6 +228,40 @@ impl Error {
     /// ```
     pub fn argument(&self) -> Option<&Argument> {
         self.argument.as_deref()
+    }
+
+    /// Returns whether the call failed because no server responded. For a `TIMEOUT`, that tells an outage from a lock that is taken.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(mutex: zkcoord::Mutex) {
+    /// if let Err(error) = mutex.acquire().timeout(std::time::Duration::from_secs(5)).await {
+    ///     println!("status {}", if error.is_unreachable() { 503 } else { 409 });
+    /// }
+    /// # }
+    /// ```
+    pub fn is_unreachable(&self) -> bool {
+        self.is_unreachable
+    }
+
+    /// Returns the `TIMEOUT` of a call that waited for a server's response.
+    pub(crate) fn unanswered(message: impl Into<String>) -> Error {
+        Error::new(ErrorCode::Timeout, message).unreachable_if(true)
+    }
+
+    pub(crate) fn unreachable_if(self, is_unreachable: bool) -> Error {
+        Error { is_unreachable, ..self }
+    }
+
+    /// Adds the cause of the client's outage, if there is one and it can explain this error.
+    #[cold]
+    pub(crate) fn during(self, outage: Option<String>) -> Error {
+        match outage.filter(|_| matches!(self.code, ErrorCode::Timeout | ErrorCode::ConnectionLost)) {
+            None => self,
+            // An operation may be a part of another.
+            Some(cause) if self.message.contains(&cause) => self.unreachable_if(true),
+            Some(cause) => Error::new(self.code, format!("{} ({cause})", self.message)).unreachable_if(true),
+        }
     }
 
     /// Returns the error of a failed call of the operating system. If the process has no file descriptors left, that is no mistake of

@@ -6,7 +6,7 @@
 
 use rsasl::prelude::{MessageSent, State};
 
-use crate::gssapi::{Context, KerberosError};
+use crate::gssapi::{Context, KerberosError, Tickets};
 use crate::login::Exchange;
 
 /// The bit of the first byte that stands for no security layer. The other three bytes are the length of a layer's buffer.
@@ -18,8 +18,8 @@ pub(crate) struct Kerberos {
 }
 
 impl Kerberos {
-    pub(crate) fn new(service: &str, host: &str) -> Result<Kerberos, KerberosError> {
-        let (context, ticket) = Context::initiate(&format!("{service}@{host}"))?;
+    pub(crate) fn new(service: &str, host: &str, tickets: Tickets) -> Result<Kerberos, KerberosError> {
+        let (context, ticket) = Context::initiate(&format!("{service}@{host}"), tickets)?;
         Ok(Kerberos { context, ticket })
     }
 }

@@ -12,7 +12,7 @@ mod kerberos;
 mod login;
 mod mechanism;
 
-pub use gssapi::{KerberosError, load_kerberos};
+pub use gssapi::{KerberosError, Tickets, load_kerberos};
 pub use login::{Login, Progress};
 
 impl Login {
@@ -26,8 +26,8 @@ impl Login {
     ///
     /// # Errors
     /// If there is no ticket for that principal.
-    pub fn kerberos(service: &str, host: &str) -> Result<Login, KerberosError> {
-        kerberos::Kerberos::new(service, host).map(Login::new)
+    pub fn kerberos(service: &str, host: &str, tickets: Tickets) -> Result<Login, KerberosError> {
+        kerberos::Kerberos::new(service, host, tickets).map(Login::new)
     }
 
     /// Runs `step`. A SASL exchange that zookeeper-client begins meanwhile on this thread is this login.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::client::Client;
 use crate::defaults;
-use crate::error::{Error, ErrorCode, Result};
+use crate::error::{Error, Result};
 use crate::op::Op;
 use crate::runtime::Runtime;
 use crate::session::{Acl, ClientOptions};
@@ -220,11 +220,10 @@ impl ClientBuilder {
         Op::attempt(|| {
             let wait = self.wait;
             let (options, runtime) = self.check().and_then(|options| Ok((options, Runtime::get()?)))?;
-            let own = runtime.clone();
             Ok(Op::new(&runtime, move |deadline| async move {
-                let late = || Error::new(ErrorCode::Timeout, "timed out connecting");
+                let late = || Error::unanswered("timed out connecting");
                 let supervisor = deadline.run(Supervisor::start(options, wait)).await.ok_or_else(late)??;
-                Ok(Client::new(own, supervisor))
+                Ok(Client::new(supervisor))
             }))
         })
     }

@@ -170,7 +170,7 @@ pub(super) async fn drain(context: &Context, grace: Duration) {
 
 /// Waits until the session has ended.
 async fn closed(supervisor: &Supervisor, deadline: Deadline) -> Result<()> {
-    let unconfirmed = || Error::new(ErrorCode::Timeout, "the server has not confirmed the close yet");
+    let unconfirmed = || Error::unanswered("the server has not confirmed the close yet");
     deadline.run(supervisor.closed()).await.ok_or_else(unconfirmed)
 }
 

@@ -40,7 +40,7 @@ use crate::objects::{self, Depth, ObjectInfo, SweepOptions, SweepReport};
 use crate::once::Once;
 use crate::op::Op;
 use crate::path::ZnodePath;
-use crate::runtime::{Runtime, Subscription};
+use crate::runtime::Subscription;
 use crate::session::{State, Supervisor};
 use crate::work::current_owners;
 
@@ -73,8 +73,8 @@ pub struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(runtime: Runtime, supervisor: Arc<Supervisor>) -> Client {
-        let context = Arc::new(Context::new(runtime, supervisor));
+    pub(crate) fn new(supervisor: Arc<Supervisor>) -> Client {
+        let context = Arc::new(Context::new(supervisor));
         shutdown::register(WeakClient::new(&context));
         Client { context: context.for_handle() }
     }

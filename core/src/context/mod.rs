@@ -77,9 +77,9 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    pub(crate) fn new(runtime: Runtime, supervisor: Arc<Supervisor>) -> Context {
+    pub(crate) fn new(supervisor: Arc<Supervisor>) -> Context {
         Context {
-            runtime,
+            runtime: supervisor.runtime().clone(),
             supervisor,
             clock: ServerClock::default(),
             created: BootInstant::now(),
@@ -228,6 +228,12 @@ impl Context {
             first.await;
         }
         self.connected_now()
+    }
+
+    /// Waits until the client is connected.
+    pub(crate) async fn connected(&self) -> Result<()> {
+        while self.supervisor.session().await?.link().await.is_err() {}
+        Ok(())
     }
 
     /// Returns the current session if it is connected right now.

@@ -10,6 +10,7 @@ use super::member::{RESERVED, is_reserved};
 use super::own_node::{OwnNode, Status};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
+use crate::locks::acquire::try_once;
 use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op, spawned};
 use crate::path::ZnodePath;
@@ -64,7 +65,7 @@ pub(super) fn join(
     let (name, context) = (name.into(), context.clone());
     Ok(Op::new(&context.runtime().clone(), move |deadline| async move {
         if deadline.is_once() {
-            context.session(deadline.retry()).await?;
+            try_once(&context, deadline, context.connected()).await?;
         }
         let patience = context.options().session_timeout / 4;
         let node = OwnNode::start(context.clone(), directory, path, data);
@@ -115,8 +116,10 @@ fn rival(node: &OwnNode, status: &Status) -> Option<String> {
 
 fn not_joined(node: &OwnNode, status: &Status) -> Error {
     let reason = rival(node, status).map(|rival| format!("{rival} has that name"));
+    let is_unanswered = reason.is_none();
     let reason = reason.as_deref().unwrap_or("the server has not answered");
     Error::new(ErrorCode::Timeout, format!("timed out {}: {reason}", node.action("joining")))
+        .unreachable_if(is_unanswered)
 }
 
 impl Membership {
@@ -289,7 +292,7 @@ async fn stored(node: Arc<OwnNode>, update: u64, deadline: Deadline) -> Result<(
 fn unconfirmed(node: &OwnNode, verb: &str) -> Error {
     let message =
         format!("{}: the server has not confirmed it yet; it goes on in the background", node.action(verb));
-    Error::new(ErrorCode::Timeout, message)
+    Error::unanswered(message)
 }
 
 impl fmt::Debug for Membership {

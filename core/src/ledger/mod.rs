@@ -246,7 +246,7 @@ impl<M: Model> Ledger<M> {
             ),
             false => (ErrorCode::Timeout, "timed out before the change was applied; nothing was written"),
         };
-        Error::new(code, format!("{}: {problem}", self.name()))
+        Error::new(code, format!("{}: {problem}", self.name())).unreachable_if(true)
     }
 
     /// Returns the name of the ledger in messages.

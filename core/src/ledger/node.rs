@@ -41,11 +41,13 @@ pub(super) struct Memory<M: Model> {
     /// The last number written into a dedupe record.
     pub(super) number: u64,
     pub(super) fairness: Fairness,
+    /// The number of rollbacks before the node was seen.
+    pub(super) rollbacks: u64,
 }
 
 impl<M: Model> Default for Memory<M> {
     fn default() -> Memory<M> {
-        Memory { node: None, dedupe: None, number: 0, fairness: Fairness::default() }
+        Memory { node: None, dedupe: None, number: 0, fairness: Fairness::default(), rollbacks: 0 }
     }
 }
 

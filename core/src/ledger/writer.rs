@@ -209,6 +209,12 @@ impl<M: Model> Ledger<M> {
             let session = context.session(Retry::UntilDone).await?;
             // Until there is a connection, callers can withdraw their requests.
             let Ok(_) = session.link().await else { continue };
+            let rollbacks = context.supervisor().rollbacks();
+            if std::mem::replace(&mut memory.rollbacks, rollbacks) != rollbacks {
+                // A restored node may reach the remembered version again, with other data.
+                (memory.node, memory.fairness) = (None, Fairness::default());
+                self.give_up_dedupe(context, memory);
+            }
             if self.is_deduped && memory.dedupe.is_none() {
                 let path = context.shared::<Records>().begin(context, self.path.as_str(), Some(self.clone()));
                 memory.dedupe = Some(Dedupe { path, version: None });

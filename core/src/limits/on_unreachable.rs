@@ -55,6 +55,14 @@ impl OnUnreachable {
         }
     }
 
+    /// Fails with `CONNECTION_LOST` if a try should not wait for a connection. With an answer of its own, it never does.
+    pub(super) fn check_reachable(self, context: &Context) -> Result<()> {
+        match self == OnUnreachable::Raise && context.supervisor().expects_connection() {
+            true => Ok(()),
+            false => context.connected_now().map(drop),
+        }
+    }
+
     /// Returns the code of the error for a server that does not answer in time.
     pub(super) fn unanswered(self) -> ErrorCode {
         match self {

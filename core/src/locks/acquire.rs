@@ -5,8 +5,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join;
-use tokio::time::{timeout, timeout_at};
+use futures_util::future::{FutureExt, join};
+use tokio::time::timeout;
 
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
@@ -15,7 +15,6 @@ use crate::metrics::labels::Acquire;
 use crate::op::{AcquireOptions, CallOptions, Deadline, OneAcquire, Op, Retry};
 use crate::path::ZnodePath;
 use crate::stats::{Call, Wait};
-use crate::util::time::Instant;
 
 /// The time for which a call that has timed out waits for the deletion of its nodes. Then it returns, and the deletion goes on
 /// in the background.
@@ -23,6 +22,10 @@ pub(crate) const LEAVE_LIMIT: Duration = Duration::from_millis(250);
 
 /// A call that tries once waits for the server's answer for the session timeout divided by this, unless it has a timeout.
 pub(crate) const TRIES_PER_SESSION_TIMEOUT: u32 = 4;
+
+/// The reasons of a timeout that no contender has caused.
+pub(crate) const NOT_CONNECTED: &str = "not connected";
+pub(crate) const NO_ANSWER: &str = "the server did not answer";
 
 /// The description of what an attempt waits for, once the servers have been asked for it.
 pub(crate) type Explanation = Pin<Box<dyn Future<Output = Option<String>> + Send>>;
@@ -167,50 +170,48 @@ async fn run_try_acquire(
     outcome
 }
 
-/// Runs `future`, which asks a server, for a call that tries once: until it ends, the connection is lost, or the deadline passes.
-/// Without a deadline it waits for a quarter of the session timeout. Returns `None` if the time is up.
+/// Runs `future`, which asks a server, for a call that does not wait for other clients. It does wait for a reconnect, until its deadline,
+/// or without one for a quarter of the session timeout. Returns `None` if the time is up.
 ///
 /// # Errors
-/// `CONNECTION_LOST` if the future must wait and there is no connection any more, and those of `future`.
+/// `CONNECTION_LOST` if there is no connection by then, or at once if there has been none for long. Those of `future`.
 pub(crate) async fn try_once<T>(
     context: &Context,
-    mut deadline: Deadline,
+    deadline: Deadline,
     future: impl Future<Output = Result<T>>,
 ) -> Result<Option<T>> {
-    if let Some(first) = context.supervisor().first_session() {
-        if !matches!(deadline, Deadline::At(_)) {
-            deadline =
-                Deadline::At(Instant::now() + context.options().session_timeout / TRIES_PER_SESSION_TIMEOUT);
-        }
-        deadline.run(first).await;
-    }
-    tokio::select! {
-        // The future first, because it may need no connection, or know its outcome already.
-        biased;
-        outcome = future => outcome.map(Some),
-        ended = end_of_try(context, deadline) => ended.map(|()| None),
+    let supervisor = context.supervisor();
+    let outcome = match deadline {
+        // The future may need no connection.
+        _ if !supervisor.expects_connection() => future.now_or_never(),
+        Deadline::At(_) => deadline.run(future).await,
+        _ => timeout(supervisor.session_timeout() / TRIES_PER_SESSION_TIMEOUT, future).await.ok(),
+    };
+    match outcome {
+        Some(outcome) => outcome.map(Some),
+        None => context.connected_now().map(|_| None),
     }
 }
 
-/// Waits until the time of a call that tries once is up.
-///
-/// # Errors
-/// `CONNECTION_LOST` if the connection is lost before.
-async fn end_of_try(context: &Context, deadline: Deadline) -> Result<()> {
-    let session = context.supervisor().session_now();
-    let link = session.as_ref().and_then(|session| session.linked_now());
-    let session_timeout = session.map_or(context.options().session_timeout, |session| session.timeout());
-    let end = match deadline {
-        Deadline::At(end) => end,
-        Deadline::Never | Deadline::Once => Instant::now() + session_timeout / TRIES_PER_SESSION_TIMEOUT,
+/// As [`try_once`], but waits only for a client's first connection. For calls that have an answer of their own in an outage.
+pub(crate) async fn try_while_connected<T>(
+    context: &Context,
+    deadline: Deadline,
+    future: impl Future<Output = Result<T>>,
+) -> Result<Option<T>> {
+    let disconnected = async {
+        if let Some(link) = context.session(Retry::Never).await?.linked_now() {
+            link.ended().await;
+        }
+        context.check_open()?;
+        Err(Error::new(ErrorCode::ConnectionLost, "the connection was lost before the server answered"))
     };
-    if let Some(link) = link
-        && timeout_at(end, link.ended()).await.is_err()
-    {
-        return Ok(());
+    tokio::select! {
+        // The future first, because it may need no connection, or know its outcome already.
+        biased;
+        outcome = try_once(context, deadline, future) => outcome,
+        error = disconnected => error,
     }
-    context.check_open()?;
-    Err(Error::new(ErrorCode::ConnectionLost, "the connection was lost before the server answered"))
 }
 
 /// Leaves the queue. After a limit it returns, and the rest goes on in the background.
@@ -247,16 +248,17 @@ pub(crate) fn lock_name(path: &ZnodePath) -> String {
 /// Returns the error of a call whose deadline passed while it waited for `subject`.
 pub(crate) fn timed_out(subject: &str, reason: &str) -> Error {
     Error::new(ErrorCode::Timeout, format!("timed out acquiring {subject}: {reason}"))
+        .unreachable_if(is_outage(reason))
+}
+
+/// Returns whether the reason of a timeout is that no server responded.
+pub(crate) fn is_outage(reason: &str) -> bool {
+    reason.starts_with(NOT_CONNECTED) || reason.starts_with(NO_ANSWER)
 }
 
 /// Returns the error of a call that tries once and got no answer in time.
 fn unanswered() -> Error {
-    Error::new(ErrorCode::Timeout, "the server did not answer within the timeout")
-}
-
-/// Returns the error of an attempt that tries only once and lost its connection.
-pub(crate) fn connection_lost(subject: &str) -> Error {
-    Error::new(ErrorCode::ConnectionLost, format!("the connection was lost while acquiring {subject}"))
+    Error::unanswered("the server did not answer within the timeout")
 }
 
 enum Outcome {

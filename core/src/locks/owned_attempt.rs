@@ -139,7 +139,7 @@ impl OwnedLockAttempt {
     /// Step 3.
     fn downgrade(&mut self) -> &mut Downgrade {
         let identity = self.attempt.identity.clone();
-        let make = || Box::new(Downgrade::new(self.context.clone(), self.path.clone(), identity, self.retry));
+        let make = || Box::new(Downgrade::new(self.context.clone(), self.path.clone(), identity));
         self.downgrade.get_or_insert_with(make)
     }
 }

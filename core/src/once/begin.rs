@@ -29,6 +29,7 @@ use super::run::{OnceRun, Start};
 use super::schedule::Schedule;
 use super::{Counted, Turn, bounded};
 use crate::error::{Error, ErrorCode, Result};
+use crate::locks::acquire::try_once;
 use crate::locks::{Guard, Mutex};
 use crate::op::Deadline;
 use crate::op::deadline::ONE_ANSWER;
@@ -99,7 +100,7 @@ impl Call {
     async fn ask(&mut self) -> Result<Turn> {
         let (deadline, context) = (self.deadline, self.nodes.context.clone());
         if deadline.is_once() {
-            context.session(deadline.retry()).await?;
+            try_once(&context, deadline, context.connected()).await?;
         }
         match bounded(deadline, &context).answer(self.read_on_time(bounded(deadline, &context))).await {
             Ok(Reading::Done(record)) => return Ok(record.into_done()),

@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout_at;
 
 use super::Answer;
-use crate::error::{Error, ErrorCode, Result};
+use crate::error::{Error, Result};
 
 use crate::runtime::Runtime;
 use crate::util::time::Instant;
@@ -87,7 +87,7 @@ impl Deadline {
     /// # Errors
     /// `TIMEOUT` if the deadline passes first, and those of `future`.
     pub(crate) async fn answer<T>(self, future: impl Future<Output = Result<T>>) -> Result<T> {
-        let timed_out = || Error::new(ErrorCode::Timeout, "the server did not answer within the timeout");
+        let timed_out = || Error::unanswered("the server did not answer within the timeout");
         self.run(future).await.unwrap_or_else(|| Err(timed_out()))
     }
 

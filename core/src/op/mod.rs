@@ -254,6 +254,7 @@ impl<T: Send + 'static> Op<T> {
     }
 
     fn ended(&mut self, outcome: Result<T>) -> Outcome<T> {
+        let outcome = outcome.map_err(|error| error.during(self.runtime.as_ref().and_then(Runtime::outage)));
         if let Some((instruments, count)) = self.count.take() {
             count(&instruments, &outcome);
         }

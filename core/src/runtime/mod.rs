@@ -22,11 +22,14 @@ mod process;
 mod subscription;
 pub(crate) mod urgent;
 
+use std::collections::BTreeMap;
 use std::future::Future;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, mpsc};
 use std::thread;
 
 use arc_swap::ArcSwapOption;
+use parking_lot::Mutex;
 use tokio::runtime::{Builder, Runtime as Tokio};
 use tokio::task::JoinHandle;
 
@@ -52,13 +55,16 @@ struct Shared {
     tokio: Tokio,
     lending: Lending,
     handle: OnceLock<Runtime>,
+    clients: AtomicU64,
+    /// The clients without a connection, by their numbers. Kept here, so that an operation needs no counted reference to its client.
+    outages: Mutex<BTreeMap<u64, String>>,
 }
 
 impl Shared {
     /// Returns the handle for all users. It lives as long as the process, so that no reference has to be counted: with a lock that is
     /// handed over inside the process, the counting took a tenth of the time.
     fn runtime(self: &Arc<Shared>) -> Runtime {
-        self.handle.get_or_init(|| Runtime(Box::leak(Box::new(self.clone())))).clone()
+        self.handle.get_or_init(|| Runtime(Box::leak(Box::new(self.clone())), 0)).clone()
     }
 }
 
@@ -67,9 +73,9 @@ impl Shared {
 static SHARED: ArcSwapOption<Shared> = ArcSwapOption::const_empty();
 static FOR_LOSSES: ArcSwapOption<Shared> = ArcSwapOption::const_empty();
 
-/// A handle to the runtime of this process.
+/// A handle to the runtime of this process, with the number of the client that it belongs to, or 0.
 #[derive(Clone)]
-pub(crate) struct Runtime(&'static Arc<Shared>);
+pub(crate) struct Runtime(&'static Arc<Shared>, u64);
 
 impl Runtime {
     /// Returns the runtime of the current process, and makes it first if necessary.
@@ -97,6 +103,8 @@ impl Runtime {
             tokio: tokio.map_err(no_thread)?,
             lending: Lending::default(),
             handle: OnceLock::new(),
+            clients: AtomicU64::new(0),
+            outages: Mutex::default(),
         });
         // The thread is started before others can see the runtime, so that nobody waits for a thread that does not exist.
         let (start, started) = mpsc::channel::<Arc<Shared>>();
@@ -124,6 +132,23 @@ impl Runtime {
                 Ok(runtime)
             }
         }
+    }
+
+    /// Returns a handle for a new client.
+    pub(crate) fn for_client(&self) -> Runtime {
+        Runtime(self.0, self.0.clients.fetch_add(1, Ordering::Relaxed) + 1)
+    }
+
+    /// Returns why the handle's client has no connection, or `None` if it has one. The text is empty until the cause is known.
+    pub(crate) fn outage(&self) -> Option<String> {
+        self.0.process.is_current().then(|| self.0.outages.lock().get(&self.1).cloned())?
+    }
+
+    pub(crate) fn set_outage(&self, cause: Option<String>) {
+        match cause {
+            Some(cause) => self.0.outages.lock().insert(self.1, cause),
+            None => self.0.outages.lock().remove(&self.1),
+        };
     }
 
     /// Returns the process that the runtime belongs to.

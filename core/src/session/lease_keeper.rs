@@ -1,8 +1,9 @@
-//! The lease keeper renews the lease of a session while a node is held or a caller waits, and reports losses in time.
+//! The lease keeper renews the lease of a session while a node is held or a caller is next in line, and reports losses in time.
 //!
 //! Meanwhile it does the following:
 //! 1. It sends a heartbeat, a write that changes nothing, whenever an eighth of the session timeout has passed since the last write
-//!    was sent that extended the lease (`lease.rs`). A client that holds nothing and waits for nothing sends none.
+//!    was sent that extended the lease (`lease.rs`). Other waiters write nothing, and [confirm](Session::confirm) the session before
+//!    their grant. They only check that their server reaches the leader, or the session could expire and cost them their places.
 //! 2. It watches every node that has been held for longer than [`WATCH_AFTER`], because another client may delete it, and much
 //!    earlier if somebody listens for its loss.
 //! 3. It declares every node lost when the lease ends or the session ends. This happens on a thread of its own
@@ -19,7 +20,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::{Connection, Fault, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent, hexadecimal};
+use super::{Connection, Fault, Link, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent, hexadecimal};
 use crate::runtime::{Runtime, restarted, spawn};
 use crate::util::hash::FastMap;
 use crate::util::time::BootInstant;
@@ -75,6 +76,8 @@ pub(crate) trait Tenant: fmt::Debug + Send + Sync {
 pub(crate) struct LeaseKeeper {
     held: Mutex<Tenants>,
     waiting: AtomicUsize,
+    /// The number of waiters that are next in line.
+    next: AtomicUsize,
     /// Wakes the keeper when it is no longer idle.
     wake: Notify,
     /// Wakes the task that reports losses when a node is held.
@@ -139,15 +142,6 @@ impl LeaseKeeper {
         }
     }
 
-    /// Renews the lease of a session until the returned guard is dropped. A waiter needs this: its lock may be granted by an
-    /// event, which is not an answer to a request and does not extend the lease.
-    pub(crate) fn renew_leases(self: &LeaseKeeper, session: &Arc<Session>) -> RenewalGuard {
-        if self.waiting.fetch_add(1, Ordering::AcqRel) == 0 {
-            self.wake.notify_one();
-        }
-        RenewalGuard(session.clone())
-    }
-
     /// Returns all held nodes.
     pub(super) fn tenants(&self) -> Vec<Arc<dyn Tenant>> {
         let held = self.held.lock();
@@ -168,8 +162,12 @@ impl LeaseKeeper {
     }
 
     fn is_idle(&self) -> bool {
+        !self.needs_lease() && self.waiting.load(Ordering::Acquire) == 0
+    }
+
+    fn needs_lease(&self) -> bool {
         let held = self.held.lock();
-        held.leased.is_empty() && held.provisional.is_empty() && self.waiting.load(Ordering::Acquire) == 0
+        !held.leased.is_empty() || !held.provisional.is_empty() || self.next.load(Ordering::Acquire) > 0
     }
 
     fn has_leased_nodes(&self) -> bool {
@@ -204,13 +202,36 @@ fn key(tenant: &dyn Tenant) -> usize {
     std::ptr::from_ref(tenant).cast::<()>() as usize
 }
 
-/// A waiter for a lock in this session, for which the lease is renewed.
+/// A caller that waits for a lock in this session.
 #[derive(Debug)]
-pub(crate) struct RenewalGuard(Arc<Session>);
+pub(crate) struct Waiting<'a> {
+    lease_keeper: &'a LeaseKeeper,
+    is_next: bool,
+}
 
-impl Drop for RenewalGuard {
+impl Waiting<'_> {
+    pub(crate) fn new(session: &Session) -> Waiting<'_> {
+        let lease_keeper = &session.lease_keeper;
+        if lease_keeper.waiting.fetch_add(1, Ordering::AcqRel) == 0 {
+            lease_keeper.wake.notify_one();
+        }
+        Waiting { lease_keeper, is_next: false }
+    }
+
+    /// Renews the lease from now on, so that an event can grant the lock without another request.
+    pub(crate) fn set_next(&mut self) {
+        if !std::mem::replace(&mut self.is_next, true)
+            && self.lease_keeper.next.fetch_add(1, Ordering::AcqRel) == 0
+        {
+            self.lease_keeper.wake.notify_one();
+        }
+    }
+}
+
+impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        self.0.lease_keeper.waiting.fetch_sub(1, Ordering::AcqRel);
+        self.lease_keeper.waiting.fetch_sub(1, Ordering::AcqRel);
+        self.lease_keeper.next.fetch_sub(self.is_next.into(), Ordering::AcqRel);
     }
 }
 
@@ -233,6 +254,7 @@ async fn report_losses(session: Arc<Session>) {
         if !lease.is_valid() {
             let lost = lease_keeper.lose_all(Loss::LeaseEnded);
             if lost > 0 {
+                lease.note_loss();
                 tracing::warn!(
                     session = %hexadecimal(session.id),
                     locks = lost,
@@ -261,13 +283,11 @@ pub(super) async fn keep(session: Arc<Session>) {
         // Half a period, so that a heartbeat leaves at most one period after the last.
         let interval = (period / 2).clamp(Duration::from_millis(5), MAX_CHECK_INTERVAL);
         let idle = lease_keeper.is_idle();
+        // While the lease is fresh, the next check comes early enough, and a series of short holds does not wake this task each time.
+        let is_stale = session.lease.needs_heartbeat(None, period);
         tokio::select! {
             () = &mut gone => return,
-            // The create of the caller that woke this task extends the lease.
-            () = lease_keeper.wake.notified(), if idle => {
-                link_state.mark_unchanged();
-                continue;
-            }
+            () = lease_keeper.wake.notified(), if idle || is_stale => link_state.mark_unchanged(),
             // After an outage little of the lease may be left, and the handshake has not extended it.
             _ = link_state.changed(), if !idle => {}
             () = tokio::time::sleep(interval), if !idle => {}
@@ -275,7 +295,11 @@ pub(super) async fn keep(session: Arc<Session>) {
         if let Some(link) = session.linked_now().filter(|_| !lease_keeper.is_idle()) {
             // A heartbeat goes out even if the last one is unanswered, so that the client is never silent for longer (`lease.rs`).
             let last = last_heartbeat.filter(|(number, _)| *number == link.number()).map(|(_, sent)| sent);
-            if session.lease.needs_heartbeat(last, period.saturating_sub(interval)) {
+            if !lease_keeper.needs_lease() {
+                if session.lease.idle_time() >= 2 * period {
+                    spawn(Arc::<Link>::clone(&link).ping_leader());
+                }
+            } else if session.lease.needs_heartbeat(last, period.saturating_sub(interval)) {
                 last_heartbeat = Some((link.number(), BootInstant::now()));
                 spawn(send_heartbeat(link));
             }
@@ -367,6 +391,7 @@ impl Session {
             lost_nodes: Default::default(),
             late_creates: Default::default(),
             first_link: 0,
+            confirming: Default::default(),
             listings: Default::default(),
             setting_watches: tokio::sync::Semaphore::new(1),
         })

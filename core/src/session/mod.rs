@@ -4,7 +4,8 @@
 //!
 //! | file or folder | content |
 //! | --- | --- |
-//! | `supervisor.rs` | one session after another |
+//! | `supervisor.rs`, `state.rs` | one session after another |
+//! | `outage.rs` | the time without a connection, and its cause |
 //! | this file | one session, over one link after another |
 //! | `lease_keeper.rs`, `loss.rs` | renews the lease while something is held, and reports a loss |
 //! | `lost_nodes.rs` | deletes the nodes of lost locks if the session lives on |
@@ -28,7 +29,9 @@ mod leftovers;
 mod link;
 mod loss;
 mod lost_nodes;
+mod outage;
 mod protocol;
+mod state;
 mod supervisor;
 #[cfg_attr(simulation, path = "../../../tests/verification/simulation/seam/wire.rs")]
 mod wire;
@@ -52,7 +55,7 @@ pub use config::{Sasl, Tls};
 pub(crate) use followed::Followed;
 pub(crate) use group_commit::{Connection, Grouping, PendingCreate};
 pub(crate) use late_creates::MAX_AGE as MAX_CREATE_DELAY;
-pub(crate) use lease_keeper::{LeaseKeeper, REVOCATIONS, Tenant, watch_over};
+pub(crate) use lease_keeper::{LeaseKeeper, REVOCATIONS, Tenant, Waiting, watch_over};
 pub(crate) use link::{Fence, Link, Moment, ServerClock, parents, time_probe};
 pub use loss::Loss;
 pub(crate) use lost_nodes::LossHandlers;
@@ -62,7 +65,7 @@ pub(crate) use protocol::{
     Children, Created, Entry, Fault, Found, MultiFault, Names, NodeMode, Read, Refusal, SharedListing, Watch,
     WatchEvent, Write, Written,
 };
-pub use supervisor::State;
+pub use state::State;
 pub(crate) use supervisor::Supervisor;
 
 /// The number of tasks that may set watches at the same time, for waiters and for held locks. A server answers hundreds of reads in
@@ -102,6 +105,8 @@ pub(crate) struct Session {
     /// The listings for waiters that list again after a lost connection, by directory and link.
     listings: WeakMap<(ZnodePath, u64), SharedListing>,
     setting_watches: Semaphore,
+    /// Lets many waiters share one heartbeat.
+    confirming: tokio::sync::Mutex<()>,
 }
 
 impl Session {
@@ -118,6 +123,7 @@ impl Session {
             first_link: link.number(),
             listings: WeakMap::default(),
             setting_watches: Semaphore::new(MAX_SETTING_WATCHES),
+            confirming: tokio::sync::Mutex::default(),
         });
         // Without a keeper, every lease would end.
         let kept = session.clone();
@@ -254,6 +260,7 @@ impl Session {
 
     /// Waits until the session is [confirmed](Session::is_confirmed).
     pub(crate) async fn confirm(&self) -> Result<(), SessionGone> {
+        let _alone = self.confirming.lock().await;
         while !self.is_confirmed() {
             let link = self.link().await?;
             match link.heartbeat().await {

@@ -1,22 +1,21 @@
 //! Keeps a client connected: opens its first session, reconnects it, and opens a new session when one has ended.
 
-use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, OptionFuture};
 use tokio::sync::watch;
-use tokio::time::timeout_at;
 
 use super::config::ClientOptions;
 use super::connect::{Backoff, ConnectFault, Connector, Diagnosis};
 use super::leftovers::Leftovers;
+use super::outage::Outage;
 use super::protocol::{LinkEnd, hexadecimal};
-use super::{Connection, Link, LinkState, Session};
+use super::{Connection, Link, LinkState, Session, State};
 use crate::error::{Error, ErrorCode, Result, shown};
 use crate::metrics::SessionFigures;
-use crate::runtime::{restarted, spawn};
+use crate::runtime::{Runtime, restarted, spawn};
 use crate::util::time::Instant;
 
 /// The time that a close waits for a connection, if there is none, and then until the close request is sent.
@@ -24,53 +23,6 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Calls that do not wait for a connection do wait for the first one, until the session timeout divided by this has passed.
 const START_PATIENCE: u32 = 4;
-
-/// The state of a client's connection and session.
-///
-/// # Examples
-/// ```no_run
-/// use zkcoord::State;
-///
-/// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-/// match client.state()? {
-///     State::Connected => println!("connected"),
-///     State::Suspended => println!("no connection; locks are held until their lease ends"),
-///     State::Expired => println!("every lock is lost; a new session is being opened"),
-///     _ => println!("closed"),
-/// }
-/// # Ok(()) }
-/// ```
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum State {
-    /// The client is connected and its session is live.
-    Connected,
-    /// The connection is lost, or not yet made. The session may still live, and locks are held until their lease ends.
-    Suspended,
-    /// The session has ended, and every lock with it. A new session is being opened.
-    Expired,
-    /// The client is closed and does not connect again.
-    Closed,
-}
-
-impl State {
-    /// Returns the name that the state has in every language: `connected`, `suspended`, `expired` or `closed`.
-    ///
-    /// # Examples
-    /// ```
-    /// use zkcoord::State;
-    ///
-    /// assert_eq!(State::Suspended.name(), "suspended");
-    /// ```
-    pub const fn name(self) -> &'static str {
-        match self {
-            State::Connected => "connected",
-            State::Suspended => "suspended",
-            State::Expired => "expired",
-            State::Closed => "closed",
-        }
-    }
-}
 
 /// The place where recipes find the current session.
 #[derive(Clone, Debug)]
@@ -87,8 +39,7 @@ pub(crate) struct Supervisor {
     connector: Connector,
     slot: watch::Sender<Slot>,
     state: watch::Sender<State>,
-    /// The time since which there is no connection. `None` while there is one, and when the client is closed.
-    disconnected: watch::Sender<Option<Instant>>,
+    outage: Outage,
     closing: watch::Sender<bool>,
     /// True until the first session is open.
     is_starting: AtomicBool,
@@ -107,7 +58,7 @@ impl Supervisor {
         let supervisor = Supervisor {
             slot: watch::Sender::new(Slot::Opening),
             state: watch::Sender::new(State::Suspended),
-            disconnected: watch::Sender::new(None),
+            outage: Outage::new(&Runtime::get()?),
             closing: watch::Sender::new(false),
             is_starting: AtomicBool::new(true),
             expirations: AtomicU64::new(0),
@@ -119,7 +70,6 @@ impl Supervisor {
         let mut first = link.map(|link| (supervisor.publish_session(&link), link));
         if first.is_none() {
             supervisor.set_state(State::Suspended);
-            spawn(supervisor.clone().report_late_start());
         }
         let running = supervisor.clone();
         spawn(restarted(Box::new(move || Box::pin(running.clone().run(first.take())))));
@@ -128,7 +78,7 @@ impl Supervisor {
 
     /// Checks the TLS files, and opens the first session if the caller will `wait` for it.
     async fn open_first(&self, wait: bool) -> Result<Option<Arc<Link>>> {
-        let diagnosis = Diagnosis::new(self.options());
+        let diagnosis = Diagnosis::new(&self.connector);
         let opening = async {
             if let Some(credentials) = &self.options().tls
                 && let Err(error) = credentials.options().await
@@ -136,22 +86,13 @@ impl Supervisor {
             {
                 return Err(error);
             }
-            if wait { self.open(Some(&diagnosis)).await.map(Some) } else { Ok(None) }
+            if wait { self.open().await.map(Some) } else { Ok(None) }
         };
         diagnosis.beside(opening).await.unwrap_or_else(|why| {
-            let why = self.connector.kdc_problem().unwrap_or(why);
             let message =
                 format!("could not connect within {}: {why}", shown(self.options().connect_timeout));
             Err(Error::new(ErrorCode::ConnectionLost, message))
         })
-    }
-
-    /// Logs what a caller that had waited for the first session would have been told.
-    async fn report_late_start(self: Arc<Supervisor>) {
-        if let Err(why) = Diagnosis::new(self.options()).beside(self.session()).await {
-            let why = self.connector.kdc_problem().unwrap_or(why);
-            tracing::warn!(why, "could not connect yet; trying again");
-        }
     }
 
     /// Returns the wait for the first session, or `None` if there has been one. Without it, the first calls of a client that did not wait
@@ -214,14 +155,31 @@ impl Supervisor {
     /// Waits until there has been no connection for `time`. Returns at once if that is so already, and never when the client is
     /// closed.
     pub(crate) async fn disconnected_for(&self, time: Duration) {
-        let mut disconnected = self.disconnected.subscribe();
-        loop {
-            let since = disconnected.wait_for(Option::is_some).await.ok().and_then(|since| *since);
-            let Some(since) = since else { return pending().await };
-            if timeout_at(since + time, disconnected.wait_for(Option::is_none)).await.is_err() {
-                return;
-            }
-        }
+        self.outage.lasted(time).await;
+    }
+
+    /// Returns whether the client is connected, or has been without a connection so briefly that a try should wait for one: for less
+    /// than the session may live.
+    pub(crate) fn expects_connection(&self) -> bool {
+        let timeout = self.session_timeout();
+        let patience =
+            if self.is_starting.load(Ordering::Acquire) { timeout / START_PATIENCE } else { timeout };
+        self.outage.since().is_none_or(|since| since.elapsed() < patience)
+    }
+
+    /// Returns the session timeout that was granted, or without a session the one that is requested.
+    pub(crate) fn session_timeout(&self) -> Duration {
+        self.session_now().map_or(self.options().session_timeout, |session| session.timeout())
+    }
+
+    /// Returns how often the servers have gone back in time. What was read or reserved before the last time is void.
+    pub(crate) fn rollbacks(&self) -> u64 {
+        self.connector.rollbacks()
+    }
+
+    /// Returns the handle on which the operations of this client run.
+    pub(crate) fn runtime(&self) -> &Runtime {
+        &self.outage.runtime
     }
 
     pub(crate) fn options(&self) -> &ClientOptions {
@@ -275,7 +233,7 @@ impl Supervisor {
             }
             let mut opening = Box::pin(async {
                 OptionFuture::from(pause.map(tokio::time::sleep)).await;
-                self.open_until_success().await
+                self.explain(self.open_until_success()).await
             });
             let link = tokio::select! {
                 () = self.close_requested() => {
@@ -308,15 +266,14 @@ impl Supervisor {
     }
 
     fn set_state(&self, state: State) {
+        self.outage.set(matches!(state, State::Suspended | State::Expired));
         self.state.send_replace(state);
-        self.disconnected.send_if_modified(|since| {
-            let before = *since;
-            *since = match state {
-                State::Connected | State::Closed => None,
-                State::Suspended | State::Expired => before.or_else(|| Some(Instant::now())),
-            };
-            *since != before
-        });
+    }
+
+    async fn explain<T>(&self, connecting: impl Future<Output = T>) -> T {
+        let is_starting = self.is_starting.load(Ordering::Acquire);
+        let warning = if is_starting { "could not connect yet" } else { "could not reconnect" };
+        self.outage.explain(&self.connector, warning, connecting).await
     }
 
     /// Keeps one session connected until it has ended.
@@ -345,7 +302,7 @@ impl Supervisor {
             self.set_state(State::Suspended);
             tracing::info!(session = %hexadecimal(session.id()), "the connection is lost; connecting again");
             backoff.after_link(linked_at.elapsed());
-            let mut reconnecting = Box::pin(self.reconnect(&link, &mut backoff));
+            let mut reconnecting = Box::pin(self.explain(self.reconnect(&link, &mut backoff)));
             let reconnected = tokio::select! {
                 link = &mut reconnecting => link,
                 () = self.close_requested() => {
@@ -375,9 +332,9 @@ impl Supervisor {
     /// after an outage of the whole ensemble the servers still know the session, and only they can say whether it lives.
     async fn reconnect(&self, lost: &Link, backoff: &mut Backoff) -> Option<Arc<Link>> {
         let mut refused_since = None;
-        for failures in 0.. {
+        loop {
             tokio::time::sleep(backoff.next()).await;
-            match self.connector.connect(Some(lost), failures).await {
+            match self.connector.connect(Some(lost)).await {
                 Ok(link) if link.session_id() == lost.session_id() => return Some(link),
                 Ok(link) => {
                     // The server has opened a new session in place of the expired one.
@@ -398,20 +355,17 @@ impl Supervisor {
                 Err(fault) => tracing::debug!(?fault, "could not reconnect; trying again"),
             }
         }
-        None
     }
 
-    /// Opens a new session. Tries again until the servers refuse the authentication or the chroot. Tells `diagnosis` of
-    /// each failure.
+    /// Opens a new session. Tries again until the servers refuse the authentication or the chroot.
     ///
     /// # Errors
     /// `NOT_AUTHORIZED` if the servers refuse the authentication or the creation of the chroot, `UNSUPPORTED` if a server is too
     /// old.
-    async fn open(&self, diagnosis: Option<&Diagnosis<'_>>) -> Result<Arc<Link>> {
+    async fn open(&self) -> Result<Arc<Link>> {
         let mut backoff = Backoff::new(self.options().session_timeout);
-        let mut failures = 0;
         loop {
-            match self.connector.connect(None, failures).await {
+            match self.connector.connect(None).await {
                 Ok(link) => return Ok(link),
                 Err(ConnectFault::NotAuthorized(message)) => {
                     return Err(Error::new(ErrorCode::NotAuthorized, message));
@@ -419,13 +373,8 @@ impl Supervisor {
                 Err(ConnectFault::Unsupported(message)) => {
                     return Err(Error::new(ErrorCode::Unsupported, message));
                 }
-                Err(ConnectFault::Unreachable(why)) => {
-                    tracing::debug!(why, "could not open a session; trying again");
-                    diagnosis.inspect(|diagnosis| diagnosis.note_failure());
-                }
-                Err(ConnectFault::Expired) => {}
+                Err(fault) => tracing::debug!(%fault, "could not open a session; trying again"),
             }
-            failures = failures.saturating_add(1);
             tokio::time::sleep(backoff.next()).await;
         }
     }
@@ -433,7 +382,7 @@ impl Supervisor {
     /// Opens a new session, however long it takes.
     async fn open_until_success(&self) -> Arc<Link> {
         loop {
-            match self.open(None).await {
+            match self.open().await {
                 Ok(link) => return link,
                 Err(refused) => {
                     tracing::warn!(%refused, "could not open a new session; trying again");

@@ -277,3 +277,36 @@ fn an_expired_session_recovers_with_a_chroot_although_a_server_answered_only_pin
     client.counter("/counter").add(1).timeout(TIMEOUT).wait().unwrap();
     assert_ne!(client.session_id().unwrap(), session);
 }
+
+#[test]
+fn a_silent_address_does_not_delay_the_resumption_at_another() {
+    let sandbox = Sandbox::new();
+    let (silent, healthy) = (sandbox.proxy(), sandbox.proxy());
+    silent.stall(true);
+    // A handshake may take 15 s.
+    let client = sandbox.client_with(&format!("{},{}", silent.address(), healthy.address()), 2 * TIMEOUT);
+    let guard = client.mutex("/lock").acquire().wait().unwrap();
+    silent.clear_frames();
+    healthy.refuse(true);
+    assert!(silent.wait_for(TIMEOUT, |frames| !frames.is_empty()));
+    thread::sleep(Duration::from_millis(1500));
+    healthy.refuse(false);
+    client.counter("/counter").add(1).timeout(Duration::from_secs(10)).wait().unwrap();
+    assert!(guard.is_held());
+    assert_eq!(silent.frames().len(), 1, "one handshake waited there all the time");
+}
+
+#[test]
+fn a_slow_handshake_is_not_abandoned_for_an_equally_slow_one() {
+    let sandbox = Sandbox::new();
+    let proxies = [(); 3].map(|()| sandbox.proxy());
+    let client = sandbox.client_at(&proxies.each_ref().map(Proxy::address).join(","));
+    let guard = client.mutex("/lock").acquire().wait().unwrap();
+    proxies.iter().for_each(|proxy| proxy.delay(Duration::from_millis(400)));
+    proxies.iter().for_each(Proxy::clear_frames);
+    proxies.iter().for_each(Proxy::cut);
+    client.counter("/counter").get().timeout(TIMEOUT).wait().unwrap();
+    let frames: Vec<_> = proxies.iter().flat_map(Proxy::frames).collect();
+    assert!(frames.iter().filter(|frame| frame.is_request(Op::Connect)).count() <= proxies.len());
+    assert!(guard.is_held());
+}

@@ -3,8 +3,10 @@
 use std::time::{Duration, Instant};
 
 use crate::support::{ROOM, SESSION, Sandbox, TIMEOUT, start_waiting, started};
-use zkcoord::{AcquireOptions, Client, Depth, Error, ErrorCode, Guard, Once, Scheme, SweepOptions};
-use zkcoord_testkit::{Op, eventually};
+use zkcoord::{
+    AcquireOptions, Client, Depth, Error, ErrorCode, Guard, Once, Scheme, State, SweepOptions, Turn,
+};
+use zkcoord_testkit::{Op, Proxy, eventually};
 
 type Try = fn(&Client) -> zkcoord::Result<Option<Guard>>;
 
@@ -128,8 +130,8 @@ fn timed_a_call_that_gives_up_has_deleted_its_nodes_when_it_returns() {
 }
 
 #[test]
-fn a_try_returns_soon_if_the_connection_dies_while_directories_are_made() {
-    for (name, try_once) in TRIES {
+fn a_try_keeps_its_bound_if_the_connection_dies_while_directories_are_made() {
+    for_each_try(|name, try_once| {
         let sandbox = Sandbox::new();
         let proxy = sandbox.proxy();
         let client = sandbox.client_through(&proxy);
@@ -138,13 +140,13 @@ fn a_try_returns_soon_if_the_connection_dies_while_directories_are_made() {
         let start = Instant::now();
         let error = try_once(&client).unwrap_err();
         let took = start.elapsed();
-        assert!(took < ROOM, "{name} took {took:?}: {error}");
+        assert!(took < SESSION / 4 + ROOM, "{name} took {took:?}: {error}");
         assert_eq!(error.code(), ErrorCode::ConnectionLost, "{name}: {error}");
         assert_eq!(rule.fired(), 1, "{name}");
         proxy.refuse(false);
         let free = try_eventually(&client, *try_once);
         assert!(free, "{name}: the lock is free, and nothing stands in its way");
-    }
+    });
 }
 
 fn try_eventually(client: &Client, try_once: Try) -> bool {
@@ -217,7 +219,7 @@ fn a_job_that_is_asked_for_once_or_forgotten_does_not_wait_for_the_end_of_an_out
 }
 
 #[test]
-fn a_limiter_that_tries_once_returns_when_the_connection_dies() {
+fn a_limiter_that_tries_once_keeps_its_bound_when_the_connection_dies() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
@@ -239,7 +241,7 @@ fn a_limiter_that_tries_once_returns_when_the_connection_dies() {
             }
         });
         let took = start.elapsed();
-        assert!(took < ROOM, "{took:?}: {outcome:?}");
+        assert!(took < SESSION / 4 + ROOM, "{took:?}: {outcome:?}");
         assert_eq!(outcome.unwrap_err().code(), ErrorCode::ConnectionLost);
         proxy.hold_replies(false);
         proxy.refuse(false);
@@ -259,4 +261,72 @@ fn listings_and_sweeps_that_try_once_end_with_the_session_timeout() {
     let listing = client.inspect_all("/", Depth::All).timeout(Duration::ZERO);
     assert_eq!(listing.wait().unwrap_err().code(), ErrorCode::Timeout);
     assert_eq!(sweep.wait().unwrap_err().code(), ErrorCode::Timeout);
+}
+
+#[test]
+fn a_try_waits_for_a_reconnect_whether_the_connection_is_lost_before_or_during_it() {
+    for_each_try(|name, try_once| {
+        let sandbox = Sandbox::new();
+        let proxy = sandbox.proxy();
+        let client = sandbox.client_with(&proxy.address(), 2 * TIMEOUT);
+        let rule = proxy.swallow_reply(Op::Any, 1);
+        try_once(&client).unwrap().expect(name).release().wait().unwrap();
+        assert_eq!(rule.fired(), 1, "{name}");
+        let _held = hold_all(&sandbox);
+        assert!(during_a_blip(&client, &proxy, || try_once(&client)).unwrap().is_none(), "{name}");
+        await_clean(&sandbox);
+    });
+}
+
+#[test]
+fn jobs_joins_and_limiters_wait_for_a_reconnect() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), 2 * TIMEOUT);
+    let turn = during_a_blip(&client, &proxy, || client.once("/job").begin().timeout(Duration::ZERO).wait());
+    assert!(matches!(turn, Ok(Turn::Run(_))), "{turn:?}");
+    let join = || client.group("/group").join("a", "").timeout(Duration::ZERO).wait();
+    drop(during_a_blip(&client, &proxy, join).unwrap());
+    let limiter = client.rate_limiter("/limit", 5, Duration::from_secs(60));
+    assert!(during_a_blip(&client, &proxy, || limiter.try_acquire(1).wait()).unwrap());
+}
+
+#[test]
+fn a_timeout_tells_an_outage_from_a_lock_that_is_taken() {
+    let sandbox = Sandbox::new();
+    let _held = hold_all(&sandbox);
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    let are_unreachable = |timeout| {
+        let mutex = client.mutex("/lock");
+        let calls = [mutex.acquire(), mutex.handoff(8).acquire(), client.semaphore("/sem", 1).acquire(1)];
+        let errors = calls.map(|call| call.timeout(timeout).wait().unwrap_err());
+        assert!(errors.iter().all(|error| error.code() == ErrorCode::Timeout), "{errors:?}");
+        errors.map(|error| error.is_unreachable())
+    };
+    assert_eq!(are_unreachable(Duration::ZERO), [false; 3]);
+    proxy.stall(true);
+    assert_eq!(are_unreachable(Duration::from_millis(50)), [true; 3]);
+    proxy.refuse(true);
+    assert_eq!(are_unreachable(Duration::from_millis(50)), [true; 3]);
+}
+
+fn during_a_blip<T: Send>(client: &Client, proxy: &Proxy, call: impl FnOnce() -> T + Send) -> T {
+    proxy.refuse(true);
+    assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));
+    std::thread::scope(|scope| {
+        let calling = scope.spawn(call);
+        std::thread::sleep(Duration::from_millis(300));
+        proxy.refuse(false);
+        calling.join().unwrap()
+    })
+}
+
+/// Runs a test for all of [`TRIES`] at the same time.
+fn for_each_try(test: impl Fn(&str, &Try) + Sync) {
+    std::thread::scope(|scope| {
+        for (name, try_once) in TRIES {
+            scope.spawn(|| test(name, try_once));
+        }
+    });
 }

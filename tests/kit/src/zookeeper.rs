@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -163,6 +164,12 @@ impl ZooKeeper {
     #[must_use]
     pub fn log(&self, node: usize) -> String {
         self.lock().keeper.log(node)
+    }
+
+    /// Returns the folder with a node's snapshots and transaction logs.
+    #[must_use]
+    pub fn data_folder(&self, node: usize) -> PathBuf {
+        self.lock().keeper.folder().join(format!("{node}.data/version-2"))
     }
 
     /// Kills a node (SIGKILL) and returns when it has ended. Does nothing if the node is down.

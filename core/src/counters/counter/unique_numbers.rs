@@ -3,6 +3,7 @@
 //! 1. `next` takes the next number of the current block, in memory.
 //! 2. When half of the block is used up, the next block is requested, and the callers go on with the rest of this one.
 //! 3. When the block is used up, the callers go on with the next one. If it is not there yet, all of them wait for it.
+//! 4. If the servers go back in time, both blocks are dropped: other clients may now reserve the same numbers.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -46,6 +47,8 @@ struct Blocks {
     current: RangeInclusive<i64>,
     /// The request for the next block. Dropping it cancels it.
     next: Option<Reservation>,
+    /// The number of rollbacks before these blocks.
+    rollbacks: u64,
 }
 
 type Reservation = Shared<Op<RangeInclusive<i64>>>;
@@ -94,8 +97,7 @@ impl Counter {
     /// # Ok(()) }
     /// ```
     pub fn block(&self, size: i64) -> UniqueNumbers {
-        #[expect(clippy::reversed_empty_ranges, reason = "there is no block yet")]
-        let blocks = Mutex::new(Blocks { current: 1..=0, next: None });
+        let blocks = Mutex::new(Blocks::empty(0));
         let source = Source { counter: self.clone(), size, blocks };
         UniqueNumbers { source: Arc::new(ProcessBound::new(Arc::new(source))) }
     }
@@ -159,8 +161,17 @@ impl UniqueNumbers {
 }
 
 impl Blocks {
+    #[expect(clippy::reversed_empty_ranges, reason = "there is no block yet")]
+    fn empty(rollbacks: u64) -> Blocks {
+        Blocks { current: 1..=0, next: None, rollbacks }
+    }
+
     /// Takes a number, or returns the reservation that the caller has to wait for. Requests the next block in time.
     fn take(&mut self, source: &Source) -> Result<Result<i64>, Reservation> {
+        let rollbacks = source.counter.checked().map_or(0, |(context, _)| context.supervisor().rollbacks());
+        if rollbacks != self.rollbacks {
+            *self = Blocks::empty(rollbacks);
+        }
         loop {
             if let Some(number) = self.current.next() {
                 let left = i128::from(*self.current.end()) - i128::from(number);
@@ -215,7 +226,7 @@ impl Source {
         let outcome = context.bounded(deadline).run(waiting).await;
         outcome.unwrap_or_else(|| {
             let message = format!("timed out waiting for the next block of counter {}", path.as_str());
-            Err(Error::new(ErrorCode::Timeout, message))
+            Err(Error::unanswered(message))
         })
     }
 }

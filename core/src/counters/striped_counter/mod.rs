@@ -34,7 +34,7 @@ use std::time::Duration;
 
 use crate::context::{Context, SharedContext};
 use crate::defaults;
-use crate::error::{Error, ErrorCode, Result};
+use crate::error::{Error, Result};
 use crate::metrics::{Instruments, Kind};
 use crate::op::Op;
 use crate::path::ZnodePath;
@@ -223,7 +223,7 @@ impl StripedCounter {
                 let flushed = bounded.run(adder.flush()).await.ok_or_else(|| {
                     let problem =
                         "timed out waiting for a flush; the added amounts are still waiting to be written";
-                    Error::new(ErrorCode::Timeout, format!("{}: {problem}", adder.name()))
+                    Error::unanswered(format!("{}: {problem}", adder.name()))
                 })?;
                 flushed.unwrap_or_else(|_| Err(Error::internal("a flush was dropped unanswered")))
             }))

@@ -177,7 +177,7 @@ impl Adder {
             true => self.sum_is_indeterminate("timed out while the write was in flight"),
             false => {
                 let message = format!("{}: timed out before the sum was taken", self.name());
-                Error::new(ErrorCode::Timeout, message)
+                Error::unanswered(message)
             }
         }
     }

@@ -44,7 +44,7 @@ impl Search {
             others.notify_one();
             Ok(())
         });
-        let wait_reason = Some("the server did not answer");
+        let wait_reason = Some(acquire::NO_ANSWER);
         Search { key, rules, options, retry, wait_reason, attempt, behind }
     }
 
@@ -54,7 +54,7 @@ impl Search {
             Retry::UntilDone => deadline.run(self.search()).await.transpose()?,
             Retry::Never => {
                 let context = self.key.context.clone();
-                Box::pin(acquire::try_once(&context, deadline, self.search())).await?
+                Box::pin(acquire::try_while_connected(&context, deadline, self.search())).await?
             }
         };
         match outcome {
@@ -154,7 +154,7 @@ impl Search {
     fn timed_out(&self) -> Error {
         let reason = self.wait_reason.map_or_else(|| self.attempt.wait_reason(), str::to_owned);
         let message = format!("timed out looking up {}: {reason}", self.key.path());
-        Error::new(ErrorCode::Timeout, message)
+        Error::new(ErrorCode::Timeout, message).unreachable_if(acquire::is_outage(&reason))
     }
 }
 

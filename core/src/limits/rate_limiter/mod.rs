@@ -41,7 +41,7 @@ use tokio::sync::oneshot;
 use super::on_unreachable::{OnUnreachable, then, unreachable};
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
-use crate::locks::acquire::try_once;
+use crate::locks::acquire::{try_once, try_while_connected};
 use crate::locks::labels::keep_error;
 use crate::metrics::{Instruments, Kind, labels};
 use crate::op::{Answer, Deadline, Op, answered, spawned};
@@ -425,7 +425,7 @@ impl RateLimiter {
                 Deadline::Never | Deadline::Once => Duration::ZERO,
             };
             let caller = Caller::Waiting { answer, since, budget, waits: waits.clone() };
-            if !driver.enter(&context, permits, wait_limit, caller)? {
+            if !driver.enter(&context, permits, wait_limit, choice, caller)? {
                 return Ok(verdict);
             }
             let given = context.clone();
@@ -435,7 +435,7 @@ impl RateLimiter {
                     waits.timeout(budget);
                     match (given.connected_now(), choice) {
                         (Ok(_), _) => timed_out(),
-                        (Err(_), OnUnreachable::Raise) => Error::new(ErrorCode::Timeout, NOT_CONNECTED),
+                        (Err(_), OnUnreachable::Raise) => Error::unanswered(NOT_CONNECTED),
                         (Err(_), OnUnreachable::Allow | OnUnreachable::Deny) => no_server(),
                     }
                 }),
@@ -447,7 +447,9 @@ impl RateLimiter {
         })
         .counted(&self.instruments, |counts, outcome| {
             counts.count_decision(match outcome {
-                Err(error) if error.code() == ErrorCode::Timeout && error.message() != NOT_CONNECTED => {
+                Err(error)
+                    if error.code() == ErrorCode::Timeout && !error.message().starts_with(NOT_CONNECTED) =>
+                {
                     labels::Decision::Denied
                 }
                 outcome => labels::Decision::of(outcome, |()| true),
@@ -541,7 +543,7 @@ fn peek(
     if let Some(decision) = driver.peek(context, permits)? {
         return Ok(answered(Ok(decision)));
     }
-    context.connected_now()?;
+    choice.check_reachable(context)?;
     let seen = tried(context.clone(), deadline, choice, driver.read(context, limit)?);
     let given = context.clone();
     Ok(then(context, seen, move |seen| Ok(driver.peek_at(&given, permits, seen?))))
@@ -555,7 +557,7 @@ fn try_acquire(
     choice: OnUnreachable,
 ) -> Result<Answer<bool>> {
     let (answer, verdict) = oneshot::channel();
-    let waits = driver.enter(&context, permits, WaitLimit::None, Caller::Trying(answer))?;
+    let waits = driver.enter(&context, permits, WaitLimit::None, choice, Caller::Trying(answer))?;
     Ok(if waits { tried(context, deadline, choice, verdict) } else { verdict })
 }
 
@@ -571,8 +573,14 @@ fn tried<T: Send + 'static>(
         let verdict = verdict
             .map(|verdict| verdict.unwrap_or_else(|_| Err(Error::internal("a call was dropped unanswered"))));
         let message = "the server did not answer within the timeout; no permits were acquired";
-        let unanswered = || Error::new(choice.unanswered(), message);
-        try_once(&context, deadline, verdict).await?.ok_or_else(unanswered)
+        let unanswered = || Error::new(choice.unanswered(), message).unreachable_if(true);
+        let verdict = match choice {
+            OnUnreachable::Raise => try_once(&context, deadline, verdict).await?,
+            OnUnreachable::Allow | OnUnreachable::Deny => {
+                try_while_connected(&context, deadline, verdict).await?
+            }
+        };
+        verdict.ok_or_else(unanswered)
     })
 }
 

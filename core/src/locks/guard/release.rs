@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 
 use super::{Guard, GuardState};
 use crate::context::Context;
-use crate::error::{Error, ErrorCode};
+use crate::error::Error;
 use crate::locks::held::HeldNode;
 use crate::locks::held::hold::Hold;
 use crate::op::deadline::ONE_ANSWER;
@@ -47,7 +47,7 @@ impl Guard {
                 let Some(deletion) = delete(&context, unused) else { return Ok(answered(Ok(()))) };
                 Ok(deadline.once_within(ONE_ANSWER).race(context.runtime(), deletion, move || {
                     let message = format!("lock {node}: the server has not confirmed its release yet");
-                    Error::new(ErrorCode::Timeout, message)
+                    Error::unanswered(message)
                 }))
             });
             Ok(releasing.observed(move |_, _| drop(client)))

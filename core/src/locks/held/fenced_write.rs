@@ -63,9 +63,7 @@ pub(crate) async fn run(
         let node = holds.get(node).map_or("", |hold| hold.held_node().node());
         Error::new(ErrorCode::LockLost, format!("lock {node} is gone; {path} was not written"))
     };
-    let timed_out = || {
-        Error::new(ErrorCode::Timeout, format!("{path} was not written: not connected within the timeout"))
-    };
+    let timed_out = || Error::unanswered(format!("{path} was not written: not connected within the timeout"));
     let link = match deadline.is_once() {
         // A holder that has resigned is not told again when its session ends.
         true if session.is_gone() => return Err(lost(0)),

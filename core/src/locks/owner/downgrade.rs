@@ -15,32 +15,24 @@ use std::sync::Arc;
 
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::locks::acquire;
 use crate::locks::held::HeldNode;
 use crate::locks::held::hold::Hold;
 use crate::locks::queue::node_name::successor;
-use crate::op::Retry;
 use crate::path::{ZnodePath, name_of};
-use crate::session::{Connection, Fault, Loss, NodeMode, Refusal, Session, Tenant, Write};
+use crate::session::{Fault, Loss, NodeMode, Refusal, Session, Tenant, Write};
 
 /// One attempt to downgrade a write lock. Dropping it deletes the node that it may have created, in the background.
 pub(crate) struct Downgrade {
     context: Arc<Context>,
     directory: ZnodePath,
     identity: Arc<str>,
-    retry: Retry,
     /// The session and the unique part of the name of the node that was created, or may have been.
     created: Option<(Arc<Session>, String)>,
 }
 
 impl Downgrade {
-    pub(crate) fn new(
-        context: Arc<Context>,
-        directory: ZnodePath,
-        identity: Arc<str>,
-        retry: Retry,
-    ) -> Downgrade {
-        Downgrade { context, directory, identity, retry, created: None }
+    pub(crate) fn new(context: Arc<Context>, directory: ZnodePath, identity: Arc<str>) -> Downgrade {
+        Downgrade { context, directory, identity, created: None }
     }
 
     /// Acquires the read lock. Returns `None` if the write lock is gone.
@@ -54,7 +46,7 @@ impl Downgrade {
             Write::Check { path: write.node() },
             Write::Create { path: &node, data: identity.as_bytes(), mode: NodeMode::Ephemeral },
         ];
-        let mut link = self.link(&session, false).await?;
+        let mut link = session.link().await.ok();
         while let Some(current) = link {
             // The node of a write lock that has ended may still exist, and the wait for a link may have been long.
             if !write.is_current() {
@@ -77,27 +69,13 @@ impl Downgrade {
                 (None, Fault::Gone) => break,
                 (None, _) => {
                     session.wait_reconnect(&current).await;
-                    link = self.link(&session, true).await?;
+                    link = session.fenced_link().await.ok();
                 }
             }
         }
         // The server deletes the session's nodes.
         self.created = None;
         Ok(None)
-    }
-
-    /// Returns the link to send over. After a lost link, waits until all that was sent over it has taken effect or never will.
-    /// Returns `None` if the session is gone.
-    async fn link(&self, session: &Arc<Session>, was_lost: bool) -> Result<Option<Arc<Connection>>> {
-        if self.retry.is_never() {
-            let link = session.linked_now().filter(|_| !was_lost);
-            let lost = || acquire::connection_lost(&acquire::lock_name(&self.directory));
-            return link.map(Some).ok_or_else(lost);
-        }
-        Ok(match was_lost {
-            true => session.fenced_link().await.ok(),
-            false => session.link().await.ok(),
-        })
     }
 
     fn grant(&mut self, write: &Arc<HeldNode>, node: String) -> Arc<Hold> {

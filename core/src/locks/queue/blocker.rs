@@ -7,13 +7,11 @@ use parking_lot::Mutex;
 
 use super::node_name::ContenderName;
 use crate::context::Context;
+use crate::locks::acquire::{NO_ANSWER, NOT_CONNECTED};
 use crate::session::REVOCATIONS;
 
 /// The number of characters that are kept of an identity: any program may write a node's data, and a thousand attempts may wait.
 const MAX_IDENTITY: usize = 60;
-
-/// The reason of a timeout while there is no connection.
-pub(crate) const NOT_CONNECTED: &str = "not connected";
 
 /// The nearest predecessor of an attempt, as seen last. Can be read while the attempt runs.
 #[derive(Debug, Default)]
@@ -113,7 +111,7 @@ impl Blocker {
             return NOT_CONNECTED.into();
         }
         match &*self.predecessor.lock() {
-            None => "the server did not answer".into(),
+            None => NO_ANSWER.into(),
             Some(Predecessor { name, is_holder: true, .. }) if name_holder => format!("held by {name}"),
             Some(Predecessor { name, ahead, .. }) => format!("queued behind {name} ({ahead} ahead)"),
         }

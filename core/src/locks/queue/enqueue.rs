@@ -99,7 +99,6 @@ impl LockAttempt {
                     continue;
                 }
                 Err(Fault::Gone) => return Err(Interruption::Requeue),
-                Err(Fault::Unknown) if self.retry.is_never() => return Err(Interruption::Requeue),
                 Err(Fault::Unknown) => {
                     session.wait_reconnect(&link).await;
                     // Without a marker, the create was never sent.

@@ -55,9 +55,9 @@ use crate::locks::guard::Guard;
 use crate::locks::succession::{DelegatedWork, GrantReceiver, OwnPosition};
 use crate::op::{CallOptions, Retry};
 use crate::path::{ZnodePath, name_of};
-use crate::session::{Fault, Names, Refusal, Session, SharedListing};
+use crate::session::{Fault, Names, Refusal, Session, SharedListing, Waiting};
 
-pub(crate) use blocker::{Blocker, NOT_CONNECTED, identity, is_connected};
+pub(crate) use blocker::{Blocker, identity, is_connected};
 use inspect::{Contender, Queue};
 use node_name::{Kind, Scheme};
 pub(crate) use order::first_contender;
@@ -165,7 +165,7 @@ impl LockAttempt {
         }
     }
 
-    /// Sets whether the attempt waits for others and for a connection. By default it does.
+    /// Sets whether the attempt waits for others. By default it does.
     pub(crate) fn retry(mut self, retry: Retry) -> LockAttempt {
         self.retry = retry;
         self
@@ -215,9 +215,14 @@ impl LockAttempt {
 
     /// Steps 1 to 6 within one session.
     async fn contend(&mut self, session: &Arc<Session>) -> Result<Option<Guard>, Interruption> {
-        let _renewal = session.lease_keeper().renew_leases(session);
         let (own, mut state) = Box::pin(self.enqueue(session)).await?;
-        let mut queued = Queued { attempt: self, session, own, watches: Watches::default() };
+        let mut queued = Queued {
+            attempt: self,
+            session,
+            own,
+            watches: Watches::default(),
+            waiting: Waiting::new(session),
+        };
         loop {
             state = match state {
                 State::Listing => Box::pin(queued.list()).await?,
@@ -266,14 +271,11 @@ impl LockAttempt {
 impl Attempt for LockAttempt {
     async fn acquire(&mut self) -> Result<Option<Guard>> {
         loop {
-            let session = self.context.session(self.retry).await?;
+            let session = self.context.session(Retry::UntilDone).await?;
             match self.contend(&session).await {
                 Ok(guard) => return Ok(guard),
                 Err(Interruption::Requeue) => self.leave_in_background(),
                 Err(Interruption::Fatal(error)) => return Err(error),
-            }
-            if self.retry.is_never() {
-                return Err(acquire::connection_lost(&self.subject()));
             }
         }
     }

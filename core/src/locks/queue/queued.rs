@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::gap::{Gap, GapStatus};
-use super::node_name::are_of_one_client;
+use super::node_name::{Kind, are_of_one_client};
 use super::order::{self, Order};
 use super::position::Position;
 use super::watches::{Ahead, WatchedNode, Watches};
@@ -13,7 +13,9 @@ use crate::locks::guard::Guard;
 use crate::locks::held::HeldNode;
 use crate::locks::succession::GrantReceiver;
 use crate::path::name_of;
-use crate::session::{Created, Fault, Link, Refusal, Session, SharedListing, Tenant, WatchEvent, watch_over};
+use crate::session::{
+    Created, Fault, Link, Refusal, Session, SharedListing, Tenant, Waiting, WatchEvent, watch_over,
+};
 
 /// An attempt whose node is in the queue.
 pub(super) struct Queued<'a> {
@@ -21,6 +23,7 @@ pub(super) struct Queued<'a> {
     pub(super) session: &'a Arc<Session>,
     pub(super) own: Created,
     pub(super) watches: Watches,
+    pub(super) waiting: Waiting<'a>,
 }
 
 impl Queued<'_> {
@@ -36,13 +39,14 @@ impl Queued<'_> {
     /// Renews the lease if it ran out, and lists the directory. A heartbeat renews the lease if the session lives; a list does not.
     pub(super) async fn confirm(&mut self, receiver: Option<GrantReceiver>) -> Result<State, Interruption> {
         self.session.confirm().await.map_err(|_| Interruption::Requeue)?;
+        self.waiting.set_next();
         let names = self.attempt.list(self.session).await?;
         Ok(State::Listed(View { names, shared: None }, receiver))
     }
 
     /// Step 4. Drops the names, because the wait and the list may both be long.
     pub(super) fn find_position(
-        &self,
+        &mut self,
         View { names, shared }: View,
         receiver: Option<GrantReceiver>,
     ) -> Result<State, Interruption> {
@@ -68,6 +72,10 @@ impl Queued<'_> {
                 }
                 if let Some(on_behind) = &attempt.on_behind {
                     on_behind(ahead - names.derived(Order::new).holders(&names, attempt.kind))?;
+                }
+                // Any number of readers can be next.
+                if ahead == 1 && attempt.kind != Kind::Read {
+                    self.waiting.set_next();
                 }
                 if let Some(receiver) = receiver {
                     return Ok(State::BehindOwn(receiver));
@@ -102,6 +110,7 @@ impl Queued<'_> {
                 (_, WatchEvent::LinkEnded) => return Ok(State::Reconnected),
                 (WatchedNode::Second(Some(gap)), event) if Box::pin(self.is_gap_empty(&gap, event)).await => {
                     self.watches.set_decisive();
+                    self.waiting.set_next();
                     self.attempt.blocker.set(name_of(self.watches.predecessor()), 1, true);
                     self.attempt.own_position().inspect(|position| position.note_ahead(1));
                 }
@@ -111,10 +120,10 @@ impl Queued<'_> {
                     let is_first = self.watches.is_decisive() || self.has_passed(self.watches.predecessor());
                     // An event is no response to a request, so the lease may have run out. Then the server is asked before the lock counts
                     // as acquired.
-                    return Ok(if is_first && self.session.is_confirmed() {
-                        State::Granted
-                    } else {
-                        State::Listing
+                    return Ok(match is_first {
+                        true if self.session.is_confirmed() => State::Granted,
+                        true => State::Confirming(None),
+                        false => State::Listing,
                     });
                 }
             }
@@ -122,7 +131,7 @@ impl Queued<'_> {
     }
 
     pub(super) fn grant(self) -> Guard {
-        let Queued { attempt, session, own, watches } = self;
+        let Queued { attempt, session, own, watches, .. } = self;
         // From here on the guard is responsible for the node.
         let position = attempt.own_node.take().and_then(|node| node.position);
         attempt.blocker.clear();

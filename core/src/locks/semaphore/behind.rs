@@ -6,7 +6,6 @@
 //!    more. (A caller that asks for a single permit needs no mark: it waits only while none is free. Curator's asks for one at a
 //!    time.)
 
-use std::future::pending;
 use std::sync::Arc;
 
 use futures_util::future::join;
@@ -46,12 +45,13 @@ impl Behind {
     /// # Errors
     /// `INVALID_ARGUMENT` if the semaphore has another number of permits.
     pub(super) async fn until_taken(self) -> Result<usize> {
-        self.others.notified().await;
-        let link = self.context.connected_now()?.linked_now();
-        match self.taken(link).await? {
-            Some(taken) => Ok(taken.held),
-            // Without an answer, the try ends with the connection, or when its time is up.
-            None => pending().await,
+        // After a lost connection, the wait looks at the gate again, and notifies this again.
+        loop {
+            self.others.notified().await;
+            let link = self.context.supervisor().session_now().and_then(|session| session.linked_now());
+            if let Some(taken) = self.taken(link).await? {
+                return Ok(taken.held);
+            }
         }
     }
 

@@ -3,7 +3,7 @@
 //!
 //! So each server gets the four-letter command `srvr`, which servers answer without a session and without
 //! authentication. The step at which this fails tells the user what is wrong. The answer also tells servers apart that lack
-//! operations (`support.rs`). Reconnections do without it: it would double the load of servers that are coming back.
+//! operations (`support.rs`). A client that reconnects asks only now and then, to spare servers that are coming back.
 //!
 //! A busy server may take seconds for a handshake of TLS. So a command has no time limit of its own, and a finding stays until the
 //! same server has led to another one.
@@ -14,9 +14,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::sync::watch;
 use tokio::time::timeout;
 
+use super::Connector;
 use crate::session::config::{ClientOptions, Server};
 use crate::session::wire::{Socket, open_socket};
 
@@ -61,54 +61,65 @@ pub(super) async fn find_kind(options: &ClientOptions, limit: Duration) -> Serve
     ServerKind::Unknown
 }
 
-/// The search for what is wrong with the servers, beside the attempts to open a client's first session.
+/// The search for what is wrong with the servers, beside the attempts to connect.
 pub(crate) struct Diagnosis<'a> {
-    options: &'a ClientOptions,
+    connector: &'a Connector,
     /// The last finding about each server, as a text that continues its name.
     findings: Mutex<Vec<Option<String>>>,
-    failures: watch::Sender<()>,
 }
 
 impl<'a> Diagnosis<'a> {
-    pub(crate) fn new(options: &'a ClientOptions) -> Diagnosis<'a> {
-        let findings = Mutex::new(vec![None; options.hosts.servers.len()]);
-        Diagnosis { options, findings, failures: watch::Sender::new(()) }
-    }
-
-    /// Has those servers asked again whose answers are not still awaited.
-    pub(crate) fn note_failure(&self) {
-        self.failures.send_replace(());
+    pub(in crate::session) fn new(connector: &'a Connector) -> Diagnosis<'a> {
+        Diagnosis { connector, findings: Mutex::new(vec![None; connector.options.hosts.servers.len()]) }
     }
 
     /// Runs `connecting` within the connect timeout. Returns its output, or what is wrong with the servers as one text.
     pub(crate) async fn beside<T>(&self, connecting: impl Future<Output = T>) -> Result<T, String> {
-        let servers = &self.options.hosts.servers;
-        let asking = join_all((0..servers.len()).map(|index| self.ask_repeatedly(index)));
+        let options = &self.connector.options;
+        let asking = join_all((0..options.hosts.servers.len()).map(|index| self.ask_repeatedly(index)));
         tokio::select! {
             biased;
-            _never = asking => {}
-            output = timeout(self.options.connect_timeout, connecting) => {
-                if let Ok(output) = output {
-                    return Ok(output);
-                }
-            }
+            _never = asking => Err(self.summary()),
+            output = timeout(options.connect_timeout, connecting) => output.map_err(|_| self.summary()),
         }
-        let findings = self.findings.lock();
+    }
+
+    /// Asks each server once, and returns what is wrong as one text.
+    pub(crate) async fn once(self, limit: Duration) -> String {
+        let servers = 0..self.connector.options.hosts.servers.len();
+        let _complete = timeout(limit, join_all(servers.map(|index| self.ask(index)))).await;
+        self.summary()
+    }
+
+    fn summary(&self) -> String {
+        let Connector { options, logins, addresses, .. } = self.connector;
+        // The servers cannot be blamed while the client waits for the KDC.
+        if let Some(problem) = logins.kdc_problem() {
+            return problem;
+        }
+        let finding = |index| addresses.lock().problem(index).or_else(|| self.findings.lock()[index].clone());
+        let findings: Vec<_> = (0..options.hosts.servers.len()).map(finding).collect();
         if findings.iter().all(Option::is_none) {
-            return Err(format!("no server of {} answered", self.options.hosts));
+            return format!("no server of {} answered", options.hosts);
         }
-        let texts = servers.iter().zip(findings.iter());
+        let texts = options.hosts.servers.iter().zip(findings);
         let texts =
             texts.map(|(server, text)| format!("{server} {}", text.as_deref().unwrap_or("does not answer")));
-        Err(texts.collect::<Vec<_>>().join("; "))
+        texts.collect::<Vec<_>>().join("; ")
+    }
+
+    async fn ask(&self, index: usize) {
+        let options = &self.connector.options;
+        let finding = probe(&options.hosts.servers[index], options).await;
+        self.findings.lock()[index] = Some(finding);
     }
 
     async fn ask_repeatedly(&self, index: usize) {
-        let mut failures = self.failures.subscribe();
-        let _failed_or_slow = timeout(self.options.connect_timeout / PATIENCE, failures.changed()).await;
+        let mut failures = self.connector.failures.subscribe();
+        let _failed_or_slow =
+            timeout(self.connector.options.connect_timeout / PATIENCE, failures.changed()).await;
         loop {
-            let finding = probe(&self.options.hosts.servers[index], self.options).await;
-            self.findings.lock()[index] = Some(finding);
+            self.ask(index).await;
             failures.mark_unchanged();
             let _never_closed = failures.changed().await;
         }

@@ -3,7 +3,8 @@
 //! 1. Kerberos blocks for as long as a KDC is silent, so a ticket is requested on another thread, before the connection is opened.
 //! 2. Such a call cannot be cancelled. The next one for the same principal waits for it, so that an outage takes a bounded number of
 //!    threads. Other principals do not wait, because their tickets may be in the cache.
-//! 3. A connection counts only if its login is complete. Servers without SASL, and those with `allowSaslFailedClients`, would serve the
+//! 3. With a keytab, Kerberos asks the KDC as soon as half of a ticket's life is over. If that is slow, the cached ticket is used.
+//! 4. A connection counts only if its login is complete. Servers without SASL, and those with `allowSaslFailedClients`, would serve the
 //!    client as an anonymous one.
 
 use std::collections::BTreeMap;
@@ -12,18 +13,21 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::ConnectFault;
 use crate::runtime::compute;
 use crate::session::config::{ClientOptions, Mechanism, Sasl};
-use crate::session::wire::{self, ErrorKind, Login, Progress};
+use crate::session::wire::{self, ErrorKind, KerberosError, Login, Progress, Tickets};
+
+/// The time after which step 3 begins.
+const REFRESH_PATIENCE: Duration = Duration::from_millis(100);
 
 /// The logins of one client.
 #[derive(Debug, Default)]
 pub(super) struct Logins {
     /// For each principal, the one permit to ask for its ticket.
-    turns: Mutex<BTreeMap<String, Arc<Semaphore>>>,
+    turns: Mutex<BTreeMap<(String, Tickets), Arc<Semaphore>>>,
     kdc_problem: Mutex<Option<String>>,
 }
 
@@ -42,18 +46,18 @@ impl Logins {
             }
         };
         let no_ticket = format!("Kerberos has no ticket for {service}/{host}");
-        let turn =
-            self.turns.lock().entry(host.clone()).or_insert_with(|| Arc::new(Semaphore::new(1))).clone();
         let silent = format!("{no_ticket}: the KDC does not answer");
         // Set first, because the connect timeout may end during the call.
         self.kdc_problem.lock().get_or_insert_with(|| silent.clone());
+        let cached = async {
+            sleep(REFRESH_PATIENCE).await;
+            self.kerberos(&service, &host, Tickets::Cached).await
+        };
         let asking = async {
-            let permit = turn.acquire_owned().await;
-            compute(move || {
-                let _permit = permit;
-                Login::kerberos(&service, &host)
-            })
-            .await
+            tokio::select! {
+                outcome = self.kerberos(&service, &host, Tickets::Refreshed) => outcome,
+                Ok(login) = cached => Ok(login),
+            }
         };
         let prepared = match timeout(limit, asking).await {
             Ok(Ok(login)) => Ok(login),
@@ -71,6 +75,22 @@ impl Logins {
             _ => None,
         };
         prepared
+    }
+
+    async fn kerberos(&self, service: &str, host: &str, tickets: Tickets) -> Result<Login, KerberosError> {
+        let (service, host) = (service.to_owned(), host.to_owned());
+        let turn = self
+            .turns
+            .lock()
+            .entry((host.clone(), tickets))
+            .or_insert_with(|| Arc::new(Semaphore::new(1)))
+            .clone();
+        let permit = turn.acquire_owned().await;
+        compute(move || {
+            let _permit = permit;
+            Login::kerberos(&service, &host, tickets)
+        })
+        .await
     }
 
     /// Returns what is wrong with the KDC, if the latest request for a ticket has no answer.

@@ -83,6 +83,7 @@ impl Support {
             lacking: known.lacking,
             has_multi_read: known.lacking.contains(Operation::MultiRead).then_some(false),
             resumes_sessions: known.resumes_sessions != Some(false),
+            is_keeper: self.is_keeper(),
         };
         let is_due = |operation: &Operation| match self.is_keeper() {
             true => !known.lacking.contains(*operation),
@@ -161,7 +162,7 @@ impl Support {
         self.known.lock().lacking.insert(operation);
     }
 
-    fn is_keeper(&self) -> bool {
+    pub(super) fn is_keeper(&self) -> bool {
         self.is_keeper.load(Ordering::Relaxed)
     }
 }

@@ -89,6 +89,8 @@ struct LeaseState {
     /// The latest time at which this process is known to have run, so that zookeeper-client could ping.
     last_run: BootInstant,
     silences: Vec<Silence>,
+    /// The start of a lease that has ended and cost locks, until the next one begins.
+    lapsed: Option<BootInstant>,
 }
 
 /// A time of more than T/8 in which the client may have reached no server; see the header.
@@ -169,6 +171,7 @@ impl Lease {
             last_request: sent,
             last_run: sent,
             silences: Vec::new(),
+            lapsed: None,
         };
         Lease { end: AtomicU64::new(0), state: Mutex::new(state), shortened: Notify::new() }
     }
@@ -196,6 +199,25 @@ impl Lease {
         let mut state = self.state.lock();
         state.sent = state.sent.max(sent);
         self.end.fetch_max(state.end_from(sent).as_nanos(), Ordering::AcqRel);
+        if let Some(start) = state.lapsed.take() {
+            drop(state);
+            // A lock survives an outage of half the session timeout.
+            let needed = (2 * start.until(BootInstant::now())).as_secs() + 1;
+            tracing::warn!(
+                "the session outlived its lost locks; a session timeout of {needed} s would have kept them"
+            );
+        }
+    }
+
+    /// Notes that the end of the lease has cost locks.
+    pub(crate) fn note_loss(&self) {
+        let mut state = self.state.lock();
+        state.lapsed = (!self.is_valid()).then_some(state.sent);
+    }
+
+    /// Returns the time since the latest request of any kind.
+    pub(crate) fn idle_time(&self) -> Duration {
+        self.state.lock().last_request.until(BootInstant::now())
     }
 
     /// Notes that this process runs. To be called every T/16 while there is a connection, so that a pause shows.
@@ -251,11 +273,13 @@ impl Lease {
         BootInstant::now() < self.end()
     }
 
-    /// Returns whether the lease is valid, and heartbeats can keep it so: no long silence ends it before the first one that counts
-    /// in full.
+    /// Returns whether the lease is valid, and heartbeats can keep it so: it was extended recently, and no long silence ends it
+    /// before the first one that counts in full.
     pub(crate) fn is_renewable(&self) -> bool {
         let (state, now) = (self.state.lock(), BootInstant::now());
-        now < self.end() && state.limits(now).all(|(limit, reported)| reported + state.shortest / 8 < limit)
+        now < self.end()
+            && state.sent.until(now) <= state.shortest / 4
+            && state.limits(now).all(|(limit, reported)| reported + state.shortest / 8 < limit)
     }
 }
 

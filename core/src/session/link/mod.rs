@@ -11,6 +11,7 @@
 //! | `requests.rs`, `exchange.rs` | the requests, and the steps that all of them take |
 //! | `fences.rs`, `parents.rs` | fences that the reads of one moment share; missing parent nodes |
 //! | `lease.rs`, `server_clock.rs` | until when the servers must honour the session; the leader's time |
+//! | `heartbeat.rs`, `high_water.rs` | the requests of an idle holder or waiter; the newest change that the client has seen |
 //! | `traffic.rs`, `throttling.rs` | overdue responses; requests that an overloaded server throttles |
 //! | `ephemerals.rs` | keeps the ephemeral paths of a session within the limit of the servers |
 //! | `multi_read.rs`, `unlistable.rs`, `server_facts.rs` | requests that some servers cannot answer |
@@ -18,6 +19,8 @@
 mod ephemerals;
 mod exchange;
 mod fences;
+mod heartbeat;
+mod high_water;
 mod lease;
 mod multi_read;
 pub(crate) mod parents;
@@ -29,7 +32,7 @@ mod traffic;
 mod unlistable;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
@@ -49,6 +52,7 @@ use unlistable::FailedListings;
 
 pub(super) use ephemerals::{Ephemerals, KnownNode};
 pub(crate) use fences::Fence;
+pub(super) use high_water::HighWater;
 pub(super) use lease::Lease;
 pub(crate) use server_clock::{Moment, ServerClock, time_probe};
 pub(super) use server_facts::{Features, ServerFacts};
@@ -65,6 +69,9 @@ pub(crate) struct Link {
     lease: Arc<Lease>,
     ephemerals: Arc<Ephemerals>,
     features: Features,
+    seen: Arc<HighWater>,
+    /// See `heartbeat.rs`.
+    has_quiet_heartbeats: AtomicBool,
     traffic: Traffic,
     durations: Arc<RequestDurations>,
     throttling: Throttling,
@@ -104,6 +111,8 @@ impl Link {
                 features.has_multi_read,
                 facts.multi_read_refused.clone(),
             ),
+            seen: facts.seen.clone(),
+            has_quiet_heartbeats: AtomicBool::new(!features.is_keeper),
             features,
             failed_listings: facts.failed_listings.clone(),
             fenced: OnceCell::new(),
@@ -231,7 +240,9 @@ impl Link {
                 _ = ended.wait_for(Option::is_some) => return,
                 // A 3.8.0 follower can leave a request unanswered while it still answers pings, probably because of
                 // ZOOKEEPER-4537. A new connection helps.
-                _ = traffic_check.tick() => match self.check(&mut checks) {
+                due = traffic_check.tick() => match self.check(&mut checks) {
+                    // This process was paused, and could not ping. See `EXCUSED_PAUSE` in `transport/async-io`.
+                    Flow::Normal if due.elapsed() > interval / 2 => drop(spawn(self.clone().ping_leader())),
                     Flow::Normal => {}
                     Flow::Unknown if probe.as_ref().is_none_or(JoinHandle::is_finished) => {
                         let link = self.clone();

@@ -93,14 +93,15 @@ pub(crate) async fn make_chroot(link: &Link) -> Result<(), ParentsError> {
 }
 
 /// Creates the chroot of a new session if it is missing. ZooKeeper lets a client use a chroot that does not exist, and then
-/// refuses every request.
+/// refuses every request. Returns the zxid of its last change, or 0 if that is not known.
 ///
 /// It looks first, because a client may be allowed to use a node whose parent it may not change.
-pub(crate) async fn find_or_create_chroot(client: &Client, chroot: &str) -> Result<(), wire::Error> {
-    if !exists(client, chroot).await? {
-        create_chroot(client, chroot).await?;
+pub(crate) async fn find_or_create_chroot(client: &Client, chroot: &str) -> Result<i64, wire::Error> {
+    if let Some(zxid) = last_change(client, chroot).await? {
+        return Ok(zxid);
     }
-    Ok(())
+    create_chroot(client, chroot).await?;
+    Ok(last_change(client, chroot).await?.unwrap_or(0))
 }
 
 /// Creates the chroot and the missing nodes above it. Returns `false` if it already exists.
@@ -112,16 +113,16 @@ async fn create_chroot(client: &Client, chroot: &str) -> Result<bool, wire::Erro
         // The server checks the permission before it looks whether the node exists.
         ErrorKind::NoAuth => {
             client.sync(chroot).await?;
-            if exists(client, chroot).await? { Ok(false) } else { Err(error) }
+            if last_change(client, chroot).await?.is_some() { Ok(false) } else { Err(error) }
         }
         _ => Err(error),
     }
 }
 
-async fn exists(client: &Client, path: &str) -> Result<bool, wire::Error> {
-    match client.exists(path).await {
+async fn last_change(client: &Client, path: &str) -> Result<Option<i64>, wire::Error> {
+    match client.last_change(path).await {
         // From 3.8.4 and 3.9.2, the server says this of a node that exists and that this client may not read.
-        Err(error) if error.kind() == ErrorKind::NoAuth => Ok(true),
-        found => Ok(found?.is_some()),
+        Err(error) if error.kind() == ErrorKind::NoAuth => Ok(Some(0)),
+        found => found,
     }
 }

@@ -20,9 +20,6 @@ use crate::session::protocol::{
 };
 use crate::session::wire::{self, Client};
 
-/// The path that [`Link::heartbeat`] deletes. It is not that of a fence, so that a server's audit log tells the two apart.
-const HEARTBEAT_PATH: &str = "/zkcoord-fence/none/heartbeat";
-
 fn check_size(bytes: impl Iterator<Item = usize>) -> Result<(), Fault> {
     let bytes: usize = bytes.sum();
     if bytes > MAX_REQUEST { Err(Fault::Refused(Refusal::TooLarge(bytes))) } else { Ok(()) }
@@ -63,6 +60,7 @@ impl Link {
         let request =
             self.request(Kind::Write, async |client: Arc<Client>| client.create(path, data, mode).await);
         let created = request.await.inspect_err(|fault| self.ephemerals.note_failed(&needs, fault))?;
+        self.seen.note(&created.path, created.czxid);
         if mode.is_ephemeral() {
             self.ephemerals.note_created(&created.path);
         }
@@ -70,11 +68,12 @@ impl Link {
     }
 
     pub(crate) async fn delete(&self, path: &str) -> Result<(), Fault> {
+        let zxid = self.seen.next_zxid();
         let outcome = self.request(Kind::Write, async |client: Arc<Client>| client.delete(path).await).await;
         if let Ok(()) | Err(Fault::Refused(Refusal::NoNode)) = outcome {
             self.ephemerals.note_gone(path);
         }
-        outcome
+        outcome.inspect(|()| self.seen.note(path, zxid))
     }
 
     pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Fault> {
@@ -181,7 +180,8 @@ impl Link {
     }
 
     pub(crate) async fn get(&self, path: &str) -> Result<Entry, Fault> {
-        self.request(Kind::Read, async |client: Arc<Client>| client.get(path).await).await
+        let entry = self.request(Kind::Read, async |client: Arc<Client>| client.get(path).await).await;
+        entry.inspect(|entry| self.seen.note_entry(path, entry))
     }
 
     /// Returns the number that the next sequential child of a node gets, which is the number of children created so far.
@@ -205,6 +205,7 @@ impl Link {
     pub(crate) async fn watch_entry(&self, path: &str) -> Result<(Entry, Watch), Fault> {
         let (entry, notification) =
             self.request(Kind::Read, async |client: Arc<Client>| client.watch_entry(path).await).await?;
+        self.seen.note_entry(path, &entry);
         Ok((entry, Watch::new(notification, self.end.subscribe())))
     }
 
@@ -237,12 +238,7 @@ impl Link {
         self.delete_missing(FENCE_PATH).await
     }
 
-    /// Sends a [fence](Link::fence) whose only purpose is to extend the lease.
-    pub(crate) async fn heartbeat(&self) -> Result<(), Fault> {
-        self.delete_missing(HEARTBEAT_PATH).await
-    }
-
-    async fn delete_missing(&self, path: &str) -> Result<(), Fault> {
+    pub(super) async fn delete_missing(&self, path: &str) -> Result<(), Fault> {
         match self.delete(path).await {
             // Any other refusal may come from a follower alone.
             Err(Fault::Refused(Refusal::NoNode)) => Ok(()),
@@ -272,12 +268,13 @@ impl Link {
             return Ok(Vec::new());
         }
         let needs = self.ephemerals.expect(writes).map_err(MultiFault::whole)?;
+        let zxid = self.seen.next_zxid();
         let outcome = self.uncounted_multi(writes).await;
         self.ephemerals.note_multi(writes, &needs, &outcome);
-        outcome
+        outcome.inspect(|written| self.seen.note_multi(writes, written, zxid))
     }
 
-    /// Does the same as [`multi`](Link::multi) without counting ephemeral nodes, for a transaction that is certain to be refused.
+    /// Does the same as [`multi`](Link::multi) without counting ephemeral nodes, for a transaction that is certain to create none.
     pub(crate) async fn uncounted_multi(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
         check_size(writes.iter().map(Write::bytes)).map_err(MultiFault::whole)?;
         let mut exchange = Exchange::new(self, Kind::Write);

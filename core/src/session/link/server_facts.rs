@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::high_water::HighWater;
 use super::multi_read::RefusedIn;
 use super::unlistable::FailedListings;
 use crate::metrics::RequestDurations;
@@ -13,6 +14,7 @@ pub(crate) struct ServerFacts {
     pub(super) multi_read_refused: RefusedIn,
     pub(super) failed_listings: FailedListings,
     pub(crate) durations: Arc<RequestDurations>,
+    pub(crate) seen: Arc<HighWater>,
 }
 
 /// The facts that are known before a link is made (`connect/support.rs`).
@@ -23,4 +25,5 @@ pub(crate) struct Features {
     pub(crate) has_multi_read: Option<bool>,
     /// False if the session is of no use once this link has ended.
     pub(crate) resumes_sessions: bool,
+    pub(crate) is_keeper: bool,
 }

@@ -128,6 +128,11 @@ impl Client {
         Ok(self.zk.check_stat(path).await?.as_ref().map(Children::from))
     }
 
+    /// Returns the zxid of the last change to a node or to its list of children, or `None` if the node is missing.
+    pub(crate) async fn last_change(&self, path: &str) -> Result<Option<i64>, Error> {
+        Ok(self.zk.check_stat(path).await?.map(|stat| stat.mzxid.max(stat.pzxid)))
+    }
+
     pub(crate) async fn get(&self, path: &str) -> Result<Entry, Error> {
         Ok(self.zk.get_data(path).await?.into())
     }

@@ -1,8 +1,9 @@
 //! Opens one connection to one server, and makes the handshake.
 
 use std::future::poll_fn;
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::time::Duration;
 
 use zookeeper_client as zk;
@@ -12,12 +13,15 @@ use super::error::Error;
 use super::sasl::{Login, ask_for_login};
 use super::spawner::capture_task;
 use super::tls::TlsOptions;
-use super::transport::with_dialect;
+#[allow(unused_imports, reason = "unused if the sockets are ours")]
+use super::transport::Original;
 use crate::runtime::OwnedTask;
 use crate::session::protocol::{Acl, Operation, Operations};
 
 /// The settings of one connection.
 pub(crate) struct Settings<'a> {
+    /// The address that our transport connects to, even if the endpoint has a name.
+    pub(crate) address: SocketAddr,
     /// The session to resume. Without one, a new session is opened.
     pub(crate) session: Option<&'a SessionKey>,
     pub(crate) session_timeout: Duration,
@@ -33,6 +37,8 @@ pub(crate) struct Settings<'a> {
     pub(crate) lacking: Operations,
     /// True if the server is like ClickHouse Keeper. The handshake may set it.
     pub(crate) is_keeper: &'a Arc<AtomicBool>,
+    /// Our transport raises it to the zxid of each response.
+    pub(crate) last_zxid: &'a Arc<AtomicI64>,
 }
 
 /// Connects to an endpoint like `tcp://10.0.0.1:2181`. Returns the client, and the task that does the work of the connection.
@@ -58,7 +64,7 @@ pub(crate) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
     }
     let mut connecting = Box::pin(connector.connect(endpoint));
     let connecting = poll_fn(|cx| {
-        with_dialect(settings.lacking, settings.is_keeper, || match settings.tls {
+        with_dialect(settings, || match settings.tls {
             Some(tls) => tls.scope(|| connecting.as_mut().poll(cx)),
             None => connecting.as_mut().poll(cx),
         })
@@ -68,4 +74,17 @@ pub(crate) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
     let client = Client::new(connected?, settings.acl, has_containers);
     let no_task = || zk::Error::UnexpectedError("zookeeper-client spawned no task".into());
     Ok((client, task.ok_or_else(no_task)?))
+}
+
+/// Runs a step of connecting, in which zookeeper-client may open its socket, and tells our transport what is known of the server.
+fn with_dialect<T>(settings: &Settings<'_>, step: impl FnOnce() -> T) -> T {
+    let lacks = |operation| settings.lacking.contains(operation);
+    async_net::TcpStream::with_dialect(
+        settings.address,
+        lacks(Operation::Create2),
+        lacks(Operation::RemoveWatches),
+        settings.is_keeper,
+        settings.last_zxid,
+        step,
+    )
 }

@@ -21,7 +21,7 @@ mod transport;
 pub(super) use client::{Client, SessionKey};
 pub(super) use connect::{Settings, connect};
 pub(super) use error::{Error, ErrorKind};
-pub(super) use sasl::{Login, Progress, load_kerberos};
+pub(super) use sasl::{KerberosError, Login, Progress, Tickets, load_kerberos};
 pub(super) use tls::TlsOptions;
 pub(super) use tokio::net::{TcpStream as Socket, lookup_host as resolve};
 pub(super) use transport::{ADD_THE_PATCH, check_transport, has_our_sockets};

@@ -1,10 +1,9 @@
 //! Tells whether zookeeper-client does its I/O through our transport (`core/transport/`) or through the crates that it replaces. The
 //! program chooses, by a patch in its Cargo.toml, and may have replaced only some of them.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-
-use crate::session::protocol::{Operation, Operations};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 
 /// The advice of an error about a feature that needs our transport.
 pub(crate) const ADD_THE_PATCH: &str = "add the [patch.crates-io] of zkcoord's README to your Cargo.toml";
@@ -26,30 +25,22 @@ const HAS_OUR_TLS: bool = false;
 
 /// The types of our transport have inherent items of these names, which take precedence.
 #[allow(dead_code, reason = "unused if all three crates are ours")]
-trait Original {
+pub(super) trait Original {
     const IS_ZKCOORD: bool = false;
 
-    fn with_dialect<T>(_: bool, _: bool, _: &Arc<AtomicBool>, step: impl FnOnce() -> T) -> T {
+    fn with_dialect<T>(
+        _: SocketAddr,
+        _: bool,
+        _: bool,
+        _: &Arc<AtomicBool>,
+        _: &Arc<AtomicI64>,
+        step: impl FnOnce() -> T,
+    ) -> T {
         step()
     }
 }
 
 impl<T> Original for T {}
-
-/// Runs a step of connecting, in which zookeeper-client may open its socket, and tells our transport what is known of the server.
-pub(super) fn with_dialect<T>(
-    lacking: Operations,
-    is_keeper: &Arc<AtomicBool>,
-    step: impl FnOnce() -> T,
-) -> T {
-    let lacks = |operation| lacking.contains(operation);
-    async_net::TcpStream::with_dialect(
-        lacks(Operation::Create2),
-        lacks(Operation::RemoveWatches),
-        is_keeper,
-        step,
-    )
-}
 
 /// Checks that the transport can make a connection in this process. The error says why not, and what to do.
 pub(crate) fn check_transport(uses_tls: bool) -> Result<(), String> {

@@ -7,11 +7,19 @@
 #![forbid(unsafe_code)]
 
 use std::future::Future;
+use std::ops::Range;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 use tokio::time::Sleep;
+
+/// The pauses of the process, in periods, after which an interval skips its tick.
+///
+/// At each tick, 32 times per session timeout, `zookeeper-client` checks how long its server has been silent. Right after a pause it
+/// would blame the server for that. So the server first gets time to answer the request that the core sends then. After a longer
+/// pause, a new handshake is the faster way to tell the leader that the session lives.
+const EXCUSED_PAUSE: Range<u32> = 3..15;
 
 /// A future that yields the current instant when the timer fires: once, periodically, or never.
 #[derive(Debug)]
@@ -55,7 +63,12 @@ impl Future for Timer {
         };
         ready!(sleep.as_mut().poll(cx));
         let now = Instant::now();
+        let late = now.saturating_duration_since(sleep.deadline().into());
         match period {
+            Some(period) if (period * EXCUSED_PAUSE.start..period * EXCUSED_PAUSE.end).contains(&late) => {
+                sleep.as_mut().reset((now + 2 * period).into());
+                return self.poll(cx);
+            }
             // The next period counts from now, not from the instant of the timer, so that it fires only once after a pause of
             // the process.
             Some(period) => sleep.as_mut().reset((now + period).into()),

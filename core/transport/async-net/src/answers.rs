@@ -34,6 +34,8 @@ pub(crate) struct Answers {
     names: usize,
     /// The zxid of the node that was created last. A later create has a larger one.
     last_created: i64,
+    /// The highest zxid in the header of a response.
+    pub(crate) last_zxid: i64,
 }
 
 /// Checks the frames of a server against the requests of its client.
@@ -54,7 +56,7 @@ impl Sink for Incoming<'_> {
             self.answers.has_session = true;
             return self.handshake(fields);
         }
-        let (Some(xid), Some(_zxid), Some(error)) = (fields.int(), fields.long(), fields.int()) else {
+        let (Some(xid), Some(zxid), Some(error)) = (fields.int(), fields.long(), fields.int()) else {
             return Err("an answer that is too short");
         };
         match xid {
@@ -65,7 +67,9 @@ impl Sink for Incoming<'_> {
                 Some(request) => self.answer(request, error, fields),
                 None => Err("an answer that no request expects, or out of order"),
             },
-        }
+        }?;
+        self.answers.last_zxid = self.answers.last_zxid.max(zxid);
+        Ok(())
     }
 }
 

@@ -97,6 +97,9 @@ impl Checker {
             self.numbers.receive(bytes);
         }
         let count = self.state.received(bytes).map_err(refused)?;
+        if let State::On(conversation) = &self.state {
+            self.dialect.last_zxid.store(conversation.answers.last_zxid, Ordering::Relaxed);
+        }
         if let State::On(conversation) = &self.state
             && self.translator.is_none()
         {

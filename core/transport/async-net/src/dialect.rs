@@ -7,8 +7,9 @@
 //!   the server until it fires or the connection ends.
 
 use std::cell::RefCell;
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use crate::code;
 use crate::fields::Fields;
@@ -21,13 +22,16 @@ thread_local! {
     static CURRENT: RefCell<Option<Dialect>> = const { RefCell::new(None) };
 }
 
-/// The ways in which the server of a connection differs from ZooKeeper.
+/// The server of a connection, and the ways in which it differs from ZooKeeper.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Dialect {
+    pub(crate) address: Option<SocketAddr>,
     pub(crate) lacks_create2: bool,
     pub(crate) lacks_remove_watches: bool,
     /// Shared with the core. Either side sets it, when it finds that the server is like ClickHouse Keeper.
     pub(crate) is_keeper: Arc<AtomicBool>,
+    /// Tells the core how far the server has come.
+    pub(crate) last_zxid: Arc<AtomicI64>,
 }
 
 impl Dialect {

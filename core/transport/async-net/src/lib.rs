@@ -17,7 +17,6 @@
 mod answers;
 mod checker;
 mod code;
-mod connect;
 mod dialect;
 mod fields;
 mod frames;
@@ -26,9 +25,10 @@ mod requests;
 mod translator;
 
 use std::io::{IoSlice, Result};
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::task::{Context, Poll, ready};
 
 use futures_io::{AsyncRead, AsyncWrite};
@@ -61,18 +61,21 @@ impl TcpStream {
     pub const IS_ZKCOORD: bool = true;
 
     /// Runs `step`. The connections that it makes, also encrypted ones, send no `create2` and no `removeWatches` if the server lacks them.
-    /// They set `is_keeper` if the server is like ClickHouse Keeper, and translate its answers if it is set.
+    /// They set `is_keeper` if the server is like ClickHouse Keeper, and translate its answers if it is set. They lead to `address`,
+    /// whatever name they are given, and raise `last_zxid` to the zxid of each response.
     pub fn with_dialect<T>(
+        address: SocketAddr,
         lacks_create2: bool,
         lacks_remove_watches: bool,
         is_keeper: &Arc<AtomicBool>,
+        last_zxid: &Arc<AtomicI64>,
         step: impl FnOnce() -> T,
     ) -> T {
-        Dialect { lacks_create2, lacks_remove_watches, is_keeper: is_keeper.clone() }.scope(step)
+        let (address, is_keeper, last_zxid) = (Some(address), is_keeper.clone(), last_zxid.clone());
+        Dialect { address, lacks_create2, lacks_remove_watches, is_keeper, last_zxid }.scope(step)
     }
 
-    /// Connects to one of `addresses`. If the first does not accept the connection soon, the others are tried beside it, each
-    /// a little later than the one before. Each call begins with another address.
+    /// Connects to the address that the core has chosen, or else to one of `addresses`.
     pub async fn connect<A: ToSocketAddrs>(addresses: A) -> Result<TcpStream> {
         // When `zookeeper-client` loses a connection, it connects again by itself at once. Its owner aborts it then, and makes
         // a connection of its own. This gives the owner the time to do so before the server sees two connections. One yield
@@ -80,8 +83,10 @@ impl TcpStream {
         for _ in 0..3 {
             tokio::task::yield_now().await;
         }
-        let addresses = tokio::net::lookup_host(addresses).await?.collect();
-        let socket = connect::to_any(addresses).await?;
+        let socket = match Dialect::current().address {
+            Some(address) => tokio::net::TcpStream::connect(address).await?,
+            None => tokio::net::TcpStream::connect(addresses).await?,
+        };
         socket.set_nodelay(true)?;
         let buffer = Vec::with_capacity(KEPT_CAPACITY);
         Ok(TcpStream { socket, buffer, sent: 0, yielded: false, checker: Checker::default() })

@@ -4,6 +4,8 @@
 mod support;
 
 mod lagging_server;
+#[path = "../../../../core/tests/faults/restores.rs"]
+mod restores;
 mod sample;
 #[path = "../../../../core/tests/core/sasl.rs"]
 mod sasl;

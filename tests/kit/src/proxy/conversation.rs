@@ -1,10 +1,13 @@
 //! Decodes the frames of one connection: the operation of each request, and the request of each reply.
 
+use super::imitation::operations;
 use super::rules::Fired;
 use crate::wire::{Decoder, code};
 
-/// The path, below its chroot, that a client of zkcoord deletes to renew its lease.
+/// The path, below its chroot, that a client of zkcoord deletes to renew its lease, or syncs to reach the leader.
 const HEARTBEAT_PATH: &str = "/zkcoord-fence/none/heartbeat";
+
+const CHECK: i32 = 13;
 
 /// The fields of a frame that the proxy uses.
 #[derive(Debug, Clone, PartialEq)]
@@ -42,9 +45,14 @@ impl Conversation {
         let mut request = Decoder(frame);
         let (xid, code) = (request.int()?, request.int()?);
         let path = path_of(code, request);
-        let is_heartbeat =
-            code == code::DELETE && path.as_ref().is_some_and(|path| path.ends_with(HEARTBEAT_PATH));
-        Some(Summary { code: if is_heartbeat { code::HEARTBEAT } else { code }, xid, path, error: 0 })
+        let has_heartbeat_path = path.as_ref().is_some_and(|path| path.ends_with(HEARTBEAT_PATH));
+        let code = match code {
+            code::MULTI if operations(frame) == [code::MULTI, CHECK] => code::HEARTBEAT,
+            code::DELETE if has_heartbeat_path => code::HEARTBEAT,
+            code::SYNC if has_heartbeat_path => code::PING,
+            code => code,
+        };
+        Some(Summary { code, xid, path, error: 0 })
     }
 
     /// Records a request that is forwarded to the server.

@@ -14,7 +14,7 @@ pub enum Op {
     Create,
     /// Delete, except heartbeats.
     Delete,
-    /// The failing delete with which zkcoord renews a lease. A timer sends it, so it does not count as a delete.
+    /// The lone check or failing delete with which zkcoord renews a lease. A timer sends it, so it counts as neither multi nor delete.
     Heartbeat,
     /// Exists.
     Exists,
@@ -28,7 +28,7 @@ pub enum Op {
     Sync,
     /// Multi: several operations at once.
     Multi,
-    /// A ping, which renews the session.
+    /// A ping, which renews the session, or the sync that a timer of zkcoord sends in its place.
     Ping,
     /// A client's request to close its session.
     CloseSession,

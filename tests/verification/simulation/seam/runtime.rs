@@ -13,8 +13,10 @@ mod process;
 #[path = "../../../../core/src/runtime/subscription.rs"]
 mod subscription;
 
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use zkcoord_world::Host;
 
@@ -27,15 +29,27 @@ pub(crate) use process::{Process, ProcessBound};
 pub use subscription::Subscription;
 
 #[derive(Clone)]
-pub(crate) struct Runtime(Host, Process);
+pub(crate) struct Runtime(Host, Process, Arc<Mutex<Option<String>>>);
 
 impl Runtime {
     pub(crate) fn get() -> Result<Runtime> {
-        Ok(Runtime(Host::current(), Process::current()))
+        Ok(Runtime(Host::current(), Process::current(), Arc::default()))
     }
 
     pub(crate) fn for_losses() -> Result<Runtime> {
         Runtime::get()
+    }
+
+    pub(crate) fn for_client(&self) -> Runtime {
+        Runtime(self.0, Process::current(), Arc::default())
+    }
+
+    pub(crate) fn outage(&self) -> Option<String> {
+        self.2.lock().clone()
+    }
+
+    pub(crate) fn set_outage(&self, cause: Option<String>) {
+        *self.2.lock() = cause;
     }
 
     pub(crate) fn process(&self) -> &Process {

@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -48,6 +48,12 @@ pub(crate) enum Progress {
     Failed(&'static str),
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Tickets {
+    Refreshed,
+    Cached,
+}
+
 pub(crate) struct KerberosError {
     pub(crate) text: String,
     pub(crate) is_unreachable: bool,
@@ -58,7 +64,7 @@ impl Login {
         unreachable!("no workload gives sasl")
     }
 
-    pub(crate) fn kerberos(_service: &str, _host: &str) -> Result<Login, KerberosError> {
+    pub(crate) fn kerberos(_service: &str, _host: &str, _tickets: Tickets) -> Result<Login, KerberosError> {
         unreachable!("no workload gives sasl")
     }
 
@@ -72,6 +78,7 @@ pub(super) fn load_kerberos() -> Result<(), String> {
 }
 
 pub(crate) struct Settings<'a> {
+    pub(crate) address: SocketAddr,
     pub(crate) session: Option<&'a SessionKey>,
     pub(crate) session_timeout: Duration,
     pub(crate) longest_silence: Duration,
@@ -81,6 +88,8 @@ pub(crate) struct Settings<'a> {
     pub(crate) acl: Acl,
     pub(crate) lacking: Operations,
     pub(crate) is_keeper: &'a Arc<AtomicBool>,
+    /// Stays 0, as without the patch.
+    pub(crate) last_zxid: &'a Arc<AtomicI64>,
 }
 
 pub(super) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(Client, OwnedTask), Error> {
@@ -187,6 +196,13 @@ impl Client {
 
     pub(crate) async fn exists(&self, path: &str) -> Result<Option<Children>, Error> {
         existence(self.read(model::Read::Exists(self.full(path))).await)
+    }
+
+    pub(crate) async fn last_change(&self, path: &str) -> Result<Option<i64>, Error> {
+        match self.read(model::Read::Exists(self.full(path))).await {
+            Ok(Response::Stat(stat)) => Ok(Some(stat.mzxid.max(stat.pzxid))),
+            other => existence(other).map(|_| None),
+        }
     }
 
     pub(crate) async fn get(&self, path: &str) -> Result<Entry, Error> {

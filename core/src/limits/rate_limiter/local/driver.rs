@@ -12,6 +12,7 @@ use super::scheduler::{IdleState, Now, Scheduler, Step, Wake};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::Ledger;
+use crate::limits::on_unreachable::OnUnreachable;
 use crate::limits::rate_limiter::decision::Decision;
 use crate::limits::rate_limiter::shared::{
     Command, Limit, LimiterNode, Offer, Request, Reservation, WaitLimit,
@@ -75,17 +76,19 @@ impl Driver {
         context: &Arc<Context>,
         permits: u64,
         wait_limit: WaitLimit,
+        choice: OnUnreachable,
         caller: Caller,
     ) -> Result<bool> {
         context.check_open()?;
         let now = now(context);
         let mut scheduler = self.scheduler.lock();
+        scheduler.note_rollbacks(context.supervisor().rollbacks());
         scheduler.check_permits(permits, now.instant)?;
         let verdict = match scheduler.try_answer(permits, wait_limit, now) {
             Some(verdict) => Some((caller, verdict)),
             None => {
                 if wait_limit == WaitLimit::None {
-                    context.connected_now()?;
+                    choice.check_reachable(context)?;
                 }
                 scheduler.enqueue(permits, wait_limit, caller);
                 None
@@ -146,6 +149,7 @@ impl Driver {
 
     fn step(&self, context: &Context) -> Step {
         let mut scheduler = self.scheduler.lock();
+        scheduler.note_rollbacks(context.supervisor().rollbacks());
         let step = scheduler.step(now(context), self.ledger.clients());
         if step.is_idle {
             *self.stopped.lock() = None;

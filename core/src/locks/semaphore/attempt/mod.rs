@@ -31,10 +31,10 @@ use super::count;
 use super::tries::Place;
 use crate::context::Context;
 use crate::error::Result;
-use crate::locks::acquire::{Attempt, Explanation};
+use crate::locks::acquire::{Attempt, Explanation, NOT_CONNECTED};
 use crate::locks::guard::Guard;
 use crate::locks::queue::node_name::{Kind, Scheme};
-use crate::locks::queue::{LockAttempt, NOT_CONNECTED, is_connected};
+use crate::locks::queue::{LockAttempt, is_connected};
 use crate::op::{CallOptions, OneAcquire, Retry};
 use crate::path::ZnodePath;
 use crate::session::Watch;
@@ -225,7 +225,6 @@ impl PermitAttempt {
     }
 
     async fn try_gate(&mut self) -> Result<Option<Guard>> {
-        self.context.connected_now()?;
         let place = || Box::new(Place::new(&self.context, &self.path, self.wish.total));
         let place = self.place.get_or_insert_with(place);
         if let Err(held) = place.wait_for_turn(self.wish.wanted, self.gate_attempt.blocker()).await {

@@ -42,6 +42,13 @@ impl Scheduler {
         self.last_known = None;
     }
 
+    /// Drops the reserved permits if the servers have gone back in time: they may hand the same ones to other clients.
+    pub(in crate::limits::rate_limiter) fn note_rollbacks(&mut self, rollbacks: u64) {
+        if self.rollbacks.replace(rollbacks).is_some_and(|before| before != rollbacks) {
+            (self.permit_cache, self.last_known) = (PermitCache::default(), None);
+        }
+    }
+
     /// Returns whether the permits here may be used. After a change of the limit they may be void, so the node must have been seen.
     pub(super) fn may_grant(&self, instant: Instant) -> bool {
         self.known_age(instant).is_some_and(|age| age < KNOWN_FOR)
@@ -110,7 +117,8 @@ impl Scheduler {
         }
         let leader = now.leader?;
         let known = self.known_state(now.instant)?;
-        let is_free = self.waiters.is_empty() && known.free_from(permits - held) <= leader.latest;
+        let is_first = self.waiters.iter().all(|waiter| waiter.caller.has_gone());
+        let is_free = is_first && known.free_from(permits - held) <= leader.latest;
         // Other clients only make it later.
         (is_current || !is_free).then_some(is_free)
     }

@@ -99,6 +99,8 @@ pub(super) struct Scheduler {
     is_closing: bool,
     /// The leader's time when it was read last.
     clock: Option<(Moment, Instant)>,
+    /// How often the servers had gone back in time at the last call.
+    rollbacks: Option<u64>,
 }
 
 impl Scheduler {
@@ -120,6 +122,7 @@ impl Scheduler {
             has_driver: false,
             is_closing: false,
             clock: None,
+            rollbacks: None,
         }
     }
 

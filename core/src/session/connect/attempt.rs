@@ -1,0 +1,281 @@
+//! One attempt to connect to one address.
+//!
+//! 1. Make the handshake. With SASL, it includes a login (`logins.rs`).
+//! 2. Without our transport, a server that resumes a session has to apply the session's earlier writes first (`barrier.rs`).
+//! 3. The server must have every change that the client has seen (`catch_up.rs`).
+//! 4. Find out what the server supports, as far as that is not known (`support.rs`).
+//! 5. For a new session, create the chroot if it is missing (`link/parents.rs`).
+
+use std::ops::RangeInclusive;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, FutureExt, OptionFuture};
+use tokio::time::timeout;
+
+use super::addresses::Candidate;
+use super::catch_up::CatchUp;
+use super::support::Unanswered;
+use super::{ConnectFault, Connector, logins};
+use crate::runtime::{OwnedTask, spawn};
+use crate::session::config::ClientOptions;
+use crate::session::link::parents::find_or_create_chroot;
+use crate::session::link::{Ephemerals, Lease, Link};
+use crate::session::protocol::Fault;
+use crate::session::wire::{self, Client, ErrorKind, SessionKey, Settings};
+use crate::util::time::BootInstant;
+
+/// The time that a connection which is of no use gets to close its session.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The bounds of a session timeout that a server may grant. Our transport has the same lower bound; the upper one is the largest
+/// that the protocol can express.
+const GRANTABLE: RangeInclusive<Duration> =
+    Duration::from_millis(40)..=Duration::from_millis(i32::MAX as u64);
+
+type Result<T> = std::result::Result<T, ConnectFault>;
+
+pub(super) struct Attempt<'a> {
+    connector: &'a Connector,
+    candidate: Candidate,
+    /// The address in the form that zookeeper-client accepts.
+    endpoint: String,
+    /// The longest time for which the server may say nothing, in each step as on a live connection. Without a limit, a dead
+    /// connection could go unnoticed until after the lease has ended.
+    longest_silence: Duration,
+}
+
+impl<'a> Attempt<'a> {
+    pub(super) fn new(
+        connector: &'a Connector,
+        candidate: Candidate,
+        session_timeout: Duration,
+    ) -> Attempt<'a> {
+        let hosts = &connector.options.hosts;
+        // TLS needs the name, to compare the server's certificate with it.
+        let server = if hosts.tls {
+            hosts.servers[candidate.server].to_string()
+        } else {
+            candidate.address.to_string()
+        };
+        Attempt {
+            connector,
+            candidate,
+            endpoint: hosts.endpoint(&server),
+            longest_silence: session_timeout / 4,
+        }
+    }
+
+    /// Makes a link for a new session, or for that of `resumed`.
+    pub(super) async fn link(&self, resumed: Option<&Link>) -> Result<Arc<Link>> {
+        self.catch_panic(self.make_link(resumed).boxed()).await
+    }
+
+    /// Does steps 1 to 3 with a throwaway session.
+    pub(super) async fn probe(&self) -> Result<()> {
+        match self.catch_panic(self.open(None).boxed()).await {
+            // That says nothing about the session to be resumed.
+            Err(ConnectFault::Expired) => Err(self.silent()),
+            opened => opened.map(|opened| drop(spawn(opened.close()))),
+        }
+    }
+
+    pub(super) fn silent(&self) -> ConnectFault {
+        ConnectFault::Unreachable(format!("{} does not answer", self.endpoint))
+    }
+
+    /// zookeeper-client panics at responses that are too short; see `Link::distrust`.
+    async fn catch_panic<T>(&self, work: BoxFuture<'_, Result<T>>) -> Result<T> {
+        let damaged = |_| ConnectFault::Unreachable(format!("{} gave a damaged answer", self.endpoint));
+        AssertUnwindSafe(work).catch_unwind().await.map_err(damaged)?
+    }
+
+    /// A server that answers only pings would otherwise keep the client waiting forever.
+    async fn in_time<T>(&self, step: impl Future<Output = T>) -> Result<T> {
+        timeout(self.longest_silence, step).await.map_err(|_| self.silent())
+    }
+
+    async fn make_link(&self, resumed: Option<&Link>) -> Result<Arc<Link>> {
+        let Connector { options, support, facts, .. } = self.connector;
+        let opened = self.open(resumed.map(Link::session)).await?;
+        // Half of the time, because zookeeper-client takes a connection for lost after all of it.
+        let features = match support.ask(&opened.client, self.longest_silence / 2).await {
+            Ok(features) => features,
+            Err(Unanswered(operation, error)) => {
+                // Otherwise it would connect again by itself, and then end the session.
+                drop(opened);
+                return Err(match Fault::from(error.clone()) {
+                    Fault::Gone => connect_fault(error, options),
+                    _ => support.conclude(operation, &error, options, self.longest_silence).await,
+                });
+            }
+        };
+        let chroot = options.hosts.chroot.as_ref().map_or("/", |chroot| chroot.as_str());
+        if resumed.is_none() {
+            match self.in_time(find_or_create_chroot(&opened.client, chroot)).await? {
+                // So even a client that has done nothing yet recognizes an empty server.
+                Ok(last_change) => facts.seen.note("/", last_change),
+                Err(error) => {
+                    opened.close().await;
+                    return Err(chroot_fault(error, chroot, options));
+                }
+            }
+        }
+        let Opened { task, client, sent, last_zxid } = opened;
+        let refused = || ConnectFault::Unreachable(format!("zookeeper-client refused the chroot {chroot}"));
+        let client = client.with_chroot(chroot).ok_or_else(refused)?;
+        // A server may open a new session in place of an expired one.
+        let (lease, ephemerals) = match resumed.filter(|link| link.session_id() == client.session().id()) {
+            Some(link) => (link.lease().clone(), link.ephemerals().clone()),
+            None => (
+                Arc::new(Lease::new(client.session_timeout(), sent)),
+                Arc::new(Ephemerals::new(options, !features.resumes_sessions)),
+            ),
+        };
+        lease.grant(client.session_timeout(), sent);
+        facts.seen.follow(last_zxid);
+        Ok(Link::start(client, task, lease, ephemerals, features, facts))
+    }
+
+    /// Steps 1 to 3.
+    async fn open(&self, session: Option<&SessionKey>) -> Result<Opened> {
+        let Connector { options, barrier, support, facts, .. } = self.connector;
+        let failed = |error| connect_fault(error, options);
+        let mut opened = self.handshake(session).await?;
+        if session.is_none() && support.doubts_resumption() {
+            opened = Box::pin(self.try_resumption(opened)).await?;
+        }
+        self.in_time(barrier.pass(&opened.client, session.is_some())).await?.map_err(failed)?;
+        let catch_up = CatchUp {
+            seen: &facts.seen,
+            client: &opened.client,
+            last_zxid: &opened.last_zxid,
+            chroot: options.hosts.chroot.as_ref().map_or("", |chroot| chroot.as_str()),
+            is_keeper: support.is_keeper(),
+        };
+        if self.in_time(catch_up.wait()).await?.map_err(failed)? {
+            return Ok(opened);
+        }
+        // A resumed session is left to expire, which gives the holders of its locks time to stop.
+        if session.is_none() {
+            spawn(opened.close());
+        }
+        Err(ConnectFault::Behind { knows_session: session.is_some() })
+    }
+
+    /// Opens a connection, and makes the handshake for this session or a new one.
+    async fn handshake(&self, session: Option<&SessionKey>) -> Result<Opened> {
+        let Connector { options, support, logins, .. } = self.connector;
+        let (server, name) = (self.endpoint.as_str(), &options.hosts.servers[self.candidate.server].host);
+        let tls = OptionFuture::from(options.tls.as_ref().map(|credentials| credentials.options())).await;
+        let tls = tls.transpose().map_err(|error| ConnectFault::Unreachable(error.to_string()))?;
+        let login = options.sasl.as_ref().map(|sasl| logins.prepare(sasl, name, self.longest_silence));
+        let login = OptionFuture::from(login).await.transpose()?;
+        let last_zxid = Arc::default();
+        let settings = Settings {
+            address: self.candidate.address,
+            session,
+            session_timeout: options.session_timeout,
+            longest_silence: self.longest_silence,
+            auth: &options.auth,
+            login: login.as_ref(),
+            tls: tls.as_ref(),
+            acl: options.acl,
+            lacking: support.lacking(),
+            is_keeper: &support.is_keeper,
+            last_zxid: &last_zxid,
+        };
+        let sent = BootInstant::now();
+        let connected = self.in_time(wire::connect(server, &settings)).await?;
+        login.iter().try_for_each(|login| logins::check(login, connected.as_ref().err(), server, options))?;
+        let (client, task) = connected.map_err(|error| connect_fault(error, options))?;
+        let opened = Opened { task, client, sent, last_zxid };
+        check_granted(server, opened.client.session_timeout())?;
+        Ok(opened)
+    }
+
+    /// Ends the connection of a new session, and makes another one for it, to see whether the server resumes it (`support.rs`).
+    async fn try_resumption(&self, opened: Opened) -> Result<Opened> {
+        let session = opened.client.session();
+        drop(opened);
+        let again = self.handshake(Some(&session)).await;
+        match &again {
+            Ok(again) => self.connector.support.note_resumption(again.client.session().id() == session.id()),
+            Err(ConnectFault::Expired) => self.connector.support.note_resumption(false),
+            Err(_) => {}
+        }
+        again
+    }
+}
+
+/// A connection whose handshake is over.
+struct Opened {
+    /// Dropped first, or zookeeper-client would close the session.
+    task: OwnedTask,
+    client: Client,
+    /// The time just before the handshake was sent.
+    sent: BootInstant,
+    last_zxid: Arc<AtomicI64>,
+}
+
+impl Opened {
+    /// Closes the session.
+    async fn close(self) {
+        drop(self.client);
+        let _bounded = timeout(CLOSE_TIMEOUT, self.task.finished()).await;
+    }
+}
+
+/// Refuses a session timeout that is out of bounds. With less than the smallest one, no lease could be renewed in time; a
+/// negative one looks like an age to zookeeper-client, and would make a lease that never ends.
+fn check_granted(server: &str, granted: Duration) -> Result<()> {
+    if GRANTABLE.contains(&granted) {
+        return Ok(());
+    }
+    let text = format!("{server} granted a session timeout of {granted:?}, which is out of bounds");
+    tracing::warn!("{text}");
+    Err(ConnectFault::Unreachable(text))
+}
+
+fn connect_fault(error: wire::Error, options: &ClientOptions) -> ConnectFault {
+    match error.kind() {
+        ErrorKind::SessionExpired => ConnectFault::Expired,
+        ErrorKind::AuthFailed => logins::refusal(options),
+        ErrorKind::NoResponse => ConnectFault::Unreachable(format!("no server of {} answers", options.hosts)),
+        _ => ConnectFault::Unreachable(format!("{}: {error}", options.hosts)),
+    }
+}
+
+fn chroot_fault(error: wire::Error, chroot: &str, options: &ClientOptions) -> ConnectFault {
+    match error.kind() {
+        ErrorKind::NoAuth => ConnectFault::NotAuthorized(format!(
+            "{} refused to create the chroot {chroot}: the ACL of a node above it does not allow it; \
+             create the chroot first, or give auth that may create it",
+            options.hosts
+        )),
+        _ => connect_fault(error, options),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_granted_session_timeout_out_of_bounds_is_refused_by_name() {
+        for granted in [40, 2_000, i32::MAX as u64] {
+            assert!(check_granted("zk1:2281", Duration::from_millis(granted)).is_ok(), "{granted}");
+        }
+        // zookeeper-client reads -1 ms as the largest number of its kind, and 0 as a few milliseconds.
+        for granted in [0, 8, 39, -1i32 as u64, i32::MIN as u64] {
+            match check_granted("zk1:2281", Duration::from_millis(granted)) {
+                Err(ConnectFault::Unreachable(why)) => {
+                    assert!(why.starts_with("zk1:2281 granted a session timeout of "), "{why}");
+                }
+                other => panic!("{granted}: {other:?}"),
+            }
+        }
+    }
+}

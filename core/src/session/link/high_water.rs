@@ -1,0 +1,83 @@
+//! The newest state of the ensemble that a client has seen, with which it recognizes a server that is behind.
+//!
+//! There are two kinds of evidence:
+//!
+//! - **The last zxid** in the header of any response. Only our transport can read it.
+//! - **A witness**: the node of the newest change seen. In any later state of the same history, that node has a zxid at least as high.
+//!   If it is gone, its nearest remaining ancestor has, because a delete sets the parent's `pzxid`.
+//!
+//! The witness needs no patch. It also exposes a restored ensemble whose last zxid is ahead again, as after its first election.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+
+use parking_lot::Mutex;
+
+use crate::session::protocol::{Entry, Write, Written};
+
+/// The high-water mark of one client, across its sessions.
+#[derive(Debug, Default)]
+pub(crate) struct HighWater {
+    witness: Mutex<Witness>,
+    /// Raised by the transport of the current connection.
+    last_zxid: Mutex<Arc<AtomicI64>>,
+}
+
+/// A node below the chroot, and a lower bound for the zxid of its last change. The bound is 0 if nothing has been seen.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Witness {
+    pub(crate) path: String,
+    pub(crate) zxid: i64,
+}
+
+impl HighWater {
+    pub(crate) fn witness(&self) -> Witness {
+        self.witness.lock().clone()
+    }
+
+    pub(crate) fn last_zxid(&self) -> i64 {
+        self.last_zxid.lock().load(Ordering::Relaxed)
+    }
+
+    /// Follows the responses of a connection that has been accepted.
+    pub(crate) fn follow(&self, last_zxid: Arc<AtomicI64>) {
+        *self.last_zxid.lock() = last_zxid;
+    }
+
+    /// Forgets a history that the servers have lost.
+    pub(crate) fn reset(&self) {
+        *self.witness.lock() = Witness::default();
+        self.follow(Arc::default());
+    }
+
+    /// Returns a lower bound for the zxid of a write that is sent now. Not every response has the exact one.
+    pub(super) fn next_zxid(&self) -> i64 {
+        self.witness.lock().zxid.saturating_add(1)
+    }
+
+    pub(crate) fn note(&self, path: &str, zxid: i64) {
+        let mut witness = self.witness.lock();
+        // Each server rewrites its own nodes when it starts.
+        if zxid > witness.zxid && !path.starts_with("/zookeeper/") {
+            witness.zxid = zxid;
+            path.clone_into(&mut witness.path);
+        }
+    }
+
+    pub(super) fn note_entry(&self, path: &str, entry: &Entry) {
+        self.note(path, entry.mzxid.max(entry.children.pzxid));
+    }
+
+    /// Notes the last change of a transaction, which is often to a node that no other client writes.
+    pub(super) fn note_multi(&self, writes: &[Write<'_>], written: &[Written], lower_bound: i64) {
+        let changes = writes.iter().zip(written).filter_map(|change| match change {
+            (_, Written::Created { path, czxid }) => Some((path.as_str(), *czxid)),
+            (Write::Set { path, .. }, Written::Set { mzxid, .. }) => Some((*path, *mzxid)),
+            (Write::Delete { path, .. }, _) => Some((*path, lower_bound)),
+            _ => None,
+        });
+        if let Some((path, zxid)) = changes.reduce(|(_, before), (path, zxid)| (path, zxid.max(before))) {
+            self.note(path, zxid.max(lower_bound));
+        }
+    }
+}
