@@ -15,7 +15,7 @@ if [ "${1:-}" != --with-server ]; then
     fi
     exec "$kit" run -- bash .ci/suites/tooz.sh --with-server
 fi
-export PYTHONPATH=$packages
+export PYTHONPATH=$packages:$PWD/tests/kit/python
 
 # run_tests NAME PYTEST_ARGUMENT...: writes the report of that name.
 run_tests() {

@@ -3,6 +3,7 @@
 import gc
 import os
 import threading
+import time
 import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 import pytest
 import tooz
 from tooz import coordination
+from zkcoord_testkit import Kit
 
 HOSTS = os.environ["ZKCOORD_HOSTS"]
 
@@ -117,3 +119,32 @@ def test_credentials_keep_others_out(start: Start) -> None:
 def test_a_bad_option_is_named(option: str) -> None:
     with pytest.raises(tooz.ToozError, match=r"timeout|use_ssl|tls\.ca"):
         coordination.get_coordinator(f"zkcoord://{HOSTS}?{option}", b"a").start()
+
+
+def test_the_kazoo_driver_keeps_working_in_a_directory_that_ours_created() -> None:
+    with Kit() as kit, kit.zookeeper(java_options=["-Dznode.container.checkIntervalMs=100"]) as server:
+        drivers = [
+            coordination.get_coordinator(f"{it}://{server.hosts}", b"a") for it in ("zkcoord", "kazoo")
+        ]
+        for driver in drivers:
+            driver.start()
+        ours, theirs = (driver.get_lock(b"l") for driver in drivers)
+        with ours:
+            assert not theirs.acquire(blocking=False)
+        time.sleep(1)
+        assert theirs.acquire(blocking=False)
+        for driver in drivers:
+            driver.stop()
+
+
+def test_a_try_waits_for_a_reconnect_within_the_timeout_of_the_url() -> None:
+    with Kit() as kit, kit.proxy(HOSTS) as proxy:
+        driver = coordination.get_coordinator(f"zkcoord://{proxy.address}?namespace={uuid.uuid4().hex}", b"a")
+        driver.start()
+        lock = driver.get_lock(b"l")
+        for _ in range(2):
+            proxy.refuse()
+            threading.Timer(3, proxy.refuse, [False]).start()
+            assert lock.acquire(blocking=False)
+            assert lock.release()
+        driver.stop()

@@ -74,7 +74,7 @@ class Driver(coordination.CoordinationDriverCachedRunWatchers, coordination.Coor
         return self._settings.timeout
 
     def get_lock(self, name: bytes) -> Lock:
-        return Lock(name, self._settings.path(LOCKS, name), self._client, self._held)
+        return Lock(name, self._settings.path(LOCKS, name), self._client, self._held, self._settings.timeout)
 
     def get_groups(self) -> CoordinatorResult[list[bytes]]:
         return self._submit(Groups.names)
@@ -158,7 +158,9 @@ class Driver(coordination.CoordinationDriverCachedRunWatchers, coordination.Coor
 
     def _leader_lock(self, group_id: bytes) -> Lock:
         path = self._settings.path(group_id, LEADER)
-        return self._leaders.setdefault(path, Lock(group_id, path, self._client, self._held))
+        return self._leaders.setdefault(
+            path, Lock(group_id, path, self._client, self._held, self._settings.timeout)
+        )
 
 
 def _capabilities(data: bytes) -> Capabilities | None:

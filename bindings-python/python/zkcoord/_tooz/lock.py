@@ -4,10 +4,12 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import NamedTuple
 
-from tooz import locking, utils
+from tooz import coordination, locking, utils
 
 import zkcoord
 from zkcoord._tooz.errors import translated
@@ -21,10 +23,15 @@ class _Hold(NamedTuple):
 class Lock(locking.Lock):
     """A lock that is exclusive and not reentrant, or shared. Several threads may use one object."""
 
-    def __init__(self, name: bytes, path: str, client: Callable[[], zkcoord.Client], held: set[Lock]) -> None:
+    def __init__(
+        self, name: bytes, path: str, client: Callable[[], zkcoord.Client], held: set[Lock], patience: float
+    ) -> None:
         super().__init__(name)
         self._path = path
         self._client = client
+        # The seconds for which a call that does not block waits for a server.
+        self._patience = patience
+        self._has_directory = False
         # tooz keeps a lock until it is released, while zkcoord releases one whose guard is dropped.
         self._held = held
         self._holds: list[_Hold] = []
@@ -50,14 +57,26 @@ class Lock(locking.Lock):
             if shared
             else client.mutex(self._path, scheme="kazoo")
         )
+        is_try = timeout is not None and timeout <= 0
+        time_left = _countdown(self._patience if is_try else timeout)
         try:
-            return lock.try_acquire() if timeout is not None and timeout <= 0 else lock.acquire(timeout)
-        except zkcoord.AcquireTimeout:
+            self._make_directory(time_left)
+            return lock.try_acquire(timeout=time_left()) if is_try else lock.acquire(time_left())
+        except zkcoord.AcquireTimeout as error:
+            if is_try:
+                raise coordination.ToozConnectionError(str(error), error) from error
             return None
         except zkcoord.WouldDeadlock:
             if timeout is None:
                 raise
             return None
+
+    def _make_directory(self, time_left: Callable[[], float | None]) -> None:
+        """Creates a persistent directory: the driver for kazoo fails for good once the servers have deleted a container."""
+        while not self._has_directory:
+            with suppress(zkcoord.Indeterminate):
+                self._client().value(self._path).compare_and_set(None, b"", timeout=time_left())
+                self._has_directory = True
 
     def release(self) -> bool:
         """Undoes one acquire. Returns ``False`` if the lock was not acquired, or has been lost."""
@@ -91,3 +110,9 @@ class Lock(locking.Lock):
     def token(self) -> int | None:
         """The fencing token, or ``None`` if the lock is not acquired."""
         return None if (hold := self._hold()) is None else hold.guard.token
+
+
+def _countdown(timeout: float | None) -> Callable[[], float | None]:
+    """Returns a function that tells the time left. That is never 0, which would mean "try once"."""
+    started = time.monotonic()
+    return lambda: None if timeout is None else max(started + timeout - time.monotonic(), 0.001)
