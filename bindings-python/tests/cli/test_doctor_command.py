@@ -105,3 +105,15 @@ def test_credentials_in_hosts_are_not_taken_for_a_server() -> None:
     assert (ran.code, ran.out) == (64, "")
     assert "must not contain credentials" in ran.err
     assert "S3CRET" not in ran.err
+
+
+def test_the_session_timeout_that_survives_a_silent_leader_is_named(kit: Kit) -> None:
+    with kit.zookeeper(nodes=2, tick_ms=1000, properties={"syncLimit": "7"}) as servers:
+        short, enough = (
+            _checks(
+                call(None, "--hosts", servers.hosts, "--session-timeout", timeout, "doctor", "--json", "/l")
+            )
+            for timeout in ("20", "24")
+        )
+    assert (short["failover"]["status"], enough["failover"]["status"]) == ("warn", "ok")
+    assert "session timeout of 24 s" in short["failover"]["advice"]

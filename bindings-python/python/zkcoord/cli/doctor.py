@@ -42,6 +42,9 @@ _KEEPER = (
 _KEEPER_ADVICE = (
     "protect every write with the fencing token and keep the servers' clocks in step, or use ZooKeeper"
 )
+_STOCK_SYNC_LIMIT = 10.0
+# The seconds that are allowed for an election and the reconnect.
+_ELECTION = 5.0
 _ROUND_TRIPS = 7
 _SLOW = 0.1
 _LAST_NUMBER = 2**31 - 1
@@ -98,7 +101,8 @@ def run(given: argparse.Namespace, out: Console) -> int:
 
 
 def _run_checks(given: argparse.Namespace) -> Iterator[Check]:
-    yield from _check_servers(options.hosts(given), given.timeout, options.tls(given))
+    servers = _ask_servers(options.hosts(given), given.timeout, options.tls(given))
+    yield from _check_servers(servers)
     try:
         started = time.monotonic()
         client = options.connect(given)
@@ -110,6 +114,7 @@ def _run_checks(given: argparse.Namespace) -> Iterator[Check]:
         return
     with client:
         yield from _check_session(given, client, time.monotonic() - started)
+        yield from _check_failover(servers, client.session_timeout)
         try:
             yield from _check_round_trips(given, client)
             yield from _check_permissions(given, client)
@@ -120,10 +125,13 @@ def _run_checks(given: argparse.Namespace) -> Iterator[Check]:
             yield Check("requests", "fail", str(error), advice)
 
 
-def _check_servers(hosts: str, timeout: float, tls: Tls | None) -> Iterator[Check]:
+def _ask_servers(hosts: str, timeout: float, tls: Tls | None) -> list[Server]:
     wanted = addresses(hosts)  # empty if hosts is invalid, which connecting reports
     with ThreadPoolExecutor(max_workers=max(1, len(wanted))) as pool:
-        servers = list(pool.map(lambda address: ask(address, timeout, tls), wanted))
+        return list(pool.map(lambda address: ask(address, timeout, tls), wanted))
+
+
+def _check_servers(servers: list[Server]) -> Iterator[Check]:
     answering = [server for server in servers if server.error is None]
     for server in servers:
         if server.error is None:
@@ -135,6 +143,9 @@ def _check_servers(hosts: str, timeout: float, tls: Tls | None) -> Iterator[Chec
             yield Check("server", status, f"{server.name}: {server.error}", advice)
     if any(server.is_keeper for server in servers):
         yield Check("keeper", "warn", _KEEPER, _KEEPER_ADVICE)
+    if any(server.version == "3.9.3" for server in servers):
+        message = "an ensemble of ZooKeeper 3.9.3 can lose committed writes (ZOOKEEPER-4925)"
+        yield Check("version", "warn", message, "upgrade to 3.9.4 or later")
     modes = [server.mode for server in answering if server.mode]
     if "standalone" in modes:
         message = "a standalone server: without it no lock can be acquired, and its disk is the only copy"
@@ -161,6 +172,22 @@ def _check_session(given: argparse.Namespace, client: Client, took: float) -> It
         message = f"{session}; requested a timeout of {given.session_timeout:g} s, granted {granted:g} s"
         advice = "request what the servers grant, or change their minSessionTimeout and maxSessionTimeout"
         yield Check("session", "warn", message, advice)
+
+
+def _check_failover(servers: list[Server], session_timeout: float) -> Iterator[Check]:
+    if all(server.mode in (None, "standalone") or server.is_keeper for server in servers):
+        return
+    limits = [server.sync_limit for server in servers if server.sync_limit]
+    silence = max(limits, default=_STOCK_SYNC_LIMIT)
+    # A lock survives an outage of half the session timeout.
+    needed = 2 * (silence + _ELECTION)
+    source = "syncLimit" if limits else "assuming the stock syncLimit, as the command conf is disabled"
+    message = f"a leader that goes silent stops writes for {silence:g} s ({source})"
+    if session_timeout >= needed:
+        yield Check("failover", "ok", f"{message}; locks survive that")
+    else:
+        advice = f"to keep them, use a session timeout of {needed:g} s, or lower syncLimit"
+        yield Check("failover", "warn", f"{message}; locks can be lost then", advice)
 
 
 def _check_round_trips(given: argparse.Namespace, client: Client) -> Iterator[Check]:

@@ -1,4 +1,4 @@
-"""Requests to single servers, by ZooKeeper's four-letter command ``srvr``."""
+"""Requests to single servers, by ZooKeeper's four-letter commands ``srvr`` and ``conf``."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ class Server:
         mode: ``"leader"``, ``"follower"``, ``"standalone"``...; ``None`` if it does not report it.
         version: The version, like ``"3.8.0"``; ``None`` if it does not report it.
         is_keeper: Whether it calls itself ClickHouse Keeper.
+        sync_limit: The seconds for which it waits for a silent leader; ``None`` if it does not report them.
     """
 
     name: str
@@ -30,6 +31,7 @@ class Server:
     mode: str | None = None
     version: str | None = None
     is_keeper: bool = False
+    sync_limit: float | None = None
 
 
 def addresses(hosts: str) -> list[tuple[str, int]]:
@@ -49,18 +51,32 @@ def ask(address: tuple[str, int], timeout: float, tls: Tls | None = None) -> Ser
     host, port = address
     name = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
     try:
-        with socket.create_connection(address, timeout=timeout) as connection:
-            if tls is None:
-                answer = _answer(connection)
-            elif context := _context(tls):
-                with context.wrap_socket(connection, server_hostname=host) as encrypted:
-                    answer = _answer(encrypted)
-            else:
-                answer = ""
+        answer = _send(b"srvr", address, timeout, tls)
     except (OSError, OverflowError, UnicodeError) as error:
         return Server(name, error=str(getattr(error, "strerror", None) or error))
     mode, version = _find(r"^Mode: (\S+)", answer), _find(r"version: v?([\d.]+\d)", answer)
-    return Server(name, mode=mode, version=version, is_keeper="ClickHouse Keeper" in answer)
+    sync_limit = _sync_limit(address, timeout, tls) if mode in ("leader", "follower") else None
+    is_keeper = "ClickHouse Keeper" in answer
+    return Server(name, mode=mode, version=version, is_keeper=is_keeper, sync_limit=sync_limit)
+
+
+def _sync_limit(address: tuple[str, int], timeout: float, tls: Tls | None) -> float | None:
+    try:
+        settings = _send(b"conf", address, timeout, tls)
+    except OSError:
+        return None
+    tick, ticks = (_find(rf"^{name}=(\d{{1,9}})$", settings) for name in ("tickTime", "syncLimit"))
+    return int(tick) * int(ticks) / 1000 if tick and ticks else None
+
+
+def _send(command: bytes, address: tuple[str, int], timeout: float, tls: Tls | None) -> str:
+    with socket.create_connection(address, timeout=timeout) as connection:
+        if tls is None:
+            return _answer(command, connection)
+        if context := _context(tls):
+            with context.wrap_socket(connection, server_hostname=address[0]) as encrypted:
+                return _answer(command, encrypted)
+    return ""
 
 
 def _context(tls: Tls) -> ssl.SSLContext | None:
@@ -76,11 +92,11 @@ def _context(tls: Tls) -> ssl.SSLContext | None:
     return context
 
 
-def _answer(connection: socket.socket) -> str:
+def _answer(command: bytes, connection: socket.socket) -> str:
     """Returns the answer, which is empty if the server does not answer such commands, as a port that expects TLS."""
     received = b""
     try:
-        connection.sendall(b"srvr")
+        connection.sendall(command)
         while len(received) < 65536 and (more := connection.recv(4096)):
             received += more
     except TimeoutError:
