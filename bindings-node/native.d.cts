@@ -7,6 +7,7 @@ export type Outcome<T> = { value: T } | Failure
 export interface Failure {
   code: string
   message: string
+  unreachable?: boolean
   argument?: Argument
 }
 

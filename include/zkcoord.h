@@ -237,6 +237,13 @@ const char *zkcoord_error_argument_value(const zkcoord_error *error);
 ZKCOORD_API bool zkcoord_error_is_out_of_range(const zkcoord_error *error);
 
 /**
+ * Returns true if the call failed because no server responded. After ZKCOORD_STATUS_TIMEOUT, that tells an outage from a lock that
+ * is taken.
+ */
+ZKCOORD_API
+bool zkcoord_error_is_unreachable(const zkcoord_error *error);
+
+/**
  * Takes ownership of the error and frees it. NULL is allowed.
  */
 ZKCOORD_API void zkcoord_error_free(zkcoord_error *error);

@@ -16,6 +16,8 @@ export abstract class ZkcoordError extends Error {
 /** The timeout passed. Nothing is held, no node is left and nothing was written. */
 export class AcquireTimeoutError extends ZkcoordError {
   override readonly code = 'ERR_ZKCOORD_TIMEOUT'
+  /** `true` if no server responded; `false` if somebody else held the lock. */
+  readonly unreachable: boolean = false
 }
 
 /** The call was cancelled. A call that is aborted by its `signal` rejects with the signal's reason instead. */

@@ -84,8 +84,9 @@ export function toError(failure: Failure, hidden: (...args: never) => unknown): 
   return error
 }
 
-function ofClass({ code, message, argument }: Failure): ZkcoordError {
+function ofClass({ code, message, argument, unreachable = false }: Failure): ZkcoordError {
   const Class = byCode.get(code)
   if (!Class) return new InternalError(`unknown code ${code}: ${message}`)
+  if (code === 'ERR_ZKCOORD_TIMEOUT') return Object.assign(new Class(message), { unreachable })
   return Class === InvalidArgumentError ? argumentError(message, argument) : new Class(message)
 }

@@ -23,6 +23,7 @@ impl<T: ToNapiValue> ToNapiValue for Outcome<T> {
             Err(error) => {
                 object.set("code", js_code(error.code()))?;
                 object.set("message", message(&error))?;
+                object.set("unreachable", error.is_unreachable())?;
                 if let Some(argument) = error.argument() {
                     object.set("argument", Argument::from(argument))?;
                 }

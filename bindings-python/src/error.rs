@@ -13,6 +13,9 @@ pub(crate) fn exception(py: Python<'_>, error: &Error) -> PyErr {
         .and_then(|class| class.call1((error.message(),)))
         .and_then(|exception| {
             error.argument().map_or(Ok(()), |argument| describe(&exception, argument))?;
+            if error.code() == ErrorCode::Timeout {
+                exception.setattr("unreachable", error.is_unreachable())?;
+            }
             Ok(exception)
         });
     match made {

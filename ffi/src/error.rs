@@ -15,6 +15,7 @@ pub struct zkcoord_error {
     pub(crate) status: zkcoord_status,
     pub(crate) message: CString,
     argument: Option<Argument>,
+    is_unreachable: bool,
 }
 
 /// The argument that an error is about.
@@ -56,6 +57,13 @@ pub extern "C" fn zkcoord_error_is_out_of_range(error: Option<&zkcoord_error>) -
     argument(error).is_some_and(|argument| argument.is_out_of_range)
 }
 
+/// Returns true if the call failed because no server responded. After ZKCOORD_STATUS_TIMEOUT, that tells an outage from a lock that
+/// is taken.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_error_is_unreachable(error: Option<&zkcoord_error>) -> bool {
+    error.is_some_and(|error| error.is_unreachable)
+}
+
 fn argument(error: Option<&zkcoord_error>) -> Option<&Argument> {
     error?.argument.as_ref()
 }
@@ -73,6 +81,11 @@ impl From<Error> for zkcoord_error {
             value: owned(&argument.value().to_string()),
             is_out_of_range: argument.kind() == ArgumentKind::Range,
         });
-        zkcoord_error { status: error.code().into(), message: owned(error.message()), argument }
+        zkcoord_error {
+            status: error.code().into(),
+            message: owned(error.message()),
+            argument,
+            is_unreachable: error.is_unreachable(),
+        }
     }
 }

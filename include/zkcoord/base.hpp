@@ -98,6 +98,7 @@ public:
     /** Copies the error of a function of zkcoord.h that failed with this status. */
     Error(zkcoord_status status, const zkcoord_error *error)
         : Error(static_cast<Status>(status), zkcoord_error_message(error)) {
+        is_unreachable_ = zkcoord_error_is_unreachable(error);
         if (const char *name = zkcoord_error_argument(error))
             argument_ = std::make_shared<Argument>(
                 Argument{name, zkcoord_error_argument_value(error), zkcoord_error_is_out_of_range(error)});
@@ -109,9 +110,13 @@ public:
     /** Returns the argument at fault; a null pointer if the mistake is not in a single argument, and for other errors. */
     const Argument *argument() const noexcept { return argument_.get(); }
 
+    /** Returns `true` if no server responded. After Status::timeout, that tells an outage from a lock that is taken. */
+    bool is_unreachable() const noexcept { return is_unreachable_; }
+
 private:
     /** Shared, so that the copy of an exception cannot throw. */
     std::shared_ptr<const Argument> argument_;
+    bool is_unreachable_ = false;
 };
 
 /**

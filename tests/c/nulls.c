@@ -599,6 +599,7 @@ static void null_for_an_election(void) {
 static void null_for_an_error(void) {
     CHECK(zkcoord_error_status(NULL) == ZKCOORD_STATUS_OK);
     CHECK(strcmp(zkcoord_error_message(NULL), "") == 0);
+    CHECK(!zkcoord_error_is_unreachable(NULL));
     CHECK(zkcoord_error_argument(NULL) == NULL && zkcoord_error_argument_value(NULL) == NULL);
     CHECK(!zkcoord_error_is_out_of_range(NULL));
     zkcoord_error_free(NULL);

@@ -30,7 +30,13 @@ class ZkcoordError(Exception):
 
 
 class AcquireTimeout(ZkcoordError, TimeoutError, code="TIMEOUT"):
-    """The operation timed out. Nothing is held, no node is left behind, and nothing was written."""
+    """The operation timed out. Nothing is held, no node is left behind, and nothing was written.
+
+    Attributes:
+        unreachable: ``True`` if no server responded; ``False`` if somebody else held the lock.
+    """
+
+    unreachable: bool = False
 
 
 class Cancelled(ZkcoordError, code="CANCELLED"):
