@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use crate::leader::{Leader, Outstanding};
 use crate::protocol::Millis;
-use crate::tree::Transaction;
+use crate::tree::{Transaction, Tree};
 use crate::{Ensemble, Envelope, Role, Timer};
 
 /// The longest time that an election takes.
@@ -57,6 +57,21 @@ impl Ensemble {
         self.commit();
         self.give_up_roles();
         self.look_for_leaders();
+    }
+
+    /// Kills all servers, and replaces their data. The epoch keeps growing, so the last zxid does not reveal that.
+    pub fn restore(&mut self, backup: &Tree) {
+        (0..self.peers.len()).for_each(|at| self.inject(at, Fault::Kill));
+        for at in 0..self.peers.len() {
+            self.apply(at, self.commits());
+            self.peers[at].server.tree = backup.clone();
+        }
+        self.journal = None;
+    }
+
+    /// Returns the number of committed transactions.
+    pub fn commits(&self) -> usize {
+        self.truncated + self.log.len()
     }
 
     /// Delivers the messages that have waited. Each connection keeps its order, but a server reads its connections in any order.

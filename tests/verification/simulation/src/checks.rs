@@ -36,6 +36,9 @@ checks! {
     NoInternalError,
     // run.rs
     NoTaskIsLeft, NoNodeIsLeft, NoWatchIsLeft, WriteGetsItsOwnResponse,
+    // connections.rs
+    WaitersDoNotWrite, SilentAddressLosesNothing, EmptyServerIsRefused, RestoreIsNoticed, RestoreRevivesNoLock,
+    RestoreDropsReservations,
     // counter.rs
     CounterIsLinearizable, WatchReportsOnlyChanges,
     // crash_loop.rs

@@ -1,5 +1,6 @@
 //! The calls of each recipe, with a specification that shares no code with the core.
 
+mod connections;
 mod counter;
 mod crash_loop;
 mod digits;
@@ -71,6 +72,7 @@ const ALL: &[Choice] = &[
     ("semaphore", |plan| Arc::new(locks::Locks::new(locks::Recipe::Semaphore, plan))),
     ("multi-mutex", |plan| Arc::new(locks::Locks::new(locks::Recipe::Several, plan))),
     ("election", |plan| Arc::new(locks::Locks::new(locks::Recipe::Election, plan))),
+    ("connections", |_| Arc::new(connections::Connections)),
     ("counter", |_| Arc::new(counter::Counters::new())),
     ("damaged-counter", |_| Arc::new(counter::Counters::damaged())),
     ("unique-numbers", |_| Arc::new(unique_numbers::UniqueNumbers::default())),

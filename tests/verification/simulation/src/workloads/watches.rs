@@ -26,7 +26,9 @@ const CATCHING_UP: Millis = 30;
 /// Returns the period from which the last report of a watch must stem, unless it is too new or was disturbed.
 pub fn current_period(caller: &Caller, watched_since: Millis) -> Option<Period> {
     let from = world::now().checked_sub(CATCHING_UP * caller.plan.round_trip())?;
-    (watched_since < from && caller.is_calm_since(from) && !caller.is_closing())
+    // A replaced leader keeps its clients for `syncLimit` ticks after the fault, and sends them no events.
+    let undisturbed = from.saturating_sub(caller.plan.servers.sync_limit * caller.plan.servers.tick);
+    (watched_since < from && caller.is_calm_since(undisturbed) && !caller.is_closing())
         .then(|| Period::since(caller, from))
 }
 

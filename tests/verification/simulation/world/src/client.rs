@@ -11,6 +11,7 @@ use zkcoord_ensemble::{
     Code, Event, Read, Request, Response, SessionId, ToClient, ToServer, User, WatchKind,
 };
 
+use crate::Host;
 use crate::network::Socket;
 
 pub(crate) const PING: i32 = -2;
@@ -162,7 +163,14 @@ impl Connection {
                     (self.is_pinging, self.last_sent) = (true, Instant::now());
                     self.socket.send(ToServer::Request { xid: PING, request: Request::Ping });
                 }
-                () = sleep_until(last_heard + longest_silence) => return Failure::ConnectionLoss,
+                () = sleep_until(last_heard + longest_silence) => {
+                    // Our transport does not blame the server for a short pause of this host.
+                    let was_paused = !Host::current().has_run_since(crate::now());
+                    if !(crate::setup().is_patched && was_paused && last_heard.elapsed() < 2 * longest_silence) {
+                        return Failure::ConnectionLoss;
+                    }
+                    last_heard = Instant::now() - longest_silence * 3 / 4;
+                }
             }
         }
         Failure::Closed

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use zkcoord_ensemble::{ConnectionId, Millis, Request, ToClient, ToServer};
+use zkcoord_ensemble::{ConnectionId, Ensemble, Millis, Request, ToClient, ToServer};
 
 use crate::{Detail, Host, World, with};
 
@@ -32,6 +32,8 @@ pub(crate) struct Network {
     break_chance: f64,
     /// The same for its first [`EARLY_WRITES`], if that is higher.
     early_break_chance: f64,
+    /// The server whose address leads to another ensemble, which began empty.
+    stray: Option<(usize, Ensemble)>,
 }
 
 const EARLY_WRITES: usize = 3;
@@ -104,6 +106,13 @@ pub fn server_of(host: Host) -> Option<usize> {
     with(|world| world.network.connections.iter().rfind(|other| other.host == host).map(|last| last.server))
 }
 
+/// Lets the address of one server lead to an empty ensemble, or to its own again.
+pub fn set_stray(server: Option<usize>) {
+    with(|world| {
+        world.network.stray = server.map(|server| (server, Ensemble::new(world.ensemble.config().clone())));
+    });
+}
+
 /// Resets the connections of a host.
 pub fn reset(host: Host) {
     with(|world| world.close_connections_of(host));
@@ -129,7 +138,8 @@ impl Network {
     }
 
     pub(crate) fn next_arrival(&self) -> Millis {
-        self.in_flight.first_key_value().map_or(Millis::MAX, |((time, _), _)| *time)
+        let stray = self.stray.as_ref().map_or(Millis::MAX, |(_, stray)| stray.next_timer());
+        self.in_flight.first_key_value().map_or(Millis::MAX, |((time, _), _)| *time).min(stray)
     }
 }
 
@@ -191,11 +201,15 @@ impl World {
     /// Delivers the messages that have arrived, and sends those of the servers.
     pub(crate) fn deliver(&mut self) {
         let now = self.now();
+        self.network.stray.iter_mut().for_each(|(_, stray)| stray.advance(now));
         while let Some(next) = self.network.in_flight.first_entry().filter(|next| next.key().0 <= now) {
             let (id, message) = next.remove();
             let Connection { host, server, .. } = self.network.connections[id];
             match (message, self.network.connections[id].inbox.clone()) {
-                (Message::ToServer(message), _) => self.ensemble.receive(server, id, message),
+                (Message::ToServer(message), _) => match &mut self.network.stray {
+                    Some((address, stray)) if *address == server => stray.receive(server, id, message),
+                    _ => self.ensemble.receive(server, id, message),
+                },
                 (Message::ToClient(message), Some(inbox)) => {
                     if !matches!(message, ToClient::Response { xid: crate::client::PING, .. }) {
                         self.note(
@@ -209,7 +223,8 @@ impl World {
                 (Message::ToClient(_), None) => {}
             }
         }
-        for (id, message) in self.ensemble.take_output() {
+        let stray = self.network.stray.as_mut().map(|(_, stray)| stray.take_output());
+        for (id, message) in self.ensemble.take_output().into_iter().chain(stray.unwrap_or_default()) {
             self.send(id, Message::ToClient(message), 0);
         }
     }

@@ -1,0 +1,98 @@
+"""Prints how many of 40 holders lose their locks when one of three stock servers fails (docs/reliability.md).
+
+.ci/build.sh && PYTHONPATH=tests/kit/python .build/venv/bin/python tests/verification/campaign/lost_locks.py
+"""
+
+import logging
+import socket
+import time
+import uuid
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+
+import zkcoord
+from zkcoord_testkit import Kit, ZooKeeper
+
+HOLDERS = 40
+SESSION_TIMEOUTS = (10, 30)
+ROUND_TRIP = 0.3
+# Longer than the longest lease.
+OBSERVATION = 20
+
+
+def restart_all(servers: ZooKeeper) -> None:
+    """Restarts each server when the previous one is back."""
+    for node in range(3):
+        servers.kill(node)
+        servers.start_node(node)
+        servers.wait_ready()
+        time.sleep(5)
+
+
+def kill_leader(servers: ZooKeeper) -> None:
+    """Kills the leader, and starts it again much later."""
+    servers.kill(leader := servers.leader())
+    time.sleep(OBSERVATION)
+    servers.start_node(leader)
+
+
+def pause_leader(servers: ZooKeeper, seconds: float) -> None:
+    """Stops the leader's process, whose sockets stay open."""
+    servers.pause(leader := servers.leader())
+    time.sleep(seconds)
+    servers.resume(leader)
+
+
+FAULTS: dict[str, Callable[[ZooKeeper], None]] = {
+    "rolling restart": restart_all,
+    "leader killed": kill_leader,
+    "leader paused for 3 s": lambda servers: pause_leader(servers, 3),
+    "leader silent": lambda servers: pause_leader(servers, OBSERVATION),
+}
+
+
+def hold(hosts: str, session_timeout: int) -> tuple[zkcoord.Client, zkcoord.Guard]:
+    """Connects a client, which acquires a lock of its own."""
+    client = zkcoord.connect(hosts, session_timeout=session_timeout, connect_timeout=60)
+    return client, client.mutex(f"/{uuid.uuid4()}").acquire(timeout=60)
+
+
+def main() -> None:
+    """Prints a row for each fault. All its columns are measured at the same time."""
+    logging.disable()
+    with (
+        Kit() as kit,
+        kit.zookeeper(nodes=3, tick_ms=2000, properties={"initLimit": "10", "syncLimit": "5"}) as servers,
+        socket.create_server(("127.0.0.1", 0), backlog=4096) as silent,
+        ThreadPoolExecutor(HOLDERS) as pool,
+    ):
+        distant = [kit.proxy(servers.host(node)) for node in range(3)]
+        for proxy in distant:
+            proxy.delay(ROUND_TRIP / 2)
+        networks = {
+            "nearby": servers.hosts,
+            "silent address": f"{servers.hosts},127.0.0.1:{silent.getsockname()[1]}",
+            "distant": ",".join(proxy.address for proxy in distant),
+        }
+        columns = [(network, timeout) for network in networks for timeout in SESSION_TIMEOUTS]
+        print("fault", *(f"{network}, {timeout} s" for network, timeout in columns), sep=" | ")
+        for name, fault in FAULTS.items():
+            servers.wait_ready()
+            groups = [
+                list(pool.map(hold, [networks[network]] * HOLDERS, [timeout] * HOLDERS))
+                for network, timeout in columns
+            ]
+            time.sleep(5)
+            fault(servers)
+            time.sleep(OBSERVATION)
+            print(
+                name,
+                *(sum(not guard.is_held for _, guard in group) for group in groups),
+                sep=" | ",
+                flush=True,
+            )
+            list(pool.map(zkcoord.Client.close, [client for group in groups for client, _ in group]))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,120 @@
+//! Outages that must cost nothing, and servers with another history. Each is staged after the random faults have ended, because a
+//! client that starts beside an empty server, or a check that spans a restore, has no right answer.
+
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, join_all};
+use zkcoord::{Guard, State};
+use zkcoord_ensemble::{Fault, Tree};
+use zkcoord_world::network::{self, Direction};
+use zkcoord_world::{self as world, Host, sleep};
+
+use super::Workload;
+use super::span::value;
+use crate::caller::Caller;
+use crate::program;
+use crate::random::{chance, up_to};
+
+const HELD: &str = "/connections/held";
+const RELEASED: &str = "/connections/released";
+const IDS: &str = "/connections/ids";
+
+pub struct Connections;
+
+impl Workload for Connections {
+    fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        async { drop(value(caller.call("acquire", caller.client.mutex(HELD).acquire()).await, &[])) }.boxed()
+    }
+
+    fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        async move {
+            let guard = lock(caller, HELD).await;
+            waiters(caller).await;
+            // Shorter sessions leave no time for an election.
+            if caller.plan.session_timeout >= 10_000 {
+                election_beside_a_silent_address(caller, &guard).await;
+                empty_server(caller, &guard).await;
+            }
+            restore(caller, &guard).await;
+        }
+        .boxed()
+    }
+}
+
+async fn lock(caller: &Caller, path: &str) -> Guard {
+    caller.client.mutex(path).acquire().await.expect("a free lock is granted")
+}
+
+fn at_servers(caller: &Caller, fault: Fault) {
+    world::ensemble(|ensemble| (0..caller.plan.servers.servers).for_each(|at| ensemble.inject(at, fault)));
+}
+
+/// Stops all servers for up to a quarter of the session timeout, and waits until the lease would have ended.
+async fn short_outage(caller: &Caller) {
+    at_servers(caller, Fault::Kill);
+    sleep(fastrand::u64(..caller.plan.session_timeout / 4)).await;
+    at_servers(caller, Fault::Start);
+    sleep(caller.plan.session_timeout).await;
+}
+
+async fn waiters(caller: &Caller) {
+    let timeout = caller.plan.session_timeout;
+    let waiters = [(); 6].map(|()| {
+        let plan = caller.plan.clone();
+        Host::start().spawn(async move {
+            let client = program::connect(&plan, 0).await.client;
+            client.mutex(HELD).acquire().timeout(super::span::millis(4 * timeout)).await.map(drop)
+        })
+    });
+    let commits = || world::observe(|ensemble| ensemble.commits());
+    sleep(2 * timeout).await;
+    let before = commits();
+    sleep(timeout).await;
+    // The holder and the next waiter send 8 to 16 heartbeats each.
+    check!(WaitersDoNotWrite, commits() - before <= 2 * 17, "{} commits", commits() - before);
+    join_all(waiters).await;
+}
+
+async fn election_beside_a_silent_address(caller: &Caller, guard: &Guard) {
+    let (servers, timeout) = (caller.plan.servers.servers, caller.plan.session_timeout);
+    let silent = (network::server_of(caller.host).unwrap_or(0) + fastrand::usize(1..servers)) % servers;
+    world::note(format_args!("server {silent} goes silent, and the others elect a leader"));
+    network::stall(caller.host, silent, Direction::ToServer, timeout);
+    short_outage(caller).await;
+    check!(SilentAddressLosesNothing, guard.is_held(), "server {silent}");
+    // The handshakes that were held up arrive now, and cost the connection once more.
+    sleep(timeout).await;
+}
+
+async fn empty_server(caller: &Caller, guard: &Guard) {
+    let server = fastrand::usize(..caller.plan.servers.servers);
+    world::note(format_args!("the address of server {server} leads to an empty one"));
+    network::set_stray(Some(server));
+    short_outage(caller).await;
+    check!(EmptyServerIsRefused, guard.is_held(), "server {server}");
+    network::set_stray(None);
+}
+
+async fn restore(caller: &Caller, guard: &Guard) {
+    let (client, timeout) = (&caller.client, caller.plan.session_timeout);
+    let released = lock(caller, RELEASED).await;
+    let backup =
+        if chance(0.3) { Tree::default() } else { world::observe(|ensemble| ensemble.tree().clone()) };
+    caller.expect("release", released.release()).await;
+    let ids = client.counter(IDS).block(10);
+    if chance(0.5) {
+        caller.expect("next", ids.next()).await;
+    }
+    world::note("the ensemble is restored");
+    world::ensemble(|ensemble| ensemble.restore(&backup));
+    sleep(up_to(2 * timeout)).await;
+    at_servers(caller, Fault::Start);
+    sleep(3 * timeout + 5000).await;
+
+    let is_connected = client.state().is_ok_and(|state| state == State::Connected);
+    check!(RestoreIsNoticed, is_connected && !guard.is_held(), "{:?}", client.state());
+    let tried = client.mutex(RELEASED).try_acquire().await;
+    check!(RestoreRevivesNoLock, matches!(tried, Ok(Some(_))), "{tried:?}");
+    caller.expect("reserve", client.counter(IDS).reserve(5)).await;
+    let next = ids.next().await;
+    check!(RestoreDropsReservations, matches!(next, Ok(6)), "{next:?}");
+}
