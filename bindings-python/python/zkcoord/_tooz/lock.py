@@ -72,7 +72,7 @@ class Lock(locking.Lock):
             return None
 
     def _make_directory(self, time_left: Callable[[], float | None]) -> None:
-        """Creates a persistent directory: the driver for kazoo fails for good once the servers have deleted a container."""
+        """Creates a persistent directory: the kazoo driver breaks when the servers delete a container."""
         while not self._has_directory:
             with suppress(zkcoord.Indeterminate):
                 self._client().value(self._path).compare_and_set(None, b"", timeout=time_left())
