@@ -93,7 +93,7 @@ impl Nodes {
     pub(super) async fn is_locked(&self) -> Result<bool> {
         let names =
             self.request("reading", |link| async move { found(link.children(self.lock.as_str()).await) });
-        Ok(names.await?.is_some_and(|names| !names.is_empty()))
+        Ok(names.await?.is_some_and(|names| names.iter().any(|name| name != SWEEP_PIN)))
     }
 
     /// Returns the leader's time, from the nearest node at or above the record below which the client may write.
