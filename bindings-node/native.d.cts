@@ -262,6 +262,10 @@ export declare class Mutex {
 export declare class Once {
   /** Core's `Once::begin`. */
   begin(callers: Array<number>, timeout?: number | undefined | null): Pending<OnceRun | OtherRun>
+  /** Core's `Once::run_loop`. */
+  runLoop(callers: Array<number>): Outcome<RunLoop>
+  /** Core's `Once::leave`. */
+  leave(): void
   /** Core's `Once::status`. */
   status(timeout?: number | undefined | null): Pending<JobStatus>
   /** Core's `Once::forget`. */
@@ -717,6 +721,8 @@ export interface OnceOptions {
   schedule?: string
   /** Core's `Once::tz`. */
   tz?: string
+  /** Core's `Once::max_delay`, in milliseconds. */
+  maxDelay?: number
   /** Core's `Once::key`. */
   key?: string
   /** Chooses between the values of core's `Counted`. */

@@ -280,13 +280,15 @@ export class Client {
       every,
       schedule,
       tz,
+      maxDelay,
       key,
       on = 'success',
-    } = check.options(options, ['every', 'schedule', 'tz', 'key', 'on', 'name'])
+    } = check.options(options, ['every', 'schedule', 'tz', 'maxDelay', 'key', 'on', 'name'])
     const checked = {
       ...(every !== undefined && { every: check.duration('every', every) }),
       ...(schedule !== undefined && { schedule: check.text('schedule', schedule) }),
       ...(tz !== undefined && { tz: check.text('tz', tz) }),
+      ...(maxDelay !== undefined && { maxDelay: check.duration('maxDelay', maxDelay) }),
       ...(key !== undefined && { key: check.text('key', key) }),
       countsFromStart: check.word('on', on, ['success', 'start']) === 'start',
     }

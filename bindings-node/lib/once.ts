@@ -10,6 +10,7 @@ import { call, settle, settleOrLeave, unwrap } from './op.js'
 import { type CallOptions, type CheckedCallOptions, callbackOptions, callOptions } from './options.js'
 import { newOwner } from './owner.js'
 import { runHolding } from './run.js'
+import { drive, loopOptions } from './run_loop.js'
 import { bindToThread } from './thread.js'
 import { bindMethods } from './unbound.js'
 
@@ -23,11 +24,14 @@ export interface OnceOptions {
   every?: number | undefined
   /**
    * Runs the job once for each time of a cron expression, like `'0 2 1 * *'`. It is due if it has never run, or if one of these
-   * times has come since the last run began. Nothing starts it by itself: ask at these times, or more often.
+   * times has come since the last run began. {@link Once.serve} runs it at these times. Any other call up to a minute
+   * before one of them first waits for it.
    */
   schedule?: string | undefined
   /** The IANA name of the schedule's time zone, like `'Europe/Berlin'`. Default `'UTC'`. */
   tz?: string | undefined
+  /** Skips a scheduled time once it is older than this many milliseconds, even if the job has never run or its run has failed. */
+  maxDelay?: number | undefined
   /** Runs the job once for each key, such as a date or the name of a release. */
   key?: string | undefined
   /**
@@ -54,8 +58,8 @@ export interface JobStatus {
   /** The time of the next run that is to begin, which may have passed. `null` without a period or a schedule. */
   readonly nextDue: Date | null
   /**
-   * `true` if the job has never run, if a failed run waits to be repeated, or if `nextDue` has passed by more than five minutes or a
-   * quarter of the time between two runs, whichever is less.
+   * `true` from when a run fails or is late until a run succeeds. Late means five minutes after `nextDue`, or a quarter of the time
+   * between two runs if that is less. A job that has never run is overdue, unless it is waiting for its first scheduled time.
    */
   readonly overdue: boolean
 }
@@ -107,6 +111,41 @@ export class Once {
       await turn.succeed()
       return result
     })
+  }
+
+  /**
+   * Calls `fn` for each scheduled time or period, until {@link Once.leave} is called or the client is closed. Call it on every
+   * replica: one runs the job, and another takes over if that one fails or dies. A new schedule waits for its first time.
+   *
+   * @param fn - the job, as for {@link Once.run}. If it throws, the error is logged, and the run is retried after 1 to 30 seconds,
+   *   except with `on: 'start'`
+   * @param options - `onError` gets each error of `fn`. `signal` ends the call once a run that is under way has finished
+   * @throws {@link InvalidArgumentError} without `schedule` or `every`; the exception of `onError`; the errors of
+   *   {@link Once.begin}, but not because of an outage
+   *
+   * @example
+   * ```ts
+   * const nightly = client.once('/jobs/report', { schedule: '0 2 * * *' })
+   * process.once('SIGTERM', () => nightly.leave())
+   * await nightly.serve((guard) => writeReport(guard.token, { signal: guard.signal }))
+   * ```
+   */
+  async serve(
+    fn: (guard: Guard) => unknown,
+    options?: { signal?: AbortSignal | undefined; onError?: ((error: unknown) => unknown) | undefined },
+  ): Promise<void> {
+    check.callable('fn', fn)
+    const { signal, onError } = loopOptions(options)
+    await drive(unwrap(this.#native.runLoop(enclosingFunctions())), (_, guard) => fn(guard), {
+      signal,
+      onError: (_, error) => onError?.(error),
+      isSequential: true,
+    })
+  }
+
+  /** Ends {@link Once.serve}, even if it has not started yet. A run that is under way finishes first. Does not wait. */
+  leave(): void {
+    this.#native.leave()
   }
 
   /**

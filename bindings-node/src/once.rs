@@ -10,7 +10,7 @@ use crate::error::Outcome;
 use crate::guard::Guard;
 use crate::inspect::since_1970;
 use crate::promise::{Pending, milliseconds};
-use crate::run_loop::within;
+use crate::run_loop::{RunLoop, within};
 
 /// Options of `Client.once`.
 #[napi(object, object_to_js = false)]
@@ -21,6 +21,8 @@ pub struct OnceOptions {
     pub schedule: Option<String>,
     /// Core's `Once::tz`.
     pub tz: Option<String>,
+    /// Core's `Once::max_delay`, in milliseconds.
+    pub max_delay: Option<f64>,
     /// Core's `Once::key`.
     pub key: Option<String>,
     /// Chooses between the values of core's `Counted`.
@@ -37,6 +39,9 @@ impl OnceOptions {
         }
         if let Some(tz) = self.tz {
             job = job.tz(tz);
+        }
+        if let Some(max_delay) = self.max_delay {
+            job = job.max_delay(milliseconds(max_delay));
         }
         if let Some(key) = self.key {
             job = job.key(key);
@@ -60,6 +65,18 @@ impl Once {
             Turn::Running { by, since } => other("running", by, since),
             Turn::Done { by, since } => other("done", by, since),
         })
+    }
+
+    /// Core's `Once::run_loop`.
+    #[napi(catch_unwind, ts_return_type = "Outcome<RunLoop>")]
+    pub fn run_loop(&self, callers: Vec<f64>) -> Outcome<RunLoop> {
+        Outcome(within(callers, || self.0.run_loop()).map(RunLoop))
+    }
+
+    /// Core's `Once::leave`.
+    #[napi(catch_unwind)]
+    pub fn leave(&self) {
+        self.0.leave();
     }
 
     /// Core's `Once::status`.

@@ -101,3 +101,26 @@ scenario('a damaged record gives a value or BAD_DATA', async ({ client, observer
   assert.deepEqual([turn.by, turn.since!.getUTCFullYear()], ['a\0b', 9000])
   await assert.rejects(own.once('/bad').begin(), { name: 'BadDataError', message: /\/bad/ })
 })
+
+scenario('serve retries a failure, and ends by a leave, a signal or a close', async ({ client }) => {
+  const own = await client()
+  const job = own.once('/job', { every: HOUR })
+  const errors: unknown[] = []
+  await job.serve(() => (errors.length === 0 ? assert.fail() : job.leave()), { onError: (error) => errors.push(error) })
+  assert.deepEqual([errors.length, (await job.status()).overdue], [1, false])
+  await assert.rejects(
+    job.serve(() => {}, { signal: AbortSignal.timeout(20) }),
+    { name: 'TimeoutError' },
+  )
+  await assert.rejects(
+    own.once('/job').serve(() => {}),
+    InvalidArgumentError,
+  )
+  await Promise.all([job.serve(() => {}), own.close()])
+})
+
+scenario('maxDelay skips an old time', async ({ client }) => {
+  const own = await client()
+  assert.equal(await own.once('/job', { schedule: '0 9 29 2 *', maxDelay: 1 }).run(() => 'ran'), null)
+  assert.throws(() => own.once('/job', { maxDelay: 1 }), { message: /^maxDelay .*needs a schedule/ })
+})

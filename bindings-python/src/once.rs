@@ -10,6 +10,7 @@ use zkcoord::Turn;
 use crate::error::OrRaise;
 use crate::guard::Guard;
 use crate::op::{Op, none};
+use crate::run_loop::RunLoop;
 
 /// A job at a path.
 #[pyclass(frozen)]
@@ -25,6 +26,30 @@ impl Once {
             Turn::Running { by, since } => Answer::NoTurn("running", by, since),
             Turn::Done { by, since } => Answer::NoTurn("done", by, since),
         })
+    }
+
+    fn run_loop(&self, py: Python<'_>, callers: Vec<u64>) -> PyResult<RunLoop> {
+        Ok(RunLoop { core: zkcoord::within(callers, || self.core.run_loop()).or_raise(py)? })
+    }
+
+    fn leave(&self) {
+        self.core.leave();
+    }
+
+    #[staticmethod]
+    fn schedule_ambiguity(schedule: &str) -> Option<String> {
+        zkcoord::schedule_ambiguity(schedule)
+    }
+
+    #[staticmethod]
+    fn scheduled_times(
+        py: Python<'_>,
+        schedule: &str,
+        tz: &str,
+        after: SystemTime,
+        count: usize,
+    ) -> PyResult<Vec<(SystemTime, i32)>> {
+        Ok(zkcoord::scheduled_times(schedule, tz, after).or_raise(py)?.take(count).collect())
     }
 
     /// The fields of a `JobStatus`.

@@ -32,6 +32,7 @@ pub(crate) struct OnceOptions {
     every: Option<f64>,
     schedule: Option<String>,
     tz: Option<String>,
+    max_delay: Option<f64>,
     key: Option<String>,
     counts_from_start: bool,
 }
@@ -41,6 +42,7 @@ impl OnceOptions {
         let job = self.every.map(seconds).into_iter().fold(job, Once::every);
         let job = self.schedule.iter().fold(job, Once::schedule);
         let job = self.tz.iter().fold(job, Once::tz);
+        let job = self.max_delay.map(seconds).into_iter().fold(job, Once::max_delay);
         let job = self.key.iter().fold(job, Once::key);
         job.counted(if self.counts_from_start { Counted::Start } else { Counted::Success })
     }

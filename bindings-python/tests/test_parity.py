@@ -51,6 +51,7 @@ NOT_AWAITED = {
     "RateLimiter": {"stats"},
     "ReentrantMutex": {"locked", "stats"},
     "Semaphore": {"locked", "stats"},
+    "Once": {"leave"},
     "Shards": {"leave"},
     "StripedCounter": {"add"},
     "Value": {"watch"},

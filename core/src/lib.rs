@@ -92,7 +92,7 @@ pub use locks::{
 };
 pub use metrics::{Metric, MetricType, Metrics, Series};
 pub use objects::{Depth, ObjectInfo, ObjectKind, SweepOptions, SweepReport};
-pub use once::{Counted, JobStatus, Once, OnceRun, Turn};
+pub use once::{Counted, JobStatus, Once, OnceRun, Turn, schedule_ambiguity, scheduled_times};
 pub use op::{AcquireOptions, Canceller, Op, Outcome};
 pub use runtime::{Subscription, callback, log};
 pub use session::{Acl, Loss, Sasl, State, Tls};

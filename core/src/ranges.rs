@@ -67,6 +67,7 @@ ranges! {
     /// The permits of one call. The semaphore or the limiter narrows the range further.
     PERMITS: u64 = "permits", 1, u64::MAX, "at least 1, and no more than can be granted at once";
     SHARD_COUNT: u32 = "count", 1, 65_536, "from 1 to 65536";
+    MAX_DELAY: Duration = "max_delay", MILLISECOND, days(100 * 365), "from a millisecond to a century";
     EVERY: Duration = "every", MILLISECOND, days(100 * 365), "from a millisecond to a century";
 
     COUNTER_WINDOW: Duration = "window_counter.window", MILLISECOND, days(100 * 365), "from 1 ms to 100 years";

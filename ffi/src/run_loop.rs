@@ -15,8 +15,8 @@ use crate::status::zkcoord_status;
 use crate::time::timed;
 
 /// A loop that acquires locks in the background and offers each as a piece of work. The caller starts the work, calls its
-/// own function, and reports how that ended; the loop decides what follows. Created by zkcoord_election_run_loop() and
-/// zkcoord_shards_run_loop(). docs/c.md has an example.
+/// own function, and reports how that ended; the loop decides what follows. Created by zkcoord_election_run_loop(),
+/// zkcoord_shards_run_loop() and zkcoord_once_run_loop(). docs/c.md has an example.
 pub struct zkcoord_run_loop(pub(crate) RunLoop);
 
 /// One call of the caller's function, under one lock.
@@ -80,7 +80,8 @@ exported! {
     async fn zkcoord_run_loop_next_async(done: zkcoord_work_fn);
 }
 
-/// Ends the loop, in the background: no further work starts, and its guards are lost. NULL is allowed. May be called again.
+/// Ends the loop, in the background: no further work starts, and its guards are lost, except that of a running job.
+/// NULL is allowed. May be called again.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_run_loop_leave(run_loop: Option<&zkcoord_run_loop>) {
     run_infallible((), || run_loop.iter().for_each(|run_loop| run_loop.0.leave()));
@@ -92,7 +93,7 @@ pub extern "C" fn zkcoord_run_loop_free(run_loop: Option<Box<zkcoord_run_loop>>)
     free(run_loop);
 }
 
-/// Returns the number of the shard; -1 for the work of a leader, and for NULL.
+/// Returns the number of the shard; -1 for the work of a leader or a job, and for NULL.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_work_shard(work: Option<&zkcoord_work>) -> i64 {
     work.and_then(|work| work.work.shard()).map_or(-1, i64::from)

@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <exception>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,6 +17,7 @@
 #include "base.hpp"
 #include "guard.hpp"
 #include "job_result.hpp"
+#include "run_loop.hpp"
 
 namespace zkcoord {
 
@@ -40,7 +42,7 @@ public:
 
     /**
      * Runs the job once for each time of a cron expression, like "0 2 1 * *". It is due if it has never run, or if one of these
-     * times has come since the last run began. Nothing starts it by itself: ask at these times, or more often.
+     * times has come since the last run began. Once::serve() runs it at these times.
      */
     OnceOptions &schedule(const std::string &expression) {
         return set(zkcoord_once_options_set_schedule, detail::text("schedule", expression));
@@ -48,6 +50,9 @@ public:
 
     /** Sets the time zone of the schedule, by its IANA name, like "Europe/Berlin". Default "UTC". */
     OnceOptions &tz(const std::string &name) { return set(zkcoord_once_options_set_tz, detail::text("tz", name)); }
+
+    /** Skips a scheduled time once it is older than this, even if the job has never run or its run has failed. */
+    OnceOptions &max_delay(std::chrono::milliseconds delay) { return set(zkcoord_once_options_set_max_delay, delay); }
 
     /** Runs the job once for each key, such as the date or the name of a release. */
     OnceOptions &key(const std::string &key) { return set(zkcoord_once_options_set_key, detail::text("key", key)); }
@@ -192,6 +197,31 @@ public:
         turn.succeed();
         return true;
     }
+
+    /**
+     * Calls `job(guard)` on this thread for each scheduled time or period, until leave() is called or the client is closed. Call
+     * it on every replica: one runs the job, and another takes over if that one fails or dies. A new schedule waits for its
+     * first time. An exception of `job` is logged, and the run is retried after 1 to 30 seconds, except with Counted::start.
+     *
+     * Throws Status::invalid_argument without a schedule or a period, and what begin() throws, but not because of an outage.
+     */
+    template <class Job> void serve(Job job) {
+        serve(std::move(job), [](const std::exception_ptr &) {});
+    }
+
+    /** Like serve(job), and passes each exception to `on_error(std::exception_ptr)`. If the handler throws, so does this. */
+    template <class Job, class OnError> void serve(Job job, OnError on_error) {
+        detail::check_not_empty("job", job);
+        detail::check_not_empty("on_error", on_error);
+        const auto loop = result<detail::RunLoop>(zkcoord_once_run_loop);
+        while (const auto work = loop.next()) {
+            work->run([&](Guard &guard) { detail::run_to_end([&]() -> decltype(auto) { return job(guard); }); },
+                      on_error);
+        }
+    }
+
+    /** Ends serve(), even if it has not started yet. A run that is under way finishes first. Does not wait. */
+    void leave() const noexcept { zkcoord_once_leave(capi()); }
 
     /**
      * Asks for the turn to run the job. While another client runs it, this waits for the timeout, to take over if that client

@@ -90,6 +90,34 @@ static void only_a_current_turn_starts(void) {
     zkcoord_once_free(job);
 }
 
+static void a_served_job_is_retried_and_finishes_after_a_leave(void) {
+    zkcoord_once_options *options = zkcoord_once_options_new();
+    zkcoord_once *job = NULL;
+    zkcoord_run_loop *loop = NULL;
+    zkcoord_job_status *status = NULL;
+    zkcoord_verdict verdict;
+    OK(zkcoord_once_options_set_max_delay(options, 60000, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_once_new_with_options(client, "/served", options, &job, &err));
+    CHECK(message_has("needs a schedule"));
+    OK(zkcoord_once_options_set_schedule(options, "* * * * * *", &err));
+    OK(zkcoord_once_new_with_options(client, "/served", options, &job, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_once_run_loop(job, NULL, &err));
+    OK(zkcoord_once_run_loop(job, &loop, &err));
+    CHECK(perform(next(loop), ZKCOORD_WORK_OUTCOME_FAILED, NULL) == ZKCOORD_VERDICT_REPORT);
+    zkcoord_work *work = next(loop);
+    CHECK(zkcoord_work_start(work));
+    zkcoord_once_leave(job);
+    OK(zkcoord_work_complete(work, ZKCOORD_WORK_OUTCOME_RETURNED, NULL, &verdict, &err));
+    CHECK(next(loop) == NULL);
+    OK(zkcoord_once_status(job, TIMEOUT_MS, &status, &err));
+    CHECK(zkcoord_job_status_last_success(status) > 0 && zkcoord_job_status_last_failure(status) > 0);
+    zkcoord_job_status_free(status);
+    zkcoord_work_free(work);
+    zkcoord_run_loop_free(loop);
+    zkcoord_once_free(job);
+    zkcoord_once_options_free(options);
+}
+
 static void null_is_refused(void) {
     zkcoord_election *election = NULL;
     zkcoord_run_loop *loop = NULL;
@@ -102,6 +130,9 @@ static void null_is_refused(void) {
     EXPECT(INVALID_ARGUMENT, zkcoord_work_complete(NULL, ZKCOORD_WORK_OUTCOME_RETURNED, NULL, &verdict, &err));
     EXPECT(INVALID_ARGUMENT, zkcoord_turn_start(NULL, false, &err));
     CHECK(!zkcoord_work_start(NULL) && zkcoord_work_shard(NULL) == -1 && zkcoord_work_guard(NULL) == NULL);
+    EXPECT(INVALID_ARGUMENT, zkcoord_once_run_loop(NULL, &loop, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_once_options_set_max_delay(NULL, 1, &err));
+    zkcoord_once_leave(NULL);
     zkcoord_election_leave(NULL);
     zkcoord_run_loop_leave(NULL);
     zkcoord_run_loop_free(NULL);
@@ -122,6 +153,7 @@ int main(void) {
     RUN(a_leader_is_retried_until_it_returns);
     RUN(no_shard_starts_once_the_loop_is_ending);
     RUN(only_a_current_turn_starts);
+    RUN(a_served_job_is_retried_and_finishes_after_a_leave);
     RUN(null_is_refused);
     zkcoord_client_free(client);
     return finish();

@@ -25,6 +25,19 @@ static void a_leader_returns_its_value() {
     CHECK(!election.run([&](Guard &) { return election.resign(); }).has_value());
 }
 
+static void a_served_job_reports_its_exceptions() {
+    auto job = connect().once("/served", zkcoord::OnceOptions().schedule("* * * * * *").max_delay(1h));
+    int calls = 0, errors = 0;
+    const auto fail_once = [&](Guard &) {
+        if (++calls == 1) throw std::runtime_error("failed");
+        job.leave();
+    };
+    job.serve(fail_once, [&](std::exception_ptr) { errors++; });
+    CHECK(calls == 2 && errors == 1 && job.status().last_success);
+    job.serve(fail_once);
+    CHECK(calls == 3);
+}
+
 static void a_nested_loss_is_no_failure() {
     int terms = 0, thrown = 0;
     const auto lead = [&](Guard &guard) {
@@ -110,6 +123,7 @@ static void a_turn_that_arrives_after_a_stop_is_withdrawn() {
 int main() {
     set_up("wrapper_run_loops");
     RUN(a_leader_returns_its_value);
+    RUN(a_served_job_reports_its_exceptions);
     RUN(a_nested_loss_is_no_failure);
     RUN(a_shard_is_retried_until_its_handler_throws);
     RUN(a_close_waits_for_a_job_but_not_for_its_caller);

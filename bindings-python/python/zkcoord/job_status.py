@@ -18,8 +18,9 @@ class JobStatus:
         running: ``True`` if a client runs the job.
         next_due: The time of the next run that is to begin, which may have passed. ``None`` without a period or a
             schedule.
-        overdue: ``True`` if the job has never run, if a failed run waits to be repeated, or if ``next_due`` has passed
-            by more than five minutes or a quarter of the time between two runs, whichever is less.
+        overdue: ``True`` from when a run fails or is late until a run succeeds. Late means five minutes after
+            ``next_due``, or a quarter of the time between two runs if that is less. A job that has never run is
+            overdue, unless it is waiting for its first scheduled time.
     """
 
     last_success: datetime | None

@@ -63,6 +63,35 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         with turn:
             return _work.finished(fn, fn())
 
+    def serve(
+        self, fn: Callable[[Guard], object], *, on_error: Callable[[Exception], object] | None = None
+    ) -> None:
+        """Calls ``fn(guard)`` for each scheduled time or period, until :meth:`leave` or the client's ``close``.
+
+        Call it on every replica: one runs the job, and another takes over if that one fails or dies. A new schedule
+        waits for its first time; a new job with a period starts at once.
+
+        Args:
+            fn: The job, which runs on this thread and should stop when ``guard.lost`` is set. If it raises, the
+                error is logged, and the run is retried after 1 to 30 seconds, except with ``on="start"``.
+            on_error: Gets each exception of ``fn``. If the handler raises, so does this method.
+
+        Raises:
+            InvalidArgument: The job has neither ``schedule`` nor ``every``, or ``fn`` is not a plain function.
+            ZkcoordError: Otherwise as :meth:`begin`, but not because of an outage.
+        """
+        _work.function(fn)
+        handler = None if on_error is None else _work.callback("on_error", on_error)
+        run = self._serving()
+        with run:
+            while offer := run.native.next().wait():
+                if call := run.start(offer, Guard):
+                    with call:
+                        _work.finished(fn, fn(call.guard))
+                    if handler and call.error is not None:
+                        handler(call.error)
+        run.result()
+
     def begin(self, timeout: float | timedelta | None = 0) -> Turn | NoTurn:
         """Asks for the turn to run the job. One round trip if it is done, and about five otherwise.
 

@@ -108,3 +108,18 @@ async def test_cancelling_withdraws_a_candidate(sandbox: Sandbox, client: aio.Cl
         with pytest.raises(asyncio.CancelledError):
             await running
         assert await eventually(lambda: len(sandbox.children("/leader")) == 1)
+
+
+async def test_serve_retries_a_failure_and_finishes_its_run_after_a_leave(client: aio.Client) -> None:
+    job, errors = client.once("/job", every=3600), asyncio.Queue()
+
+    async def fail_once(guard):
+        if errors.empty():
+            await _fail()
+        job.leave()
+        await job.status()
+        guard.check()
+
+    await job.serve(fail_once, on_error=errors.put)
+    assert errors.qsize() == 1
+    assert not (await job.status()).overdue

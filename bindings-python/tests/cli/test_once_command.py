@@ -103,6 +103,22 @@ def test_the_status_of_a_job_with_a_schedule_is_shown_until_it_is_forgotten(sand
     assert (shown.code, shown.out.splitlines()[-1]) == (1, "overdue       yes")
 
 
+def test_the_next_times_need_no_server_and_no_path(sandbox: Sandbox) -> None:
+    words = ["once", "--hosts", "", "--schedule", "0 0 9 ? * 6L", "--tz", "Asia/Tokyo", "--next", "3"]
+    shown = call(sandbox, *words)
+    assert re.fullmatch(r"(Sat \S+ 09:00:00 \+0900\n){3}", shown.out)
+    assert (shown.code, "FRIL in Quartz" in shown.err) == (0, True)
+    assert len(json.loads(call(sandbox, *words, "--json").out)["next"]) == 3
+    assert "required: PATH" in call(sandbox, "once", "--status").err
+
+
+def test_a_time_older_than_the_max_delay_is_skipped(sandbox: Sandbox) -> None:
+    ran = run(sandbox, "once", "--schedule", "0 9 29 2 *", "--max-delay", "1s", "/job", "--", "true")
+    assert (ran.code, "older than --max-delay" in ran.err) == (75, True)
+    assert call(sandbox, "once", "--status", "/job").code == 0
+    assert "not run yet" in call(sandbox, "ls", "/").out
+
+
 def test_silent_servers_are_not_taken_for_another_host_that_runs_it(
     sandbox: Sandbox, client: Client, kit: Kit
 ) -> None:
@@ -125,6 +141,8 @@ def test_silent_servers_are_not_taken_for_another_host_that_runs_it(
         (["--schedule", "0 2 * *"], 'schedule "0 2 * *": must be minute'),
         (["--schedule", "@daily", "--tz", "Berlin"], 'tz "Berlin"'),
         (["--every", "1d", "--tz", "UTC"], "needs a schedule"),
+        (["--every", "1d", "--max-delay", "1h"], "needs a schedule"),
+        (["--next", "3"], "--next needs --schedule"),
         (["--status"], "--status runs no command"),
     ],
 )

@@ -55,7 +55,7 @@ fn is_part(parent: &Node, objects: &[ObjectInfo], node: &Node) -> bool {
         || parent.queue.as_ref().is_some_and(|queue| queue.first == name)
         || objects.iter().any(|object| match object.kind {
             ObjectKind::Semaphore => [LEASES, LOCKS].contains(&name),
-            ObjectKind::Once => [once::LOCK, once::RECORD, once::HISTORY].contains(&name),
+            ObjectKind::Once => [once::LOCK, once::RECORD, once::HISTORY, once::ADOPTIONS].contains(&name),
             ObjectKind::Shards => name == WORKERS,
             ObjectKind::MissGuard => is_key(name),
             _ => false,
@@ -74,7 +74,7 @@ fn identify(node: &Node, gate: Option<&Node>) -> Vec<ObjectInfo> {
     let job = match node.child(once::RECORD).map(|record| &record.data) {
         Some(Data::Run(run)) => Some(job(node, run)),
         Some(Data::NewerRun(newer)) => Some(object_of(node, ObjectKind::Once, newer.clone())),
-        _ => None,
+        _ => node.child(once::ADOPTIONS).map(|_| object_of(node, ObjectKind::Once, "not run yet".into())),
     };
     let lock = node.queue.as_ref().and_then(|queue| lock(node, queue));
     let others = match semaphore(node).or_else(|| kazoo_semaphore(node, gate)) {

@@ -24,7 +24,7 @@ use crate::shards::{self, WORKERS};
 /// The names of the children that a semaphore, a job and shards consist of.
 pub(super) const LEASES: &str = "leases";
 pub(super) const LOCKS: &str = "locks";
-const PARTS: [&str; 5] = [LEASES, LOCKS, once::LOCK, once::RECORD, WORKERS];
+const PARTS: [&str; 6] = [LEASES, LOCKS, once::LOCK, once::RECORD, once::ADOPTIONS, WORKERS];
 
 /// A node that was read, with what its data and the names of its children tell. Neither is kept: both may be large.
 #[derive(Debug)]

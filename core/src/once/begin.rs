@@ -5,10 +5,11 @@
 //! record survives the reaping of containers, and so does the directory above it.
 //!
 //! 1. Read the record, and the time on the leader's clock; no host's clock counts. If a time of the schedule is about to come, wait
-//!    for it. If no run is due (`recurrence.rs`), the job is done. So a crowd that asks for a finished job does not queue.
+//!    for it. If no run is due (`policy.rs`), the job is done. So a crowd that asks for a finished job does not queue.
 //! 2. Acquire the mutex. If another client has it, the job is running there, or that client is at step 3 and will soon have decided.
 //! 3. Read the record, and write it again, unchanged. The `mtime` of that write is the leader's time. If no run was due when the caller
 //!    asked, release the mutex. A record of a run whose mutex is free belongs to a client that died or failed, so the run is due again.
+//!    The first client with a new schedule comes here even if no run is due, and records its adoption (`adoptions.rs`).
 //! 4. Write who runs now, and let the caller run. If the caller has given up by then, write the record of step 3 again.
 //! 5. When the run has succeeded, record that (`run.rs`). With [`Counted::Start`] it counts since step 4. Release the mutex.
 //!
@@ -20,11 +21,12 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
+use super::adoptions::Adoptions;
 use super::history::History;
 use super::nodes::Nodes;
-use super::record::{Progress, Record};
+use super::policy::{Policy, cutoff};
+use super::record::{Progress, Record, system_time};
 use super::record_node::RecordNode;
-use super::recurrence::Recurrence;
 use super::run::{OnceRun, Start};
 use super::schedule::Schedule;
 use super::{Counted, Turn, bounded};
@@ -46,7 +48,7 @@ const DECIDING_LIMIT: Duration = Duration::from_secs(1);
 pub(super) struct Call {
     nodes: Nodes,
     mutex: Mutex,
-    rule: Recurrence,
+    policy: Policy,
     counted: Counted,
     deadline: Deadline,
     /// The time of the call counts. Otherwise a client that waited for a long run would repeat it.
@@ -55,11 +57,22 @@ pub(super) struct Call {
     asked_at: Option<i64>,
     /// The start that this call may have recorded without running the job.
     unused: Option<Start>,
+    /// The next scheduled time or period, once the call has its answer.
+    next_call: Option<i64>,
+}
+
+/// What a client without the mutex has read.
+struct Snapshot {
+    record: Option<Record>,
+    /// Read only for a schedule.
+    history: History,
+    now: Option<i64>,
 }
 
 /// The meaning of a record for a client without the mutex.
 enum Reading {
-    Done(Record),
+    /// No run is due.
+    Done(Option<Record>),
     /// The run is under way if the mutex is taken.
     Unfinished(Record),
     Due,
@@ -69,15 +82,25 @@ impl Call {
     pub(super) fn new(
         nodes: Nodes,
         mutex: Mutex,
-        rule: Recurrence,
+        policy: Policy,
         counted: Counted,
         deadline: Deadline,
     ) -> Call {
-        Call { nodes, mutex, rule, counted, deadline, asked: Instant::now(), asked_at: None, unused: None }
+        Call {
+            nodes,
+            mutex,
+            policy,
+            counted,
+            deadline,
+            asked: Instant::now(),
+            asked_at: None,
+            unused: None,
+            next_call: None,
+        }
     }
 
     /// Does steps 1 to 4.
-    pub(super) async fn turn(mut self) -> Result<Turn> {
+    pub(super) async fn turn(&mut self) -> Result<Turn> {
         use ErrorCode::{Closed, ConnectionLost, LockLost, SessionExpired, Timeout};
         let error = match self.ask().await {
             Ok(turn) => return Ok(turn),
@@ -97,18 +120,25 @@ impl Call {
         Err(Error::new(ErrorCode::Indeterminate, message))
     }
 
+    /// Returns when to ask again after [`turn`](Call::turn), at most `limit` after this call.
+    pub(super) fn next_call(&self, limit: Duration) -> Instant {
+        let pause = self.next_call.zip(self.asked_at).map(|(next, asked)| (next - asked).max(1) as u64);
+        self.asked + pause.map_or(limit, Duration::from_millis).min(limit)
+    }
+
     async fn ask(&mut self) -> Result<Turn> {
         let (deadline, context) = (self.deadline, self.nodes.context.clone());
         if deadline.is_once() {
             try_once(&context, deadline, context.connected()).await?;
         }
-        match bounded(deadline, &context).answer(self.read_on_time(bounded(deadline, &context))).await {
-            Ok(Reading::Done(record)) => return Ok(record.into_done()),
+        match self.read_on_time().await {
+            Ok(Reading::Done(record)) => return Ok(self.not_due(record)),
             Ok(Reading::Unfinished(_) | Reading::Due) => {}
             // However short its timeout is, a call learns of a run that is under way.
             Err(error) if error.code() == ErrorCode::Timeout && !deadline.is_once() => {}
             Err(error) => return Err(error),
         }
+        let deadline = self.deadline;
         loop {
             let timeout = match self.acquire().await {
                 Ok(Some(guard)) => match bounded(deadline, &context).answer(self.decide(guard)).await {
@@ -125,7 +155,7 @@ impl Call {
                 false => Deadline::Once.once_within(ONE_ANSWER),
             };
             match soon().answer(self.read()).await {
-                Ok(Reading::Done(record)) => return Ok(record.into_done()),
+                Ok(Reading::Done(record)) => return Ok(self.not_due(record)),
                 Ok(Reading::Unfinished(record)) => {
                     let Some(timeout) = timeout else { return Ok(record.into_running()) };
                     return soon().answer(self.confirm(record)).await.ok().flatten().ok_or(timeout);
@@ -142,49 +172,94 @@ impl Call {
         }
     }
 
-    /// Does step 1. It waits for a time of the schedule only if that leaves half of the time until `deadline` for the other steps.
-    async fn read_on_time(&mut self, deadline: Deadline) -> Result<Reading> {
-        let patience = deadline.remaining().unwrap_or(Duration::MAX) / 2;
-        let (record, mut now) = self.nodes.record(self.rule.is_timed()).await?;
-        if now.is_none() && self.rule.schedule().is_some() {
-            now = self.nodes.time().await?;
-        }
+    /// Does step 1. The wait for a scheduled time extends the deadline: a cron that is turned away may not ask again for a month.
+    async fn read_on_time(&mut self) -> Result<Reading> {
+        let limit = bounded(self.deadline, &self.nodes.context);
+        let snapshot = limit.answer(self.snapshot()).await?;
+        let now = snapshot.now;
         // The call is taken to be made now, if it had to wait for a connection.
         (self.asked, self.asked_at) = (Instant::now(), now);
-        let early_by = now.and_then(|now| self.rule.early_by(now));
-        match early_by.filter(|early_by| Duration::from_millis(*early_by as u64) <= patience) {
-            None => self.interpret(record, now).await,
-            Some(early_by) => {
-                // The read fails if the client is being closed.
-                let _closing =
-                    timeout(Duration::from_millis(early_by as u64), self.nodes.context.closing()).await;
-                (self.asked, self.asked_at) = (Instant::now(), now.map(|now| now + early_by));
-                self.read().await
-            }
+        let Some(early_by) = now.and_then(|now| self.policy.rule.early_by(now)) else {
+            return limit.answer(self.interpret(snapshot)).await;
+        };
+        let wait = Duration::from_millis(early_by as u64);
+        if let Deadline::At(end) = &mut self.deadline {
+            *end += wait;
         }
+        // The read fails if the client is being closed.
+        let _closing = timeout(wait, self.nodes.context.closing()).await;
+        (self.asked, self.asked_at) = (Instant::now(), now.map(|now| now + early_by));
+        bounded(self.deadline, &self.nodes.context).answer(self.read()).await
     }
 
     async fn read(&self) -> Result<Reading> {
-        let (record, now) = self.nodes.record(self.rule.is_timed()).await?;
-        self.interpret(record, now).await
+        self.interpret(self.snapshot().await?).await
     }
 
-    async fn interpret(&self, record: Option<Record>, now: Option<i64>) -> Result<Reading> {
-        let Some(record) = record else { return Ok(Reading::Due) };
+    async fn snapshot(&self) -> Result<Snapshot> {
+        if self.policy.rule.schedule().is_none() {
+            let (record, now) = self.nodes.record(self.policy.rule.is_timed()).await?;
+            return Ok(Snapshot { record, history: History::default(), now });
+        }
+        let (stored, mut now) = self.nodes.stored_and_time().await?;
+        if now.is_none() && self.asked_at.is_none() {
+            now = self.nodes.time().await?;
+        }
+        Ok(Snapshot { record: stored.record, history: stored.history, now })
+    }
+
+    async fn interpret(&self, Snapshot { record, history, now }: Snapshot) -> Result<Reading> {
         let is_due = match now {
-            Some(now) => self.rule.is_due(&record, self.asked_at.unwrap_or(now), now),
-            None => self.rule.is_timed(),
+            Some(now) => {
+                let (is_due, unwritten) = self.assess(record.as_ref(), &history, now).await?;
+                is_due || unwritten.is_some()
+            }
+            None => self.policy.rule.is_timed() || record.is_none(),
         };
+        let Some(record) = record else { return Ok(if is_due { Reading::Due } else { Reading::Done(None) }) };
         Ok(match record.progress {
             Progress::Done if is_due => Reading::Due,
-            Progress::Done => Reading::Done(record),
+            Progress::Done => Reading::Done(Some(record)),
             Progress::Started if !is_due && !self.nodes.is_locked().await? => {
                 // The run may have been withdrawn between the two reads.
                 let (again, _) = self.nodes.record(false).await?;
-                if again.as_ref() == Some(&record) { Reading::Done(record) } else { Reading::Due }
+                if again == Some(record) { Reading::Done(again) } else { Reading::Due }
             }
             Progress::Started | Progress::Running => Reading::Unfinished(record),
         })
+    }
+
+    /// Returns whether a run is due, and the adoptions to write if this call is the first with its schedule.
+    async fn assess(
+        &self,
+        last: Option<&Record>,
+        history: &History,
+        now: i64,
+    ) -> Result<(bool, Option<Adoptions>)> {
+        let asked = self.asked_at.unwrap_or(now);
+        let Some(schedule) = self.policy.new_schedule(last, history) else {
+            return Ok((self.policy.is_due(last, None, asked, now), None));
+        };
+        let is_due = |adopted| self.policy.is_due(last, cutoff(last, history, adopted), asked, now);
+        let own = self.policy.adopted_at(asked, self.asked);
+        let adoptions = self.nodes.adoptions(last).await?;
+        Ok(match adoptions.time_of(&schedule) {
+            Some(first) => (is_due(first.min(own)), None),
+            None => (is_due(own), Some(adoptions.with(own, schedule))),
+        })
+    }
+
+    /// Returns the answer for a job that is not due. If no run counts, it names nobody, and the time that was skipped.
+    fn not_due(&mut self, last: Option<Record>) -> Turn {
+        let asked = self.asked_at.unwrap_or_default();
+        self.next_call = self.policy.next_call(last.as_ref(), asked);
+        match last.filter(|last| last.progress != Progress::Running) {
+            Some(last) => last.into_done(),
+            None => {
+                let skipped = self.policy.rule.schedule().and_then(|schedule| schedule.latest(asked));
+                Turn::Done { by: String::new(), since: system_time(skipped.unwrap_or(asked)) }
+            }
+        }
     }
 
     /// Does step 2. Returns `None` if the call does not wait, and another client has the mutex.
@@ -196,12 +271,12 @@ impl Call {
     }
 
     /// Returns what has become of an unfinished run, or `None` if it has failed. A timeout alone does not show that the mutex is taken.
-    async fn confirm(&self, record: Record) -> Result<Option<Turn>> {
+    async fn confirm(&mut self, record: Record) -> Result<Option<Turn>> {
         if self.nodes.is_locked().await? {
             return Ok(Some(record.into_running()));
         }
         Ok(match self.read().await? {
-            Reading::Done(record) => Some(record.into_done()),
+            Reading::Done(record) => Some(self.not_due(record)),
             Reading::Unfinished(next) if next != record => Some(next.into_running()),
             Reading::Unfinished(_) | Reading::Due => None,
         })
@@ -232,18 +307,26 @@ impl Call {
             }
         };
         self.unused = None;
-        let asked = self.asked_at.unwrap_or(now - waited);
-        if let Some(last) = last.as_ref().filter(|last| !self.rule.is_due(last, asked, now)) {
-            return Ok(last.clone().into_done());
+        let asked = *self.asked_at.get_or_insert(now - waited);
+        if let (false, unwritten) = self.assess(last.as_ref(), &stored.history, now).await? {
+            if let Some(adoptions) = unwritten {
+                self.nodes.write_adoptions(&adoptions, guard.node()).await?;
+            }
+            return Ok(self.not_due(last));
         }
         // A new leader's clock may be behind, and a run must not seem to begin before its time.
-        let mut record =
-            self.rule.run(last.as_ref(), asked, now.max(asked), &self.nodes.context.options().identity);
+        let mut record = self.policy.rule.run(
+            last.as_ref(),
+            asked,
+            now.max(asked),
+            &self.nodes.context.options().identity,
+        );
         if self.counted == Counted::Start {
             record.progress = Progress::Started;
         }
+        self.next_call = self.policy.next_call(Some(&record), asked);
         let history = last.as_ref().map(|last| stored.history.after(last)).unwrap_or_default();
-        let history = History { schedule: self.rule.schedule().map(Schedule::encode), ..history };
+        let history = History { schedule: self.policy.rule.schedule().map(Schedule::encode), ..history };
         self.start(guard, node, Start { record, history, last }).await.map(Turn::Run)
     }
 

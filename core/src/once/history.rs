@@ -1,7 +1,7 @@
 //! The history of a job: what its status tells, and its record does not.
 //!
 //! It has a node beside the record, which clients of `once 1` without a history go on reading and writing. It is written together
-//! with the record, and never decides whether a run is due. Without a record it says nothing.
+//! with the record. Only its schedule affects whether a run is due. Without a record it says nothing.
 
 use super::record::{Progress, Record};
 use crate::error::Result;

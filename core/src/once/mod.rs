@@ -2,19 +2,24 @@
 //!
 //! | file | content |
 //! | --- | --- |
+//! | `options.rs` | the options of a job |
 //! | `begin.rs` | the algorithm |
 //! | `run.rs` | the turn to run the job, and its end |
-//! | `function.rs` | a function as the job |
+//! | `function.rs`, `serve.rs` | a function as the job, for one run or for all |
 //! | `status.rs` | the past and the next run |
-//! | `recurrence.rs`, `schedule.rs` | when a run is due |
+//! | `policy.rs`, `recurrence.rs`, `schedule.rs`, `expression.rs` | when a run is due |
 //! | `nodes.rs`, `record_node.rs` | the requests without the mutex, and the writes under it |
-//! | `record.rs`, `history.rs`, `key.rs` | what is stored |
+//! | `record.rs`, `history.rs`, `adoptions.rs`, `key.rs` | what is stored |
 
+mod adoptions;
 mod begin;
+mod expression;
 mod function;
 mod history;
 mod key;
 mod nodes;
+mod options;
+mod policy;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
 mod record;
@@ -22,6 +27,7 @@ mod record_node;
 mod recurrence;
 mod run;
 mod schedule;
+mod serve;
 mod status;
 
 use std::sync::Arc;
@@ -31,58 +37,31 @@ use std::time::{Duration, SystemTime};
 use tracing::Instrument;
 
 use crate::context::{Context, SharedContext};
-use crate::error::{ArgumentValue, Error, ErrorCode, Result};
+use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Mutex;
 use crate::locks::acquire::TRIES_PER_SESSION_TIMEOUT;
-use crate::locks::labels::keep_error;
 use crate::locks::owner::role::Role;
 use crate::metrics::labels::Run;
 use crate::metrics::{Instruments, Kind};
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
+use crate::runtime::ProcessBound;
+use crate::work::Loops;
 use crate::work::running::ClosedDelay;
 
 use begin::Call;
+use expression::Expression;
+pub use expression::schedule_ambiguity;
 pub(crate) use key::is_key;
 use nodes::Nodes;
-pub(crate) use nodes::{HISTORY, LOCK, RECORD};
+pub(crate) use nodes::{ADOPTIONS, HISTORY, LOCK, RECORD};
+pub use options::Counted;
+use policy::Policy;
 pub(crate) use record::{Progress, Record};
-use recurrence::Recurrence;
 pub use run::OnceRun;
-use schedule::{Expression, Schedule, Zone};
+use schedule::Zone;
+pub use schedule::scheduled_times;
 pub use status::JobStatus;
-
-/// The moment from which a run counts.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Counted {
-    /// A run counts once it has succeeded. If it fails, or its process dies, the next client that asks runs the job again.
-    #[default]
-    Success,
-    /// A run counts from its start, even if it fails. The job is never started twice.
-    Start,
-}
-
-impl Counted {
-    /// Returns the choice with this name: `success` or `start`.
-    ///
-    /// # Errors
-    /// `INVALID_ARGUMENT` for any other name.
-    ///
-    /// # Examples
-    /// ```
-    /// use zkcoord::Counted;
-    ///
-    /// assert_eq!(Counted::from_name("start").unwrap(), Counted::Start);
-    /// assert!(Counted::from_name("end").is_err());
-    /// ```
-    pub fn from_name(name: &str) -> Result<Counted> {
-        match name {
-            "success" => Ok(Counted::Success),
-            "start" => Ok(Counted::Start),
-            _ => Err(Error::invalid_argument("counted", name, "must be \"success\" or \"start\"")),
-        }
-    }
-}
 
 /// A job that runs at most once per [period](Once::every), per time of a [schedule](Once::schedule), or per [key](Once::key), over all
 /// clients. Without any of them it runs once and never again. Made by [`Client::once`](crate::Client::once), without any request.
@@ -113,9 +92,11 @@ pub struct Once {
     every: Option<Duration>,
     schedule: Option<Expression>,
     zone: Option<Zone>,
+    max_delay: Option<Duration>,
     keyed: bool,
     counted: Counted,
     instruments: Arc<Instruments>,
+    loops: Arc<ProcessBound<Loops>>,
 }
 
 /// The answer to a client that asked to run a job.
@@ -130,7 +111,8 @@ pub enum Turn {
         /// The time at which it began.
         since: SystemTime,
     },
-    /// It has been run.
+    /// No run is due. If [`max_delay`](Once::max_delay) skips a job that has failed or never run, `by` is empty and `since` is the
+    /// skipped time.
     Done {
         /// The identity of the client that ran it.
         by: String,
@@ -148,128 +130,11 @@ impl Once {
             every: None,
             schedule: None,
             zone: None,
+            max_delay: None,
+            loops: Arc::new(ProcessBound::new(Loops::default())),
             keyed: false,
             counted: Counted::default(),
         }
-    }
-
-    /// Runs the job once in each period of this length, from a millisecond to a century.
-    ///
-    /// The first run sets the job's hour. Each period begins a quarter of its length before that hour, because hosts do not start a job at
-    /// the very same time each day. So starts that vary by less than a quarter of a period neither repeat a run nor leave one out, and a
-    /// late run that makes up for a missed one does not cost the next. If the job is started at another hour for several periods, its
-    /// hour follows. For months, weekdays and times of the day, use a [`schedule`](Once::schedule).
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # use std::time::Duration;
-    /// # fn example(client: zkcoord::Client) {
-    /// let hourly = client.once("/jobs/cleanup").every(Duration::from_secs(3600));
-    /// # }
-    /// ```
-    pub fn every(mut self, period: Duration) -> Once {
-        if self.keyed {
-            self.refuse("every", period, "a job has either a period or a key");
-        } else if self.schedule.is_some() {
-            self.refuse("every", period, "a job with a schedule has no period and no key");
-        } else {
-            self.accept(crate::ranges::EVERY.check(period));
-        }
-        self.every = Some(period);
-        self
-    }
-
-    /// Runs the job once for each time of a cron expression: minute, hour, day of the month, month and weekday, with seconds in front
-    /// if there are six fields. The times are those of UTC, or of the zone that [`tz`](Once::tz) names.
-    ///
-    /// The job is due if it has never run, or if a time has come since the last run began. So no run is early, and one run makes up for
-    /// all times that were missed. Nothing starts the job by itself: call [`begin`](Once::begin) at these times, or more often.
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # fn example(client: zkcoord::Client) {
-    /// let monthly = client.once("/jobs/invoices").schedule("0 2 1 * *").tz("Europe/Berlin");
-    /// # }
-    /// ```
-    pub fn schedule(mut self, expression: impl AsRef<str>) -> Once {
-        let expression = expression.as_ref();
-        if self.keyed || self.every.is_some() {
-            self.refuse("schedule", expression, "a job with a schedule has no period and no key");
-        }
-        self.schedule = self.accept(Expression::parse(expression));
-        self
-    }
-
-    /// Sets the time zone of the [schedule](Once::schedule), by its IANA name. Default UTC. Its rules are those of the system, or
-    /// else built in.
-    ///
-    /// When daylight saving time skips a fixed time of the day, the job is due at the end of the gap. When it repeats one, the first
-    /// counts.
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # fn example(client: zkcoord::Client) {
-    /// let weekdays = client.once("/jobs/report").schedule("30 8 * * MON-FRI").tz("America/New_York");
-    /// # }
-    /// ```
-    pub fn tz(mut self, name: impl AsRef<str>) -> Once {
-        self.zone = self.accept(Zone::named(name.as_ref()));
-        self
-    }
-
-    /// Runs the job once for each key, such as a date or the name of a release. Keys are independent: the jobs of two keys may run
-    /// at the same time.
-    ///
-    /// A key is any text that is not empty. Each leaves a few small nodes until it is [forgotten](Once::forget).
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # fn example(client: zkcoord::Client) {
-    /// let migration = client.once("/jobs/migrations").key("2026-add-invoices");
-    /// # }
-    /// ```
-    pub fn key(mut self, key: impl AsRef<str>) -> Once {
-        let key = key.as_ref();
-        if self.keyed || self.every.is_some() {
-            self.refuse("key", key, "a job has either a period or a key");
-        } else if self.schedule.is_some() {
-            self.refuse("key", key, "a job with a schedule has no period and no key");
-        } else if key.is_empty() {
-            self.refuse("key", key, "must not be empty");
-        }
-        self.keyed = true;
-        self.path = self.path.and_then(|path| key::directory(&path, key));
-        self
-    }
-
-    /// Sets from when on a run counts. Default [`Counted::Success`].
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # use zkcoord::Counted;
-    /// # fn example(client: zkcoord::Client) {
-    /// // Better no newsletter than two.
-    /// let newsletter = client.once("/jobs/newsletter").key("2026-12").counted(Counted::Start);
-    /// # }
-    /// ```
-    pub fn counted(mut self, counted: Counted) -> Once {
-        self.counted = counted;
-        self
-    }
-
-    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # fn example(client: zkcoord::Client) {
-    /// let job = client.once("/jobs/invoices").key("2026-11").name("invoices");
-    /// # }
-    /// ```
-    #[must_use]
-    pub fn name(mut self, name: impl Into<String>) -> Once {
-        let renamed = self.context.renamed(&self.instruments, &name.into());
-        keep_error(&mut self.path, renamed.map(|instruments| self.instruments = instruments));
-        self
     }
 
     /// Returns the job's directory, below the client's chroot. Each [key](Once::key) has a directory of its own.
@@ -296,7 +161,7 @@ impl Once {
     /// [timeout](Op::timeout) it then returns [`Turn::Running`]; with a timeout of 0 it does so at once.
     ///
     /// A call shortly before a time of the [schedule](Once::schedule) waits for that time, because the clock of its host may be ahead:
-    /// for at most a minute, a sixtieth of the time between two runs, and half its timeout (with 0: an eighth of the session timeout).
+    /// for at most a minute, or a sixtieth of the time between two runs if that is less. This wait is added to the timeout.
     ///
     /// # Errors
     /// `TIMEOUT` if the servers do not answer in time; with a timeout of 0 `CONNECTION_LOST` if there is no connection, and `LOCK_LOST`
@@ -322,20 +187,15 @@ impl Once {
     /// ```
     pub fn begin(&self) -> Op<Turn> {
         Op::attempt(|| {
-            let (nodes, rule) = self.nodes()?;
-            let mutex = Mutex::counted_in(
-                self.instruments.clone(),
-                self.context.clone(),
-                Ok(nodes.lock.clone()),
-                Role::Mutex,
-            );
+            let (nodes, policy) = self.nodes()?;
+            let mutex = self.mutex(&nodes);
             let (runtime, counted) = (nodes.context.runtime().clone(), self.counted);
             // The span of the mutex is then a child of the caller's.
             let span = tracing::Span::current();
             let delay = ClosedDelay::new(&nodes.context);
             let turn = move |deadline| {
                 let limit = nodes.context.bounded(deadline);
-                let call = Call::new(nodes, mutex, rule, counted, deadline);
+                let mut call = Call::new(nodes, mutex, policy, counted, deadline);
                 async move {
                     let turn = call.turn().instrument(span).await;
                     limit.run(delay.wait(turn.as_ref().err())).await;
@@ -377,11 +237,11 @@ impl Once {
     /// ```
     pub fn status(&self) -> Op<JobStatus> {
         Op::attempt(|| {
-            let (nodes, rule) = self.nodes()?;
+            let (nodes, policy) = self.nodes()?;
             Ok(Op::new(&nodes.context.runtime().clone(), move |deadline| async move {
                 let reading = async {
                     nodes.context.session(deadline.retry()).await?;
-                    JobStatus::read(&nodes, rule).await
+                    JobStatus::read(&nodes, policy).await
                 };
                 bounded(deadline, &nodes.context).answer(reading).await
             }))
@@ -427,36 +287,13 @@ impl Once {
         })
     }
 
-    fn refuse(&mut self, argument: &str, value: impl Into<ArgumentValue>, problem: &str) {
-        self.accept::<()>(Err(Error::invalid_argument(argument, value, problem)));
+    fn mutex(&self, nodes: &Nodes) -> Mutex {
+        Mutex::counted_in(self.instruments.clone(), self.context.clone(), Ok(nodes.lock.clone()), Role::Mutex)
     }
 
-    /// Returns the value of an option. Keeps its error for the operations, unless there is an earlier one.
-    fn accept<T>(&mut self, option: Result<T>) -> Option<T> {
-        if let (Ok(_), Err(error)) = (&self.path, &option) {
-            self.path = Err(error.clone());
-        }
-        option.ok()
-    }
-
-    fn checked(&self) -> Result<(&ZnodePath, Recurrence)> {
-        let path = self.path.as_ref().map_err(Clone::clone)?;
-        let rule = match (self.schedule.clone(), self.zone.clone(), self.every) {
-            (Some(expression), zone, _) => {
-                Recurrence::Schedule(Schedule { expression, zone: zone.unwrap_or(Zone::UTC) })
-            }
-            (None, Some(zone), _) => {
-                return Err(Error::invalid_argument("tz", zone.name, "needs a schedule"));
-            }
-            (None, None, Some(every)) => Recurrence::Every(every.as_millis() as i64),
-            (None, None, None) => Recurrence::Never,
-        };
-        Ok((path, rule))
-    }
-
-    fn nodes(&self) -> Result<(Nodes, Recurrence)> {
+    fn nodes(&self) -> Result<(Nodes, Policy)> {
         let context = self.context.get()?.clone();
-        self.checked().map(|(path, rule)| (Nodes::new(context, path), rule))
+        self.checked().map(|(path, policy)| (Nodes::new(context, path), policy))
     }
 }
 

@@ -8,13 +8,14 @@ use std::time::Duration;
 use futures_util::future::{join, join3};
 use tokio::time::sleep;
 
+use super::adoptions::Adoptions;
 use super::history::History;
 use super::record::Record;
 use crate::context::Context;
 use crate::error::Result;
 use crate::op::Retry;
 use crate::path::{SWEEP_PIN, ZnodePath};
-use crate::session::{Connection, Entry, Fault, Refusal, Written, time_probe};
+use crate::session::{Connection, Entry, Fault, NodeMode, Refusal, Write, Written, time_probe};
 
 /// The name of the mutex's directory.
 pub(crate) const LOCK: &str = "lock";
@@ -24,6 +25,9 @@ pub(crate) const RECORD: &str = "record";
 
 /// The name of the history's node.
 pub(crate) const HISTORY: &str = "record.history";
+
+/// The name of the node of the [`Adoptions`].
+pub(crate) const ADOPTIONS: &str = "record.schedules";
 
 /// The pause before a record that a sweep has pinned is deleted again.
 const PINNED_PAUSE: Duration = Duration::from_millis(50);
@@ -35,6 +39,7 @@ pub(super) struct Nodes {
     pub(super) lock: ZnodePath,
     pub(super) record: ZnodePath,
     pub(super) history: ZnodePath,
+    adoptions: ZnodePath,
 }
 
 /// The record and the history of a job.
@@ -50,7 +55,13 @@ pub(super) struct Stored {
 
 impl Nodes {
     pub(super) fn new(context: Arc<Context>, job: &ZnodePath) -> Nodes {
-        Nodes { context, lock: job.join(LOCK), record: job.join(RECORD), history: job.join(HISTORY) }
+        Nodes {
+            context,
+            lock: job.join(LOCK),
+            record: job.join(RECORD),
+            history: job.join(HISTORY),
+            adoptions: job.join(ADOPTIONS),
+        }
     }
 
     /// Reads the record's node as of some time after all that this client sent over earlier connections has taken effect or never will.
@@ -83,6 +94,46 @@ impl Nodes {
             Ok((found(record)?, found(history)?))
         };
         let (entry, history) = self.request("reading", read).await?;
+        self.decode_stored(entry, history)
+    }
+
+    /// Like [`stored`](Nodes::stored), with the leader's time as for [`record`](Nodes::record).
+    pub(super) async fn stored_and_time(&self) -> Result<(Stored, Option<i64>)> {
+        let path = self.record.as_str();
+        let read = |link: Arc<Connection>| async move {
+            let (now, record, history) =
+                join3(time_below(&link, path), link.get(path), link.get(self.history.as_str())).await;
+            Ok((now?, found(record)?, found(history)?))
+        };
+        let (now, entry, history) = self.request("reading", read).await?;
+        Ok((self.decode_stored(entry, history)?, now))
+    }
+
+    /// Reads the adoptions that follow a run.
+    pub(super) async fn adoptions(&self, last: Option<&Record>) -> Result<Adoptions> {
+        let path = self.adoptions.as_str();
+        let entry = self.request("reading", |link| async move { found(link.get(path).await) }).await?;
+        Ok(entry
+            .map(|entry| Adoptions::decode(path, &entry.data))
+            .transpose()?
+            .unwrap_or_default()
+            .after(last))
+    }
+
+    /// Writes the adoptions if the node `holder` still has the mutex. Otherwise the next call does.
+    pub(super) async fn write_adoptions(&self, adoptions: &Adoptions, holder: &str) -> Result<()> {
+        let (path, data) = (self.adoptions.as_str(), &adoptions.encode());
+        let write = |link: Arc<Connection>| async move {
+            let write = match found(link.get_fenced(path).await)? {
+                Some(_) => Write::Set { path, data, version: None },
+                None => Write::Create { path, data, mode: NodeMode::Persistent },
+            };
+            found(link.multi(&[Write::Check { path: holder }, write]).await.map_err(|fault| fault.fault))
+        };
+        self.request("writing the schedule of", write).await.map(drop)
+    }
+
+    fn decode_stored(&self, entry: Option<Entry>, history: Option<Entry>) -> Result<Stored> {
         let (record, has_history) = (self.decode(entry.as_ref())?, history.is_some());
         let history = history.map(|entry| History::decode(self.history.as_str(), &entry.data)).transpose()?;
         let history = history.filter(|_| record.is_some()).unwrap_or_default();
@@ -109,12 +160,14 @@ impl Nodes {
         Ok(None)
     }
 
-    /// Deletes the history and the record. Sets `is_sent` before it sends a request.
+    /// Deletes the adoptions, the history and the record. Sets `is_sent` before it sends a request.
     pub(super) async fn delete(&self, is_sent: &AtomicBool) -> Result<()> {
         let delete = |link: Arc<Connection>| async move {
             is_sent.store(true, Ordering::Relaxed);
-            let (history, record) =
-                join(link.delete(self.history.as_str()), link.delete(self.record.as_str())).await;
+            let [adoptions, history, record] =
+                [&self.adoptions, &self.history, &self.record].map(|node| link.delete(node.as_str()));
+            let (adoptions, history, record) = join3(adoptions, history, record).await;
+            found(adoptions)?;
             found(history)?;
             if let Err(Fault::Refused(Refusal::NotEmpty)) = record {
                 let children = found(link.children(self.record.as_str()).await)?;

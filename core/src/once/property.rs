@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use super::adoptions::Adoptions;
 use super::history::History;
 use super::record::Record;
 use super::recurrence::Recurrence;
@@ -17,13 +18,20 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
         "once 1 running 5 -7 0 ü",
         "runs 1 1789990000123 500 - Europe/Berlin 30 2 * * MON-FRI",
         "runs 1 - - 7 -",
+        "schedules 1 5;9 UTC 0 4 * * *;7 Asia/Tokyo @daily",
     ]
     .map(Vec::from)
     .into()
 }
 
 pub(crate) fn check(data: &[u8]) -> Result<()> {
-    check_record(data).or_else(|_| check_history(data))
+    check_record(data).or_else(|_| check_history(data)).or_else(|_| check_adoptions(data))
+}
+
+fn check_adoptions(data: &[u8]) -> Result<()> {
+    let adoptions = Adoptions::decode("/a", data)?;
+    assert_eq!(Adoptions::decode("/a", &adoptions.encode()).expect("read again"), adoptions);
+    Ok(())
 }
 
 fn check_record(data: &[u8]) -> Result<()> {

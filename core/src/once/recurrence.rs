@@ -3,8 +3,10 @@
 //! A job with a schedule is due if one of its times lies between the beginning of the last run and the call. So no run is early, and
 //! one run makes up for all times that were missed. `record.rs` has the periods of a job that runs `every` so often.
 
+use super::history::History;
 use super::record::{Progress, Record, scheduled};
 use super::schedule::Schedule;
+use crate::error::Result;
 
 const MINUTE: i64 = 60_000;
 const DAY: i64 = 24 * 60 * MINUTE;
@@ -17,7 +19,24 @@ pub(super) enum Recurrence {
     Schedule(Schedule),
 }
 
+/// Returns by how much a run may be late and still be on time.
+pub(super) fn tolerance(interval: i64) -> i64 {
+    (interval / 4).min(5 * MINUTE)
+}
+
 impl Recurrence {
+    /// Returns the rule of the last run.
+    ///
+    /// # Errors
+    /// Those of [`Schedule::decode`].
+    pub(super) fn of(last: &Record, history: &History) -> Result<Recurrence> {
+        Ok(match &history.schedule {
+            _ if last.every > 0 => Recurrence::Every(last.every),
+            Some(schedule) => Recurrence::Schedule(Schedule::decode(schedule)?),
+            None => Recurrence::Never,
+        })
+    }
+
     /// Returns whether the rule needs the time.
     pub(super) fn is_timed(&self) -> bool {
         !matches!(self, Recurrence::Never)
@@ -54,7 +73,7 @@ impl Recurrence {
             Recurrence::Every(every) => (last.scheduled(*every).saturating_add(*every), *every),
             Recurrence::Schedule(schedule) => (schedule.next(last.began)?, schedule.interval(last.began)?),
         };
-        Some((time, (interval / 4).min(5 * MINUTE)))
+        Some((time, tolerance(interval)))
     }
 
     /// Returns how long it is until the next time of the schedule, if a call at `now` is probably meant for that time: a cron has
@@ -66,7 +85,7 @@ impl Recurrence {
     }
 
     /// Returns whether the leader's clock was so far ahead that the record says nothing about the present.
-    fn is_from_future(&self, last: &Record, now: i64) -> bool {
+    pub(super) fn is_from_future(&self, last: &Record, now: i64) -> bool {
         match self.schedule() {
             Some(schedule) if last.began > now => {
                 last.is_from_future(now, schedule.interval(now).map_or(DAY, |interval| interval.max(DAY)))
@@ -172,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn one_run_makes_up_for_all_missed_times_and_another_schedule_counts_at_once() {
+    fn one_run_makes_up_for_all_missed_times() {
         let (daily, now) = (by("UTC 0 2 * * *"), at("2027-01-09T15:00Z"));
         assert!(daily.is_due(&done(&daily, None, at("2027-01-01T02:00Z")), now, now));
         for last in [done(&daily, None, now), done(&Recurrence::Every(7 * DAY), None, now)] {

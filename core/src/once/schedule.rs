@@ -1,24 +1,16 @@
 //! The times that a cron expression names in a time zone. Times are milliseconds since 1970.
 
-use std::sync::Arc;
+use std::time::SystemTime;
 
-use croner::Cron;
-use croner::parser::{CronParser, FixedTimeRule, Year};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
 
+use super::expression::Expression;
+use super::record::system_time;
 use crate::error::{Error, Result};
 
 /// The directory of the system's rules for time zones.
 const ZONEINFO: &str = "/usr/share/zoneinfo";
-
-/// A cron expression that names at least one time.
-#[derive(Clone, Debug)]
-pub(super) struct Expression {
-    /// With one space between the fields.
-    text: Arc<str>,
-    cron: Arc<Cron>,
-}
 
 /// A time zone.
 #[derive(Clone, Debug)]
@@ -34,29 +26,31 @@ pub(super) struct Schedule {
     pub(super) zone: Zone,
 }
 
-impl Expression {
-    /// # Errors
-    /// `INVALID_ARGUMENT` if the text is no cron expression, or names a day that does not exist.
-    pub(super) fn parse(text: &str) -> Result<Expression> {
-        const MAX_BYTES: usize = 1000;
-        const FIELDS: &str =
-            "must be minute, hour, day of the month, month and weekday, like \"30 2 * * MON-FRI\"";
-        let refuse = |problem: String| Error::invalid_argument("schedule", text, problem);
-        let fields: Vec<_> = text.split_whitespace().collect();
-        if text.len() > MAX_BYTES {
-            return Err(refuse(format!("must be at most {MAX_BYTES} bytes long")));
-        } else if !matches!(fields.len(), 5 | 6) && !text.trim_start().starts_with('@') {
-            return Err(refuse(FIELDS.into()));
-        }
-        // The rule for changes of daylight saving time that is closest to that of Vixie cron.
-        let parser = CronParser::builder().year(Year::Disallowed).fixed_time_rule(FixedTimeRule::NoWildcard);
-        let cron = parser.build().parse(text).map_err(|error| refuse(format!("{FIELDS} ({error})")))?;
-        // The search for a time ends with the year 5000. Leap years and weekdays have repeated within 40 years.
-        match cron.find_next_occurrence(&jiff::civil::date(4950, 1, 1).at(0, 0, 0, 0), true) {
-            Ok(_) => Ok(Expression { text: fields.join(" ").into(), cron: Arc::new(cron) }),
-            Err(_) => Err(refuse("names no day that exists".into())),
-        }
-    }
+/// Returns the times of a [schedule](crate::Once::schedule) that follow `after`, each with the offset of the zone `tz` from UTC in
+/// seconds. Needs no client.
+///
+/// # Errors
+/// `INVALID_ARGUMENT` if the expression or the zone is invalid.
+///
+/// # Examples
+/// ```
+/// use std::time::{Duration, UNIX_EPOCH};
+///
+/// let mut times = zkcoord::scheduled_times("0 2 * * *", "Europe/Berlin", UNIX_EPOCH).unwrap();
+/// assert_eq!(times.next(), Some((UNIX_EPOCH + Duration::from_secs(3600), 3600)));
+/// ```
+pub fn scheduled_times(
+    expression: &str,
+    tz: &str,
+    after: SystemTime,
+) -> Result<impl Iterator<Item = (SystemTime, i32)> + use<>> {
+    let schedule = Schedule { expression: Expression::parse(expression)?, zone: Zone::named(tz)? };
+    let after = after.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let mut time = i64::try_from(after.as_millis()).unwrap_or(i64::MAX);
+    Ok(std::iter::from_fn(move || {
+        time = schedule.next(time)?;
+        Some((system_time(time), schedule.local(time)?.offset().seconds()))
+    }))
 }
 
 impl Zone {

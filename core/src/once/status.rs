@@ -3,11 +3,13 @@
 use std::time::{Duration, SystemTime};
 
 use super::history::History;
-use super::nodes::Nodes;
+use super::nodes::{Nodes, Stored};
+use super::policy::{Policy, cutoff};
 use super::record::{Progress, Record, system_time};
 use super::recurrence::Recurrence;
 use super::schedule::Schedule;
 use crate::error::{Error, ErrorCode, Result};
+use crate::util::time::Instant;
 
 /// The past and the next run of a job. Returned by [`Once::status`](super::Once::status). Times are by the leader's clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,14 +27,14 @@ pub struct JobStatus {
     pub running: bool,
     /// The time of the next run that is to begin, which may have passed. `None` without a period or a schedule.
     pub next_due: Option<SystemTime>,
-    /// `true` if the job has never run, if a failed run waits to be repeated, or if `next_due` has passed by more than five minutes or
-    /// a quarter of the time between two runs, whichever is less.
+    /// `true` from when a run fails or is late until a run succeeds. Late means five minutes after `next_due`, or a quarter of the time
+    /// between two runs if that is less. A job that has never run is overdue, unless it is waiting for its first scheduled time.
     pub overdue: bool,
 }
 
 impl JobStatus {
-    /// Reads the status. With [`Recurrence::Never`] the rule of the last run counts.
-    pub(super) async fn read(nodes: &Nodes, rule: Recurrence) -> Result<JobStatus> {
+    /// Reads the status. With [`Recurrence::Never`] the stored rules apply.
+    pub(super) async fn read(nodes: &Nodes, policy: Policy) -> Result<JobStatus> {
         let mut stored = nodes.stored().await?;
         let mut running = false;
         while stored.record.as_ref().is_some_and(|record| record.progress != Progress::Done) {
@@ -44,11 +46,14 @@ impl JobStatus {
             }
             running = false;
         }
-        let rule = match (rule, &stored.record, &stored.history.schedule) {
-            (Recurrence::Never, Some(last), _) if last.every > 0 => Recurrence::Every(last.every),
-            (Recurrence::Never, _, Some(schedule)) => Recurrence::Schedule(Schedule::decode(schedule)?),
-            (rule, ..) => rule,
-        };
+        let Stored { record: last, history, .. } = &stored;
+        let (last, adoptions) = (last.as_ref(), nodes.adoptions(last.as_ref()).await?);
+        let (mut rule, mut newer) = (policy.rule.clone(), Vec::new());
+        if !rule.is_timed() {
+            let adopted = adoptions.schedules().map(|text| Schedule::decode(text).map(Recurrence::Schedule));
+            newer = adopted.chain(last.map(|last| Recurrence::of(last, history))).collect::<Result<_>>()?;
+            rule = newer.pop().unwrap_or(rule);
+        }
         let refused = || {
             let record = nodes.record.as_str();
             let message = format!(
@@ -57,18 +62,46 @@ impl JobStatus {
             Error::new(ErrorCode::NotAuthorized, message)
         };
         let now = if rule.is_timed() { nodes.time().await?.ok_or_else(refused)? } else { 0 };
-        Ok(JobStatus::of(stored.record, stored.history, running, &rule, now))
+        let by_rule = |rule| {
+            let policy = Policy { rule, ..policy };
+            let adopted = policy.new_schedule(last, history).and_then(|schedule| {
+                adoptions.time_of(&schedule).or(last.map(|_| policy.adopted_at(now, Instant::now())))
+            });
+            let cutoff = adopted.and_then(|adopted| cutoff(last, history, adopted));
+            JobStatus::of(last.cloned(), history.clone(), running, &policy, cutoff, now)
+        };
+        // Only the next run shows whether a new schedule has stayed or was rolled back.
+        Ok(newer.into_iter().map(by_rule).find(|status| !status.overdue).unwrap_or_else(|| by_rule(rule)))
     }
 
-    fn of(last: Option<Record>, history: History, running: bool, rule: &Recurrence, now: i64) -> JobStatus {
-        let (next_due, overdue) = match &last {
-            None => (Some(rule.run(None, now, now, "").scheduled), true),
-            Some(last) if last.progress == Progress::Running && !running => (Some(last.scheduled), true),
-            Some(last) => {
-                let next = rule.next(last);
-                (next.map(|(time, _)| time), next.is_some_and(|(time, grace)| now - grace > time))
-            }
+    fn of(
+        last: Option<Record>,
+        history: History,
+        running: bool,
+        policy: &Policy,
+        cutoff: Option<i64>,
+        now: i64,
+    ) -> JobStatus {
+        let rule = &policy.rule;
+        let next = match cutoff {
+            Some(cutoff) => rule.next(&rule.run(None, cutoff, cutoff, "")),
+            None => last.as_ref().and_then(|last| rule.next(last)),
         };
+        let next_due = match &last {
+            _ if policy.is_too_late(now) => policy.next_call(last.as_ref(), now),
+            None if next.is_none() => Some(rule.run(None, now, now, "").scheduled),
+            Some(last) if last.progress == Progress::Running && !running => Some(last.scheduled),
+            _ => next.map(|(time, _)| time),
+        };
+        let lacks_success = match &last {
+            None => next.is_none(),
+            Some(last) if running => {
+                let began_late = next.is_some_and(|(_, tolerance)| last.began - last.scheduled > tolerance);
+                history.failed > history.succeeded || (began_late && history.succeeded.is_some())
+            }
+            Some(last) => last.progress != Progress::Done,
+        };
+        let overdue = lacks_success || next.is_some_and(|(time, tolerance)| now - tolerance > time);
         let history = last.iter().filter(|_| !running).fold(history, History::after);
         let ended = history.succeeded.map(|began| began.saturating_add(history.duration.unwrap_or(0)));
         JobStatus {
@@ -95,11 +128,13 @@ mod tests {
         let daily = Recurrence::Schedule(Schedule::decode("UTC 0 2 * * *").unwrap());
         for rule in [daily, Recurrence::Every(next - began)] {
             for (progress, running) in
-                [(Progress::Done, false), (Progress::Started, false), (Progress::Running, true)]
+                [(Progress::Done, false), (Progress::Started, true), (Progress::Running, true)]
             {
                 let last = Record { progress, ..rule.run(None, began, began, "a") };
                 for (now, overdue) in [(began, false), (next + GRACE, false), (next + GRACE + 1, true)] {
-                    let status = JobStatus::of(Some(last.clone()), History::default(), running, &rule, now);
+                    let policy = Policy { rule: rule.clone(), max_delay: None, serving_since: None };
+                    let status =
+                        JobStatus::of(Some(last.clone()), History::default(), running, &policy, None, now);
                     assert_eq!((status.next_due, status.overdue), (Some(system_time(next)), overdue));
                 }
             }

@@ -11,6 +11,7 @@ use super::verdict::{OnError, Recipe, Verdict, WorkOutcome};
 use crate::context::Context;
 use crate::locks::Guard;
 use crate::locks::held::hold::{Attachment, Hold};
+use crate::op::Op;
 use crate::runtime::ProcessBound;
 use crate::session::Tenant;
 
@@ -19,6 +20,15 @@ pub(crate) const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The most characters of an error that go into the log.
 const MAX_LOGGED_CHARS: usize = 1000;
+
+/// The turn to run a job, with its own hold on the lock. If it is dropped, it is withdrawn, or has failed once it was accepted.
+pub(crate) trait JobTurn: std::fmt::Debug + Send + Sync {
+    /// Notes that the function is about to run.
+    fn accept(&self);
+
+    /// Records the success.
+    fn succeed(&self) -> Op<()>;
+}
 
 /// The state that a loop shares with its calls.
 #[derive(Debug)]
@@ -53,6 +63,7 @@ pub(super) struct Call {
     pub(super) started: Option<(Registration, watch::Receiver<()>)>,
     /// What the recipe keeps for as long as the call lasts.
     pub(super) _kept: Attachment,
+    pub(super) turn: Option<Box<dyn JobTurn>>,
     pub(super) verdict: oneshot::Sender<Verdict>,
 }
 
@@ -66,6 +77,20 @@ impl Call {
         guard.release().timeout(RELEASE_TIMEOUT).on_done(move |_logged| drop(active));
     }
 
+    fn end_turn(&mut self, outcome: &WorkOutcome) {
+        if let (Some(turn), Some((_, active)), WorkOutcome::Returned) =
+            (self.turn.take(), &self.started, outcome)
+        {
+            let active = active.clone();
+            turn.succeed().on_done(move |recorded| {
+                if let Err(error) = recorded {
+                    tracing::warn!(%error, "a job has returned, but may be run again");
+                }
+                drop(active);
+            });
+        }
+    }
+
     fn log(&self, outcome: &WorkOutcome, verdict: Verdict) {
         let (WorkOutcome::Failed(error) | WorkOutcome::Interrupted(error)) = outcome else { return };
         let error: String = error.chars().take(MAX_LOGGED_CHARS).collect();
@@ -75,6 +100,7 @@ impl Call {
             (Verdict::Continue, _) => {
                 tracing::warn!(node, ?error, "a function failed after it was told to stop");
             }
+            (Verdict::Report, _) if self.turn.is_some() => tracing::warn!(node, ?error, "a job failed"),
             (Verdict::Report, _) => tracing::warn!(node, ?error, "a function failed and will be retried"),
             _ => tracing::warn!(node, ?error, "a function failed, which ends its run"),
         }
@@ -86,7 +112,7 @@ impl Work {
         Work { shard, call: ProcessBound::new(Mutex::new(Some(call))) }
     }
 
-    /// Returns the number of the shard, or `None` for the work of a leader.
+    /// Returns the number of the shard, or `None` for the work of a leader or a job.
     pub fn shard(&self) -> Option<u32> {
         self.shard
     }
@@ -106,6 +132,7 @@ impl Work {
             Ok(registration)
                 if !call.is_stopped() && call.context.shared::<Running>().check_open().is_ok() =>
             {
+                call.turn.iter().for_each(|turn| turn.accept());
                 call.started = Some((registration, active));
                 *slot.lock() = Some(call);
                 true
@@ -126,6 +153,7 @@ impl Work {
         let Some(mut call) = slot.lock().take() else { return Verdict::Continue };
         let verdict = Verdict::of(call.control.recipe, call.control.on_error, &outcome, call.is_stopped());
         call.log(&outcome, verdict);
+        call.end_turn(&outcome);
         let (_registration, active) = call.started.take().unzip();
         // Before the loop leaves, which would report the lock as lost.
         call.release(active);

@@ -5,7 +5,8 @@
 //! 3. If the lock is lost, the function must end within the grace period. An overrun is logged when it happens.
 //! 4. The caller reports a [`WorkOutcome`]. The lock is released, and the caller gets a [`Verdict`] (`verdict.rs`).
 //! 5. Unless the verdict ends the loop, the recipe acquires the lock again, with a back-off after a failure.
-//! 6. A loop that ends gives up its locks, and waits for its functions. Closing the client ends all its loops.
+//! 6. A loop that ends gives up its locks, and waits for its functions. Closing the client ends all its loops. A job counts only if
+//!    it finishes, so it keeps its lock.
 //!
 //! `call.rs` has steps 2 to 4 for one function, and `future.rs` is the binding for Rust's futures.
 
@@ -16,8 +17,8 @@ pub(crate) mod running;
 mod scope;
 mod verdict;
 
-pub(crate) use call::RELEASE_TIMEOUT;
 pub use call::Work;
+pub(crate) use call::{JobTurn, RELEASE_TIMEOUT};
 pub use run_loop::RunLoop;
 pub(crate) use run_loop::{Dispatcher, Loops};
 pub(crate) use scope::current_owners;

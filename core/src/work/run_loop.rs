@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::{Mutex, mpsc, oneshot};
 
-use super::call::{Call, Control, Work};
+use super::call::{Call, Control, JobTurn, Work};
 use super::running::{ClosedDelay, Running};
 use super::verdict::{Backoff, OnError, Recipe, Verdict};
 use crate::context::Context;
@@ -19,8 +19,8 @@ use crate::runtime::{ProcessBound, Runtime, guarded};
 use crate::session::Loss;
 use crate::util::time::Instant;
 
-/// The loop behind [`Election::run`](crate::Election::run) and [`Shards::run`](crate::Shards::run), for programs that call their
-/// functions themselves, for example on threads. It leaves when it is dropped.
+/// The loop behind [`Election::run`](crate::Election::run), [`Shards::run`](crate::Shards::run) and
+/// [`Once::serve`](crate::Once::serve), for programs that call their functions themselves, for example on threads. It leaves when it is dropped.
 ///
 /// # Examples
 /// ```no_run
@@ -60,7 +60,7 @@ impl RunLoop {
     ///
     /// # Errors
     /// `TIMEOUT` if nothing comes before the deadline. Any other error takes the place of `None`: `CLOSED` if closing the client
-    /// ended the loop, and the errors of [`Election::campaign`](crate::Election::campaign) or
+    /// ended a loop other than that of a job, and the errors of [`Election::campaign`](crate::Election::campaign) or
     /// [`ShardWorker::next`](crate::ShardWorker::next).
     ///
     /// # Cancel safety
@@ -77,6 +77,7 @@ impl RunLoop {
                 let message = match state.control.recipe {
                     Recipe::Election => "timed out waiting to lead",
                     Recipe::Shards => "timed out waiting for another shard",
+                    Recipe::Job => "timed out waiting for the next run",
                 };
                 Ok(next.ok_or_else(|| Error::new(ErrorCode::Timeout, message))??.map(convert))
             }))
@@ -88,7 +89,8 @@ impl RunLoop {
         self.state.get().ok()?.try_next()
     }
 
-    /// Ends the loop, in the background: no further work starts, and the guards are lost with [`Loss::Resigned`]. May be called again.
+    /// Ends the loop, in the background: no further work starts, and the guards are lost with [`Loss::Resigned`], except that of a
+    /// running job. May be called again.
     pub fn leave(&self) {
         if let Ok(state) = self.state.get() {
             state.control.leave();
@@ -159,7 +161,9 @@ impl Loops {
         let task = async move {
             let end = task.await;
             delay.wait(end.as_ref().err()).await;
-            drop(dispatcher.state.end.set(end));
+            // A job has no result that a close could deprive its caller of.
+            let is_normal = |error: &Error| recipe == Recipe::Job && error.code() == ErrorCode::Closed;
+            drop(dispatcher.state.end.set(if end.as_ref().is_err_and(is_normal) { Ok(()) } else { end }));
             // Closes the channel, now that the caller can find the end.
             drop(dispatcher);
         };
@@ -222,13 +226,35 @@ impl Dispatcher {
         kept: Attachment,
         backoff: &mut Backoff,
     ) -> Result<Instant> {
+        let _owned = Owned(guard.hold()?.clone());
+        self.dispatch(shard, guard, kept, None, backoff).await
+    }
+
+    /// Like [`offer`](Dispatcher::offer), but a job that has started keeps its lock if the future is dropped.
+    pub(crate) async fn offer_turn(
+        &self,
+        turn: Box<dyn JobTurn>,
+        guard: Guard,
+        backoff: &mut Backoff,
+    ) -> Result<Instant> {
+        self.dispatch(None, guard, Box::new(()), Some(turn), backoff).await
+    }
+
+    async fn dispatch(
+        &self,
+        shard: Option<u32>,
+        guard: Guard,
+        kept: Attachment,
+        turn: Option<Box<dyn JobTurn>>,
+        backoff: &mut Backoff,
+    ) -> Result<Instant> {
         let (hold, (verdict, completed), since) = (guard.hold()?.clone(), oneshot::channel(), Instant::now());
-        let (context, control, owned) =
-            (self.context.clone(), self.state.control.clone(), Owned(hold.clone()));
-        let call = Call { context, control, hold, started: None, _kept: kept, verdict };
+        let (context, control, node) =
+            (self.context.clone(), self.state.control.clone(), hold.held_node().clone());
+        let call = Call { context, control, hold, started: None, _kept: kept, turn, verdict };
         drop(self.offers.send((Work::new(shard, call), guard)));
         let verdict = completed.await.unwrap_or(Verdict::Continue);
-        owned.0.held_node().ended().await;
+        node.ended().await;
         Ok(Instant::now() + backoff.after(verdict, since.elapsed()))
     }
 }

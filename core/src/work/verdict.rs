@@ -44,6 +44,7 @@ pub enum OnError {
 pub(crate) enum Recipe {
     Election,
     Shards,
+    Job,
 }
 
 impl Verdict {
@@ -69,7 +70,7 @@ impl Verdict {
 pub(crate) struct Backoff(Duration);
 
 impl Backoff {
-    const MIN: Duration = Duration::from_secs(1);
+    pub(crate) const MIN: Duration = Duration::from_secs(1);
     const MAX: Duration = Duration::from_secs(30);
 
     /// Returns the pause after a function that ran for this long.

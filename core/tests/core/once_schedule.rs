@@ -4,7 +4,8 @@ use std::time::{Duration, SystemTime};
 
 use crate::once::{ask, connect, run};
 use crate::support::{Sandbox, TIMEOUT};
-use zkcoord::{Counted, JobStatus, Once, Turn};
+use zkcoord::{Counted, JobStatus, Once, Turn, WorkOutcome, thread_owner};
+use zkcoord_testkit::eventually;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
@@ -55,10 +56,11 @@ fn a_call_shortly_before_a_time_waits_for_it() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     write_record(&sandbox, "done", DAY / 24, Duration::ZERO);
-    let time = since_1970(SystemTime::now()).as_secs() + 2;
+    let time = since_1970(SystemTime::now()).as_secs() + 4;
     let job =
         client.once("/job").schedule(format!("{} {} {} * * *", time % 60, time / 60 % 60, time / 3600 % 24));
-    run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
+    let Turn::Run(run) = ask(&job) else { panic!("skipped") };
+    run.succeed().timeout(TIMEOUT).wait().unwrap();
     assert!(matches!(ask(&job), Turn::Done { since, .. } if since_1970(since).as_secs() >= time));
 }
 
@@ -115,4 +117,103 @@ fn a_run_that_is_withdrawn_neither_counts_nor_has_failed() {
     run(&job).withdraw().timeout(TIMEOUT).wait().unwrap();
     assert_eq!(status(&job), before);
     run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
+}
+
+const HOUR: Duration = Duration::from_secs(3600);
+
+/// Returns a daily schedule whose last time was this long ago.
+fn daily(ago: Duration) -> String {
+    let time = since_1970(SystemTime::now() - ago).as_secs();
+    format!("{} {} * * *", time / 60 % 60, time / 3600 % 24)
+}
+
+#[test]
+fn a_changed_schedule_counts_from_its_first_use() {
+    let sandbox = Sandbox::new();
+    let (client, schedules) = (sandbox.client(), [4, 2].map(|hours| daily(hours * HOUR)));
+    let [old, new] = schedules.each_ref().map(|schedule| client.once("/job").schedule(schedule));
+    run(&old).succeed().timeout(TIMEOUT).wait().unwrap();
+    let began = since_1970(write_record(&sandbox, "done", 4 * HOUR, Duration::ZERO)).as_millis();
+    assert!(!status(&new).overdue);
+    assert!(matches!((ask(&new), ask(&old)), (Turn::Done { .. }, Turn::Done { .. })));
+    assert_eq!(status(&client.once("/job")), status(&new));
+    // Had it been used before its time, that would be a missed run.
+    let adoption = format!("schedules 1 {began};{} UTC {}", began + 1000, schedules[1]);
+    sandbox.observer.set(&sandbox.path("/job/record.schedules"), adoption.as_bytes()).unwrap();
+    assert!(status(&new).overdue);
+    run(&new).succeed().timeout(TIMEOUT).wait().unwrap();
+    // A rollback is a change too, but a cron's first call is for the time that has just passed.
+    write_record(&sandbox, "done", HOUR, Duration::ZERO);
+    assert!(matches!(ask(&client.once("/job").schedule(daily(HOUR / 2))), Turn::Done { .. }));
+    run(&client.once("/job").schedule(daily(Duration::ZERO))).succeed().timeout(TIMEOUT).wait().unwrap();
+    // A run that the last schedule owes is made up.
+    write_record(&sandbox, "done", 2 * DAY, Duration::ZERO);
+    run(&old).succeed().timeout(TIMEOUT).wait().unwrap();
+    old.forget().timeout(TIMEOUT).wait().unwrap();
+    assert!(sandbox.observer.data(&sandbox.path("/job/record.schedules")).unwrap().is_none());
+}
+
+#[test]
+fn max_delay_skips_the_first_run_a_missed_run_and_a_retry() {
+    let sandbox = Sandbox::new();
+    let job = sandbox.client().once("/job").schedule(daily(2 * HOUR));
+    let strict = job.clone().max_delay(HOUR);
+    assert!(matches!(ask(&strict), Turn::Done { by, .. } if by.is_empty()));
+    assert!(!status(&strict).overdue);
+    for progress in ["done", "running"] {
+        write_record(&sandbox, progress, DAY, Duration::ZERO);
+        assert!(matches!(strict.begin().timeout(TIMEOUT).wait().unwrap(), Turn::Done { .. }));
+        assert!(status(&strict).overdue && status(&strict).next_due.unwrap() > SystemTime::now());
+    }
+    run(&job.max_delay(3 * HOUR)).succeed().timeout(TIMEOUT).wait().unwrap();
+}
+
+#[test]
+fn a_job_is_overdue_until_it_succeeds() {
+    let sandbox = Sandbox::new();
+    let job = sandbox.client().once("/job").schedule(daily(2 * HOUR));
+    write_record(&sandbox, "started", HOUR, Duration::ZERO);
+    assert!(status(&job).overdue);
+    for (progress, ago) in [("running", HOUR), ("done", DAY)] {
+        write_record(&sandbox, progress, ago, Duration::ZERO);
+        let attempt = run(&job);
+        assert!(status(&job).overdue, "{progress}");
+        attempt.succeed().timeout(TIMEOUT).wait().unwrap();
+        assert!(!status(&job).overdue);
+        job.forget().timeout(TIMEOUT).wait().unwrap();
+    }
+}
+
+#[test]
+fn a_served_job_waits_for_its_first_time_until_the_client_is_closed() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let serving = client.once("/job").schedule(daily(HOUR / 60)).run_loop().unwrap();
+    assert!(eventually(TIMEOUT, || !status(&client.once("/job")).overdue));
+    assert_eq!(status(&client.once("/job")).by, None);
+    client.close().wait().unwrap();
+    assert!(serving.next().timeout(TIMEOUT).wait().unwrap().is_none());
+}
+
+#[test]
+fn another_replica_takes_over_a_failed_run_or_an_unused_turn() {
+    for counted in [Counted::Success, Counted::Start] {
+        let sandbox = Sandbox::new();
+        let [a, b] = ["a", "b"].map(|name| connect(&sandbox, name).once("/job").every(DAY).counted(counted));
+        let first = a.run_loop().unwrap();
+        let (work, _guard) = first.next().timeout(TIMEOUT).wait().unwrap().unwrap();
+        let second = b.run_loop().unwrap();
+        if counted == Counted::Start {
+            a.leave();
+        }
+        assert_eq!(work.start(thread_owner()), counted == Counted::Success);
+        a.leave();
+        work.complete(WorkOutcome::Failed("failed".into()));
+        let (work, _guard) = second.next().timeout(TIMEOUT).wait().unwrap().unwrap();
+        assert!(work.start(thread_owner()));
+        b.leave();
+        work.complete(WorkOutcome::Returned);
+        assert!(second.next().timeout(TIMEOUT).wait().unwrap().is_none());
+        assert!(matches!(ask(&a), Turn::Done { by, .. } if by == "b"));
+    }
 }

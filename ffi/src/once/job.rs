@@ -10,7 +10,9 @@ use super::turn::{zkcoord_turn, zkcoord_turn_fn};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
 use crate::op::zkcoord_done_fn;
+use crate::panic::run_infallible;
 use crate::pointer::{free, given, handle};
+use crate::run_loop::zkcoord_run_loop;
 use crate::text::text;
 use crate::time::timed;
 
@@ -55,7 +57,7 @@ exported! {
     /// the server's answers: one round trip if the job is done, and about five otherwise.
     ///
     /// While another client runs the job, this waits for the outcome until `timeout_ms` expires, and takes over if that client
-    /// fails or dies. With 0 it does not wait.
+    /// fails or dies. With 0 it does not. A call up to a minute before a scheduled time first waits for that time.
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the servers do not answer in time, with ZKCOORD_STATUS_BAD_DATA if the job's
     /// record was written by another program, and with ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the
@@ -67,6 +69,26 @@ exported! {
     }
     /// `done` receives the new turn.
     async fn zkcoord_once_begin_async(done: zkcoord_turn_fn);
+}
+
+exported! {
+    /// Starts a loop that offers work for each scheduled time or period, on one of the clients that run such a loop. Returns a
+    /// new loop; free it with zkcoord_run_loop_free().
+    ///
+    /// A new schedule waits for its first time. ZKCOORD_WORK_OUTCOME_RETURNED records a success, and a failure is retried with
+    /// a back-off. The loop ends without an error after zkcoord_once_leave(), or when the client is closed.
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if the job has neither a schedule nor a period.
+    fn zkcoord_once_run_loop(once: Option<&zkcoord_once>) -> *mut zkcoord_run_loop {
+        handle(zkcoord_run_loop(given("once", once)?.0.run_loop()?))
+    }
+}
+
+/// Ends the run loops of this object, or its first one if none has started yet. A run that is under way keeps its lock until
+/// it is complete. Does not block. NULL is allowed.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_once_leave(once: Option<&zkcoord_once>) {
+    run_infallible((), || once.iter().for_each(|once| once.0.leave()));
 }
 
 exported! {

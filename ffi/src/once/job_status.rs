@@ -66,8 +66,9 @@ pub extern "C" fn zkcoord_job_status_next_due(job_status: Option<&zkcoord_job_st
     time(job_status, |status| status.next_due)
 }
 
-/// Returns whether the job has never run, a failed run waits to be repeated, or the time of the next run has passed by more
-/// than five minutes or a quarter of the time between two runs, whichever is less.
+/// Returns true from when a run fails or is late until a run succeeds; false for NULL. Late means by five minutes, or by a
+/// quarter of the time between two runs if that is less. A job that has never run is overdue, unless it is waiting for its
+/// first scheduled time.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_job_status_overdue(job_status: Option<&zkcoord_job_status>) -> bool {
     job_status.is_some_and(|job| job.status.overdue)

@@ -18,6 +18,7 @@ pub struct zkcoord_once_options {
     every: Option<Duration>,
     schedule: Option<String>,
     tz: Option<String>,
+    max_delay: Option<Duration>,
     key: Option<String>,
     counted: Counted,
     name: Option<String>,
@@ -45,7 +46,7 @@ exported! {
 
 exported! {
     /// Sets the schedule, a cron expression like "0 2 1 * *". The job is due if it has never run, or if one of these times
-    /// has come since the last run began. Nothing starts it by itself: call zkcoord_once_begin() at these times, or more often.
+    /// has come since the last run began. zkcoord_once_run_loop() runs it at these times.
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `schedule` is NULL or not UTF-8. zkcoord_once_new_with_options() checks
     /// the rest.
@@ -65,6 +66,17 @@ exported! {
         let options = given("options", options)?;
         // SAFETY: borrowed for the call.
         options.tz = Some(unsafe { text("tz", tz) }?.to_owned());
+    }
+}
+
+exported! {
+    /// Skips a scheduled time once it is older than this many milliseconds, even if the job has never run or its run has
+    /// failed. By default there is no limit.
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `max_delay_ms` is negative. zkcoord_once_new_with_options() checks the
+    /// rest.
+    fn zkcoord_once_options_set_max_delay(options: Option<&mut zkcoord_once_options>, max_delay_ms: i64) {
+        given("options", options)?.max_delay = Some(duration("max_delay", max_delay_ms)?);
     }
 }
 
@@ -115,6 +127,7 @@ impl zkcoord_once_options {
         let job = options.every.into_iter().fold(job, Once::every);
         let job = options.schedule.iter().fold(job, Once::schedule);
         let job = options.tz.iter().fold(job, Once::tz);
+        let job = options.max_delay.into_iter().fold(job, Once::max_delay);
         let job = options.name.iter().fold(job, Once::name);
         options.key.iter().fold(job, Once::key).counted(options.counted)
     }

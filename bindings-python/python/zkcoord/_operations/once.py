@@ -7,11 +7,22 @@ from datetime import timedelta
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations.owner import enclosing_functions
 from zkcoord._operations.recipe import Recipe
+from zkcoord._operations.run_loop import Run
 from zkcoord.job_status import JobStatus
 
 
 class OnceOperations(Recipe[_zkcoord.Once]):
     """The operations of a job that runs once."""
+
+    def leave(self) -> None:
+        """Ends ``serve``, even if it has not started yet. A run that is under way finishes first.
+
+        Does not wait, and may be called from any thread or a signal handler.
+        """
+        self._native.leave()
+
+    def _serving(self) -> Run[None]:
+        return Run(self._native.run_loop(enclosing_functions.get()), self._client, is_job=True)
 
     def _begin(self, timeout: float | timedelta | None) -> _zkcoord.Op[_zkcoord.OnceRun | _zkcoord._NoTurn]:
         return self._native.begin(_arguments.timeout(timeout), enclosing_functions.get())

@@ -11,6 +11,7 @@ from typing import Generic, Self, TypeVar
 from zkcoord import _zkcoord
 from zkcoord._operations.guard import GuardOperations
 from zkcoord._operations.owner import FunctionScope
+from zkcoord._operations.success import is_success
 from zkcoord.errors import LockLost, ZkcoordError
 
 _T = TypeVar("_T")
@@ -20,7 +21,8 @@ _Guard = TypeVar("_Guard", bound=GuardOperations)
 class Run(Generic[_T]):
     """One call of ``run``. Its ``with`` block surrounds the loop, which leaves at the end of the block."""
 
-    def __init__(self, native: _zkcoord.RunLoop, client: object) -> None:
+    def __init__(self, native: _zkcoord.RunLoop, client: object, *, is_job: bool = False) -> None:
+        self._is_job = is_job
         self.native = native
         self._client = client
         self._results: list[_T | None] = []
@@ -78,6 +80,11 @@ class Call(Generic[_T, _Guard]):
         self._scope.enter()
 
     def __exit__(self, kind: object, error: BaseException | None, *_: object) -> bool:
+        if self._run._is_job and error is not None and is_success(kind, error):
+            # The job's own sys.exit(0) takes effect once its success is recorded.
+            self._run._failures.append(error)
+            self._run.native.leave()
+            error = None
         verdict = self._work.complete(_outcome(error), "" if error is None else _describe(error))
         self._scope.exit()
         self.guard._note_released()

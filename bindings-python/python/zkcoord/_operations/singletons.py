@@ -38,6 +38,7 @@ class SingletonFactory(Generic[_Once, _Election]):
         every: float | timedelta | None = None,
         schedule: str | None = None,
         tz: str | None = None,
+        max_delay: float | timedelta | None = None,
         key: str | None = None,
         on: Literal["success", "start"] = "success",
         name: str | None = None,
@@ -53,8 +54,11 @@ class SingletonFactory(Generic[_Once, _Election]):
                 period begins a quarter of its length before that hour. So hosts may start the job up to a quarter of a
                 period early or late, and a late run does not cost the next one.
             schedule: A cron expression, like ``"0 2 1 * *"``. The job is due if it has never run, or if one of these
-                times has come since the last run began. Nothing starts it by itself: ask at these times, or more often.
+                times has come since the last run began. ``serve`` runs it at these times. Any other call up to
+                a minute before one of them first waits for it.
             tz: The IANA name of the schedule's time zone, like ``"Europe/Berlin"``. Default: UTC.
+            max_delay: Skips a scheduled time once it is older than this many seconds, even if the job has never
+                run or its run has failed. Default: no limit.
             key: A text for which the job runs once, like ``"2026-11-30"`` or the name of a release.
             on: The moment from which a run counts. ``"success"``: if it fails, or its process dies, the next client
                 that asks runs the job again. ``"start"``: it counts even if it fails, so the job never starts twice.
@@ -74,6 +78,7 @@ class SingletonFactory(Generic[_Once, _Election]):
             "every": _arguments.optional(_arguments.seconds, "every", every),
             "schedule": _arguments.optional(_arguments.text, "schedule", schedule),
             "tz": _arguments.optional(_arguments.text, "tz", tz),
+            "max_delay": _arguments.optional(_arguments.seconds, "max_delay", max_delay),
             "key": _arguments.optional(_arguments.text, "key", key),
             "counts_from_start": on == "start",
         }

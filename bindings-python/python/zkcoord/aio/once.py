@@ -6,14 +6,14 @@ from collections.abc import Awaitable, Callable
 from datetime import timedelta
 from typing import Self, TypeVar, overload
 
-from zkcoord import _work
+from zkcoord import _arguments, _work
 from zkcoord._operations.once import OnceOperations
 from zkcoord._operations.success import is_success, reporting_success
 from zkcoord._operations.turn import TurnOperations
 from zkcoord.aio._awaiting import Awaiting
 from zkcoord.aio._block import Block
 from zkcoord.aio._bridge import result_of
-from zkcoord.aio._work import finished
+from zkcoord.aio._work import failing_if_cancelled_elsewhere, finished
 from zkcoord.aio.guard import Guard
 from zkcoord.job_status import JobStatus
 from zkcoord.no_turn import NoTurn
@@ -61,6 +61,28 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
                 return None
             async with turn.guard.cancel_on_loss():
                 return await finished(fn, fn())
+
+    async def serve(
+        self, fn: Callable[[Guard], object], *, on_error: Callable[[Exception], object] | None = None
+    ) -> None:
+        """Awaits ``fn(guard)`` for each scheduled time or period. As :meth:`zkcoord.Once.serve`.
+
+        ``fn`` is cancelled if its lock is lost or this method is cancelled, and the run has then failed. ``on_error``
+        may be async.
+        """
+        _work.async_function(fn)
+        handler = None if on_error is None else _arguments.function("on_error", on_error)
+        run = self._serving()
+        with run:
+            while offer := await result_of(run.native.next()):
+                if call := run.start(offer, Guard):
+                    with call:
+                        async with call.guard.cancel_on_loss():
+                            with failing_if_cancelled_elsewhere():
+                                await finished(fn, fn(call.guard))
+                    if handler is not None and call.error is not None:
+                        await finished(handler, handler(call.error))
+        run.result()
 
     def begin(self, timeout: float | timedelta | None = 0) -> Awaiting[Turn | NoTurn]:
         """Asks for the turn to run the job. Await it, or use it in ``async with``. As :meth:`zkcoord.Once.begin`.

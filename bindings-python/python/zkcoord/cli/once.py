@@ -7,8 +7,9 @@ import dataclasses
 import sys
 import time
 from contextlib import suppress
-from datetime import datetime
+from datetime import UTC, datetime, timedelta, timezone
 
+from zkcoord import _arguments, _zkcoord
 from zkcoord.cli import command, exit_codes, kinds, options
 from zkcoord.cli.console import Console, printable, seconds
 from zkcoord.cli.program import CannotRun
@@ -35,6 +36,7 @@ examples:
   zkcoord once --key 2026-add-invoices /jobs/migrations -- ./migrate
   zkcoord once --every 1h --skip-ok /jobs/cleanup -- ./clean-up        # succeeds on all hosts
   zkcoord once --status /jobs/report                                   # fails if the job is overdue
+  zkcoord once --schedule '0 9 * * MON#1' --next 3                     # check an expression
 
 exit codes: 0 the command ran and succeeded; 75 it was not its turn; 76 the command ended with
 0, but its lock was lost or it was told to end, so another host may run it again; 74 its start
@@ -43,6 +45,7 @@ overdue; otherwise as zkcoord lock.
 """
 # The seconds that --status and --forget wait for the servers, unless --timeout is given.
 _ANSWER_TIMEOUT = 10.0
+_MAX_NEXT = 10_000
 
 
 def add_to(commands: options.Commands) -> None:
@@ -55,11 +58,13 @@ def add_to(commands: options.Commands) -> None:
         description=_DESCRIPTION,
         epilog=_EPILOG,
         path="the job's node, like /jobs/report",
+        paths="?",
         takes_command=True,
     )
     parser.usage = (
         "zkcoord once (--every PERIOD | --schedule CRON | --key KEY) [options] PATH -- CMD...\n"
-        "       zkcoord once (--status | --forget) [--key KEY] [options] PATH"
+        "       zkcoord once (--status | --forget) [--key KEY] [options] PATH\n"
+        "       zkcoord once --schedule CRON [--tz ZONE] --next N"
     )
     which = parser.add_mutually_exclusive_group()
     which.add_argument(
@@ -72,7 +77,13 @@ def add_to(commands: options.Commands) -> None:
     parser.add_argument(
         "--tz", metavar="ZONE", help="the time zone of the schedule, like Europe/Berlin; default: UTC"
     )
+    parser.add_argument(
+        "--max-delay", metavar="S", type=options.period, help="skip a scheduled time older than this, like 1h"
+    )
     instead = parser.add_mutually_exclusive_group()
+    instead.add_argument(
+        "--next", metavar="N", type=options.count, help="print the next N scheduled times; needs no server"
+    )
     instead.add_argument(
         "--status", action="store_true", help="show the past and the next run, and fail if the job is overdue"
     )
@@ -98,6 +109,14 @@ def add_to(commands: options.Commands) -> None:
 
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
+    if given.schedule is not None:
+        advice = _zkcoord.Once.schedule_ambiguity(_arguments.text("schedule", given.schedule))
+        if advice and not given.quiet:
+            out.event("warning", f"the schedule is ambiguous: {advice}")
+    if given.next is not None:
+        return _print_next(given, out)
+    if given.path is None:
+        given.parser.error("the following arguments are required: PATH")
     if given.status or given.forget:
         return _administer(given, out)
     if given.every is None and given.schedule is None and given.key is None:
@@ -122,7 +141,13 @@ def run(given: argparse.Namespace, out: Console) -> int:
 
 def _job(given: argparse.Namespace, client: Client) -> Once:
     return client.once(
-        given.path, every=given.every, schedule=given.schedule, tz=given.tz, key=given.key, on=given.on
+        given.path,
+        every=given.every,
+        schedule=given.schedule,
+        tz=given.tz,
+        max_delay=given.max_delay,
+        key=given.key,
+        on=given.on,
     )
 
 
@@ -151,8 +176,25 @@ def _not_its_turn(given: argparse.Namespace, out: Console, turn: NoTurn) -> int:
     if out.json or given.verbose or not (given.skip_ok or given.quiet):
         did = "is running it" if turn.why == "running" else "has run it"
         text = f"{given.path}: {printable(turn.by)} {did}, since {_local(turn.since)}"
+        if not turn.by and given.max_delay is not None:
+            text = f"{given.path}: the scheduled time {_local(turn.since)} is older than --max-delay"
         out.event("skipped", text, why=turn.why, by=turn.by, since=turn.since.isoformat())
     return exit_codes.OK if given.skip_ok else exit_codes.TIMED_OUT
+
+
+def _print_next(given: argparse.Namespace, out: Console) -> int:
+    if given.schedule is None:
+        given.parser.error("--next needs --schedule")
+    if given.command is not None:
+        given.parser.error("--next runs no command")
+    if given.next > _MAX_NEXT:
+        given.parser.error(f"argument --next: must be at most {_MAX_NEXT}")
+    zone = "UTC" if given.tz is None else _arguments.text("tz", given.tz)
+    found = _zkcoord.Once.scheduled_times(given.schedule, zone, datetime.now(UTC), given.next)
+    times = [moment.astimezone(timezone(timedelta(seconds=offset))) for moment, offset in found]
+    text = "\n".join(f"{moment:%a %Y-%m-%d %H:%M:%S %z}" for moment in times)
+    out.result({"next": [moment.isoformat() for moment in times]}, text)
+    return exit_codes.OK
 
 
 def _administer(given: argparse.Namespace, out: Console) -> int:

@@ -1,0 +1,167 @@
+//! Cron expressions, and the dialects that they are copied from.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use croner::Cron;
+use croner::parser::{CronParser, FixedTimeRule, Year};
+use parking_lot::Mutex;
+
+use crate::context::{Context, PerClient};
+use crate::error::{Error, Result};
+
+const MAX_BYTES: usize = 1000;
+
+/// A cron expression that names at least one time.
+#[derive(Clone, Debug)]
+pub(super) struct Expression {
+    /// In croner's dialect, so that every release reads the stored text alike.
+    pub(super) text: Arc<str>,
+    pub(super) cron: Arc<Cron>,
+}
+
+impl Expression {
+    /// # Errors
+    /// `INVALID_ARGUMENT` if the text is no cron expression, or names a day that does not exist.
+    pub(super) fn parse(given: &str) -> Result<Expression> {
+        const FIELDS: &str =
+            "must be minute, hour, day of the month, month and weekday, like \"30 2 * * MON-FRI\"";
+        let refuse = |problem: String| Error::invalid_argument("schedule", given, problem);
+        let text =
+            (given.len() <= MAX_BYTES).then(|| translate(given)).filter(|text| text.len() <= MAX_BYTES);
+        let text = text.ok_or_else(|| refuse(format!("must be at most {MAX_BYTES} bytes long")))?;
+        if !matches!(text.split(' ').count(), 5 | 6) && !text.starts_with('@') {
+            return Err(refuse(FIELDS.into()));
+        }
+        // The rule for changes of daylight saving time that is closest to that of Vixie cron.
+        let parser = CronParser::builder().year(Year::Disallowed).fixed_time_rule(FixedTimeRule::NoWildcard);
+        let cron = parser.build().parse(&text).map_err(|error| {
+            refuse(format!("{FIELDS} ({:.200})", error.to_string().replace(char::is_control, "?")))
+        })?;
+        // The search for a time ends with the year 5000. Leap years and weekdays have repeated within 40 years.
+        match cron.find_next_occurrence(&jiff::civil::date(4950, 1, 1).at(0, 0, 0, 0), true) {
+            Ok(_) => Ok(Expression { text: text.into(), cron: Arc::new(cron) }),
+            Err(_) => Err(refuse("names no day that exists".into())),
+        }
+    }
+
+    /// Returns advice if Quartz or Spring would run the job on other days.
+    fn ambiguity(&self) -> Option<String> {
+        let [_, _, _, day, _, weekday] = self.text.split(' ').collect::<Vec<_>>()[..] else { return None };
+        if is_restricted(day) && is_restricted(weekday) && !weekday.starts_with('+') {
+            return Some(format!(
+                "it runs when either day field matches, but in Spring only when both do; write +{weekday} for both, \
+                 or use five fields for either"
+            ));
+        }
+        let looks_like_quartz = day == "?" || weekday.contains(['L', 'l', '#']);
+        let (ours, theirs) = (with_names(weekday, 0)?, with_names(weekday, 1)?);
+        (looks_like_quartz && ours != theirs).then(|| {
+            format!("{weekday} means {ours} here, but {theirs} in Quartz; write the weekdays by name")
+        })
+    }
+}
+
+/// Returns the advice that [`Once::schedule`](crate::Once::schedule) logs if Quartz or Spring would read a valid expression differently.
+///
+/// # Examples
+/// ```
+/// assert!(zkcoord::schedule_ambiguity("0 0 9 ? * 2-6").unwrap().contains("MON-FRI in Quartz"));
+/// assert_eq!(zkcoord::schedule_ambiguity("0 0 9 ? * MON-FRI"), None);
+/// ```
+pub fn schedule_ambiguity(expression: &str) -> Option<String> {
+    Expression::parse(expression).ok()?.ambiguity()
+}
+
+/// Spells out what croner would refuse, or read differently from a crontab.
+fn translate(text: &str) -> String {
+    const MAXIMA: [u8; 6] = [59, 59, 23, 31, 12, 6];
+    let mut fields: Vec<_> = text.split_whitespace().map(str::to_owned).collect();
+    for (field, max) in fields.iter_mut().rev().zip(MAXIMA.into_iter().rev()) {
+        let with_range = |item: &str| match item.split_once('/') {
+            Some((first, step)) if !first.contains(['*', '?', '-']) => format!("{first}-{max}/{step}"),
+            _ => item.to_owned(),
+        };
+        *field = field.split(',').map(with_range).collect::<Vec<_>>().join(",");
+    }
+    // In a crontab, both day fields must match if one of them starts with a star.
+    if let [_, _, day, _, weekday] = &mut fields[..]
+        && (day.starts_with('*') || weekday.starts_with('*'))
+        && is_restricted(day)
+        && is_restricted(weekday)
+        && !weekday.starts_with('+')
+    {
+        weekday.insert(0, '+');
+    }
+    fields.join(" ")
+}
+
+fn is_restricted(field: &str) -> bool {
+    !matches!(field, "*" | "?")
+}
+
+/// Replaces the numbers of weekdays by their names. Returns `None` if a dialect that starts at `sunday` lacks one of them.
+fn with_names(field: &str, sunday: usize) -> Option<String> {
+    const NAMES: [&str; 8] = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN"];
+    let named = |item: &str| {
+        let (days, suffix) = item.split_at(item.find(['/', '#', 'L', 'l']).unwrap_or(item.len()));
+        let days = days.split('-').map(|day| match day.parse::<usize>() {
+            Ok(number) => NAMES.get(number.checked_sub(sunday)?).copied(),
+            Err(_) => Some(day),
+        });
+        Some(days.collect::<Option<Vec<_>>>()?.join("-") + suffix)
+    };
+    Some(field.split(',').map(named).collect::<Option<Vec<_>>>()?.join(","))
+}
+
+/// The advice that a client has logged. A program may create its job anew for every call.
+#[derive(Debug, Default)]
+pub(super) struct Warnings(Mutex<BTreeSet<Arc<str>>>);
+
+impl PerClient for Warnings {
+    fn for_client(_: &Context) -> Warnings {
+        Warnings::default()
+    }
+}
+
+impl Warnings {
+    const MAX_REMEMBERED: usize = 1000;
+
+    /// Warns about an ambiguous expression, once.
+    pub(super) fn log(&self, expression: &Expression) {
+        let Some(advice) = expression.ambiguity() else { return };
+        let mut logged = self.0.lock();
+        if logged.len() == Warnings::MAX_REMEMBERED {
+            logged.clear();
+        }
+        if logged.insert(expression.text.clone()) {
+            drop(logged);
+            tracing::warn!(schedule = &*expression.text, "the schedule is ambiguous: {advice}");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_expressions_that_quartz_or_spring_read_differently_get_advice() {
+        let advice = |text: &str| Expression::parse(text).unwrap().ambiguity();
+        for (days, spellings) in [
+            ("? * 2-6", &["TUE-SAT", "MON-FRI"][..]),
+            ("? * 6L", &["SATL", "FRIL"]),
+            ("? * 2#1,7", &["TUE#1,SUN", "MON#1,SAT"]),
+            ("1-7 * MON", &["+MON"]),
+        ] {
+            for spelling in spellings {
+                assert!(advice(&format!("0 0 9 {days}")).unwrap().contains(spelling), "{days}");
+                assert_eq!(advice(&format!("0 0 9 {} {spelling}", days.rsplit_once(' ').unwrap().0)), None);
+            }
+            assert_eq!(advice(&format!("0 9 {days}")), None);
+        }
+        for clear in ["0 0 9 * * 1-5", "0 0 9 ? * 0", "0 0 9 1 * ?", "@daily"] {
+            assert_eq!(advice(clear), None, "{clear}");
+        }
+    }
+}

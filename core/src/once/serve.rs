@@ -1,0 +1,136 @@
+//! The scheduler in the process.
+//!
+//! 1. Ask for the turn, without a timeout. While another client runs the job, that waits in the queue of the mutex, and so takes over
+//!    if the run fails or its process dies.
+//! 2. Offer the turn to the caller (`work/`). A function that returns while it has the lock has succeeded.
+//! 3. Sleep until the next scheduled time or period. After a run, ask again sooner, with a back-off: only the record says whether it counts.
+
+use std::convert::Infallible;
+use std::fmt::Debug;
+use std::time::Duration;
+
+use tokio::time::sleep_until;
+use tracing::Instrument;
+
+use super::begin::Call;
+use super::{Once, OnceRun, Turn};
+use crate::error::{Error, ErrorCode, Result};
+use crate::locks::Guard;
+use crate::metrics::labels::Run;
+use crate::op::{Deadline, Op};
+use crate::util::time::Instant;
+use crate::work::running::Running;
+use crate::work::{Backoff, Dispatcher, JobTurn, OnError, Recipe, RunLoop, future};
+
+/// The longest sleep. This host's timers drift from the leader's clock, and stop while the host is suspended.
+const MAX_SLEEP: Duration = Duration::from_secs(3600);
+
+impl Once {
+    /// Runs `job(guard)` for each scheduled time or period, until [`leave`](Once::leave) is called or the client is closed. Call it on
+    /// every replica: one of them runs the job, and another takes over if that one fails or dies.
+    ///
+    /// A new schedule waits for its first time; a new job with a period starts at once. An error of `job` is logged and passed to
+    /// `on_error`, and the run is [retried](OnError::Retry) unless it counts [from its start](crate::Counted::Start). The job must stop
+    /// when its guard is lost, as for [`run`](Once::run).
+    ///
+    /// # Errors
+    /// Those of [`run_loop`](Once::run_loop); `BAD_DATA`, `NOT_AUTHORIZED`, `QUOTA`. An outage does not end it.
+    ///
+    /// # Cancel safety
+    /// As for [`run`](Once::run).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn write_report(guard: zkcoord::Guard) -> zkcoord::Result<()> { Ok(()) }
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// client.once("/jobs/report").schedule("0 2 * * *").serve(write_report, |error| eprintln!("{error}")).await
+    /// # }
+    /// ```
+    pub async fn serve<F, E>(
+        &self,
+        mut job: impl FnMut(Guard) -> F,
+        mut on_error: impl FnMut(E),
+    ) -> Result<(), E>
+    where
+        F: Future<Output = Result<(), E>>,
+        E: From<Error> + Debug,
+    {
+        let run_loop = self.run_loop()?;
+        future::run(run_loop, |_, guard| job(guard), future::classify, |_, error| on_error(error))
+            .await
+            .map(drop)
+    }
+
+    /// Starts the loop behind [`serve`](Once::serve). [`RunLoop`] has an example.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if the job has neither a schedule nor a period; `CLOSED`; those of [`path`](Once::path).
+    pub fn run_loop(&self) -> Result<RunLoop> {
+        let (nodes, policy) = self.nodes()?;
+        if !policy.rule.is_timed() {
+            let message =
+                "serve: the job needs a schedule or a period (every); use run for a job that runs only once";
+            return Err(Error::new(ErrorCode::InvalidArgument, message));
+        }
+        nodes.context.shared::<Running>().check_open()?;
+        let job = self.clone();
+        Ok(self.loops.get()?.start(&nodes.context, Recipe::Job, OnError::Retry, |dispatcher| {
+            async move { dispatcher.run(job.keep_schedule(&dispatcher)).await }.in_current_span()
+        }))
+    }
+
+    /// Ends every [`serve`](Once::serve) of this handle and its clones, or the first one if none has started yet. A run that is under
+    /// way keeps its lock, and `serve` returns once it has finished. Does not wait.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(job: zkcoord::Once, shutdown: impl Future<Output = ()>) {
+    /// shutdown.await;
+    /// job.leave();
+    /// # }
+    /// ```
+    pub fn leave(&self) {
+        if let Ok(loops) = self.loops.get() {
+            loops.leave();
+        }
+    }
+
+    async fn keep_schedule(&self, dispatcher: &Dispatcher) -> Result<Infallible> {
+        use ErrorCode::{ConnectionLost, Indeterminate, SessionExpired};
+        let ((nodes, mut policy), mut backoff) = (self.nodes()?, Backoff::default());
+        policy.serving_since = Some(Instant::now());
+        loop {
+            let mut call =
+                Call::new(nodes.clone(), self.mutex(&nodes), policy.clone(), self.counted, Deadline::Never);
+            let turn = call.turn().await;
+            let (soon, next) = (Instant::now() + Backoff::MIN, call.next_call(MAX_SLEEP));
+            let wake = match turn {
+                Ok(Turn::Run(run)) => match run.guard().share() {
+                    Some(guard) => dispatcher.offer_turn(Box::new(run), guard, &mut backoff).await?.max(soon),
+                    None => soon,
+                },
+                Ok(Turn::Done { .. }) => {
+                    backoff = Backoff::default();
+                    next
+                }
+                Ok(Turn::Running { .. }) => soon,
+                Err(error) if matches!(error.code(), ConnectionLost | SessionExpired | Indeterminate) => soon,
+                Err(error) => {
+                    self.instruments.count_run(Run::Error);
+                    return Err(error);
+                }
+            };
+            sleep_until(wake.min(next)).await;
+        }
+    }
+}
+
+impl JobTurn for OnceRun {
+    fn accept(&self) {
+        self.deliver();
+    }
+
+    fn succeed(&self) -> Op<()> {
+        OnceRun::succeed(self)
+    }
+}
