@@ -112,7 +112,8 @@ def run(given: argparse.Namespace, out: Console) -> int:
     if given.schedule is not None:
         advice = _zkcoord.Once.schedule_ambiguity(_arguments.text("schedule", given.schedule))
         if advice and not given.quiet:
-            out.event("warning", f"the schedule is ambiguous: {advice}")
+            message = f"the schedule is ambiguous: {advice}"
+            out.event("warning", f"warning: {message}", message=message)
     if given.next is not None:
         return _print_next(given, out)
     if given.path is None:
