@@ -2368,7 +2368,7 @@ zkcoord_status zkcoord_once_options_set_every(zkcoord_once_options *options,
 
 /**
  * Sets the schedule, a cron expression like "0 2 1 * *". The job is due if it has never run, or if one of these times
- * has come since the last run began. Nothing starts it by itself: call zkcoord_once_begin() at these times, or more often.
+ * has come since the last run began. zkcoord_once_run_loop() runs it at these times.
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `schedule` is NULL or not UTF-8. zkcoord_once_new_with_options() checks
  * the rest.
@@ -2385,6 +2385,18 @@ zkcoord_status zkcoord_once_options_set_schedule(zkcoord_once_options *options,
  * rest.
  */
 ZKCOORD_API zkcoord_status zkcoord_once_options_set_tz(zkcoord_once_options *options, const char *tz, zkcoord_error **err);
+
+/**
+ * Skips a scheduled time once it is older than this many milliseconds, even if the job has never run or its run has
+ * failed. By default there is no limit.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `max_delay_ms` is negative. zkcoord_once_new_with_options() checks the
+ * rest.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_once_options_set_max_delay(zkcoord_once_options *options,
+                                                  int64_t max_delay_ms,
+                                                  zkcoord_error **err);
 
 /**
  * Sets the key, such as the date or the name of a release. Jobs with different keys are independent. Each key leaves
@@ -2569,8 +2581,9 @@ ZKCOORD_API bool zkcoord_job_status_running(const zkcoord_job_status *job_status
 ZKCOORD_API int64_t zkcoord_job_status_next_due(const zkcoord_job_status *job_status);
 
 /**
- * Returns whether the job has never run, a failed run waits to be repeated, or the time of the next run has passed by more
- * than five minutes or a quarter of the time between two runs, whichever is less.
+ * Returns true from when a run fails or is late until a run succeeds; false for NULL. Late means by five minutes, or by a
+ * quarter of the time between two runs if that is less. A job that has never run is overdue, unless it is waiting for its
+ * first scheduled time.
  */
 ZKCOORD_API bool zkcoord_job_status_overdue(const zkcoord_job_status *job_status);
 
@@ -2628,7 +2641,7 @@ zkcoord_status zkcoord_once_new_with_options(const zkcoord_client *client,
  * the server's answers: one round trip if the job is done, and about five otherwise.
  *
  * While another client runs the job, this waits for the outcome until `timeout_ms` expires, and takes over if that client
- * fails or dies. With 0 it does not wait.
+ * fails or dies. With 0 it does not. A call up to a minute before a scheduled time first waits for that time.
  *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the servers do not answer in time, with ZKCOORD_STATUS_BAD_DATA if the job's
  * record was written by another program, and with ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the
@@ -2654,6 +2667,23 @@ zkcoord_status zkcoord_once_begin_async(const zkcoord_once *once,
                                         zkcoord_destroy_fn destroy,
                                         zkcoord_op **op,
                                         zkcoord_error **err);
+
+/**
+ * Starts a loop that offers work for each scheduled time or period, on one of the clients that run such a loop. Returns a
+ * new loop; free it with zkcoord_run_loop_free().
+ *
+ * A new schedule waits for its first time. ZKCOORD_WORK_OUTCOME_RETURNED records a success, and a failure is retried with
+ * a back-off. The loop ends without an error after zkcoord_once_leave(), or when the client is closed.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if the job has neither a schedule nor a period.
+ */
+ZKCOORD_API zkcoord_status zkcoord_once_run_loop(const zkcoord_once *once, zkcoord_run_loop **out, zkcoord_error **err);
+
+/**
+ * Ends the run loops of this object, or its first one if none has started yet. A run that is under way keeps its lock until
+ * it is complete. Does not block. NULL is allowed.
+ */
+ZKCOORD_API void zkcoord_once_leave(const zkcoord_once *once);
 
 /**
  * Reads the past and the next run of the job, and returns them as a new status; free it with zkcoord_job_status_free().
@@ -2712,8 +2742,8 @@ ZKCOORD_API void zkcoord_once_free(zkcoord_once *once);
 
 /**
  * A loop that acquires locks in the background and offers each as a piece of work. The caller starts the work, calls its
- * own function, and reports how that ended; the loop decides what follows. Created by zkcoord_election_run_loop() and
- * zkcoord_shards_run_loop(). docs/c.md has an example.
+ * own function, and reports how that ended; the loop decides what follows. Created by zkcoord_election_run_loop(),
+ * zkcoord_shards_run_loop() and zkcoord_once_run_loop(). docs/c.md has an example.
  */
 typedef struct zkcoord_run_loop zkcoord_run_loop;
 
@@ -2799,7 +2829,8 @@ zkcoord_status zkcoord_run_loop_next_async(const zkcoord_run_loop *run_loop,
                                            zkcoord_error **err);
 
 /**
- * Ends the loop, in the background: no further work starts, and its guards are lost. NULL is allowed. May be called again.
+ * Ends the loop, in the background: no further work starts, and its guards are lost, except that of a running job.
+ * NULL is allowed. May be called again.
  */
 ZKCOORD_API void zkcoord_run_loop_leave(const zkcoord_run_loop *run_loop);
 
@@ -2809,7 +2840,7 @@ ZKCOORD_API void zkcoord_run_loop_leave(const zkcoord_run_loop *run_loop);
 ZKCOORD_API void zkcoord_run_loop_free(zkcoord_run_loop *run_loop);
 
 /**
- * Returns the number of the shard; -1 for the work of a leader, and for NULL.
+ * Returns the number of the shard; -1 for the work of a leader or a job, and for NULL.
  */
 ZKCOORD_API int64_t zkcoord_work_shard(const zkcoord_work *work);
 

@@ -1,4 +1,8 @@
-"""Cron expressions, compared with cronsim, an independent implementation of Debian's cron."""
+"""Cron expressions, compared with cronsim, an independent implementation of Debian's cron.
+
+Two differences are deliberate. A weekday like ``1/2`` ends on Saturday, as in Kubernetes. A range with a step follows
+the clock when daylight saving time changes, as ``*/2`` does.
+"""
 
 import random
 from datetime import UTC, datetime, timedelta
@@ -27,7 +31,8 @@ def test_random_expressions_name_the_same_times():
     def field(low, high):
         (first, last), step = sorted(rng.sample(range(low, high + 1), 2)), rng.randint(1, 7)
         plain = ["*", "*", f"{last}", f"{first},{last}", f"{first}-{last}"]
-        return rng.choice([*plain, f"*/{step}", f"{first}-{last}/{step}", f"{first}/{step}"])
+        open_ended = [] if high == 7 else [f"{first}/{step}"]
+        return rng.choice([*plain, f"*/{step}", f"{first}-{last}/{step}", *open_ended])
 
     for _ in range(1000):
         expression = " ".join(field(*limits) for limits in [(0, 59), (0, 23), (1, 28), (1, 12), (0, 7)])
@@ -41,12 +46,18 @@ def test_special_days_are_the_same(days):
     assert_same_times(f"0 9 {days}", "Asia/Tokyo", datetime(2027, 1, 1, tzinfo=UTC))
 
 
-@pytest.mark.parametrize(
-    "time", ["30 2", "0 1-3", "15,45 2", "30 *", "*/20 *", "0 */2", "*/30 2", "0/20 *", "0 0-23/2"]
-)
+@pytest.mark.parametrize("time", ["30 2", "0 1-3", "15,45 2", "30 *", "*/20 *", "0 */2", "*/30 2", "0/20 *"])
 @pytest.mark.parametrize("eve", [(3, 27), (10, 30)])
 def test_daylight_saving_time_has_the_same_effect(time, eve):
     assert_same_times(f"{time} * * *", "Europe/Berlin", datetime(2027, *eve, 23, tzinfo=UTC))
+
+
+@pytest.mark.parametrize(
+    ("ours", "same"), [("0 9 * * 1/2", "0 9 * * 1,3,5"), ("0 0-23/2 * * *", "0 */2 * * *")]
+)
+def test_the_deliberate_differences(ours, same):
+    rest = ("Europe/Berlin", datetime(2027, 3, 27, 23, tzinfo=UTC), 12)
+    assert _zkcoord.Once.scheduled_times(ours, *rest) == _zkcoord.Once.scheduled_times(same, *rest)
 
 
 def test_an_ambiguous_expression_is_logged_once(client, caplog):

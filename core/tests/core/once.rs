@@ -298,19 +298,20 @@ fn a_free_job_is_not_said_to_run_if_the_server_answers_too_late() {
 }
 
 #[test]
-fn a_finished_job_is_done_for_one_read_and_without_its_mutex() {
+fn a_finished_job_is_done_for_one_round_trip_and_without_its_mutex() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let (client, other) = (sandbox.client_through(&proxy), sandbox.client());
     let jobs = [client.once("/a"), client.once("/b").every(HOUR), client.once("/c").schedule("0 0 29 2 *")];
-    for job in jobs {
+    // The history, which is read along with the record, shows whether a schedule has changed.
+    for (job, reads) in jobs.into_iter().zip([1, 1, 2]) {
         run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
         // Another client is deciding.
         let _taken = other.mutex(format!("{}/lock", job.path().unwrap())).acquire().wait().unwrap();
         proxy.clear_frames();
         assert!(matches!(job.begin().timeout(TIMEOUT).wait().unwrap(), Turn::Done { .. }));
         let count = |op| proxy.frames().iter().filter(|frame| Frame::is_request(frame, op)).count();
-        assert_eq!([Op::GetData, Op::GetChildren, Op::Create].map(count), [1, 0, 0]);
+        assert_eq!([Op::GetData, Op::GetChildren, Op::Create].map(count), [reads, 0, 0]);
         assert!(count(Op::Multi) <= 1);
     }
 }
