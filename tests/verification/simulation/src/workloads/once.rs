@@ -279,7 +279,7 @@ fn check_running(history: &History, period: Period, by: &str) {
 
 impl Workload for Jobs {
     fn grace(&self) -> Millis {
-        1750
+        1750 + if self.zone.is_some() { SCHEDULE / 60 } else { 0 }
     }
 
     fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
