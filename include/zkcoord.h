@@ -2337,6 +2337,147 @@ zkcoord_status zkcoord_semaphore_stats(const zkcoord_semaphore *semaphore,
  */
 ZKCOORD_API void zkcoord_semaphore_free(zkcoord_semaphore *semaphore);
 
+/* Run loops, which decide when the function of a leader or of a shard runs ----------------------------------------- */
+
+/**
+ * A loop that acquires locks in the background and offers each as a piece of work. The caller starts the work, calls its
+ * own function, and reports how that ended; the loop decides what follows. Created by zkcoord_election_run_loop(),
+ * zkcoord_shards_run_loop() and zkcoord_once_run_loop(). docs/c.md has an example.
+ */
+typedef struct zkcoord_run_loop zkcoord_run_loop;
+
+/**
+ * One call of the caller's function, under one lock.
+ */
+typedef struct zkcoord_work zkcoord_work;
+
+/**
+ * How a function ended.
+ */
+typedef enum {
+    /**
+     * It succeeded, or stopped without an error.
+     */
+    ZKCOORD_WORK_OUTCOME_RETURNED = 0,
+    /**
+     * It failed with ZKCOORD_STATUS_LOCK_LOST or a cancellation. That is a failure only if its own lock is still held.
+     */
+    ZKCOORD_WORK_OUTCOME_INTERRUPTED = 1,
+    /**
+     * It failed with any other error.
+     */
+    ZKCOORD_WORK_OUTCOME_FAILED = 2,
+    /**
+     * It failed in a way that must end the loop, even one that retries.
+     */
+    ZKCOORD_WORK_OUTCOME_ABORTED = 3,
+} zkcoord_work_outcome;
+
+/**
+ * What the caller does with the result or the error of a function.
+ */
+typedef enum {
+    /**
+     * Discard it.
+     */
+    ZKCOORD_VERDICT_CONTINUE = 0,
+    /**
+     * Handle the error. The work is retried after 1 s; the pause doubles with each failure in a row, up to 30 s.
+     */
+    ZKCOORD_VERDICT_REPORT = 1,
+    /**
+     * The loop is ending, and this is its result.
+     */
+    ZKCOORD_VERDICT_RETURN = 2,
+    /**
+     * The loop is ending, and this is its error.
+     */
+    ZKCOORD_VERDICT_RAISE = 3,
+} zkcoord_verdict;
+
+/**
+ * Called when zkcoord_run_loop_next_async() has completed. The callee owns the work, which is NULL after a failure.
+ */
+typedef void (*zkcoord_work_fn)(zkcoord_status status, zkcoord_work *work, const zkcoord_error *error, void *user_data);
+
+/**
+ * Blocks until there is work. Returns new work; free it with zkcoord_work_free(). Returns NULL with ZKCOORD_STATUS_OK
+ * once the loop has ended and all work that was started is complete.
+ *
+ * Fails with ZKCOORD_STATUS_TIMEOUT if no work comes in time; the next call continues. The error that ended the loop
+ * takes the place of NULL: ZKCOORD_STATUS_CLOSED, or one of zkcoord_election_campaign() or zkcoord_shard_worker_next().
+ */
+ZKCOORD_API
+ZKCOORD_MUST_USE
+zkcoord_status zkcoord_run_loop_next(const zkcoord_run_loop *run_loop,
+                                     int64_t timeout_ms,
+                                     zkcoord_work **out,
+                                     zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_run_loop_next().
+ * `done` receives the new work, or NULL with ZKCOORD_STATUS_OK when the loop has ended.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_run_loop_next_async(const zkcoord_run_loop *run_loop,
+                                           int64_t timeout_ms,
+                                           zkcoord_work_fn done,
+                                           void *user_data,
+                                           zkcoord_destroy_fn destroy,
+                                           zkcoord_op **op,
+                                           zkcoord_error **err);
+
+/**
+ * Ends the loop, in the background: no further work starts, and its guards are lost, except that of a running job.
+ * NULL is allowed. May be called again.
+ */
+ZKCOORD_API void zkcoord_run_loop_leave(const zkcoord_run_loop *run_loop);
+
+/**
+ * Takes ownership of the loop and frees it, which ends it. NULL is allowed. Its work stays valid.
+ */
+ZKCOORD_API void zkcoord_run_loop_free(zkcoord_run_loop *run_loop);
+
+/**
+ * Returns the number of the shard; -1 for the work of a leader or a job, and for NULL.
+ */
+ZKCOORD_API int64_t zkcoord_work_shard(const zkcoord_work *work);
+
+/**
+ * Returns a new guard of the work's lock; free it with zkcoord_guard_free(). Returns NULL for NULL. The function must stop
+ * when the lock is lost.
+ */
+ZKCOORD_API zkcoord_guard *zkcoord_work_guard(const zkcoord_work *work);
+
+/**
+ * Announces that the function is about to run on the calling thread. If another thread closes the client or exits the
+ * process, it waits for zkcoord_work_complete(), for 3/8 of the session timeout at most.
+ *
+ * Returns false if the function must not be called, because the lock is lost or the loop is ending; the work is then
+ * complete. Also returns false for NULL and in a child of fork().
+ */
+ZKCOORD_API ZKCOORD_MUST_USE bool zkcoord_work_start(const zkcoord_work *work);
+
+/**
+ * Reports how the function ended, releases the lock in the background, and returns what follows. `message` describes
+ * a failure for the log, and may be NULL. Later calls have no effect, and return ZKCOORD_VERDICT_CONTINUE. In a child
+ * of fork() the verdict ends the loop.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `outcome` is not a zkcoord_work_outcome.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_work_complete(const zkcoord_work *work,
+                                     int32_t outcome,
+                                     const char *message,
+                                     zkcoord_verdict *out,
+                                     zkcoord_error **err);
+
+/**
+ * Takes ownership of the work and frees it. NULL is allowed. Work that is not complete is offered again once its guards
+ * have been freed too.
+ */
+ZKCOORD_API void zkcoord_work_free(zkcoord_work *work);
+
 /* Options for jobs that run once ----------------------------------------------------------------------------------- */
 
 /**
@@ -2737,147 +2878,6 @@ zkcoord_status zkcoord_once_forget_async(const zkcoord_once *once,
  * Takes ownership of the job and frees it. NULL is allowed. Its turns stay valid.
  */
 ZKCOORD_API void zkcoord_once_free(zkcoord_once *once);
-
-/* Run loops, which decide when the function of a leader or of a shard runs ----------------------------------------- */
-
-/**
- * A loop that acquires locks in the background and offers each as a piece of work. The caller starts the work, calls its
- * own function, and reports how that ended; the loop decides what follows. Created by zkcoord_election_run_loop(),
- * zkcoord_shards_run_loop() and zkcoord_once_run_loop(). docs/c.md has an example.
- */
-typedef struct zkcoord_run_loop zkcoord_run_loop;
-
-/**
- * One call of the caller's function, under one lock.
- */
-typedef struct zkcoord_work zkcoord_work;
-
-/**
- * How a function ended.
- */
-typedef enum {
-    /**
-     * It succeeded, or stopped without an error.
-     */
-    ZKCOORD_WORK_OUTCOME_RETURNED = 0,
-    /**
-     * It failed with ZKCOORD_STATUS_LOCK_LOST or a cancellation. That is a failure only if its own lock is still held.
-     */
-    ZKCOORD_WORK_OUTCOME_INTERRUPTED = 1,
-    /**
-     * It failed with any other error.
-     */
-    ZKCOORD_WORK_OUTCOME_FAILED = 2,
-    /**
-     * It failed in a way that must end the loop, even one that retries.
-     */
-    ZKCOORD_WORK_OUTCOME_ABORTED = 3,
-} zkcoord_work_outcome;
-
-/**
- * What the caller does with the result or the error of a function.
- */
-typedef enum {
-    /**
-     * Discard it.
-     */
-    ZKCOORD_VERDICT_CONTINUE = 0,
-    /**
-     * Handle the error. The work is retried after 1 s; the pause doubles with each failure in a row, up to 30 s.
-     */
-    ZKCOORD_VERDICT_REPORT = 1,
-    /**
-     * The loop is ending, and this is its result.
-     */
-    ZKCOORD_VERDICT_RETURN = 2,
-    /**
-     * The loop is ending, and this is its error.
-     */
-    ZKCOORD_VERDICT_RAISE = 3,
-} zkcoord_verdict;
-
-/**
- * Called when zkcoord_run_loop_next_async() has completed. The callee owns the work, which is NULL after a failure.
- */
-typedef void (*zkcoord_work_fn)(zkcoord_status status, zkcoord_work *work, const zkcoord_error *error, void *user_data);
-
-/**
- * Blocks until there is work. Returns new work; free it with zkcoord_work_free(). Returns NULL with ZKCOORD_STATUS_OK
- * once the loop has ended and all work that was started is complete.
- *
- * Fails with ZKCOORD_STATUS_TIMEOUT if no work comes in time; the next call continues. The error that ended the loop
- * takes the place of NULL: ZKCOORD_STATUS_CLOSED, or one of zkcoord_election_campaign() or zkcoord_shard_worker_next().
- */
-ZKCOORD_API
-ZKCOORD_MUST_USE
-zkcoord_status zkcoord_run_loop_next(const zkcoord_run_loop *run_loop,
-                                     int64_t timeout_ms,
-                                     zkcoord_work **out,
-                                     zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_run_loop_next().
- * `done` receives the new work, or NULL with ZKCOORD_STATUS_OK when the loop has ended.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_run_loop_next_async(const zkcoord_run_loop *run_loop,
-                                           int64_t timeout_ms,
-                                           zkcoord_work_fn done,
-                                           void *user_data,
-                                           zkcoord_destroy_fn destroy,
-                                           zkcoord_op **op,
-                                           zkcoord_error **err);
-
-/**
- * Ends the loop, in the background: no further work starts, and its guards are lost, except that of a running job.
- * NULL is allowed. May be called again.
- */
-ZKCOORD_API void zkcoord_run_loop_leave(const zkcoord_run_loop *run_loop);
-
-/**
- * Takes ownership of the loop and frees it, which ends it. NULL is allowed. Its work stays valid.
- */
-ZKCOORD_API void zkcoord_run_loop_free(zkcoord_run_loop *run_loop);
-
-/**
- * Returns the number of the shard; -1 for the work of a leader or a job, and for NULL.
- */
-ZKCOORD_API int64_t zkcoord_work_shard(const zkcoord_work *work);
-
-/**
- * Returns a new guard of the work's lock; free it with zkcoord_guard_free(). Returns NULL for NULL. The function must stop
- * when the lock is lost.
- */
-ZKCOORD_API zkcoord_guard *zkcoord_work_guard(const zkcoord_work *work);
-
-/**
- * Announces that the function is about to run on the calling thread. If another thread closes the client or exits the
- * process, it waits for zkcoord_work_complete(), for 3/8 of the session timeout at most.
- *
- * Returns false if the function must not be called, because the lock is lost or the loop is ending; the work is then
- * complete. Also returns false for NULL and in a child of fork().
- */
-ZKCOORD_API ZKCOORD_MUST_USE bool zkcoord_work_start(const zkcoord_work *work);
-
-/**
- * Reports how the function ended, releases the lock in the background, and returns what follows. `message` describes
- * a failure for the log, and may be NULL. Later calls have no effect, and return ZKCOORD_VERDICT_CONTINUE. In a child
- * of fork() the verdict ends the loop.
- *
- * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `outcome` is not a zkcoord_work_outcome.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_work_complete(const zkcoord_work *work,
-                                     int32_t outcome,
-                                     const char *message,
-                                     zkcoord_verdict *out,
-                                     zkcoord_error **err);
-
-/**
- * Takes ownership of the work and frees it. NULL is allowed. Work that is not complete is offered again once its guards
- * have been freed too.
- */
-ZKCOORD_API void zkcoord_work_free(zkcoord_work *work);
 
 /* The election of a leader ----------------------------------------------------------------------------------------- */
 

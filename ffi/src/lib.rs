@@ -36,9 +36,9 @@ pub mod owner;
 
 pub mod locks;
 
-pub mod once;
-
 pub mod run_loop;
+
+pub mod once;
 
 pub mod election;
 
