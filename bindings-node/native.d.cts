@@ -60,7 +60,7 @@ export declare class Client {
   /** Core's `Client::window_counter`; fails at once if an argument is invalid. */
   windowCounter(path: string, window: number, buckets: number, name?: string | undefined | null): Outcome<WindowCounter>
   /** Core's `Client::rate_limiter`; fails at once if an argument is invalid. */
-  rateLimiter(path: string, permits: number, per: number, burst: number | undefined | null, onUnreachable: string, name?: string | undefined | null): Outcome<RateLimiter>
+  rateLimiter(path: string, permits: number | undefined | null, per: number, burst: number | undefined | null, onUnreachable: string, name?: string | undefined | null): Outcome<RateLimiter>
   /** Core's `Client::miss_guard`; fails at once if an argument is invalid. */
   missGuard(path: string, options: MissGuardOptions, name?: string | undefined | null): Outcome<MissGuard>
   /** Core's `Client::once`; fails at once if an argument is invalid. */
@@ -544,7 +544,7 @@ export interface Contender {
 /** Options of `Client.counter`. */
 export interface CounterOptions {
   /** `i64`, `i32` or `text`. */
-  format: string
+  format?: string
   /** Core's `Counter::default`. */
   default: bigint
   /** Core's `Counter::min`. */
@@ -569,6 +569,8 @@ export interface Decision {
   resetAfter: number
   /** Core's `Decision::per`. */
   per: number
+  /** Core's `Decision::degraded`. */
+  degraded: boolean
 }
 
 /** Core's `defaults::all`, for a test: function, option, and the value as JSON. */
@@ -802,6 +804,8 @@ export interface SweepOptions {
   onceOlderThan?: number
   /** Core's `SweepOptions::empty_directories`. */
   emptyDirectories: boolean
+  /** The listener for core's `SweepOptions::on_path`. */
+  onPath?: number
   /** The listener for core's `SweepOptions::on_progress`, which gets the report as JSON. */
   onProgress?: number
 }

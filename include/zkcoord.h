@@ -841,6 +841,11 @@ typedef void (*zkcoord_sweep_report_fn)(zkcoord_status status,
 typedef void (*zkcoord_sweep_progress_fn)(const zkcoord_sweep_report *report, void *user_data);
 
 /**
+ * Called with the path of an object that a sweep deletes. The path is valid during the call.
+ */
+typedef void (*zkcoord_sweep_path_fn)(const char *path, void *user_data);
+
+/**
  * Deletes what counts no more at `path` and below it, and never a value that does: idle rate limiters and window
  * counters, expired keys of miss guards, and the records and stripes of clients that are gone. It is safe while clients
  * use the path. `path` may be "/", and `options` NULL. Blocks until it has examined all nodes; what was deleted before a
@@ -914,6 +919,17 @@ zkcoord_status zkcoord_sweep_options_set_on_progress(zkcoord_sweep_options *opti
                                                      zkcoord_error **err);
 
 /**
+ * Sets a callback for the path of each object that is deleted, or would be in a dry run. The sweep waits for `fn`.
+ * `destroy` is as for zkcoord_sweep_options_set_on_progress().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_sweep_options_set_on_path(zkcoord_sweep_options *options,
+                                                 zkcoord_sweep_path_fn fn,
+                                                 void *user_data,
+                                                 zkcoord_destroy_fn destroy,
+                                                 zkcoord_error **err);
+
+/**
  * Takes ownership of the options and frees them. NULL is allowed. Calls that were started with them are not affected.
  */
 ZKCOORD_API void zkcoord_sweep_options_free(zkcoord_sweep_options *options);
@@ -969,7 +985,7 @@ ZKCOORD_API size_t zkcoord_sweep_report_stripes(const zkcoord_sweep_report *repo
 ZKCOORD_API size_t zkcoord_sweep_report_directories(const zkcoord_sweep_report *report);
 
 /**
- * Returns the number of nodes that were left out because the servers refused to read, list or delete them.
+ * Returns the number of nodes that were left out because of an operator's ACL or a refused request.
  */
 ZKCOORD_API size_t zkcoord_sweep_report_refused(const zkcoord_sweep_report *report);
 
@@ -3545,6 +3561,8 @@ ZKCOORD_API zkcoord_counter_options *zkcoord_counter_options_new(void);
  *   support_curator. Values must fit into an int32_t;
  * - "text": a decimal number in ASCII, as kazoo's Counter.
  *
+ * Unless a format is set, eight bytes of text such as "12345678" are ZKCOORD_STATUS_BAD_DATA.
+ *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other name.
  */
 ZKCOORD_API
@@ -3564,7 +3582,7 @@ zkcoord_status zkcoord_counter_options_set_default(zkcoord_counter_options *opti
 /**
  * Sets the minimum value. A change whose result would be less fails with ZKCOORD_STATUS_OVERFLOW and changes
  * nothing. Default: the minimum of the format. The bound applies only to changes of this client through this
- * counter; values that others wrote are read unchanged.
+ * counter; values that others wrote are read unchanged, and may move towards the bounds.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_counter_options_set_min(zkcoord_counter_options *options,
@@ -4793,6 +4811,15 @@ zkcoord_status zkcoord_rate_limiter_options_set_on_unreachable(zkcoord_rate_limi
                                                                zkcoord_error **err);
 
 /**
+ * Sets whether the rate limiter uses the stored limit instead of bringing its own. Its own numbers then apply only
+ * while no limit is stored. Default: false.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_rate_limiter_options_set_prefer_stored(zkcoord_rate_limiter_options *options,
+                                                              bool on,
+                                                              zkcoord_error **err);
+
+/**
  * Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
  */
 ZKCOORD_API
@@ -4828,6 +4855,11 @@ typedef void (*zkcoord_decision_fn)(zkcoord_status status,
  * Returns whether the permits were granted, or for a peek whether they would have been.
  */
 ZKCOORD_API bool zkcoord_decision_allowed(const zkcoord_decision *decision);
+
+/**
+ * Returns whether no server responded, so `on_unreachable` decided. The numbers are then only a guess.
+ */
+ZKCOORD_API bool zkcoord_decision_degraded(const zkcoord_decision *decision);
 
 /**
  * Returns the permits of each period of the limit in force, which may be that of a newer client.
@@ -4877,7 +4909,7 @@ ZKCOORD_API void zkcoord_decision_free(zkcoord_decision *decision);
  *
  * The limit is stored in the node. If clients give different ones, that of the client that connected last applies to all,
  * and the others log a warning; zkcoord_decision_limit() tells the limit in force. zkcoord_rate_limiter_update() changes
- * it for running clients.
+ * it for running clients. A client's limit lapses when no client has asked for permits with it for 20 seconds.
  */
 typedef struct zkcoord_rate_limiter zkcoord_rate_limiter;
 

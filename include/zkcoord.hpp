@@ -302,6 +302,14 @@ public:
         return result<RateLimiter>(zkcoord_rate_limiter_new_with_options, text, permits, per, options.capi());
     }
 
+    /** Returns a rate limiter that uses the stored limit, or 100 permits per second while there is none. */
+    [[nodiscard]] RateLimiter rate_limiter(const std::string &path, OnUnreachable on_unreachable = OnUnreachable::raise,
+                                           const std::string &name = {}) const {
+        const detail::RateLimiterOptions options({}, on_unreachable, name, true);
+        const auto *text = detail::text("path", path);
+        return result<RateLimiter>(zkcoord_rate_limiter_new_with_options, text, 100, 1000, options.capi());
+    }
+
     /**
      * Returns a miss guard, with a node for each key below the path. All clients that share it should give the same options.
      */

@@ -100,9 +100,18 @@ check_c() {
 
 python_example() { count "$1" runs python "$1"; }
 
+# Builds the release's Python module, and runs it beside this build.
+shares_paths() {
+    local packages=$sources/bindings-python/python
+    (cd "$sources" && CARGO_TARGET_DIR=target PYO3_BUILD_EXTENSION_MODULE=1 cargo build --quiet --package zkcoord-python) &&
+        cp "$sources/target/debug/lib_zkcoord.so" "$packages/zkcoord/_zkcoord.abi3.so" &&
+        python tests/distribution/releases/upgrade.py "$packages"
+}
+
 check_python() {
     count "$release: the Python API" python .ci/api/released_python.py "$sources"
     side_by_side python_example "$sources"/examples/*.py
+    ! is_full || [ "$release" != "${releases[-1]}" ] || count "$release: a rolling upgrade" shares_paths
 }
 
 # Node -----------------------------------------------------------------------------------------------------------------

@@ -21,7 +21,7 @@ import { Mutex, type MutexOptions } from './mutex.js'
 import { Once, type OnceOptions } from './once.js'
 import { call, settle, unwrap } from './op.js'
 import { type CallOptions, type ConnectOptions, callbackOptions, callOptions, connectOptions } from './options.js'
-import { RateLimiter, type RateLimiterOptions } from './rate_limiter.js'
+import { RateLimiter, type RateLimiterOptions, type StoredLimitOptions } from './rate_limiter.js'
 import { ReentrantMutex, type ReentrantMutexOptions } from './reentrant_mutex.js'
 import { RwLock, type RwLockOptions } from './rw_lock.js'
 import { Semaphore, type SemaphoreOptions } from './semaphore.js'
@@ -414,7 +414,7 @@ export class Client {
    * abort does not undo the deletes before it.
    *
    * @param path - any path below the client's chroot, also `/`
-   * @param options - `dryRun`, `onceOlderThan`, `emptyDirectories`, `onProgress`; `timeout` in milliseconds, and `signal`
+   * @param options - `dryRun`, `onceOlderThan`, `emptyDirectories`, `onPath`, `onProgress`; `timeout` in milliseconds, and `signal`
    * @throws {@link AcquireTimeoutError}, {@link NotAuthorizedError}, {@link ConnectionLostError}, {@link ClosedError},
    *   {@link InvalidArgumentError}; the signal's reason
    *
@@ -442,9 +442,9 @@ export class Client {
    */
   counter(path: string, options?: CounterOptions): Counter {
     const given = check.options(options, ['format', 'default', 'min', 'max', 'exactlyOnce', 'name'])
-    const { format = 'i64', default: initial = 0n, min, max, exactlyOnce = true } = given
+    const { format, default: initial = 0n, min, max, exactlyOnce = true } = given
     const checked = {
-      format: check.word('format', format, ['i64', 'i32', 'text']),
+      ...(format !== undefined && { format: check.word('format', format, ['i64', 'i32', 'text']) }),
       default: check.int64('default', initial),
       ...(min !== undefined && { min: check.int64('min', min) }),
       ...(max !== undefined && { max: check.int64('max', max) }),
@@ -522,11 +522,14 @@ export class Client {
    * await client.rateLimiter('/limits/api', { permits: 100, per: 1_000 }).acquire({ timeout: 5_000 })
    * ```
    */
-  rateLimiter(path: string, options: RateLimiterOptions): RateLimiter {
+  rateLimiter(path: string, options?: RateLimiterOptions | StoredLimitOptions): RateLimiter {
     const names = ['permits', 'per', 'burst', 'onUnreachable', 'name'] as const
-    const { permits, per = 1_000, burst, onUnreachable = 'raise' } = check.options<RateLimiterOptions>(options, names)
+    const given = check.options(options as RateLimiterOptions | undefined, names)
+    const { permits, per = 1_000, burst, onUnreachable = 'raise' } = given
+    // `permits: undefined` is more likely a missing setting than a wish for the stored limit.
+    const hasNumbers = ['permits', 'per', 'burst'].some((name) => name in (options ?? {}))
     const checked = [
-      check.amount('rateLimiter.permits', permits),
+      hasNumbers ? check.amount('rateLimiter.permits', permits) : undefined,
       check.duration('per', per),
       burst === undefined ? undefined : check.uint32('burst', burst),
       check.word('onUnreachable', onUnreachable, ['raise', 'allow', 'deny']),

@@ -13,6 +13,7 @@ import { bindToThread } from './thread.js'
 export interface CounterOptions {
   /**
    * The format of the data in the node. All clients that share the counter must use the same format.
+   * Unless it is given, eight bytes of text such as `12345678` are a {@link BadDataError}.
    *
    * - `'i64'`, the default: 8 bytes, big-endian, as Curator's `DistributedAtomicLong`
    * - `'i32'`: 4 bytes, big-endian, as Curator's `SharedCount` and `DistributedAtomicInteger`, and kazoo's `Counter`

@@ -185,5 +185,9 @@ function credentials(auth: Credentials) {
   if (typeof secret !== 'string' && !(secret instanceof Uint8Array)) {
     throw check.invalid('auth (credentials)', typeof secret, 'must be a string or a Uint8Array')
   }
-  return { scheme: check.text('auth (scheme)', scheme), credentials: Buffer.from(secret) }
+  if (typeof scheme !== 'string') throw check.invalid('auth (scheme)', typeof scheme, 'must be a string')
+  if (!scheme.isWellFormed() || scheme.includes('\0')) {
+    throw check.invalid('auth (scheme)', '...', 'must not contain lone surrogates or U+0000', 'value')
+  }
+  return { scheme, credentials: Buffer.from(secret) }
 }

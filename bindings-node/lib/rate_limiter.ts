@@ -9,7 +9,7 @@ import { bindToThread } from './thread.js'
 
 /**
  * Options of {@link Client.rateLimiter}. The limit is stored in the node. If clients give different ones, that of the client
- * that connected last applies to all.
+ * that connected last applies to all. A limit lapses when no client has asked for permits with it for 20 seconds.
  */
 export interface RateLimiterOptions {
   /**
@@ -36,6 +36,10 @@ export interface RateLimiterOptions {
   name?: string | undefined
 }
 
+/** Options of {@link Client.rateLimiter} without numbers: it uses the stored limit, or 100 per second while there is none. */
+export type StoredLimitOptions = Pick<RateLimiterOptions, 'onUnreachable' | 'name'> &
+  Partial<Record<'permits' | 'per' | 'burst', never>>
+
 /**
  * The answer of {@link RateLimiter.check} and {@link RateLimiter.peek}. Its numbers fit the headers `Retry-After`,
  * `RateLimit-Limit`, `RateLimit-Remaining` and `RateLimit-Reset`, which have whole seconds. They are those of the node when
@@ -54,6 +58,8 @@ export interface Decision {
   readonly resetAfter: number
   /** The interval of the limit in force, in milliseconds. */
   readonly per: number
+  /** `true` if no server responded, so `onUnreachable` decided. The numbers are then only a guess. */
+  readonly degraded: boolean
 }
 
 /** The argument of {@link RateLimiter.update}: what it does not contain stays as it is. */

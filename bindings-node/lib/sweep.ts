@@ -20,6 +20,8 @@ export interface SweepOptions extends CallOptions {
    * tell which program has created them.
    */
   emptyDirectories?: boolean | undefined
+  /** Called with the path of each object that is deleted, or would be in a dry run. */
+  onPath?: ((path: string) => void) | undefined
   /** Called with the counts so far, at most five times a second. Not called any more when the call has settled. */
   onProgress?: ((report: SweepReport) => void) | undefined
 }
@@ -46,13 +48,13 @@ export interface SweepReport {
   readonly stripes: number
   /** The number of empty directories. */
   readonly directories: number
-  /** The number of nodes that were left out because the servers refused to read, list or delete them. */
+  /** The number of nodes that were left out because of an operator's ACL or a refused request. */
   readonly refused: number
 }
 
 /** @internal */
 export async function sweep(client: NativeClient, path: string, options?: SweepOptions): Promise<SweepReport> {
-  const given = callOptions(options, 'dryRun', 'onceOlderThan', 'emptyDirectories', 'onProgress')
+  const given = callOptions(options, 'dryRun', 'onceOlderThan', 'emptyDirectories', 'onPath', 'onProgress')
   const checked = check.text('path', path)
   const native: NativeOptions = {
     dryRun: check.boolean('dryRun', options?.dryRun ?? false),
@@ -60,15 +62,19 @@ export async function sweep(client: NativeClient, path: string, options?: SweepO
   }
   const age = check.milliseconds('onceOlderThan', options?.onceOlderThan)
   if (age !== undefined) native.onceOlderThan = age
+  const onPath = options?.onPath
+  if (onPath !== undefined) check.callable('onPath', onPath)
   const onProgress = options?.onProgress
   if (onProgress !== undefined) {
     check.callable('onProgress', onProgress)
     // An exception of the callback is uncaught, and does not stop other events.
     native.onProgress = listen((report) => queueMicrotask(() => onProgress(JSON.parse(report))))
   }
+  if (onPath) native.onPath = listen((swept) => queueMicrotask(() => onPath(swept)))
   try {
     return JSON.parse(await call(given, (timeout) => client.sweep(checked, native, timeout)))
   } finally {
+    if (native.onPath) unlisten(native.onPath)
     if (native.onProgress) unlisten(native.onProgress)
   }
 }

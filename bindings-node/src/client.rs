@@ -345,7 +345,7 @@ impl Client {
     pub fn rate_limiter(
         &self,
         path: String,
-        permits: f64,
+        permits: Option<f64>,
         per: f64,
         burst: Option<u32>,
         on_unreachable: String,
@@ -353,7 +353,11 @@ impl Client {
     ) -> Outcome<RateLimiter> {
         Outcome::attempt(|| {
             let choice = OnUnreachable::from_name(&on_unreachable)?;
-            let limiter = self.0.rate_limiter(path, 1, milliseconds(per)).permits(permits);
+            let limiter = self
+                .0
+                .rate_limiter(path, 1, milliseconds(per))
+                .permits(permits.unwrap_or(100.0))
+                .prefer_stored(permits.is_none());
             let mut limiter =
                 name.into_iter().fold(limiter, zkcoord::RateLimiter::name).on_unreachable(choice);
             if let Some(burst) = burst {

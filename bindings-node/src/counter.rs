@@ -14,7 +14,7 @@ use crate::stats::WaitStats;
 #[napi(object, object_to_js = false)]
 pub struct CounterOptions {
     /// `i64`, `i32` or `text`.
-    pub format: String,
+    pub format: Option<String>,
     /// Core's `Counter::default`.
     pub default: BigInt,
     /// Core's `Counter::min`.
@@ -27,8 +27,10 @@ pub struct CounterOptions {
 
 impl CounterOptions {
     pub(crate) fn apply(&self, counter: zkcoord::Counter) -> zkcoord::Result<zkcoord::Counter> {
-        let mut counter = counter
-            .format(CounterFormat::from_name(&self.format)?)
+        let format = self.format.as_deref().map(CounterFormat::from_name).transpose()?;
+        let mut counter = format
+            .into_iter()
+            .fold(counter, zkcoord::Counter::format)
             .default(int(&self.default))
             .exactly_once(self.exactly_once);
         if let Some(min) = &self.min {

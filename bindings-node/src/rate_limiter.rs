@@ -20,6 +20,8 @@ pub struct Decision {
     pub reset_after: f64,
     /// Core's `Decision::per`.
     pub per: f64,
+    /// Core's `Decision::degraded`.
+    pub degraded: bool,
 }
 
 impl From<zkcoord::Decision> for Decision {
@@ -31,6 +33,7 @@ impl From<zkcoord::Decision> for Decision {
             retry_after: in_milliseconds(decision.retry_after),
             reset_after: in_milliseconds(decision.reset_after),
             per: in_milliseconds(decision.per),
+            degraded: decision.degraded,
         }
     }
 }

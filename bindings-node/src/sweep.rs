@@ -15,16 +15,22 @@ pub struct SweepOptions {
     pub once_older_than: Option<f64>,
     /// Core's `SweepOptions::empty_directories`.
     pub empty_directories: bool,
+    /// The listener for core's `SweepOptions::on_path`.
+    pub on_path: Option<u32>,
     /// The listener for core's `SweepOptions::on_progress`, which gets the report as JSON.
     pub on_progress: Option<u32>,
 }
 
 impl SweepOptions {
     pub(crate) fn into_core(self, env: &Env) -> napi::Result<zkcoord::SweepOptions> {
-        let options = zkcoord::SweepOptions::new()
+        let mut options = zkcoord::SweepOptions::new()
             .dry_run(self.dry_run)
             .once_older_than(self.once_older_than.map(milliseconds))
             .empty_directories(self.empty_directories);
+        if let Some(listener) = self.on_path {
+            let listener = Listener::new(env, listener)?;
+            options = options.on_path(move |path| _ = listener.notify(path));
+        }
         let Some(listener) = self.on_progress else { return Ok(options) };
         let listener = Listener::new(env, listener)?;
         Ok(options.on_progress(move |report| _ = listener.notify(to_json(report))))

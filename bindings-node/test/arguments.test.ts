@@ -398,3 +398,9 @@ scenario('invalid values of counters are refused', async ({ client }) => {
   await assert.rejects(counter.set(any(undefined)), isInvalid('value undefined'))
   assert.equal(await counter.get(), 0n)
 })
+
+test('a password in the place of the scheme is not shown', async () => {
+  for (const scheme of ['s3cret\udc80', 's3cret\0', ['s3cret']]) {
+    await assert.rejects(connect(REFUSING, { auth: any([scheme, 'digest']) }), /^(?!.*s3cret).*auth \(scheme\)/)
+  }
+})

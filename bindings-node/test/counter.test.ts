@@ -218,3 +218,10 @@ scenario('stats count the changes', async ({ client }) => {
   assert.deepEqual([count, timeouts, holds.count], [2, 0, 0])
   assert(mean > 0 && mean < 10_000)
 })
+
+scenario('digits are a binary number only in a format that was named', async ({ client }) => {
+  const own = await client()
+  await own.value('/digits').set('12345678')
+  await assert.rejects(own.counter('/digits').get(), /holds the text/)
+  assert.equal(await own.counter('/digits', { format: 'i64' }).get(), 0x3132333435363738n)
+})

@@ -48,7 +48,7 @@ scenario('other data and too many permits are refused', async ({ client, observe
 scenario('a decision tells what is left and when to come back', async ({ client }) => {
   const limiter = (await client()).rateLimiter('/limit', { permits: 3, per: 3_600_000 })
   const { resetAfter, ...decision } = await limiter.check({ permits: 2 })
-  assert.deepEqual(decision, { allowed: true, limit: 3, remaining: 1, retryAfter: 0, per: 3_600_000 })
+  assert.deepEqual(decision, { allowed: true, limit: 3, remaining: 1, retryAfter: 0, per: 3_600_000, degraded: false })
   assert.ok(resetAfter > 3_500_000 && resetAfter < 3_700_000)
   const refused = await limiter.peek({ permits: 2 })
   assert.ok(!refused.allowed && refused.remaining === 1 && refused.retryAfter > 3_500_000)
@@ -70,4 +70,11 @@ scenario('the newest limit applies until it is updated', async ({ client }) => {
   await limiter.update({ permits: 6, timeout: TIMEOUT })
   assert.equal((await limiter.peek()).remaining, 4)
   await assert.rejects(limiter.update({ permits: 0 }), RangeError)
+})
+
+scenario('a limiter without numbers uses the stored limit', async ({ client }) => {
+  const own = await client()
+  await own.rateLimiter('/limit', { permits: 7, per: 3_600_000 }).acquire()
+  assert.equal((await own.rateLimiter('/limit').check()).limit, 7)
+  assert.equal((await own.rateLimiter('/unused', { name: 'script' }).check()).limit, 100)
 })

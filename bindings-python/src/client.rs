@@ -183,15 +183,16 @@ impl Client {
         &self,
         py: Python<'_>,
         path: &str,
-        format: &str,
+        format: Option<&str>,
         default: i64,
         min: Option<i64>,
         max: Option<i64>,
         exactly_once: bool,
         name: Option<String>,
     ) -> PyResult<Counter> {
-        let format = CounterFormat::from_name(format).or_raise(py)?;
-        let mut core = self.core.counter(path).format(format).default(default).exactly_once(exactly_once);
+        let format = format.map(CounterFormat::from_name).transpose().or_raise(py)?;
+        let core = format.into_iter().fold(self.core.counter(path), zkcoord::Counter::format);
+        let mut core = core.default(default).exactly_once(exactly_once);
         if let Some(min) = min {
             core = core.min(min);
         }
@@ -236,12 +237,13 @@ impl Client {
         permits: f64,
         per: f64,
         burst: Option<u64>,
+        prefer_stored: bool,
         on_unreachable: &str,
         name: Option<String>,
     ) -> PyResult<RateLimiter> {
         let choice = OnUnreachable::from_name(on_unreachable).or_raise(py)?;
         let core = self.core.rate_limiter(path, 1, seconds(per)).permits(permits).on_unreachable(choice);
-        let core = burst.map_or(core.clone(), |burst| core.burst(burst));
+        let core = burst.map_or(core.clone(), |burst| core.burst(burst)).prefer_stored(prefer_stored);
         Ok(RateLimiter { core: name.into_iter().fold(core, zkcoord::RateLimiter::name).checked(py)? })
     }
 

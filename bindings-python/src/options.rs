@@ -54,13 +54,17 @@ pub(crate) struct SweepOptions {
     dry_run: bool,
     once_older_than: Option<f64>,
     empty_directories: bool,
+    on_path: Option<Py<PyAny>>,
     on_progress: Option<Py<PyAny>>,
 }
 
 impl From<SweepOptions> for zkcoord::SweepOptions {
     fn from(given: SweepOptions) -> Self {
         let options = Self::new().dry_run(given.dry_run).empty_directories(given.empty_directories);
-        let options = options.once_older_than(given.once_older_than.map(seconds));
+        let mut options = options.once_older_than(given.once_older_than.map(seconds));
+        if let Some(function) = given.on_path {
+            options = options.on_path(move |path| callback::call(&function, (path.to_owned(),)));
+        }
         let Some(function) = given.on_progress else { return options };
         options.on_progress(move |so_far| callback::call(&function, (Report::from(so_far),)))
     }

@@ -49,7 +49,15 @@ impl RateLimiter {
 }
 
 /// The values of `zkcoord.Decision`.
-fn decision_tuple(decision: Decision) -> (bool, u64, u64, f64, f64, f64) {
-    let Decision { allowed, limit, remaining, retry_after, reset_after, per, .. } = decision;
-    (allowed, limit, remaining, retry_after.as_secs_f64(), reset_after.as_secs_f64(), per.as_secs_f64())
+fn decision_tuple(decision: Decision) -> (bool, u64, u64, f64, f64, f64, bool) {
+    let Decision { allowed, limit, remaining, retry_after, reset_after, per, degraded, .. } = decision;
+    (
+        allowed,
+        limit,
+        remaining,
+        retry_after.as_secs_f64(),
+        reset_after.as_secs_f64(),
+        per.as_secs_f64(),
+        degraded,
+    )
 }

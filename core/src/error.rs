@@ -298,7 +298,7 @@ impl fmt::Display for Error {
 impl std::error::Error for Error {}
 
 /// Quotes a text of the caller for a message, and cuts it to a readable length.
-fn shorten(value: &str) -> String {
+pub(crate) fn shorten(value: &str) -> String {
     const SHOWN: usize = 60;
     match value.char_indices().nth(SHOWN) {
         None => format!("{value:?}"),

@@ -13,7 +13,7 @@ pub(crate) struct ZnodePath(Arc<str>);
 
 /// The maximal length of a path. ZooKeeper itself has no limit but its packet size. A path that long is a mistake, and
 /// every watch of it would cost as much memory on client and server.
-const MAX_BYTES: usize = 4096;
+pub(crate) const MAX_BYTES: usize = 4096;
 
 impl ZnodePath {
     /// Checks `path`, which the caller passed as the argument of that name.

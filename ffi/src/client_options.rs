@@ -97,7 +97,7 @@ exported! {
     ) {
         let options = given("options", options)?;
         // SAFETY: borrowed for the call.
-        let scheme = unsafe { text("scheme", scheme) }?;
+        let scheme = unsafe { secret("scheme", scheme) }?;
         if scheme.is_empty() {
             return Err(Error::invalid_argument("scheme", scheme, "must not be empty"));
         }

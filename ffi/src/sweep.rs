@@ -12,7 +12,7 @@ use crate::into_c::IntoC;
 use crate::op::zkcoord_destroy_fn;
 use crate::pointer::{free, given, handle};
 use crate::status::zkcoord_status;
-use crate::text::text;
+use crate::text::{owned, text};
 use crate::time::{duration, timed};
 
 /// The counts of what zkcoord_client_sweep() has deleted, or would in a dry run. It does not change. Its numbers are false or 0
@@ -36,6 +36,9 @@ pub type zkcoord_sweep_report_fn = Option<
 /// Called with the counts of a sweep so far. The report is valid during the call.
 pub type zkcoord_sweep_progress_fn =
     Option<unsafe extern "C" fn(report: *const zkcoord_sweep_report, user_data: *mut c_void)>;
+
+/// Called with the path of an object that a sweep deletes. The path is valid during the call.
+pub type zkcoord_sweep_path_fn = Option<unsafe extern "C" fn(path: *const c_char, user_data: *mut c_void)>;
 
 exported! {
     /// Deletes what counts no more at `path` and below it, and never a value that does: idle rate limiters and window
@@ -112,6 +115,26 @@ exported! {
     }
 }
 
+exported! {
+    /// Sets a callback for the path of each object that is deleted, or would be in a dry run. The sweep waits for `fn`.
+    /// `destroy` is as for zkcoord_sweep_options_set_on_progress().
+    fn zkcoord_sweep_options_set_on_path(
+        options: Option<&mut zkcoord_sweep_options>,
+        r#fn: zkcoord_sweep_path_fn,
+        user_data: *mut c_void,
+        destroy: zkcoord_destroy_fn
+    ) {
+        // First, so that it is destroyed after a failure too.
+        let user_data = UserData::new(user_data, destroy);
+        let options = given("options", options)?;
+        let function = given("fn", r#fn)?;
+        options.0 = options.0.clone().on_path(move |path| {
+            // SAFETY: the caller passed both, to be called like this on the callback thread.
+            unsafe { function(owned(path).as_ptr(), user_data.pointer()) };
+        });
+    }
+}
+
 /// Takes ownership of the options and frees them. NULL is allowed. Calls that were started with them are not affected.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_sweep_options_free(options: Option<Box<zkcoord_sweep_options>>) {
@@ -178,7 +201,7 @@ pub extern "C" fn zkcoord_sweep_report_directories(report: Option<&zkcoord_sweep
     report.map_or(0, |report| report.0.directories)
 }
 
-/// Returns the number of nodes that were left out because the servers refused to read, list or delete them.
+/// Returns the number of nodes that were left out because of an operator's ACL or a refused request.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_sweep_report_refused(report: Option<&zkcoord_sweep_report>) -> usize {
     report.map_or(0, |report| report.0.refused)

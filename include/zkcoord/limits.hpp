@@ -31,9 +31,11 @@ namespace detail {
 class RateLimiterOptions
     : public Settings<RateLimiterOptions, zkcoord_rate_limiter_options, zkcoord_rate_limiter_options_free> {
 public:
-    RateLimiterOptions(std::optional<std::int64_t> burst, OnUnreachable on_unreachable, const std::string &name)
+    RateLimiterOptions(std::optional<std::int64_t> burst, OnUnreachable on_unreachable, const std::string &name,
+                       bool prefer_stored = false)
         : Settings(zkcoord_rate_limiter_options_new()) {
         set(zkcoord_rate_limiter_options_set_name, text("name", name));
+        set(zkcoord_rate_limiter_options_set_prefer_stored, prefer_stored);
         if (burst) set(zkcoord_rate_limiter_options_set_burst, *burst);
         if (on_unreachable != OnUnreachable::raise) {
             set(zkcoord_rate_limiter_options_set_on_unreachable,
@@ -52,6 +54,9 @@ class Decision : public detail::Handle<zkcoord_decision, zkcoord_decision_free> 
 public:
     /** Returns whether the permits were granted, or for a peek whether they would have been. */
     bool allowed() const noexcept { return zkcoord_decision_allowed(capi()); }
+
+    /** Returns whether no server responded, so `on_unreachable` decided. The numbers are then only a guess. */
+    bool degraded() const noexcept { return zkcoord_decision_degraded(capi()); }
 
     /** Returns the permits of each period of the limit in force, which may be that of a newer client. */
     std::int64_t limit() const noexcept { return zkcoord_decision_limit(capi()); }

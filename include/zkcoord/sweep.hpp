@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstddef>
 #include <functional>
+#include <string>
 #include <utility>
 
 #include "async.hpp"
@@ -37,7 +38,7 @@ struct SweepReport {
     std::size_t stripes;
     /** The number of empty directories. */
     std::size_t directories;
-    /** The number of nodes that were left out because the servers refused to read, list or delete them. */
+    /** The number of nodes that were left out because of an operator's ACL or a refused request. */
     std::size_t refused;
 };
 
@@ -96,6 +97,15 @@ public:
         };
         detail::listen<const zkcoord_sweep_report *>(std::move(call), [&](auto fn, void *user_data, auto destroy) {
             set(zkcoord_sweep_options_set_on_progress, fn, user_data, destroy);
+        });
+        return *this;
+    }
+
+    /** Sets a callback for the path of each object that is deleted, or would be in a dry run. The sweep waits for it. */
+    SweepOptions &on_path(std::function<void(const std::string &)> callback) {
+        detail::check_not_empty("callback", callback);
+        detail::listen<const char *>(std::move(callback), [&](auto fn, void *user_data, auto destroy) {
+            set(zkcoord_sweep_options_set_on_path, fn, user_data, destroy);
         });
         return *this;
     }

@@ -136,6 +136,8 @@ static void null_for_options(void) {
 
 static void on_progress(const zkcoord_sweep_report *report, void *user_data) { (void)report, (void)user_data; }
 
+static void on_path(const char *path, void *user_data) { (void)path, (void)user_data; }
+
 static void null_for_a_sweep(void) {
     zkcoord_sweep_options *given = zkcoord_sweep_options_new();
     zkcoord_sweep_report *report = NULL;
@@ -145,6 +147,8 @@ static void null_for_a_sweep(void) {
     REFUSED("options", zkcoord_sweep_options_set_dry_run, NULL, true);
     REFUSED("options", zkcoord_sweep_options_set_once_older_than, NULL, 1000);
     REFUSED("options", zkcoord_sweep_options_set_empty_directories, NULL, true);
+    REFUSED("options", zkcoord_sweep_options_set_on_path, NULL, on_path, NULL, NULL);
+    REFUSED("fn", zkcoord_sweep_options_set_on_path, given, NULL, NULL, NULL);
     REFUSED("options", zkcoord_sweep_options_set_on_progress, NULL, on_progress, NULL, NULL);
     REFUSED("fn", zkcoord_sweep_options_set_on_progress, given, NULL, NULL, NULL);
     zkcoord_sweep_options_free(given);
@@ -457,6 +461,7 @@ static void null_for_other_counters(void) {
 static void null_for_a_rate_limiter(void) {
     zkcoord_rate_limiter *limiter = NULL;
     zkcoord_stats *stats = NULL;
+    REFUSED("options", zkcoord_rate_limiter_options_set_prefer_stored, NULL, true);
     REFUSED("options", zkcoord_rate_limiter_options_set_burst, NULL, 1);
     REFUSED("options", zkcoord_rate_limiter_options_set_on_unreachable, NULL, "allow");
     zkcoord_rate_limiter_options *limits = zkcoord_rate_limiter_options_new();
@@ -485,7 +490,7 @@ static void null_for_a_rate_limiter(void) {
     REFUSED("limiter", zkcoord_rate_limiter_update, NULL, 1, 1000, 1, 1000);
     CHECK(!zkcoord_decision_allowed(NULL) && zkcoord_decision_limit(NULL) == 0 && zkcoord_decision_per_ms(NULL) == 0);
     CHECK(zkcoord_decision_remaining(NULL) == 0 && zkcoord_decision_retry_after_ms(NULL) == 0);
-    CHECK(zkcoord_decision_reset_after_ms(NULL) == 0);
+    CHECK(zkcoord_decision_reset_after_ms(NULL) == 0 && !zkcoord_decision_degraded(NULL));
     zkcoord_decision_free(NULL);
     REFUSED("limiter", zkcoord_rate_limiter_stats, NULL, &stats);
     REFUSED("out", zkcoord_rate_limiter_stats, limiter, NULL);

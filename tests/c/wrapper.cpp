@@ -411,8 +411,11 @@ static void the_options_of_a_sweep_arrive() {
     options.on_progress([is_called](const zkcoord::SweepReport &report) { *is_called = report.examined > 0; });
     EVENTUALLY(client.sweep("/swept", options, 30s).once_keys == 1 && *is_called);
     CHECK(client.sweep("/swept").deleted == 0);
+    std::string swept;
+    options.on_path([&swept](const std::string &path) { swept += path; });
     const auto report = client.sweep_async("/swept", options.dry_run(false), 30s, zkcoord::use_future).get();
     CHECK(!report.dry_run && report.deleted == 1 && report.once_keys == 1 && report.refused == 0);
+    CHECK(swept == "/swept/key=a");
 }
 
 static void waits_are_counted_in_the_statistics() {

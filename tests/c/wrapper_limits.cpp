@@ -45,6 +45,9 @@ static void a_limiter_decides_refunds_and_changes() {
     auto decision = limiter.check(3);
     CHECK(decision.allowed() && decision.remaining() == 0 && decision.retry_after() == 0ms);
     CHECK(decision.limit() == 3 && decision.per() == 1h && decision.reset_after() > 50min);
+    auto other = Client::connect(hosts);
+    CHECK(!other.rate_limiter("/stored", 7, 1h).check().degraded());
+    CHECK(other.rate_limiter("/stored").check().limit() == 7);
     CHECK(!limiter.check().allowed() && limiter.check().retry_after() > 50min);
     limiter.refund();
     CHECK(limiter.try_acquire() && !limiter.try_acquire());

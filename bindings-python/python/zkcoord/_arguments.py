@@ -9,6 +9,7 @@ import math
 import numbers
 import operator
 import os
+import re
 from collections.abc import Callable, Iterable
 from datetime import timedelta
 from typing import Literal, TypeAlias, TypeVar
@@ -22,6 +23,7 @@ _T = TypeVar("_T")
 _Function = TypeVar("_Function")
 
 _I64 = range(-(2**63), 2**63)
+_SURROGATE = re.compile(r"[\ud800-\udfff]")
 _VERSIONS = range(-1, 2**31)
 
 
@@ -127,7 +129,7 @@ def hosts(value: object) -> str:
     if not isinstance(value, str):
         message = f"hosts of type {type(value).__name__}: must be a str"
         raise InvalidArgument(message, name="hosts", kind="type")
-    if any("\ud800" <= character <= "\udfff" for character in value):
+    if _SURROGATE.search(value):
         raise InvalidArgument("hosts: must not contain surrogates", name="hosts", kind="value")
     return value
 
@@ -139,7 +141,7 @@ def secret(name: str, value: object) -> bytes:
     if not isinstance(value, str):
         message = f"{name} of type {type(value).__name__}: must be a str or bytes"
         raise InvalidArgument(message, name=name, kind="type")
-    if any("\ud800" <= character <= "\udfff" for character in value):
+    if _SURROGATE.search(value):
         message = f"{name}: must not contain surrogates; give bytes for a secret that is not UTF-8"
         raise InvalidArgument(message, name=name, kind="value")
     return value.encode()

@@ -111,6 +111,7 @@ class _SweepOptions(TypedDict):
     dry_run: bool
     once_older_than: float | None
     empty_directories: bool
+    on_path: Callable[[str], object] | None
     on_progress: Callable[[_SweepReport], object] | None
 
 class _TlsOptions(TypedDict):
@@ -157,7 +158,7 @@ class Client:
     def counter(
         self,
         path: str,
-        format: str,
+        format: str | None,
         default: int,
         min: int | None,
         max: int | None,
@@ -168,7 +169,14 @@ class Client:
     def value(self, path: str) -> Value: ...
     def window_counter(self, path: str, window: float, buckets: int, name: str | None) -> WindowCounter: ...
     def rate_limiter(
-        self, path: str, permits: float, per: float, burst: int | None, on_unreachable: str, name: str | None
+        self,
+        path: str,
+        permits: float,
+        per: float,
+        burst: int | None,
+        prefer_stored: bool,
+        on_unreachable: str,
+        name: str | None,
     ) -> RateLimiter: ...
     def miss_guard(
         self,
@@ -303,8 +311,10 @@ class RateLimiter:
     def try_acquire(self, permits: int, timeout: float | None) -> Op[bool]: ...
     def check(
         self, permits: int, timeout: float | None
-    ) -> Op[tuple[bool, int, int, float, float, float]]: ...
-    def peek(self, permits: int, timeout: float | None) -> Op[tuple[bool, int, int, float, float, float]]: ...
+    ) -> Op[tuple[bool, int, int, float, float, float, bool]]: ...
+    def peek(
+        self, permits: int, timeout: float | None
+    ) -> Op[tuple[bool, int, int, float, float, float, bool]]: ...
     def refund(self, permits: int, timeout: float | None) -> Op[None]: ...
     def update(
         self, permits: float | None, per: float | None, burst: int | None, timeout: float | None

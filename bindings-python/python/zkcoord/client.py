@@ -221,6 +221,7 @@ class Client(
         once_older_than: float | timedelta | None = None,
         empty_directories: bool = False,
         on_progress: Callable[[SweepReport], object] | None = None,
+        on_path: Callable[[str], object] | None = None,
         timeout: float | timedelta | None = None,
     ) -> SweepReport:
         """Deletes what counts no more at ``path`` and below it, and never a value that does.
@@ -236,6 +237,7 @@ class Client(
             empty_directories: ``True``: also deletes the nodes that have no data, and no children any more, such as the
                 directories of free locks. The servers do not tell which program has created them.
             on_progress: Called with the counts so far, at most five times a second, on zkcoord's thread for callbacks.
+            on_path: Called on that thread with the path of each object that is deleted, or would be in a dry run.
             timeout: The seconds that the whole sweep may take. ``None``: no limit; 0: try once.
 
         Raises:
@@ -247,7 +249,9 @@ class Client(
             report = client.sweep("/limits")
             print("deleted", report.deleted, "of", report.examined)
         """
-        return self._sweep(path, dry_run, once_older_than, empty_directories, on_progress, timeout).wait()
+        return self._sweep(
+            path, dry_run, once_older_than, empty_directories, on_progress, on_path, timeout
+        ).wait()
 
     def close(self) -> None:
         """Writes the pending additions of striped counters, and ends the session, which releases all its locks.

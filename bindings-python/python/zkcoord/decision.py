@@ -20,6 +20,7 @@ class Decision:
         retry_after: The seconds after which the permits are free if nobody else takes them. 0 if the call was allowed.
         reset_after: The seconds after which all permits are free if nobody takes any.
         per: The period of the limit in force, in seconds.
+        degraded: ``True`` if no server responded, so ``on_unreachable`` decided. The numbers are then only a guess.
 
     Example::
 
@@ -34,6 +35,7 @@ class Decision:
     retry_after: float
     reset_after: float
     per: float
+    degraded: bool = False
 
     def __bool__(self) -> bool:
         return self.allowed

@@ -20,7 +20,7 @@ class SweepReport:
         records: The number of records that clients which are gone have left.
         stripes: The number of stripes that were merged into their striped counters.
         directories: The number of empty directories.
-        refused: The number of nodes that were left out because the servers refused to read, list or delete them.
+        refused: The number of nodes that were left out because of an operator's ACL or a refused request.
     """
 
     dry_run: bool

@@ -3,6 +3,7 @@
 pub(crate) mod counter;
 pub(crate) mod striped_counter;
 pub(crate) mod stripes;
+mod text;
 pub(crate) mod window_counter;
 
 pub use counter::{Counter, CounterFormat, CounterWatch, UniqueNumbers, Versioned};

@@ -8,6 +8,7 @@
 
 use uuid::Uuid;
 
+use super::text::holds_text;
 use crate::ledger::{KEEP, STRIPED, page_size, shuffled_children};
 use crate::session::{Entry, Fault, Found, Link, NodeMode, Read, Refusal, Write};
 
@@ -36,18 +37,23 @@ pub(super) fn is_left_behind(has_children: bool, mtime: i64, now: i64) -> bool {
 }
 
 /// Merges all stripes of the counter at `path` whose owners are gone at the time `now`, in microseconds since 1970 by the leader's
-/// clock. Returns their number. A dry run only counts them. It is safe to call this again after any fault.
-pub(crate) async fn merge_stripes(link: &Link, path: &str, now: i64, dry_run: bool) -> Result<usize, Fault> {
+/// clock. Returns their paths. A dry run only finds them. It is safe to call this again after any fault.
+pub(crate) async fn merge_stripes(
+    link: &Link,
+    path: &str,
+    now: i64,
+    dry_run: bool,
+) -> Result<Vec<String>, Fault> {
     let is_free =
         |_: &str, stripe: &Entry| is_left_behind(stripe.children.count > 0, stripe.mtime, now / 1000);
-    let mut merged = 0;
+    let mut merged = Vec::new();
     for names in shuffled_children(link, path, is_stripe).await?.chunks(page_size(path)) {
-        merged += merge_page(link, path, names, is_free, dry_run).await?;
+        merged.extend(merge_page(link, path, names, is_free, dry_run).await?);
     }
     Ok(merged)
 }
 
-/// Merges those of the named stripes that are free, and returns their number. Stripes that hold no number of this release stay, and so
+/// Merges those of the named stripes that are free, and returns their paths. Stripes that hold no number of this release stay, and so
 /// do those with which the node would leave the 64-bit range.
 pub(super) async fn merge_page(
     link: &Link,
@@ -55,7 +61,7 @@ pub(super) async fn merge_page(
     names: &[String],
     is_free: impl Fn(&str, &Entry) -> bool,
     dry_run: bool,
-) -> Result<usize, Fault> {
+) -> Result<Vec<String>, Fault> {
     let paths: Vec<_> = names.iter().map(|name| format!("{path}/{name}")).collect();
     let lives: Vec<_> = paths.iter().map(|path| live_of(path)).collect();
     let mut reads = vec![Read::Data(path)];
@@ -67,20 +73,21 @@ pub(super) async fn merge_page(
             base => base?,
         };
         let Some(mut sum) = number_in(&base) else { break };
-        let (mut writes, mut merged) = (Vec::new(), 0);
+        let (mut writes, mut merged) = (Vec::new(), Vec::new());
         for (index, stripe) in found.enumerate().take(names.len()) {
             if let Ok(stripe) = stripe.and_then(Found::entry)
                 && stripe.children.count <= 1
                 && is_free(&names[index], &stripe)
                 && let Some(more) = number_in(&stripe).and_then(|value| sum.checked_add(value))
             {
-                (sum, merged) = (more, merged + 1);
+                sum = more;
+                merged.push(paths[index].clone());
                 let live = Write::Delete { path: &lives[index], version: None };
                 writes.extend((stripe.children.count > 0).then_some(live));
                 writes.push(Write::Delete { path: &paths[index], version: Some(stripe.version) });
             }
         }
-        if merged == 0 || dry_run {
+        if merged.is_empty() || dry_run {
             return Ok(merged);
         }
         if base.data.is_empty() {
@@ -90,14 +97,14 @@ pub(super) async fn merge_page(
         writes.insert(0, Write::Set { path, data: &data, version: Some(base.version) });
         match link.multi(&writes).await.map_err(|fault| fault.fault) {
             Ok(_) => {
-                tracing::debug!(path, stripes = merged, "merged");
+                tracing::debug!(path, stripes = merged.len(), "merged");
                 return Ok(merged);
             }
             Err(Fault::Refused(Refusal::BadVersion | Refusal::NoNode | Refusal::NotEmpty)) => {}
             Err(fault) => return Err(fault),
         }
     }
-    Ok(0)
+    Ok(Vec::new())
 }
 
 /// Gives an empty node the child that marks a striped counter, before a number is written to it.
@@ -114,7 +121,7 @@ pub(super) async fn mark(link: &Link, path: &str) -> Result<(), Fault> {
 /// Returns the number in a node, if a write can be conditional on its version. In a request, the version -1 means "any".
 fn number_in(node: &Entry) -> Option<i64> {
     match &node.data[..] {
-        _ if node.version == -1 => None,
+        _ if node.version == -1 || holds_text(node) => None,
         [] => Some(0),
         data => data.try_into().ok().map(i64::from_be_bytes),
     }

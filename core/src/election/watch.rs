@@ -11,6 +11,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::locks::queue::inspect::{self, Contender};
 use crate::locks::queue::node_name::ContenderName;
 use crate::locks::queue::only_holder;
+use crate::locks::queue::without_lookalikes;
 use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
@@ -106,10 +107,10 @@ async fn read(context: &Context, path: &ZnodePath) -> Result<(Option<Leader>, Wa
         let watched = match &leader {
             Some(leader) => link.watch(&leader.node).await.map(|(_, watch)| Some(watch)),
             None => match link.watch_children(path.as_str()).await {
-                Ok((names, watch)) => {
+                Ok((names, watch)) => without_lookalikes(&link, path.as_str(), names).await.map(|names| {
                     let has_candidate = names.iter().any(|name| ContenderName::parse(name).is_some());
-                    Ok((!has_candidate).then_some(watch))
-                }
+                    (!has_candidate).then_some(watch)
+                }),
                 Err(Fault::Refused(Refusal::NoNode)) => link
                     .watch_existence(path.as_str())
                     .await

@@ -6,7 +6,7 @@
 //! 1. A ledger that becomes idle gives up its memory and its record (`record.rs`). The node's path, its expiry and a hash of its bytes
 //!    remain, in place of what remained when it was idle before.
 //! 2. When the leader's clock shows the expiry, the node is pinned (`pin.rs`), and deleted if it still has these bytes. Otherwise another
-//!    client wrote it later, and deletes it.
+//!    client wrote it later, and deletes it. A node with an operator's ACL stays.
 //! 3. A node with children cannot be deleted. They are records of clients that still use it, or have died. The client looks again
 //!    later, each time after twice as long, and deletes records that need not be kept any longer. Only the child that keeps a container
 //!    is deleted together with the node.
@@ -203,7 +203,7 @@ async fn delete_unchanged(
         return Err(Fault::Refused(Refusal::NotEmpty));
     }
     let (pin, entry) = NodePin::create(context, link, &node.path).await?;
-    if !node.matches(&entry) {
+    if !node.matches(&entry) || !context.options().can_recreate(&link.acl(&node.path).await?) {
         return Ok(());
     }
     let mut writes = vec![pin.delete()];

@@ -49,7 +49,7 @@ use crate::context::{Context, PerClient};
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::{Answer, Deadline};
 use crate::path::ZnodePath;
-use crate::session::Moment;
+use crate::session::{Entry, Moment};
 use crate::util::time::Instant;
 use crate::util::weak_map::WeakMap;
 
@@ -92,6 +92,11 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     /// # Errors
     /// `BAD_DATA` if this model cannot have written the bytes. The node is then left unchanged.
     fn decode(&self, path: &str, data: &[u8]) -> Result<Self::State>;
+
+    /// Decodes a node, for a model that needs more than its bytes to recognize it.
+    fn decode_entry(&self, path: &str, entry: &Entry) -> Result<Self::State> {
+        self.decode(path, &entry.data)
+    }
 
     fn encode(&self, state: &Self::State) -> Vec<u8>;
 

@@ -58,7 +58,7 @@ impl<M: Model> Ledger<M> {
     pub(super) fn node(&self, entry: Result<Entry, Fault>) -> Result<Result<Node<M>>, Fault> {
         match entry {
             Ok(entry) => {
-                Ok(self.model.decode(self.path.as_str(), &entry.data).map(|state| Node::read(state, &entry)))
+                Ok(self.model.decode_entry(self.path.as_str(), &entry).map(|state| Node::read(state, &entry)))
             }
             Err(Fault::Refused(Refusal::NoNode)) => Ok(Ok(Node::Absent)),
             Err(fault) => Err(fault),

@@ -1,11 +1,18 @@
 //! The outcome of calls of a limit when no server answers.
 
+use std::time::Duration;
+
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
+use crate::metrics::Instruments;
 use crate::op::{Answer, answered, spawned};
+use crate::util::time::Instant;
 
 /// A client waits for a new connection for the session timeout divided by this before it takes the servers for unreachable.
 const PATIENCE: u32 = 4;
+
+/// The shortest time between two warnings about the limits of one kind and name.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The outcome of a call when no server answers.
 ///
@@ -91,6 +98,17 @@ impl OnUnreachable {
             Ok(answer) => Ok(then(context, answer, replace)),
             Err(error) => replace(Err(error)).map(|outcome| answered(Ok(outcome))),
         }
+    }
+}
+
+/// Counts a call that was answered without a server, and warns unless there was a warning lately.
+pub(super) fn note_degraded(instruments: &Instruments, node: &str, allowed: bool) {
+    let total = instruments.count_degraded();
+    let mut warned = instruments.warned.lock();
+    if warned.is_none_or(|warned| warned.elapsed() >= WARNING_INTERVAL) {
+        *warned = Some(Instant::now());
+        drop(warned);
+        tracing::warn!(node, allowed, total, "no server responded, so on_unreachable decided a call");
     }
 }
 

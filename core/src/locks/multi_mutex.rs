@@ -9,8 +9,10 @@
 use std::fmt;
 use std::sync::Arc;
 
+use uuid::Uuid;
+
 use crate::context::{Context, SharedContext};
-use crate::error::{Error, Result};
+use crate::error::{Error, ErrorCode, Result};
 use crate::locks::acquire::{self, Attempt};
 use crate::locks::guard::Guard;
 use crate::locks::labels::{Labels, keep_error};
@@ -19,10 +21,11 @@ use crate::locks::owner::{
     self,
     role::{Requester, Role},
 };
-use crate::locks::queue::node_name::Scheme;
+use crate::locks::queue::node_name::{self, Scheme};
 use crate::metrics::Kind;
 use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
+use crate::session::sequential_bytes;
 use crate::stats::{Call, Meters, WaitStats};
 
 /// Several mutexes acquired as one. Made by [`Client::multi_mutex`](crate::Client::multi_mutex), without any request.
@@ -181,6 +184,7 @@ impl MultiMutex {
     pub fn acquire(&self) -> Op<Guard> {
         Op::attempt(|| {
             let (context, paths) = self.parts()?;
+            self.check_size(context, paths)?;
             Ok(acquire::acquire(
                 context,
                 Call::new(&self.meters, &Joined(paths)),
@@ -209,6 +213,7 @@ impl MultiMutex {
     pub fn try_acquire(&self) -> Op<Option<Guard>> {
         Op::attempt(|| {
             let (context, paths) = self.parts()?;
+            self.check_size(context, paths)?;
             Ok(acquire::try_acquire(
                 context,
                 Call::new(&self.meters, &Joined(paths)),
@@ -229,6 +234,20 @@ impl MultiMutex {
     /// ```
     pub fn stats(&self) -> WaitStats {
         self.meters.stats()
+    }
+
+    /// Refuses more locks than a client can ever hold, before any of them blocks somebody.
+    fn check_size(&self, context: &Context, paths: &[ZnodePath]) -> Result<()> {
+        let name = node_name::prefix(Uuid::nil(), self.scheme, node_name::Kind::Mutex);
+        let bytes: usize = paths.iter().map(|path| sequential_bytes(context.options(), path, &name)).sum();
+        let (count, max) = (paths.len(), context.options().max_ephemeral_bytes);
+        if bytes > max {
+            let message = format!(
+                "{count} locks need {bytes} bytes of ephemeral paths, but max_ephemeral_bytes is {max}; lock fewer paths at once"
+            );
+            return Err(Error::new(ErrorCode::Quota, message));
+        }
+        Ok(())
     }
 
     fn attempt(
@@ -334,11 +353,13 @@ impl MultiLockAttempt {
     }
 }
 
-/// Shows paths with commas between them.
+/// Shows the first few paths, separated by commas.
 struct Joined<'a>(&'a [ZnodePath]);
 
 impl fmt::Display for Joined<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.iter().map(ZnodePath::as_str).collect::<Vec<_>>().join(", "))
+        let (shown, rest) = self.0.split_at(self.0.len().min(5));
+        f.write_str(&shown.iter().map(ZnodePath::as_str).collect::<Vec<_>>().join(", "))?;
+        if rest.is_empty() { Ok(()) } else { write!(f, " and {} more", rest.len()) }
     }
 }

@@ -22,7 +22,7 @@ type Heading = (&'static str, &'static str, MetricType, &'static str, &'static s
 
 /// The metrics, in the order of the series in [`Registry::collect`].
 #[rustfmt::skip]
-const HEADINGS: [Heading; 13] = [
+const HEADINGS: [Heading; 14] = [
     ("zkcoord.lock.acquire.duration", "zkcoord_lock_acquire_duration_seconds", Durations, "s",
         "Time to acquire a lock, or to fail at it."),
     ("zkcoord.lock.hold.duration", "zkcoord_lock_hold_duration_seconds", Durations, "s",
@@ -41,6 +41,8 @@ const HEADINGS: [Heading; 13] = [
         "Changes of counters."),
     ("zkcoord.limit.decisions", "zkcoord_limit_decisions_total", Counter, "{decision}",
         "Decisions of rate limiters and miss guards."),
+    ("zkcoord.limit.degraded", "zkcoord_limit_degraded_total", Counter, "{decision}",
+        "Decisions that on_unreachable made because no server responded."),
     ("zkcoord.job.runs", "zkcoord_job_runs_total", Counter, "{run}",
         "Turns of jobs that run once."),
     ("zkcoord.session.state", "zkcoord_session_state", Gauge, "{client}",
@@ -69,9 +71,9 @@ impl Registry {
 }
 
 /// Adds the series of one kind and name.
-fn add_series(instruments: &Instruments, series: &mut [Vec<Series>; 10]) {
-    let [acquires, holds, held, waiting, losses, leader, shards, changes, decisions, runs] = series;
-    let Instruments { kind, name, counts } = instruments;
+fn add_series(instruments: &Instruments, series: &mut [Vec<Series>; 11]) {
+    let [acquires, holds, held, waiting, losses, leader, shards, changes, decisions, degraded, runs] = series;
+    let Instruments { kind, name, counts, .. } = instruments;
     let name_only = with(&[], "name", name);
     let labels = with(&with(&[], "kind", kind.text()), "name", name);
     // The series of a label's values: one for each element of the array.
@@ -97,7 +99,10 @@ fn add_series(instruments: &Instruments, series: &mut [Vec<Series>; 10]) {
         Kind::Shard if instruments.is_in_use() => shards.push(count(name_only, &counts.held)),
         Kind::Once => runs.extend(by!(count, name_only, "result", Run, counts.runs)),
         _ if kind.is_counter() => changes.extend(by!(count, labels, "result", Change, counts.changes)),
-        _ if kind.is_limit() => decisions.extend(by!(count, labels, "result", Decision, counts.decisions)),
+        _ if kind.is_limit() => {
+            decisions.extend(by!(count, labels, "result", Decision, counts.decisions));
+            degraded.push(count(labels, &counts.degraded));
+        }
         _ => {}
     }
 }

@@ -5,15 +5,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
+
 use super::histogram::Histogram;
 use super::labels::{Acquire, Change, Decision, End, Kind, Reason, Run};
 use crate::error::Result;
+use crate::util::time::Instant;
 
 /// The counts of all handles of one kind and name. Each kind uses some of them.
 pub(crate) struct Instruments {
     pub(crate) kind: Kind,
     pub(crate) name: Arc<str>,
     pub(super) counts: Counts,
+    /// When these handles last warned of a degraded decision.
+    pub(crate) warned: Mutex<Option<Instant>>,
 }
 
 #[derive(Default)]
@@ -25,12 +30,13 @@ pub(super) struct Counts {
     pub(super) losses: [AtomicU64; Reason::ALL.len()],
     pub(super) changes: [AtomicU64; Change::ALL.len()],
     pub(super) decisions: [AtomicU64; Decision::ALL.len()],
+    pub(super) degraded: AtomicU64,
     pub(super) runs: [AtomicU64; Run::ALL.len()],
 }
 
 impl Instruments {
     pub(crate) fn new(kind: Kind, name: &str) -> Arc<Instruments> {
-        Arc::new(Instruments { kind, name: name.into(), counts: Counts::default() })
+        Arc::new(Instruments { kind, name: name.into(), counts: Counts::default(), warned: Mutex::default() })
     }
 
     pub(crate) fn begin_wait(&self) {
@@ -59,6 +65,11 @@ impl Instruments {
 
     pub(crate) fn count_decision(&self, decision: Decision) {
         increment(&self.counts.decisions[decision as usize]);
+    }
+
+    /// Counts a decision that was made without a server, and returns the total.
+    pub(crate) fn count_degraded(&self) -> u64 {
+        self.counts.degraded.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     pub(crate) fn count_run(&self, run: Run) {

@@ -141,7 +141,7 @@ impl Node {
         let is_private = |name: &str| is_record(name) || is_stripe(name) || name.starts_with(TOMBSTONE);
         let mut keys = 0..GROUP;
         let mut is_read = |name: &str| {
-            let is_queued = first.is_some() && ContenderName::parse(name).is_some();
+            let is_queued = first.is_some() && ContenderName::parse(name).is_some_and(|name| name.is_known());
             first == Some(name)
                 || all && !is_queued && !is_private(name)
                 || member.as_deref() == Some(name)

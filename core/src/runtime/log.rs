@@ -140,7 +140,7 @@ impl Subscriber for ToSink {
         if let (Some(sink), Some(level)) = (SINK.load_full(), Level::of(*event.metadata().level())) {
             let mut line = Line::default();
             event.record(&mut line);
-            sink.pass_on(level, line.message + &line.fields);
+            sink.pass_on(level, escaped(&(line.message + &line.fields)));
         }
     }
 
@@ -173,6 +173,19 @@ impl Sink {
             (self.callback)(level, &line);
         });
     }
+}
+
+/// Escapes the characters with which a user's text could forge a line, or control a terminal.
+fn escaped(line: &str) -> String {
+    let mut escaped = String::with_capacity(line.len());
+    for c in line.chars() {
+        // The ranges are Unicode's line separators and changes of direction.
+        match c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
+            true => escaped.extend(c.escape_default()),
+            false => escaped.push(c),
+        }
+    }
+    escaped
 }
 
 /// A line of the form `message key=value key=value`.
@@ -218,13 +231,16 @@ mod tests {
         .unwrap();
         tracing::debug!("a test that is not wanted");
         tracing::warn!(target: "elsewhere", "a test of others");
-        tracing::warn!(path = "/a", n = 7, what = ?Some(1), "a test of {}", "lines");
+        tracing::warn!(path = "/a\n\u{1b}\u{2028}", n = 7, what = ?Some(1), "a test of {}", "lines");
         for _ in 0..2 * MAX_WAITING {
             tracing::error!("test");
         }
         drop(go_on);
         let next = || receiver.recv_timeout(std::time::Duration::from_secs(10)).unwrap();
-        assert_eq!(next(), (Level::Warn, "a test of lines path=/a n=7 what=Some(1)".to_owned()));
+        assert_eq!(
+            next(),
+            (Level::Warn, r"a test of lines path=/a\n\u{1b}\u{2028} n=7 what=Some(1)".to_owned())
+        );
         for _ in 1..MAX_WAITING / 2 {
             assert_eq!(next(), (Level::Error, "test".to_owned()));
         }

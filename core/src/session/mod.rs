@@ -56,14 +56,14 @@ pub(crate) use followed::Followed;
 pub(crate) use group_commit::{Connection, Grouping, PendingCreate};
 pub(crate) use late_creates::MAX_AGE as MAX_CREATE_DELAY;
 pub(crate) use lease_keeper::{LeaseKeeper, REVOCATIONS, Tenant, Waiting, watch_over};
-pub(crate) use link::{Fence, Link, Moment, ServerClock, parents, time_probe};
+pub(crate) use link::{Fence, Link, Moment, ServerClock, parents, sequential_bytes, time_probe};
 pub use loss::Loss;
 pub(crate) use lost_nodes::LossHandlers;
 pub use protocol::Acl;
 pub(crate) use protocol::limits::check_data;
 pub(crate) use protocol::{
-    Children, Created, Entry, Fault, Found, MultiFault, Names, NodeMode, Read, Refusal, SharedListing, Watch,
-    WatchEvent, Write, Written,
+    Children, Created, Entry, Fault, Found, Listing, MultiFault, Names, NodeMode, Read, Refusal,
+    SharedListing, Watch, WatchEvent, Write, Written,
 };
 pub use state::State;
 pub(crate) use supervisor::Supervisor;

@@ -117,8 +117,8 @@ fn a_saturating_add_ends_at_the_limit_of_its_handle_exactly_once() {
     assert_eq!(counter.add_saturating(-25).wait().unwrap(), 0);
     assert_eq!(sandbox.client().counter("/c").add_saturating(i64::MIN).wait().unwrap(), i64::MIN);
     assert_eq!(counter.get().wait().unwrap(), i64::MIN);
-    assert_eq!(counter.add(1).wait().unwrap_err().code(), ErrorCode::Overflow);
-    assert_eq!(counter.add_saturating(1).wait().unwrap(), 0);
+    assert_eq!(counter.add_saturating(1).wait().unwrap(), i64::MIN + 1);
+    assert_eq!(counter.add(-1).wait().unwrap_err().code(), ErrorCode::Overflow);
 }
 
 #[test]

@@ -162,11 +162,12 @@ fn a_result_outside_the_bounds_is_refused() {
     assert_eq!(counter.compare_and_set(10, -1).wait().unwrap_err().code(), ErrorCode::Overflow);
     assert_eq!(counter.reserve(1).wait().unwrap_err().code(), ErrorCode::Overflow);
     assert_eq!(counter.get().wait().unwrap(), 10);
-    // Other handles have no bounds. Their values are read, but only a result within the bounds is written.
+    // Other handles have no bounds. Their values are read, and move only towards the bounds.
     sandbox.client().counter("/c").set(50).wait().unwrap();
     assert_eq!(counter.get().wait().unwrap(), 50);
-    refused(counter.add(-30), "gives 20, which is greater than max 10");
-    assert_eq!(counter.add(-45).wait().unwrap(), 5);
+    refused(counter.add(1), "gives 51, which is greater than max 10");
+    assert_eq!(counter.add(-30).wait().unwrap(), 20);
+    assert_eq!(counter.add(-15).wait().unwrap(), 5);
 }
 
 #[test]

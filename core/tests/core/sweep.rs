@@ -329,8 +329,8 @@ fn nodes_share_requests_and_two_sweeps_at_once_delete_each_once() {
         proxy.frames().into_iter().filter(|frame| frame.is_request(Op::Any) && !frame.is_request(Op::Ping));
     assert_eq!(
         requests.count(),
-        3 + 2 * (USERS / 15 + USERS / 120),
-        "each node is read twice, pinned and deleted"
+        3 + USERS + 2 * (USERS / 15 + USERS / 120),
+        "each node is read twice, pinned and deleted; only its ACL needs a request of its own"
     );
     assert_eq!(sandbox.children("").len(), 0);
 

@@ -11,7 +11,7 @@ use crate::text::text;
 /// Options for zkcoord_counter_new_with_options(), which also checks that they are consistent. Must not be set by two
 /// threads at the same time, nor while they are in use.
 pub struct zkcoord_counter_options {
-    format: CounterFormat,
+    format: Option<CounterFormat>,
     default: i64,
     min: Option<i64>,
     max: Option<i64>,
@@ -22,9 +22,8 @@ pub struct zkcoord_counter_options {
 /// Returns new options with the default values; free them with zkcoord_counter_options_free().
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_counter_options_new() -> *mut zkcoord_counter_options {
-    let format = CounterFormat::default();
     handle(zkcoord_counter_options {
-        format,
+        format: None,
         default: 0,
         min: None,
         max: None,
@@ -40,11 +39,13 @@ exported! {
     ///   support_curator. Values must fit into an int32_t;
     /// - "text": a decimal number in ASCII, as kazoo's Counter.
     ///
+    /// Unless a format is set, eight bytes of text such as "12345678" are ZKCOORD_STATUS_BAD_DATA.
+    ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other name.
     fn zkcoord_counter_options_set_format(options: Option<&mut zkcoord_counter_options>, format: *const c_char) {
         let options = given("options", options)?;
         // SAFETY: borrowed for the call.
-        options.format = CounterFormat::from_name(unsafe { text("format", format) }?)?;
+        options.format = Some(CounterFormat::from_name(unsafe { text("format", format) }?)?);
     }
 }
 
@@ -59,7 +60,7 @@ exported! {
 exported! {
     /// Sets the minimum value. A change whose result would be less fails with ZKCOORD_STATUS_OVERFLOW and changes
     /// nothing. Default: the minimum of the format. The bound applies only to changes of this client through this
-    /// counter; values that others wrote are read unchanged.
+    /// counter; values that others wrote are read unchanged, and may move towards the bounds.
     fn zkcoord_counter_options_set_min(options: Option<&mut zkcoord_counter_options>, value: i64) {
         given("options", options)?.min = Some(value);
     }
@@ -105,8 +106,8 @@ impl zkcoord_counter_options {
     /// Returns the counter with these options, or unchanged for NULL.
     pub(crate) fn apply(options: Option<&Self>, counter: Counter) -> Counter {
         let Some(options) = options else { return counter };
-        let counter =
-            counter.format(options.format).default(options.default).exactly_once(options.exactly_once);
+        let counter = options.format.into_iter().fold(counter, Counter::format);
+        let counter = counter.default(options.default).exactly_once(options.exactly_once);
         let counter = options.name.iter().fold(counter, Counter::name);
         let counter = options.min.into_iter().fold(counter, Counter::min);
         options.max.into_iter().fold(counter, Counter::max)

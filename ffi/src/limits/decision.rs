@@ -33,6 +33,12 @@ pub extern "C" fn zkcoord_decision_allowed(decision: Option<&zkcoord_decision>) 
     decision.is_some_and(|decision| decision.0.allowed)
 }
 
+/// Returns whether no server responded, so `on_unreachable` decided. The numbers are then only a guess.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_decision_degraded(decision: Option<&zkcoord_decision>) -> bool {
+    decision.is_some_and(|decision| decision.0.degraded)
+}
+
 /// Returns the permits of each period of the limit in force, which may be that of a newer client.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_decision_limit(decision: Option<&zkcoord_decision>) -> i64 {

@@ -29,7 +29,7 @@ use crate::time::{duration, timed};
 ///
 /// The limit is stored in the node. If clients give different ones, that of the client that connected last applies to all,
 /// and the others log a warning; zkcoord_decision_limit() tells the limit in force. zkcoord_rate_limiter_update() changes
-/// it for running clients.
+/// it for running clients. A client's limit lapses when no client has asked for permits with it for 20 seconds.
 pub struct zkcoord_rate_limiter(RateLimiter);
 
 exported! {

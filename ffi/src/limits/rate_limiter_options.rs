@@ -14,6 +14,7 @@ use crate::text::text;
 #[derive(Default)]
 pub struct zkcoord_rate_limiter_options {
     burst: Option<u64>,
+    prefers_stored: bool,
     on_unreachable: OnUnreachable,
     name: Option<String>,
 }
@@ -64,6 +65,14 @@ exported! {
 }
 
 exported! {
+    /// Sets whether the rate limiter uses the stored limit instead of bringing its own. Its own numbers then apply only
+    /// while no limit is stored. Default: false.
+    fn zkcoord_rate_limiter_options_set_prefer_stored(options: Option<&mut zkcoord_rate_limiter_options>, on: bool) {
+        given("options", options)?.prefers_stored = on;
+    }
+}
+
+exported! {
     /// Sets the label in metrics, as zkcoord_mutex_options_set_name() does.
     fn zkcoord_rate_limiter_options_set_name(options: Option<&mut zkcoord_rate_limiter_options>, name: *const c_char) {
         let options = given("options", options)?;
@@ -83,8 +92,12 @@ impl zkcoord_rate_limiter_options {
     /// Returns the rate limiter with these options, or unchanged for NULL.
     pub(crate) fn apply(options: Option<&Self>, limiter: RateLimiter) -> RateLimiter {
         let Some(options) = options else { return limiter };
-        let limiter =
-            options.name.iter().fold(limiter, RateLimiter::name).on_unreachable(options.on_unreachable);
+        let limiter = options
+            .name
+            .iter()
+            .fold(limiter, RateLimiter::name)
+            .on_unreachable(options.on_unreachable)
+            .prefer_stored(options.prefers_stored);
         options.burst.into_iter().fold(limiter, RateLimiter::burst)
     }
 }

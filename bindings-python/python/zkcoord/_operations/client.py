@@ -61,24 +61,25 @@ def _identities(auth: object) -> list[tuple[str, bytes]]:
 
 def _credentials(auth: object) -> tuple[str, bytes]:
     match auth:
-        case (str(), str() as secret):
-            credentials = _encoded(secret)
-        case (str(), bytes(credentials)):
+        case (str() as scheme, str() as secret):
+            credentials = _encoded("credentials", secret)
+        case (str() as scheme, bytes(credentials)):
             pass
         case _:
             # The message omits the value, which may contain a password.
             message = 'auth: must be a scheme and credentials, like ("digest", "user:password")'
             raise InvalidArgument(message, name="auth", kind="type")
-    return _arguments.text("auth (scheme)", auth[0]), credentials
+    # The scheme is the password if the caller has swapped the two.
+    return _encoded("scheme", scheme).decode(), credentials
 
 
-def _encoded(secret: str) -> bytes:
+def _encoded(part: str, secret: str) -> bytes:
     try:
         return secret.encode()
     except UnicodeEncodeError:
         # Neither the message nor its cause contains the value.
         problem = "must not contain surrogates; give bytes for credentials that are not UTF-8"
-    raise InvalidArgument(f"auth (credentials): {problem}", name="auth", kind="value")
+    raise InvalidArgument(f"auth ({part}): {problem}", name="auth", kind="value")
 
 
 class ClientOperations(PublicObject):
@@ -163,15 +164,17 @@ class ClientOperations(PublicObject):
         once_older_than: float | timedelta | None,
         empty_directories: bool,
         on_progress: Callable[[SweepReport], object] | None,
+        on_path: Callable[[str], object] | None,
         timeout: float | timedelta | None,
         deliver: Callable[[Callable[..., None]], Callable[..., None]] = cooperative.callback,
     ) -> _zkcoord.Op[SweepReport]:
-        """``deliver`` returns what the callback thread calls in place of ``on_progress``."""
+        """``deliver`` returns what the callback thread calls in place of a callback."""
         call = None if on_progress is None else deliver(_work.callback("on_progress", on_progress))
         checked: _zkcoord._SweepOptions = {
             "dry_run": _arguments.boolean("dry_run", dry_run),
             "once_older_than": _arguments.optional(_arguments.seconds, "once_older_than", once_older_than),
             "empty_directories": _arguments.boolean("empty_directories", empty_directories),
+            "on_path": None if on_path is None else deliver(_work.callback("on_path", on_path)),
             "on_progress": None if call is None else lambda report: call(SweepReport(**report)),
         }
         operation = self._native.sweep(_arguments.text("path", path), checked, _arguments.timeout(timeout))

@@ -10,6 +10,7 @@ from datetime import timedelta
 from typing import Generic, Literal, NamedTuple, TypeVar
 
 from zkcoord import _arguments, _zkcoord
+from zkcoord._omitted import is_omitted, marks_defaults
 from zkcoord.literals import CounterFormat
 
 _Counter = TypeVar("_Counter")
@@ -37,6 +38,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
     _native: _zkcoord.Client
     _counters: CounterClasses[_Counter, _StripedCounter, _WindowCounter, _RateLimiter, _MissGuard]
 
+    @marks_defaults("format")
     def counter(
         self,
         path: str,
@@ -55,10 +57,11 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             format: The format of the bytes in the node. ``"i64"``: 8 bytes, big-endian, as Curator's
                 ``DistributedAtomicLong``; ``"i32"``: 4 bytes, as Curator's ``SharedCount`` and
                 ``DistributedAtomicInteger`` and kazoo's ``Counter(support_curator=True)``; ``"text"``: decimal digits,
-                as kazoo's ``Counter``. All clients of the path must use the same format.
+                as kazoo's ``Counter``. All clients of the path must use the same format. Unless you pass it, eight
+                bytes of text such as ``12345678`` raise :class:`~zkcoord.BadData`.
             default: The value of a node that is missing or empty, from which its first change starts.
             min: The smallest value that a change through this object may result in. ``None``: that of the format.
-            max: The largest such value. ``None``: that of the format.
+            max: The largest such value. ``None``: that of the format. A value outside the range may move towards it.
             exactly_once: ``True`` resolves lost replies, for which the client needs an ephemeral child of the counter's
                 node. ``False`` is for nodes whose ACL forbids children: a change whose reply is lost then raises
                 :class:`~zkcoord.Indeterminate`.
@@ -73,7 +76,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         """
         native = self._native.counter(
             path=_arguments.text("path", path),
-            format=_arguments.text("format", format),
+            format=None if is_omitted(format) else _arguments.text("format", format),
             default=_arguments.integer("default", default),
             min=_arguments.optional(_arguments.integer, "min", min),
             max=_arguments.optional(_arguments.integer, "max", max),
@@ -139,6 +142,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         )
         return self._counters.window_counter(native, self, path)
 
+    @marks_defaults("permits", "per")
     def rate_limiter(
         self,
         path: str,
@@ -152,7 +156,9 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         """Returns a rate limiter at ``path``, which limits all clients together. Makes no request.
 
         The limit is stored in the node. If clients give different ones, that of the client that connected last applies
-        to all: so a new version of a program brings its limit with it.
+        to all: so a new version of a program brings its limit with it. A limit lapses when no client has asked for
+        permits with it for 20 seconds. Without ``permits``, ``per`` and ``burst``, the stored limit applies, and the
+        defaults only while there is none.
 
         Args:
             path: The node of the limiter, below the chroot; created by the first acquisition.
@@ -177,15 +183,19 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             limiter.acquire(timeout=5)
             call_api()
         """
+        prefer_stored = is_omitted(permits) and is_omitted(per) and burst is None
         native = self._native.rate_limiter(
             path=_arguments.text("path", path),
             permits=_arguments.number("rate_limiter.permits", permits),
             per=_arguments.seconds("per", per),
             burst=_arguments.optional(_arguments.count, "burst", burst),
+            prefer_stored=prefer_stored,
             on_unreachable=_arguments.text("on_unreachable", on_unreachable),
             name=_arguments.optional(_arguments.text, "name", name),
         )
-        return self._counters.rate_limiter(native, self, f"{path} permits={permits} per={per}")
+        return self._counters.rate_limiter(
+            native, self, path if prefer_stored else f"{path} permits={permits} per={per}"
+        )
 
     def miss_guard(
         self,

@@ -132,10 +132,13 @@ class Client(
         once_older_than: float | timedelta | None = None,
         empty_directories: bool = False,
         on_progress: Callable[[SweepReport], object] | None = None,
+        on_path: Callable[[str], object] | None = None,
         timeout: float | timedelta | None = None,
     ) -> SweepReport:
-        """Deletes what counts no more. As :meth:`zkcoord.Client.sweep`, but the event loop calls ``on_progress``."""
-        sweep = self._sweep(path, dry_run, once_older_than, empty_directories, on_progress, timeout, in_loop)
+        """Deletes what counts no more. As :meth:`zkcoord.Client.sweep`, but the event loop runs the callbacks."""
+        sweep = self._sweep(
+            path, dry_run, once_older_than, empty_directories, on_progress, on_path, timeout, in_loop
+        )
         return await result_of(sweep)
 
     async def close(self) -> None:

@@ -18,7 +18,7 @@ gone. It is safe while clients use PATH.
 """
 _EPILOG = """\
 examples:
-  zkcoord sweep --dry-run /                     count what would be deleted
+  zkcoord sweep --dry-run /                     list what would be deleted
   zkcoord sweep /limits                         delete it below /limits
   zkcoord sweep --once-older-than 90d /jobs     forget old keys of jobs, which can then run again
 """
@@ -47,7 +47,7 @@ def add_to(commands: options.Commands) -> None:
         path="any path, like /limits or /",
     )
     add = parser.add_argument
-    add("-n", "--dry-run", action="store_true", help="only count what would be deleted")
+    add("-n", "--dry-run", action="store_true", help="only list what would be deleted")
     add(
         "--once-older-than",
         metavar="S",
@@ -66,6 +66,7 @@ def add_to(commands: options.Commands) -> None:
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
     progress = _Progress(out)
+    paths: list[str] = []
     with options.connect(given) as client:
         try:
             report = client.sweep(
@@ -74,11 +75,15 @@ def run(given: argparse.Namespace, out: Console) -> int:
                 once_older_than=given.once_older_than,
                 empty_directories=given.empty_directories,
                 on_progress=progress.show if given.verbose or out.is_interactive else None,
+                on_path=paths.append if given.dry_run else None,
                 timeout=given.timeout,
             )
         finally:
             progress.end()
-    out.result({"path": given.path, **asdict(report)}, _as_text(given.path, report))
+    paths.sort()
+    listed = {"paths": paths} if given.dry_run else {}
+    text = "\n".join([_as_text(given.path, report), *map(printable, paths)])
+    out.result({"path": given.path, **asdict(report), **listed}, text)
     return exit_codes.OK
 
 
@@ -117,6 +122,6 @@ def _as_text(path: str, report: SweepReport) -> str:
     if not report.examined:
         return f"there is no node at {printable(path)}"
     counts = asdict(report)
-    kinds = {**_KINDS, "refused": "left out, because the servers refused a request"}
+    kinds = {**_KINDS, "refused": "left out, because of their ACL or a refused request"}
     lines = [f"{counts[name]:>9}  {text}" for name, text in kinds.items() if counts[name]]
     return "\n".join([f"{printable(path)}: {_summary(report)}", *lines])

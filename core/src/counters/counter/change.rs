@@ -6,9 +6,11 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 
 use super::CounterFormat;
+use super::format::text_error;
+use crate::counters::text::holds_text;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{Model, Reply};
-use crate::session::Moment;
+use crate::session::{Entry, Moment};
 
 /// A handle's options about values, apart from the format. They are passed along with each change, so handles with different
 /// bounds may share a node and even a write.
@@ -81,28 +83,34 @@ pub(crate) enum Update {
 pub(crate) struct Change {
     pub(crate) update: Update,
     pub(crate) bounds: Bounds,
+    /// The caller chose the format, so bytes that read as text are a number too.
+    pub(crate) is_explicit: bool,
 }
 
 impl Change {
     /// Returns the value after this change of `before`, or `None` if there is nothing to write.
     fn apply(self, format: CounterFormat, before: i64) -> Result<Option<i64>> {
+        // A value that other bounds have left outside these may stay, or move towards them.
+        let bounds =
+            Bounds { min: self.bounds.min.min(before), max: self.bounds.max.max(before), ..self.bounds };
         let result = match self.update {
             Update::CompareAndSet { expected, .. } if before != expected => return Ok(None),
             Update::Set(value) | Update::CompareAndSet { new: value, .. } | Update::Repair(value) => {
                 value.into()
             }
             Update::Add(delta) => i128::from(before) + i128::from(delta),
-            Update::AddSaturating(delta) => {
-                self.bounds.nearest(format, i128::from(before) + i128::from(delta))
-            }
+            Update::AddSaturating(delta) => bounds.nearest(format, i128::from(before) + i128::from(delta)),
         };
-        self.bounds.check_result(format, result).map(Some).map_err(|problem| {
-            let change = match self.update {
-                Update::Add(delta) => format!("adding {delta} to {before} gives {result}, which"),
-                _ => format!("the new value {result}"),
-            };
-            Error::new(ErrorCode::Overflow, format!("{change} {problem}"))
-        })
+        let checked = self.bounds.check_result(format, result);
+        checked.or_else(|problem| bounds.check_result(format, result).or(Err(problem))).map(Some).map_err(
+            |problem| {
+                let change = match self.update {
+                    Update::Add(delta) => format!("adding {delta} to {before} gives {result}, which"),
+                    _ => format!("the new value {result}"),
+                };
+                Error::new(ErrorCode::Overflow, format!("{change} {problem}"))
+            },
+        )
     }
 }
 
@@ -166,6 +174,8 @@ pub(crate) enum Content {
 #[derive(Debug)]
 pub(crate) struct Foreign {
     data: Vec<u8>,
+    /// The value for callers who chose the format, if the bytes are text of the right length.
+    binary: Option<i64>,
     error: Error,
 }
 
@@ -174,11 +184,13 @@ impl Content {
     ///
     /// # Errors
     /// `BAD_DATA` if the node holds something else than a counter.
-    pub(crate) fn value_or(&self, default: i64) -> Result<i64> {
+    pub(crate) fn value_or(&self, default: i64, is_explicit: bool) -> Result<i64> {
         match self {
             Content::Nothing => Ok(default),
             Content::Number(value) => Ok(*value),
-            Content::Foreign(foreign) => Err(foreign.error.clone()),
+            Content::Foreign(foreign) => {
+                foreign.binary.filter(|_| is_explicit).ok_or_else(|| foreign.error.clone())
+            }
         }
     }
 }
@@ -199,7 +211,17 @@ impl Model for CounterFormat {
     fn decode(&self, path: &str, data: &[u8]) -> Result<Content> {
         Ok(match CounterFormat::decode(*self, path, data) {
             Ok(value) => value.map_or(Content::Nothing, Content::Number),
-            Err(error) => Content::Foreign(Arc::new(Foreign { data: data.to_vec(), error })),
+            Err(error) => Content::Foreign(Arc::new(Foreign { data: data.to_vec(), binary: None, error })),
+        })
+    }
+
+    fn decode_entry(&self, path: &str, entry: &Entry) -> Result<Content> {
+        Ok(match Model::decode(self, path, &entry.data)? {
+            Content::Number(value) if *self == CounterFormat::default() && holds_text(entry) => {
+                let (data, error) = (entry.data.clone(), text_error(path, &entry.data));
+                Content::Foreign(Arc::new(Foreign { data, binary: Some(value), error }))
+            }
+            content => content,
         })
     }
 
@@ -213,7 +235,7 @@ impl Model for CounterFormat {
 
     fn apply(&self, content: &mut Content, change: &Change, _: Moment) -> Result<(Applied, bool)> {
         let default = change.bounds.default;
-        let before = match (content.value_or(default), change.update) {
+        let before = match (content.value_or(default, change.is_explicit), change.update) {
             (Err(_), Update::Repair(_)) => default,
             (Ok(value), Update::Repair(_)) => {
                 return Ok((Applied { before: value, after: value, written: false }, false));
@@ -242,7 +264,7 @@ mod tests {
         update: Update,
         bounds: Bounds,
     ) -> Result<(i64, bool)> {
-        let applied = format.apply(value, &Change { update, bounds }, Moment::UNKNOWN)?.0;
+        let applied = format.apply(value, &Change { update, bounds, is_explicit: false }, Moment::UNKNOWN)?.0;
         Ok((applied.after, applied.written))
     }
 
@@ -304,7 +326,10 @@ mod tests {
             (I64, 90, 11, bounds, 100),
             (I64, 90, i64::MAX, bounds, 100),
             (I64, 0, i64::MIN, bounds, -10),
-            (I64, 300, -100, bounds, 100),
+            (I64, 300, -100, bounds, 200),
+            (I64, 300, 1, bounds, 300),
+            (I64, -50, -1, bounds, -50),
+            (I64, -50, 999, bounds, 100),
             (I64, 300, -250, bounds, 50),
             (I64, i64::MAX, i64::MAX, Bounds::default(), i64::MAX),
             (I64, i64::MIN, -1, Bounds::default(), i64::MIN),
@@ -332,8 +357,7 @@ mod tests {
                 bounds,
                 "the new value -11 is less than min -10",
             ),
-            // The result is nearer to the limit, but still outside.
-            (I64, 300, Add(-100), bounds, "adding -100 to 300 gives 200, which is greater than max 100"),
+            (I64, 300, Add(1), bounds, "adding 1 to 300 gives 301, which is greater than max 100"),
             (
                 I32,
                 2_147_483_647,
@@ -356,7 +380,7 @@ mod tests {
             assert_eq!((error.code(), bytes(&value)), (ErrorCode::Overflow, bytes(&Number(before))));
             assert!(error.message().contains(message), "{error}, not {message}");
         }
-        assert_eq!(run(I64, &mut Number(300), Add(-200), bounds).unwrap(), (100, true));
+        assert_eq!(run(I64, &mut Number(300), Add(-100), bounds).unwrap(), (200, true));
     }
 
     #[test]

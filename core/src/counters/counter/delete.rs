@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::change::{Change, CounterReply, Update};
-use super::{Counter, CounterFormat};
+use super::{Counter, CounterFormat, Encoding};
 use crate::context::Context;
 use crate::counters::stripes::{LIVE, is_stripe, live_of, merge_stripes};
 use crate::error::{Error, ErrorCode, Result};
@@ -33,7 +33,7 @@ struct Deletion {
     context: Arc<Context>,
     ledger: Arc<Ledger<CounterFormat>>,
     path: ZnodePath,
-    format: CounterFormat,
+    encoding: Encoding,
     /// Sets the default.
     reset: Change,
     /// The transaction that created the node, once it has been read.
@@ -87,8 +87,12 @@ impl Counter {
                 context: context.clone(),
                 ledger: ledger.clone(),
                 path: self.checked()?.1.clone(),
-                format: self.format,
-                reset: Change { update: Update::Set(self.bounds.default), bounds: self.bounds },
+                encoding: self.encoding,
+                reset: Change {
+                    is_explicit: self.encoding.is_explicit,
+                    update: Update::Set(self.bounds.default),
+                    bounds: self.bounds,
+                },
                 czxid: None,
                 first_stripes: None,
                 is_in_doubt: false,
@@ -154,7 +158,7 @@ impl Deletion {
         if *self.czxid.get_or_insert(node.czxid) != node.czxid {
             return Ok(Attempt::Deleted);
         }
-        if let Err(error) = self.format.decode(path, &node.data) {
+        if let Err(error) = self.encoding.decode(path, &node) {
             return Ok(Attempt::Failed(error));
         }
         let pin = match NodePin::create(&self.context, link, path).await {
@@ -226,7 +230,7 @@ impl Deletion {
         names: &[String],
         pin: Option<&NodePin>,
     ) -> Result<Attempt, Fault> {
-        let mut removed = merge_stripes(link, self.path.as_str(), i64::MAX, false).await?;
+        let mut removed = merge_stripes(link, self.path.as_str(), i64::MAX, false).await?.len();
         for names in names.chunks(page_size(self.path.as_str())) {
             let records =
                 names.iter().filter(|name| is_record(name) && ![KEPT, STRIPED].contains(&name.as_str()));

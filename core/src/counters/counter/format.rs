@@ -2,7 +2,9 @@
 
 use std::ops::RangeInclusive;
 
+use crate::counters::text::{as_text, holds_text};
 use crate::error::{Error, ErrorCode, Result};
+use crate::session::Entry;
 
 /// The format of a counter's value in its node. The caller chooses it; it is never guessed from the bytes.
 ///
@@ -106,13 +108,35 @@ impl CounterFormat {
     }
 }
 
+/// The format of a handle, and whether its caller chose it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Encoding {
+    pub(super) format: CounterFormat,
+    pub(super) is_explicit: bool,
+}
+
+impl Encoding {
+    /// Decodes a node like [`CounterFormat::decode`], but takes text for a binary number only if the caller chose the format.
+    pub(crate) fn decode(self, path: &str, entry: &Entry) -> Result<Option<i64>> {
+        let value = self.format.decode(path, &entry.data)?;
+        if !self.is_explicit && holds_text(entry) { Err(text_error(path, &entry.data)) } else { Ok(value) }
+    }
+}
+
+pub(super) fn text_error(path: &str, data: &[u8]) -> Error {
+    let advice = "use a counter with the format \"text\" for decimal digits, or \"i64\" if these bytes are a binary number";
+    Error::new(
+        ErrorCode::BadData,
+        format!("counter {path} holds the text \"{}\"; {advice}", data.escape_ascii()),
+    )
+}
+
 /// Returns the value of a counter with these bytes, if they can be one of any format.
 ///
 /// The formats cannot be told apart for certain. Text is more likely than a binary number whose bytes are all printable: that would
 /// be above half a billion.
 pub(crate) fn likely_value(data: &[u8]) -> Option<i64> {
-    let is_text = data.iter().all(|byte| byte.is_ascii_graphic() || *byte == b' ');
-    match (is_text, data.len()) {
+    match (as_text(data).is_some(), data.len()) {
         (true, _) => parse(data),
         (false, 8) => data.try_into().ok().map(i64::from_be_bytes),
         (false, 4) => data.try_into().ok().map(i32::from_be_bytes).map(i64::from),
@@ -162,7 +186,7 @@ mod tests {
             }
         }
         assert_eq!(likely_value(b"12345678"), Some(12_345_678));
-        for other in [&b""[..], b"true", b"password", b"1.5", &[0; 5]] {
+        for other in [&b""[..], b"true", b"yes\n", "Zürich!".as_bytes(), b"password", b"1.5", &[0; 5]] {
             assert_eq!(likely_value(other), None, "{other:?}");
         }
     }

@@ -30,7 +30,7 @@ use crate::values::stream_of;
 
 use change::{Bounds, Change, CounterReply, Update};
 pub use format::CounterFormat;
-pub(crate) use format::likely_value;
+pub(crate) use format::{Encoding, likely_value};
 pub use unique_numbers::UniqueNumbers;
 pub use watch::CounterWatch;
 
@@ -61,7 +61,7 @@ pub struct Counter {
     context: SharedContext,
     /// The error is boxed, because a program may have a counter for each user.
     path: Result<ZnodePath, Box<Error>>,
-    format: CounterFormat,
+    encoding: Encoding,
     bounds: Bounds,
     exactly_once: bool,
     updates: Arc<Recorder>,
@@ -92,12 +92,12 @@ pub struct Versioned {
 
 impl Counter {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>) -> Counter {
-        let (format, bounds) = (CounterFormat::default(), Bounds::default());
+        let (encoding, bounds) = (Encoding::default(), Bounds::default());
         Counter {
             instruments: context.instruments(Kind::Counter),
             context,
             path: path.map_err(Box::new),
-            format,
+            encoding,
             bounds,
             exactly_once: defaults::EXACTLY_ONCE,
             updates: Arc::default(),
@@ -140,9 +140,9 @@ impl Counter {
     /// # Ok(()) }
     /// ```
     pub fn get(&self) -> Op<i64> {
-        let default = self.bounds.default;
+        let (default, is_explicit) = (self.bounds.default, self.encoding.is_explicit);
         self.read(move |context, ledger, retry| async move {
-            ledger.read(&context, retry).await?.value_or(default)
+            ledger.read(&context, retry).await?.value_or(default, is_explicit)
         })
     }
 
@@ -157,9 +157,9 @@ impl Counter {
     /// # Ok(()) }
     /// ```
     pub fn get_stale(&self) -> Op<i64> {
-        let default = self.bounds.default;
+        let (default, is_explicit) = (self.bounds.default, self.encoding.is_explicit);
         self.read(move |context, ledger, retry| async move {
-            ledger.read_stale(&context, retry).await?.value_or(default)
+            ledger.read_stale(&context, retry).await?.value_or(default, is_explicit)
         })
     }
 
@@ -174,10 +174,10 @@ impl Counter {
     /// # Ok(()) }
     /// ```
     pub fn versioned(&self) -> Op<Versioned> {
-        let default = self.bounds.default;
+        let (default, is_explicit) = (self.bounds.default, self.encoding.is_explicit);
         self.read(move |context, ledger, retry| async move {
             let (value, version) = ledger.read_versioned(&context, retry).await?;
-            Ok(Versioned { value: value.value_or(default)?, version: version.unwrap_or(-1) })
+            Ok(Versioned { value: value.value_or(default, is_explicit)?, version: version.unwrap_or(-1) })
         })
     }
 
@@ -339,7 +339,7 @@ impl Counter {
         Op::attempt(|| {
             let (context, ledger) = self.parts()?;
             let (context, ledger, updates) = (context.clone(), ledger.clone(), self.updates.clone());
-            let change = Change { update, bounds: self.bounds };
+            let change = Change { update, bounds: self.bounds, is_explicit: self.encoding.is_explicit };
             let runtime = context.runtime().clone();
             Ok(Op::starting(&runtime, move |deadline| ledger.request(&context, deadline, change, reply))
                 .counted(&self.instruments, Instruments::count_change)
@@ -375,8 +375,10 @@ impl Counter {
     fn parts(&self) -> Result<(&Arc<Context>, &Arc<Ledger<CounterFormat>>)> {
         let (context, path) = self.checked()?;
         let ledger = self.ledger.get_or_init(|| match self.exactly_once {
-            true => context.shared::<Ledgers<CounterFormat>>().ledger(path, &self.format),
-            false => context.shared::<Ledgers<CounterFormat>>().ledger_without_dedupe(path, &self.format),
+            true => context.shared::<Ledgers<CounterFormat>>().ledger(path, &self.encoding.format),
+            false => {
+                context.shared::<Ledgers<CounterFormat>>().ledger_without_dedupe(path, &self.encoding.format)
+            }
         });
         Ok((context, ledger))
     }
@@ -384,7 +386,7 @@ impl Counter {
     fn checked(&self) -> Result<(&Arc<Context>, &ZnodePath)> {
         let context = self.context.get()?;
         let path = self.path.as_ref().map_err(|error| Error::clone(error))?;
-        self.bounds.check(self.format)?;
+        self.bounds.check(self.encoding.format)?;
         Ok((context, path))
     }
 }

@@ -2,11 +2,11 @@
 
 use std::sync::OnceLock;
 
-use super::{Counter, CounterFormat};
+use super::{Counter, CounterFormat, Encoding};
 
 impl Counter {
     /// Sets the format of the bytes in the node. Everyone who shares the counter must use the same format. Default
-    /// [`CounterFormat::I64`].
+    /// [`CounterFormat::I64`]. Unless you set it, eight bytes of text such as `12345678` fail with `BAD_DATA`.
     ///
     /// # Examples
     /// ```no_run
@@ -19,7 +19,7 @@ impl Counter {
     /// ```
     #[must_use]
     pub fn format(mut self, format: CounterFormat) -> Counter {
-        self.format = format;
+        self.encoding = Encoding { format, is_explicit: true };
         self.ledger = OnceLock::new();
         self
     }
@@ -40,8 +40,8 @@ impl Counter {
         self
     }
 
-    /// Sets the least value. A change through this handle whose result is less fails with `OVERFLOW` and writes nothing, even if
-    /// it would bring a value that is already too low nearer to the bound. Values that other handles wrote are read as they are.
+    /// Sets the least value. A change through this handle whose result is less fails with `OVERFLOW` and writes nothing, unless
+    /// the value is already too low and the change does not lower it. Values that other handles wrote are read as they are.
     ///
     /// # Examples
     /// ```no_run

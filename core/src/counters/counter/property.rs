@@ -16,7 +16,7 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
 
 pub(crate) fn check(data: &[u8]) -> Result<()> {
     let updates = [Update::Add(1), Update::AddSaturating(i64::MIN), Update::Add(-1), Update::Repair(7)];
-    let changes = updates.map(|update| Change { update, bounds: Bounds::default() });
+    let changes = updates.map(|update| Change { is_explicit: true, update, bounds: Bounds::default() });
     let values: [Result<_>; 3] =
         [CounterFormat::I64, CounterFormat::I32, CounterFormat::Text].map(|format| {
             property::check(&format, data, &changes)?;

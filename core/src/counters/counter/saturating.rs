@@ -6,7 +6,7 @@ use crate::op::Op;
 
 impl Counter {
     /// Adds `n`, as [`add`](Counter::add) does, but brings a result that is outside the bounds or the format's range to the nearest
-    /// limit instead of failing. Returns the new value. A value that is outside the bounds already is brought to the limit too.
+    /// limit instead of failing. Returns the new value. A value that is outside the bounds already only moves towards them.
     ///
     /// # Errors
     /// Those of [`add`](Counter::add) but `OVERFLOW`.

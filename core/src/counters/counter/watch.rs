@@ -74,9 +74,9 @@ impl CounterWatch {
     pub fn next(&self) -> Op<i64> {
         Op::attempt(|| {
             let (context, path) = self.counter.checked()?;
-            let Counter { format, bounds, .. } = self.counter;
+            let Counter { encoding, bounds, .. } = self.counter;
             Ok(self.watcher.get()?.next(context, path, move |path, entry| {
-                let value = entry.map_or(Ok(None), |entry| format.decode(path, &entry.data))?;
+                let value = entry.map_or(Ok(None), |entry| encoding.decode(path, &entry))?;
                 Ok(value.unwrap_or(bounds.default))
             }))
         })

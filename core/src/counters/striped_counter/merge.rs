@@ -65,7 +65,7 @@ impl Adder {
     /// Merges one page. Returns the number of merged stripes, or `None` after a fault.
     async fn merge(&self, link: &Link, names: &[String], now: i64) -> Option<usize> {
         let is_free = |name: &str, it: &Entry| self.may_merge(name, it.children.count > 0, it.mtime, now);
-        let merged = merge_page(link, self.path(), names, is_free, false).await;
+        let merged = merge_page(link, self.path(), names, is_free, false).await.map(|paths| paths.len());
         merged.inspect_err(|fault| tracing::debug!(path = self.path(), ?fault, "merge failed")).ok()
     }
 

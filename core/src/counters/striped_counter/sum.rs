@@ -15,7 +15,7 @@ use futures_util::future::{OptionFuture, join};
 
 use super::adder::Adder;
 use crate::context::Context;
-use crate::counters::counter::CounterFormat;
+use crate::counters::counter::Encoding;
 use crate::counters::stripes::{is_left_behind, is_stripe};
 use crate::error::{Error, ErrorCode, Result};
 use crate::format::{Format, Spelling};
@@ -167,7 +167,7 @@ impl Part {
     /// Decodes the stripe of this name, or the base if the name is empty. A node without bytes holds 0.
     pub(super) fn read(path: &str, name: &str, entry: &Entry) -> Result<Part> {
         let at = if name.is_empty() { path.to_owned() } else { format!("{path}/{name}") };
-        let value = CounterFormat::I64.decode(&at, &entry.data).map_err(|foreign| {
+        let value = Encoding::default().decode(&at, entry).map_err(|foreign| {
             FORMAT.refuse_newer(&format!("striped counter: {at}"), &entry.data).unwrap_or(foreign)
         })?;
         Ok(Part {

@@ -306,7 +306,7 @@ impl MissGuard {
                 let search = Search::new(key.clone(), rules, options.clone(), deadline.retry()).run(deadline);
                 let lookup = match options.on_unreachable {
                     OnUnreachable::Raise => search.await,
-                    _ => offline::search_or_choose(key, rules, options, deadline, search).await,
+                    _ => offline::search_or_choose(key, rules, options, deadline, &instruments, search).await,
                 };
                 instruments.count_decision(Decision::of(&lookup, |it| matches!(it, SharedLookup::Load(_))));
                 convert(lookup?)

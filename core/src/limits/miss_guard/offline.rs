@@ -13,8 +13,10 @@ use super::record::Record;
 use super::turn::LoadTurn;
 use super::{MissGuardState, SharedLookup};
 use crate::error::{Error, ErrorCode, Result};
-use crate::limits::on_unreachable::{OnUnreachable, unreachable};
+use crate::limits::on_unreachable::{OnUnreachable, note_degraded, unreachable};
+use crate::metrics::Instruments;
 use crate::op::Deadline;
+use crate::path::directory_of;
 use crate::session::Moment;
 use crate::util::time::Instant;
 
@@ -24,6 +26,7 @@ pub(super) async fn search_or_choose(
     rules: Rules,
     options: LoadOptions,
     deadline: Deadline,
+    instruments: &Instruments,
     search: impl Future<Output = Result<SharedLookup>>,
 ) -> Result<SharedLookup> {
     let context = key.context.clone();
@@ -40,6 +43,7 @@ pub(super) async fn search_or_choose(
     match (outcome, options.on_unreachable) {
         (Err(error), choice) if choice != OnUnreachable::Raise && is_unreachable(&error) => {
             context.check_open()?;
+            note_degraded(instruments, directory_of(key.node.as_str()), choice == OnUnreachable::Allow);
             match choice {
                 OnUnreachable::Deny => Ok(SharedLookup::Absent),
                 _ => begin_alone(key, rules, options, deadline).await,

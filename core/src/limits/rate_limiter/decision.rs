@@ -40,6 +40,8 @@ pub struct Decision {
     pub retry_after: Duration,
     /// The time after which all permits are free if no caller takes any.
     pub reset_after: Duration,
+    /// No server responded, so [`on_unreachable`](crate::RateLimiter::on_unreachable) decided. The numbers are then only a guess.
+    pub degraded: bool,
 }
 
 impl Decision {
@@ -53,6 +55,7 @@ impl Decision {
             remaining: 0,
             retry_after,
             reset_after: retry_after,
+            degraded: false,
         }
     }
 }

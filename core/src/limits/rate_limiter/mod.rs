@@ -38,7 +38,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use tokio::sync::oneshot;
 
-use super::on_unreachable::{OnUnreachable, then, unreachable};
+use super::on_unreachable::{OnUnreachable, note_degraded, then, unreachable};
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::acquire::{try_once, try_while_connected};
@@ -86,7 +86,8 @@ const NOT_CONNECTED: &str =
 /// **Changes.** The limit is stored in the node. If clients give different ones, that of the client which connected last applies to
 /// all, so a new version of a program brings its limit with it while old processes still run. These log a warning, and
 /// [`Decision::limit`] tells the limit in force. A client that asks for permits through a new handle with another limit counts as
-/// connected at that moment. [`update`](RateLimiter::update) sets a limit for all clients, whatever their programs give.
+/// connected at that moment. A limit lapses when no client has asked for permits with it for 20 seconds, so that of a removed canary
+/// does not stay. [`update`](RateLimiter::update) sets a limit for all clients, whatever their programs give.
 ///
 /// # Examples
 /// ```no_run
@@ -104,6 +105,7 @@ pub struct RateLimiter {
     context: SharedContext,
     parts: Result<(ZnodePath, Limit)>,
     on_unreachable: OnUnreachable,
+    prefers_stored: bool,
     /// Set by the first call. It keeps what this client knows of the limiter.
     driver: OnceLock<Arc<Driver>>,
     /// Set by the first call for permits, which makes the limit of this handle that of the client.
@@ -123,7 +125,16 @@ impl RateLimiter {
         let on_unreachable = OnUnreachable::default();
         let (driver, offered) = (OnceLock::new(), OnceLock::new());
         let instruments = context.instruments(Kind::RateLimiter);
-        RateLimiter { context, parts, on_unreachable, driver, offered, waits: Arc::default(), instruments }
+        RateLimiter {
+            context,
+            parts,
+            on_unreachable,
+            prefers_stored: false,
+            driver,
+            offered,
+            waits: Arc::default(),
+            instruments,
+        }
     }
 
     /// Sets the permits of a period as a number that may have a fraction: 0.5 per second is one permit in two seconds. Sets the
@@ -171,6 +182,24 @@ impl RateLimiter {
         self
     }
 
+    /// Sets whether this handle uses the stored limit instead of bringing its own. Default: `false`.
+    ///
+    /// Its own numbers then apply only while the limiter has no limit. Use this in a script that shares a service's limiter.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # fn example(client: zkcoord::Client) {
+    /// let limiter = client.rate_limiter("/limits/sms", 1, Duration::from_secs(60)).prefer_stored(true);
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn prefer_stored(mut self, prefer: bool) -> RateLimiter {
+        self.prefers_stored = prefer;
+        self.offered = OnceLock::new();
+        self
+    }
+
     /// Sets what happens to calls when no server answers. By default they fail, and [`acquire`](RateLimiter::acquire) waits for a
     /// connection.
     ///
@@ -179,7 +208,7 @@ impl RateLimiter {
     /// answered so when no server could be reached for a quarter of the session timeout, or at its own deadline if that comes
     /// first: with `Allow` it returns as if the permits had been granted, and with `Deny` it fails with `TIMEOUT`. That quarter
     /// counts from the loss of the connection, so later calls are answered at once until there is a connection again. Other errors,
-    /// like `NOT_AUTHORIZED`, are not affected.
+    /// like `NOT_AUTHORIZED`, are not affected. Such answers show in [`Decision::degraded`], the metrics and the log.
     ///
     /// # Examples
     /// ```no_run
@@ -303,7 +332,7 @@ impl RateLimiter {
     /// # Ok(()) }
     /// ```
     pub fn peek(&self, permits: u64) -> Op<Decision> {
-        let (choice, undecided) = (self.on_unreachable, self.undecided());
+        let (choice, undecided) = (self.on_unreachable, self.degraded(self.undecided()));
         self.start(permits, move |driver, context, deadline, limit| {
             choice.apply(&context, peek(driver, &context, permits, deadline, choice, limit), undecided)
         })
@@ -480,7 +509,17 @@ impl RateLimiter {
     /// Returns the function that makes a decision without a server.
     fn undecided(&self) -> impl FnOnce(bool) -> Result<Decision> + Send + 'static {
         let parts = self.parts.clone();
-        move |allowed| Ok(Decision::unknown(allowed, &parts?.1))
+        move |allowed| Ok(Decision { degraded: true, ..Decision::unknown(allowed, &parts?.1) })
+    }
+
+    /// Wraps a function that answers without a server, so that each answer is counted and logged.
+    fn degraded<T, F: FnOnce(bool) -> T>(&self, answer: F) -> impl FnOnce(bool) -> T + use<T, F> {
+        let parts = self.parts.as_ref().ok().filter(|_| self.on_unreachable != OnUnreachable::Raise);
+        let subject = parts.map(|(path, _)| (self.instruments.clone(), path.clone()));
+        move |allowed| {
+            subject.inspect(|(instruments, path)| note_degraded(instruments, path.as_str(), allowed));
+            answer(allowed)
+        }
     }
 
     /// Returns an operation for permits whose answer comes from `enter`, or from `otherwise` if no server answers.
@@ -490,9 +529,9 @@ impl RateLimiter {
         otherwise: impl FnOnce(bool) -> Result<T> + Send + 'static,
         enter: impl FnOnce(Arc<Driver>, Arc<Context>, Deadline) -> Result<Answer<T>> + Send + 'static,
     ) -> Op<T> {
-        let choice = self.on_unreachable;
+        let (choice, otherwise) = (self.on_unreachable, self.degraded(otherwise));
         if let Ok((_, driver, limit)) = self.driver() {
-            self.offered.get_or_init(|| driver.offer(limit));
+            self.offered.get_or_init(|| driver.offer(limit, self.prefers_stored));
         }
         self.start(permits, move |driver, context, deadline, _| {
             let answer = enter(driver.clone(), context.clone(), deadline);

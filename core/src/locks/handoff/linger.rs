@@ -19,6 +19,7 @@ use crate::context::Context;
 use crate::locks::guard;
 use crate::locks::held::HeldNode;
 use crate::locks::queue::node_name::ContenderName;
+use crate::locks::queue::without_lookalikes;
 use crate::op::Deadline;
 use crate::runtime::guarded;
 use crate::session::{Loss, REVOCATIONS, Tenant, WatchEvent};
@@ -112,6 +113,7 @@ impl LocalQueue {
         let Some(link) = held_node.session().linked_now() else { return };
         let (own, others) = join(link.watch(held_node.node()), link.watch_children(self.path.as_str())).await;
         let (Ok((data, mut own)), Ok((names, mut others))) = (own, others) else { return };
+        let Ok(names) = without_lookalikes(&link, self.path.as_str(), names).await else { return };
         let contenders = names.iter().filter(|name| ContenderName::parse(name).is_some());
         if contenders.count() > 1 || REVOCATIONS.contains(&&*data) {
             return;

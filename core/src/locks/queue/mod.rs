@@ -58,6 +58,7 @@ use crate::path::{ZnodePath, name_of};
 use crate::session::{Fault, Names, Refusal, Session, SharedListing, Waiting};
 
 pub(crate) use blocker::{Blocker, identity, is_connected};
+pub(crate) use inspect::without_lookalikes;
 use inspect::{Contender, Queue};
 use node_name::{Kind, Scheme};
 pub(crate) use order::first_contender;
@@ -228,6 +229,9 @@ impl LockAttempt {
                 State::Listing => Box::pin(queued.list()).await?,
                 State::Reconnected => Box::pin(queued.list_shared()).await?,
                 State::Confirming(receiver) => Box::pin(queued.confirm(receiver)).await?,
+                State::Listed(view, receiver) if order::has_doubtful(&view.names) => {
+                    Box::pin(queued.find_position_among_lookalikes(view, receiver)).await?
+                }
                 State::Listed(view, receiver) => queued.find_position(view, receiver)?,
                 State::BehindOwn(mut receiver) => queued.wait_behind_own(&mut receiver).await?,
                 State::BehindOther(ahead, shared) => queued.wait_behind_other(ahead, shared).await?,

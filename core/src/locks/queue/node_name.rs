@@ -1,7 +1,7 @@
 //! The contenders of a lock's queue, read from the names in its directory.
 //!
 //! zkcoord creates names of Curator or of kazoo, as the caller chooses. It reads those of Curator, kazoo, go-zookeeper and the
-//! recipes that come with ZooKeeper. Other children are ignored.
+//! recipes that come with ZooKeeper. `inspect/lookalikes.rs` decides on other names that end in a sequence number.
 
 use uuid::Uuid;
 
@@ -225,6 +225,20 @@ impl<'a> ContenderName<'a> {
         };
         let sequence = i32::try_from(sign * digits.parse::<i64>().ok()?).ok()?;
         Some(ContenderName { name, sequence, marker })
+    }
+
+    /// Returns whether a known recipe gives this name. Invoices and queued messages have names that end in a number too.
+    pub(crate) fn is_known(&self) -> bool {
+        if self.name.starts_with("_c_") {
+            return true;
+        }
+        let head = self.name.trim_end_matches(|c: char| c.is_ascii_digit()).trim_end_matches('-');
+        let is_session = |id: &str| id.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+        match self.marker {
+            Marker::Lock => head == "lock" || head.ends_with("-lock"),
+            Marker::Dash => head.strip_prefix("x-").is_some_and(is_session),
+            _ => true,
+        }
     }
 
     /// Returns whether the node's owner may create a successor with the same number. Write locks of Curator (from 5.5) and of

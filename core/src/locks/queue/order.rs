@@ -12,6 +12,8 @@ pub(crate) struct Order {
     places: Vec<Place>,
     /// The index of a name whose number shows that the numbers are used up.
     exhausted: Option<u32>,
+    /// Some names are not those of a known recipe.
+    has_doubtful: bool,
 }
 
 /// One contender. It has no name of its own, because there may be many contenders.
@@ -32,6 +34,11 @@ pub(super) fn contains(names: &Names, name: &str) -> bool {
         [only] => only == name,
         _ => names.derived(Order::new).contains(names, name),
     }
+}
+
+/// Returns whether an attempt must look for lookalikes beside its own node.
+pub(super) fn has_doubtful(names: &Names) -> bool {
+    names.len() > 1 && names.derived(Order::new).has_doubtful
 }
 
 /// Returns the name of the first contender.
@@ -64,11 +71,13 @@ impl Order {
     pub(crate) fn new(names: &[String]) -> Order {
         let parsed = names.iter().zip(0_u32..);
         let parsed = parsed.filter_map(|(name, index)| Some((ContenderName::parse(name)?, index)));
+        let mut has_doubtful = false;
+        let parsed = parsed.inspect(|(name, _)| has_doubtful |= !name.is_known());
         // Equal numbers stay in the order of the listing.
         let mut keys: Vec<_> =
             parsed.map(|(name, index)| (name.sequence, index, name.excludes(Kind::Read))).collect();
         keys.sort_unstable();
-        let mut order = Order { places: Vec::with_capacity(keys.len()), exhausted: None };
+        let mut order = Order { places: Vec::with_capacity(keys.len()), exhausted: None, has_doubtful };
         let (mut writers, mut last_writer) = (0, 0);
         for (sequence, name, excludes_readers) in keys {
             if is_used_up(sequence) {

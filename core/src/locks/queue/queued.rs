@@ -8,13 +8,13 @@ use super::node_name::{Kind, are_of_one_client};
 use super::order::{self, Order};
 use super::position::Position;
 use super::watches::{Ahead, WatchedNode, Watches};
-use super::{Interruption, LockAttempt, State, View, without_order};
+use super::{Interruption, LockAttempt, State, View, without_lookalikes, without_order};
 use crate::locks::guard::Guard;
 use crate::locks::held::HeldNode;
 use crate::locks::succession::GrantReceiver;
 use crate::path::name_of;
 use crate::session::{
-    Created, Fault, Link, Refusal, Session, SharedListing, Tenant, Waiting, WatchEvent, watch_over,
+    Created, Fault, Link, Listing, Refusal, Session, SharedListing, Tenant, Waiting, WatchEvent, watch_over,
 };
 
 /// An attempt whose node is in the queue.
@@ -42,6 +42,23 @@ impl Queued<'_> {
         self.waiting.set_next();
         let names = self.attempt.list(self.session).await?;
         Ok(State::Listed(View { names, shared: None }, receiver))
+    }
+
+    /// Step 4 in a directory with children that may only look like contenders.
+    pub(super) async fn find_position_among_lookalikes(
+        &mut self,
+        View { names, shared }: View,
+        receiver: Option<GrantReceiver>,
+    ) -> Result<State, Interruption> {
+        let link = self.session.settled_link().await.map_err(|_| Interruption::Requeue)?;
+        match without_lookalikes(&link, self.attempt.directory.as_str(), names.to_vec()).await {
+            Ok(names) => self.find_position(View { names: Arc::new(Listing::new(names)), shared }, receiver),
+            Err(Fault::Unknown) => {
+                self.session.wait_reconnect(&link).await;
+                Ok(State::Reconnected)
+            }
+            Err(fault) => Err(self.attempt.interruption(fault)),
+        }
     }
 
     /// Step 4. Drops the names, because the wait and the list may both be long.

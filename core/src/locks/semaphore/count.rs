@@ -35,6 +35,10 @@ pub(super) enum Stored {
 impl Stored {
     fn of(data: &[u8], version: i32) -> Stored {
         match <[u8; 4]>::try_from(data) {
+            // Text, such as kazoo's "1000", would read as more than half a billion permits.
+            Ok(bytes) if bytes[0] >= b' ' && bytes.trim_ascii().iter().all(u8::is_ascii_graphic) => {
+                Stored::Unusable
+            }
             Ok(bytes) => Stored::Permits(i32::from_be_bytes(bytes)),
             Err(_) if data.is_empty() => Stored::Nothing { version },
             Err(_) => Stored::Unusable,

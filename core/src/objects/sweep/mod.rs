@@ -5,7 +5,7 @@
 //!    and one list of names for each level.
 //!    Stripes are not read here: those of clients that are gone are merged into their counter (`counters/stripes.rs`).
 //! 3. When all children of a page are done, find the nodes in it that count no more (`node.rs`), by the earliest time that the
-//!    leader's clock can show.
+//!    leader's clock can show. Leave out those with an operator's ACL, which would be lost with them.
 //! 4. Delete them, each on condition that it is the node that was read, unchanged and without other children (`delete.rs`).
 //!
 //! A dry run leaves out step 4. A node that changes meanwhile is left to the next sweep, and so is one that the ACL protects.
@@ -19,7 +19,8 @@ mod requests;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join;
+use futures_util::future::{join, try_join_all};
+use tokio::sync::oneshot;
 
 use crate::context::Context;
 use crate::counters::stripes::{is_stripe, merge_stripes};
@@ -147,7 +148,10 @@ impl Sweep<'_> {
             requests::answered(merge_stripes(&link, path, now, dry_run).await)
         };
         match self.request(merge).await? {
-            Ok(merged) => self.report.count(Kind::Stripe, merged),
+            Ok(merged) => {
+                self.report.count(Kind::Stripe, merged.len());
+                self.report_paths(merged).await;
+            }
             Err(refusal) => self.note_refusal(path, &refusal),
         }
         Ok(())
@@ -177,7 +181,7 @@ impl Sweep<'_> {
 
     /// Does steps 3 and 4, and tells the page above what is left.
     async fn finish(&mut self, page: Page, mut above: Option<&mut Page>) -> Result<()> {
-        let (mut parents, mut garbage) = (Vec::new(), Vec::new());
+        let mut garbage = Vec::new();
         for (parent, node) in page.nodes {
             let expired = match node.expiry(self.options, above.is_none()) {
                 Some((kind, None)) => Some(kind),
@@ -185,21 +189,21 @@ impl Sweep<'_> {
                 None => None,
             };
             match (expired, &mut above) {
-                (Some(kind), _) => {
-                    parents.push(parent);
-                    garbage.push(node.into_garbage(kind));
-                }
+                (Some(kind), _) => garbage.push((parent, node.into_garbage(kind))),
                 (None, Some(above)) => above.nodes[parent].1.note_remaining(node),
                 (None, None) => {}
             }
         }
+        let (parents, garbage): (Vec<_>, Vec<_>) = self.unprotected(garbage).await?.into_iter().unzip();
         let garbage: Arc<[Garbage]> = garbage.into();
+        let mut swept = Vec::new();
         for ((parent, node), outcome) in parents.into_iter().zip(&*garbage).zip(self.delete(&garbage).await?)
         {
             match &outcome {
                 Ok(()) => {
                     tracing::debug!(path = node.path, dry_run = self.options.dry_run, "swept");
                     self.report.count(node.kind, 1);
+                    swept.push(node.path.clone());
                 }
                 Err(refusal) => self.note_refusal(&node.path, refusal),
             }
@@ -207,7 +211,27 @@ impl Sweep<'_> {
                 above.nodes[parent].1.children -= 1;
             }
         }
+        self.report_paths(swept).await;
         Ok(())
+    }
+
+    /// Returns the nodes that have no operator's ACL, and counts the others as refused.
+    async fn unprotected(&mut self, garbage: Vec<(usize, Garbage)>) -> Result<Vec<(usize, Garbage)>> {
+        if garbage.is_empty() {
+            return Ok(garbage);
+        }
+        let (options, nodes) = (self.context.options(), &garbage);
+        let check = |_, link: Arc<Connection>, _| async move {
+            let checks: Vec<_> =
+                nodes.iter().map(|(_, node)| requests::check_acl(&link, options, node)).collect();
+            try_join_all(checks).await
+        };
+        let outcomes = self.request(check).await?;
+        let checked = garbage.into_iter().zip(outcomes).filter_map(|((parent, node), outcome)| {
+            outcome.inspect_err(|refusal| self.note_refusal(&node.path, refusal)).ok()?;
+            Some((parent, node))
+        });
+        Ok(checked.collect())
     }
 
     /// Does step 4, and returns the outcome for each node.
@@ -283,6 +307,17 @@ impl Sweep<'_> {
             }
             self.report.refused += 1;
         }
+    }
+
+    /// Waits for the callback, so that it has seen every path when the sweep ends, and paths do not pile up.
+    async fn report_paths(&self, paths: Vec<String>) {
+        let Some(on_path) = self.options.on_path.clone().filter(|_| !paths.is_empty()) else { return };
+        let (running, finished) = oneshot::channel::<()>();
+        callback::dispatch(move || {
+            paths.iter().for_each(|path| on_path(path));
+            drop(running);
+        });
+        let _dropped = finished.await;
     }
 
     fn report_progress(&mut self) {

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use super::SweepReport;
 
+type OnPath = Arc<dyn Fn(&str) + Send + Sync>;
+
 /// Options of [`Client::sweep`](crate::Client::sweep).
 ///
 /// # Examples
@@ -21,6 +23,7 @@ pub struct SweepOptions {
     pub(super) dry_run: bool,
     pub(super) once_older_than: Option<Duration>,
     pub(super) empty_directories: bool,
+    pub(super) on_path: Option<OnPath>,
     pub(super) on_progress: Option<Arc<dyn Fn(SweepReport) + Send + Sync>>,
 }
 
@@ -33,7 +36,7 @@ impl SweepOptions {
         SweepOptions::default()
     }
 
-    /// Only counts what would be deleted.
+    /// Only counts what would be deleted. [`on_path`](SweepOptions::on_path) lists it.
     ///
     /// # Examples
     /// See [`SweepOptions`].
@@ -66,6 +69,19 @@ impl SweepOptions {
     /// ```
     pub fn empty_directories(mut self, delete: bool) -> SweepOptions {
         self.empty_directories = delete;
+        self
+    }
+
+    /// Calls `callback` with the path of each object that is deleted, or would be in a dry run.
+    ///
+    /// The callback runs on the callback thread, and the sweep waits for it. It must not make waiting calls.
+    ///
+    /// # Examples
+    /// ```
+    /// let options = zkcoord::SweepOptions::new().dry_run(true).on_path(|path| println!("{path}"));
+    /// ```
+    pub fn on_path(mut self, callback: impl Fn(&str) + Send + Sync + 'static) -> SweepOptions {
+        self.on_path = Some(Arc::new(callback));
         self
     }
 

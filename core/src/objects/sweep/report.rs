@@ -32,7 +32,7 @@ pub struct SweepReport {
     pub stripes: usize,
     /// The empty directories; see [`SweepOptions::empty_directories`](crate::SweepOptions::empty_directories).
     pub directories: usize,
-    /// The number of nodes that were left out because the servers refused to read, list or delete them. The log names the first.
+    /// The number of nodes that were left out because of an operator's ACL or a refused request. The log names the first.
     pub refused: usize,
 }
 

@@ -2,7 +2,9 @@
 
 use futures_util::future::join_all;
 
-use crate::session::{Entry, Fault, Link, Refusal, Write};
+use super::node::Garbage;
+use super::report::Kind;
+use crate::session::{ClientOptions, Entry, Fault, Link, Refusal, Write};
 
 /// The number of nodes whose writes share a transaction.
 const TRANSACTION: usize = 120;
@@ -29,6 +31,23 @@ pub(super) async fn read<T>(
         });
     }
     concatenated(join_all(groups).await)
+}
+
+/// Refuses a node if deleting it would lose an operator's ACL.
+pub(super) async fn check_acl(
+    link: &Link,
+    options: &ClientOptions,
+    node: &Garbage,
+) -> Result<Result<(), Refusal>, Fault> {
+    // The name of a record is never used again, and the servers delete the key of a miss guard anyway.
+    if matches!(node.kind, Kind::Record | Kind::MissKey) {
+        return Ok(Ok(()));
+    }
+    let foreign = || Refusal::Other("its ACL is not the one that this client gives its nodes".to_owned());
+    Ok(match answered(link.acl(&node.path).await)? {
+        Err(Refusal::NoNode) => Ok(()),
+        acl => acl.and_then(|acl| options.can_recreate(&acl).then_some(()).ok_or_else(foreign)),
+    })
 }
 
 /// Applies the writes for each node together or not at all. There may be none for a node.

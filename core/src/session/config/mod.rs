@@ -2,6 +2,7 @@
 
 mod connect_string;
 mod options;
+mod own_acl;
 mod sasl;
 mod tls;
 

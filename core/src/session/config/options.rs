@@ -38,6 +38,9 @@ impl std::fmt::Debug for ClientOptions {
 impl ClientOptions {
     const MAX_IDENTITY_BYTES: usize = 1024;
 
+    /// A server closes the connection if a request exceeds `jute.maxbuffer`, which would look like an outage.
+    const MAX_AUTH_BYTES: usize = 1_000_000;
+
     /// Validates the options.
     ///
     /// # Errors
@@ -58,6 +61,10 @@ impl ClientOptions {
             ));
         }
         self.sasl.iter().try_for_each(Sasl::check)?;
+        if self.auth.iter().any(|(scheme, secret)| scheme.len() + secret.len() > Self::MAX_AUTH_BYTES) {
+            let problem = format!("must be at most {} bytes long", Self::MAX_AUTH_BYTES);
+            return Err(Error::invalid_argument("auth", "...", problem));
+        }
         // The scheme is sent to the servers, which log it.
         if self.auth.iter().any(|(scheme, _)| scheme.contains(':')) {
             let problem = "must be a name like \"digest\", without \":\"; give the scheme first and the credentials second";

@@ -62,14 +62,19 @@ impl Sasl {
             true => Ok(()),
             false => Err(Error::invalid_argument(name, "...", problem)),
         };
+        let require_short =
+            |name, text: &str| require(text.len() <= 1024, name, "must be at most 1024 bytes long");
         match &self.0 {
             Mechanism::Digest { user, password } => {
+                require_short("sasl.user", user)?;
                 let is_plain =
                     consists_of(user, |byte| matches!(byte, b' '..=b'~') && !br#""\"#.contains(&byte));
                 require(is_plain, "sasl.user", "must be a name in ASCII, without quotes and backslashes")?;
                 require(!password.is_empty(), "sasl.password", "must not be empty")
             }
             Mechanism::Kerberos { service, host } => {
+                require_short("sasl.service", service)?;
+                require_short("sasl.host", host.as_deref().unwrap_or_default())?;
                 let is_name = |name: &str| {
                     consists_of(name, |byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
                 };

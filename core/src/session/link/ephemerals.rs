@@ -85,6 +85,15 @@ pub(super) struct Need {
 #[derive(Debug)]
 pub(crate) struct Claim<'a>(&'a Ephemerals, Need);
 
+/// Returns how much of `max_ephemeral_bytes` the sequential node `marker` in `directory` takes.
+pub(crate) fn sequential_bytes(options: &ClientOptions, directory: &ZnodePath, marker: &str) -> usize {
+    overhead(options) + directory.as_str().len() + 1 + marker.len() + SEQUENCE
+}
+
+fn overhead(options: &ClientOptions) -> usize {
+    LENGTH + options.hosts.chroot.as_ref().map_or(0, |chroot| chroot.as_str().len())
+}
+
 impl Link {
     /// Keeps room for the sequential node `marker` in `directory`, until the result is dropped (step 1).
     pub(crate) fn claim(&self, directory: &ZnodePath, marker: &str) -> Result<Claim<'_>, Refusal> {
@@ -102,10 +111,9 @@ impl Drop for Claim<'_> {
 
 impl Ephemerals {
     pub(crate) fn new(options: &ClientOptions, keeps_paths: bool) -> Ephemerals {
-        let chroot = options.hosts.chroot.as_ref().map_or(0, |chroot| chroot.as_str().len());
         Ephemerals {
             max_bytes: options.max_ephemeral_bytes,
-            overhead: LENGTH + chroot,
+            overhead: overhead(options),
             nodes: Mutex::new(Nodes { known: keeps_paths.then(FastMap::default), ..Nodes::default() }),
         }
     }

@@ -50,6 +50,7 @@ use throttling::Throttling;
 use traffic::{CHECKS_PER_TIMEOUT, Checks, Flow, Traffic};
 use unlistable::FailedListings;
 
+pub(crate) use ephemerals::sequential_bytes;
 pub(super) use ephemerals::{Ephemerals, KnownNode};
 pub(crate) use fences::Fence;
 pub(super) use high_water::HighWater;

@@ -16,7 +16,7 @@ use super::exchange::{Exchange, Kind};
 use super::unlistable::is_unlistable;
 use crate::session::protocol::limits::{FENCE_PATH, MAX_BYTES, MAX_MEMBERS, MAX_REQUEST};
 use crate::session::protocol::{
-    Created, Entry, Fault, Found, MultiFault, NodeMode, Read, Refusal, Watch, Write, Written,
+    Created, Entry, Fault, Found, MultiFault, NodeAcl, NodeMode, Read, Refusal, Watch, Write, Written,
 };
 use crate::session::wire::{self, Client};
 
@@ -182,6 +182,10 @@ impl Link {
     pub(crate) async fn get(&self, path: &str) -> Result<Entry, Fault> {
         let entry = self.request(Kind::Read, async |client: Arc<Client>| client.get(path).await).await;
         entry.inspect(|entry| self.seen.note_entry(path, entry))
+    }
+
+    pub(crate) async fn acl(&self, path: &str) -> Result<NodeAcl, Fault> {
+        self.request(Kind::Read, async |client: Arc<Client>| client.acl(path).await).await
     }
 
     /// Returns the number that the next sequential child of a node gets, which is the number of children created so far.

@@ -47,3 +47,19 @@ impl Acl {
         }
     }
 }
+
+/// The ACL of an existing node.
+#[derive(Debug)]
+pub(crate) struct NodeAcl {
+    pub(crate) entries: Vec<AclEntry>,
+    /// It was set after the node was created, which zkcoord never does.
+    pub(crate) was_changed: bool,
+}
+
+/// The permissions of one identity.
+#[derive(Debug)]
+pub(crate) struct AclEntry {
+    pub(crate) permissions: i32,
+    pub(crate) scheme: String,
+    pub(crate) id: String,
+}

@@ -9,6 +9,7 @@ mod request;
 mod watch;
 
 pub use acl::Acl;
+pub(crate) use acl::{AclEntry, NodeAcl};
 pub(crate) use fault::{Fault, LinkEnd, MultiFault, Refusal, hexadecimal};
 pub(crate) use listing::{Listing, Names, SharedListing};
 pub(crate) use operations::{Operation, Operations};

@@ -10,8 +10,8 @@ use super::convert::{acl_entries, create_mode, found, notification};
 use super::error::Error;
 use crate::runtime::OwnedTask;
 use crate::session::protocol::{
-    Acl, Children, Created, Entry, Fault, Found, LinkEnd, MultiFault, NodeMode, Notification, Read, Write,
-    Written,
+    Acl, Children, Created, Entry, Fault, Found, LinkEnd, MultiFault, NodeAcl, NodeMode, Notification, Read,
+    Write, Written,
 };
 
 /// The id and the password of a session, with which another connection can resume it.
@@ -135,6 +135,11 @@ impl Client {
 
     pub(crate) async fn get(&self, path: &str) -> Result<Entry, Error> {
         Ok(self.zk.get_data(path).await?.into())
+    }
+
+    pub(crate) async fn acl(&self, path: &str) -> Result<NodeAcl, Error> {
+        let (entries, stat) = self.zk.get_acl(path).await?;
+        Ok(NodeAcl { entries: entries.iter().map(Into::into).collect(), was_changed: stat.aversion != 0 })
     }
 
     pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Error> {

@@ -7,7 +7,7 @@ use zookeeper_client as zk;
 
 use super::error::Error;
 use crate::session::protocol::{
-    Acl, Children, Entry, Fault, Found, NodeMode, Notification, WatchEvent, Written,
+    Acl, AclEntry, Children, Entry, Fault, Found, NodeMode, Notification, WatchEvent, Written,
 };
 
 pub(super) fn acl_entries(acl: Acl) -> Vec<zk::Acl> {
@@ -48,6 +48,17 @@ pub(super) fn notification(watcher: zk::OneshotWatcher) -> Notification {
         Ok(zk::EventType::Session) | Err(_) => WatchEvent::LinkEnded,
         Ok(_) => WatchEvent::Changed,
     }))
+}
+
+impl From<&zk::Acl> for AclEntry {
+    fn from(acl: &zk::Acl) -> AclEntry {
+        use zk::Permission;
+        let bits =
+            [Permission::READ, Permission::WRITE, Permission::CREATE, Permission::DELETE, Permission::ADMIN];
+        let permissions =
+            bits.into_iter().zip(0..).map(|(one, bit)| i32::from(acl.permission().has(one)) << bit).sum();
+        AclEntry { permissions, scheme: acl.scheme().to_owned(), id: acl.id().to_owned() }
+    }
 }
 
 impl From<&zk::Stat> for Children {

@@ -71,6 +71,8 @@ checks! {
     // rate_limiter.rs
     DecisionIsConsistent, DecisionNamesTheLimitInForce, RefusedPermitsAreTaken, BurstIsKept,
     IdleLimiterGrantsABurst, RetryAfterSuffices, ResetFreesPermits, LimitIsKept,
+    // rollouts.rs
+    NewestLiveLimitIsInForce,
     // run_loops.rs
     BadShardStopsNoOther, BadShardIsRetried, AllWorkResumes, EndingRunStartsNothing, LastCheckpointIsStored,
     OnlyFailuresAreReported, RetryBacksOff, RunEndsForItsReason, EveryFailureIsReported,

@@ -53,9 +53,12 @@ impl Driver {
         self.scheduler.lock().idle_state(Instant::now())
     }
 
-    /// Makes the limit of a handle that of this client.
-    pub(crate) fn offer(&self, limit: Limit) {
-        self.scheduler.lock().set_offer(limit, BootInstant::now());
+    /// Makes the limit of a handle that of this client, or only its fallback.
+    pub(crate) fn offer(&self, limit: Limit, is_fallback: bool) {
+        match is_fallback {
+            true => self.scheduler.lock().set_fallback(limit),
+            false => self.scheduler.lock().set_offer(limit, BootInstant::now()),
+        }
     }
 
     /// Fails the waiters, and returns their permits to the node. The result ends when that is done.
@@ -189,7 +192,10 @@ impl Driver {
 
     /// Requests the state of the node. `limit` is assumed if it has none.
     pub(crate) fn read(&self, context: &Arc<Context>, limit: Limit) -> Result<Answer<Reservation>> {
-        let request = Request::new(Command::Report, Offer { limit, made: context.created() });
+        // A program that peeks before each acquire would otherwise never get past a lapsed limit.
+        let own = self.scheduler.lock().offer().filter(|own| own.limit == limit);
+        let offer = own.unwrap_or(Offer { limit, made: context.created() });
+        let request = Request { is_offered: own.is_some(), ..Request::new(Command::Report, offer) };
         self.ledger.request(context, Deadline::Never, request, |caller| caller)
     }
 

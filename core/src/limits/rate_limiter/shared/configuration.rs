@@ -2,6 +2,8 @@
 //!
 //! 1. A client that asks for permits offers the limit that its program gave it. The offer of the client that was made last counts, by
 //!    the leader's clock: in a rolling deployment that is the new limit, whichever processes write next, and also after a rollback.
+//!    An offer lapses when no client has made it for a while (`renewal.rs`), and the next offer replaces it, however old its client is.
+//!    A client without a limit of its own offers nothing. Its fallback counts as the oldest possible offer.
 //! 2. An update changes some parts of the limit in force, which then holds for all clients. Offers are only remembered until an
 //!    update without values puts the offer that counts in force again.
 //! 3. A client that updates offers nothing, because its program may only be a tool. If there is no offer yet, the node records which

@@ -3,6 +3,7 @@
 mod configuration;
 mod limit;
 mod node;
+mod renewal;
 mod request;
 mod reservations;
 mod slot;

@@ -1,11 +1,12 @@
 //! The bytes of a limiter's node.
 //!
-//! Clients of b1cbc7e may share the node, and refuse every text that they would not write themselves. So three facts are stored in
+//! Clients of b1cbc7e may share the node, and refuse every text that they would not write themselves. So four facts are stored in
 //! digits that mean nothing to them:
 //!
 //! - `offered at N`, with a number from 1 to 7 after an update: there is no offer, and the number tells the parts that updates named.
 //!   They read an offer that is older than all others.
 //! - The last three digits of `changed at` count the resets ([`Epoch`]).
+//! - The last four digits of `written at` may tell the age of the offer (`renewal.rs`).
 //! - A window lists the latest permits, at most twice as many as it allows. The earlier ones matter again when the limit is raised or
 //!   later ones are returned. They count as one run with the latest of their moments, which comes first and is written as `M*0`: the
 //!   moment less their number. Rounding `M` up gives both. If `M` needs no rounding, the number is not known, and fills any window.

@@ -47,9 +47,9 @@ pub(crate) struct Demand {
 /// The purpose of a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Command {
-    /// Serves callers that ask for permits. Only this offers the client's limit.
+    /// Serves callers that ask for permits.
     Reserve,
-    /// Changes nothing but what the usages say.
+    /// Applies the usages. Its offer only renews the stored one, or replaces it if it has lapsed.
     Report,
     /// Changes the limit in force. A change without values ends earlier ones.
     Update(LimitChange),
@@ -62,6 +62,8 @@ pub(crate) enum Command {
 pub(crate) struct Request {
     pub(crate) command: Command,
     pub(crate) offer: Offer,
+    /// The client wants the limit in `offer`. Otherwise that is only a fallback for a node without a limit.
+    pub(crate) is_offered: bool,
     pub(crate) usages: Vec<Usage>,
     /// The places in the queue that are to become slots.
     pub(crate) claims: Vec<Slot>,
@@ -91,6 +93,7 @@ impl Request {
         Request {
             command,
             offer,
+            is_offered: matches!(command, Command::Reserve),
             usages: Vec::new(),
             claims: Vec::new(),
             demands: Vec::new(),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::configuration::{Configuration, Epoch, GRACE, Offer};
 use super::limit::{Limit, SLOTS_PER_WINDOW};
+use super::renewal::{self, LAPSE_AFTER, RENEW_AFTER};
 use super::request::{Command, Request, Reservation, micros};
 use super::slot::{Slot, Standing, Usage};
 use super::window::Window;
@@ -29,7 +30,7 @@ pub(crate) struct Reservations {
     /// The moment from which the next permit may be used while permits are spread: from the first one on that a caller had to wait
     /// for, until a window passes without such callers. It is the end of the queue, and all that the node knows of the places in it.
     pub(crate) paced_from: Option<i64>,
-    /// The time of the last write.
+    /// The time of the last write, which also tells the age of the offer (`renewal.rs`).
     pub(crate) written: i64,
 }
 
@@ -95,9 +96,12 @@ impl Reservations {
     ) -> Result<(Reservation, bool)> {
         let mut next = self.clone();
         let has_moved = next.follow_clock(now);
+        let age = next.configuration.map_or(0, |_| renewal::age(next.written, now.earliest));
+        let is_replaced = request.is_offered && age >= LAPSE_AFTER && next.lapse_for(&request.offer);
         let mut changed = match request.command {
-            Command::Reserve => next.offer(&request.offer, now, boot) || has_moved,
-            Command::Report => false,
+            Command::Reserve if request.is_offered => next.offer(&request.offer, now, boot) || has_moved,
+            Command::Reserve => next.offer_at(request.offer.limit, 0, now) || has_moved,
+            Command::Report => is_replaced && next.offer(&request.offer, now, boot),
             Command::Update(change) => {
                 let updated =
                     Configuration::after_update(next.configuration, change, request.offer.limit, now)?;
@@ -106,13 +110,17 @@ impl Reservations {
             }
             Command::Reset => next.reset(),
         };
+        let renews = request.is_offered && next.has_offer(&request.offer);
+        // A client that is only refused, or only waits, must keep its offer too.
+        changed |= renews && age >= RENEW_AFTER;
         next.prune(now.earliest);
         changed |= next.apply_usages(&request.usages, now);
         let reserved = next.limit().map(|limit| next.reserve(&limit, request, now, instant));
         let (slots, refused) = reserved.unwrap_or_default();
         changed |= !slots.is_empty();
         if changed {
-            next.written = if next.configuration.is_some() { now.earliest.max(next.written) } else { 0 };
+            let written = renewal::stamp(now.earliest.max(next.written), if renews { 0 } else { age });
+            next.written = if next.configuration.is_some() { written } else { 0 };
             self.clone_from(&next);
         }
         let is_assumed = next.configuration.is_none_or(|configuration| configuration.named.is_some());
@@ -131,7 +139,7 @@ impl Reservations {
         }
         self.resize(|window| window.resized(window.max(), window.length(), i64::MAX, back));
         self.paced_from = self.paced_from.map(|next| next.saturating_sub(back).max(1));
-        self.written -= back;
+        self.written = renewal::stamp(self.written - back, renewal::age(self.written, self.written));
         if let Some(configuration) = &mut self.configuration {
             configuration.made = (configuration.made - back).max(0);
             // The clients' slots have the old moments.
@@ -140,12 +148,28 @@ impl Reservations {
         true
     }
 
+    fn has_offer(&self, offer: &Offer) -> bool {
+        self.configuration.is_some_and(|configuration| configuration.offered.is_same(&offer.limit))
+    }
+
+    /// Lets the stored offer yield to `offer`. Returns whether they differ.
+    fn lapse_for(&mut self, offer: &Offer) -> bool {
+        let differs = !self.has_offer(offer);
+        if let Some(configuration) = &mut self.configuration {
+            configuration.made = 0;
+        }
+        differs
+    }
+
     /// Takes a client's limit into account. Returns whether it takes the place of another offer.
     fn offer(&mut self, offer: &Offer, now: Moment, boot: BootInstant) -> bool {
+        self.offer_at(offer.limit, now.earliest.saturating_sub(micros(offer.made.until(boot))).max(0), now)
+    }
+
+    fn offer_at(&mut self, limit: Limit, made: i64, now: Moment) -> bool {
         let offered = |node: &Self| node.configuration.map(|known| (known.offered, known.named));
         let before = offered(self);
-        let made = now.earliest.saturating_sub(micros(offer.made.until(boot))).max(0);
-        self.configure(Some(Configuration::after_offer(self.configuration, offer.limit, made, now)), now);
+        self.configure(Some(Configuration::after_offer(self.configuration, limit, made, now)), now);
         before.is_some() && offered(self) != before
     }
 

@@ -14,6 +14,7 @@
 //! 2 and 3 run elsewhere if the queue is long, and in step 4 a heartbeat never waits behind more than a few requests.
 
 mod look;
+mod lookalikes;
 mod summary;
 mod warnings;
 
@@ -31,6 +32,7 @@ use crate::path::{ZnodePath, name_of};
 use crate::runtime::compute;
 use crate::session::{Entry, Fault, Link, Refusal};
 use look::Look;
+pub(crate) use lookalikes::without_lookalikes;
 pub(crate) use summary::Summary;
 use warnings::warnings;
 
@@ -186,7 +188,7 @@ async fn read_queues(link: &Link, directories: Vec<String>, group: usize) -> Res
 /// Looks at each of these queues once.
 async fn look(link: &Link, directories: Vec<String>, group: usize) -> Result<Vec<Look>, Fault> {
     let listings = directories.into_iter().map(|directory| async move {
-        let names = children(link, &directory).await?;
+        let names = without_lookalikes(link, &directory, children(link, &directory).await?).await?;
         if names.len() < LONG {
             return Ok(QueueNames::read(&directory, &names));
         }

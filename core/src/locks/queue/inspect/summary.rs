@@ -1,7 +1,7 @@
 //! A summary of a queue, from the names in its directory alone.
 
 use super::{contenders_among, holders};
-use crate::locks::queue::node_name::{ContenderName, Kind, Marker};
+use crate::locks::queue::node_name::{ContenderName, Kind};
 
 /// The queue in a directory, or the permits of a semaphore.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ impl Summary {
     /// Returns the queue of the contenders among the names of a directory's children, if there are any.
     pub(crate) fn of(names: &[String]) -> Option<Summary> {
         let mut parsed = contenders_among(names);
-        parsed.retain(is_known);
+        parsed.retain(ContenderName::is_known);
         let first = parsed.first()?;
         let all_are = |end| parsed.iter().all(|contender| contender.name.contains(end));
         let any = |kind| parsed.iter().any(|contender| contender.purpose() == kind);
@@ -36,12 +36,6 @@ impl Summary {
         let holders = holders(&parsed).into_iter().filter(|holds| *holds).count();
         Some(Summary { purpose, first: first.name.to_owned(), holders, waiters: parsed.len() - holders })
     }
-}
-
-/// Returns whether the name is one of a known recipe. Queues of messages have names that end in a number too.
-fn is_known(name: &ContenderName<'_>) -> bool {
-    let has = |part| name.name.contains(part);
-    name.marker != Marker::Dash || name.name.starts_with("x-") || has(LEASE) || has(LATCH)
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@ mod spelling;
 use std::fmt;
 
 use super::tls::is_host_name;
-use crate::error::{Error, Result};
-use crate::path::ZnodePath;
+use crate::error::{Error, Result, shorten};
+use crate::path::{self, ZnodePath};
 use pasted::stray_in_server;
 use spelling::misspelling;
 
@@ -19,6 +19,9 @@ pub(crate) use secrets::without_credentials;
 
 /// The end of `hosts` that says that the chroot before it is meant as it is written. No path may end so.
 const LITERAL: &str = "/.";
+
+/// The longest `hosts`: room for the longest chroot and hundreds of servers.
+const MAX_BYTES: usize = 16_384;
 
 /// The problem of a server without TLS among others with TLS.
 const NOT_ENCRYPTED: &str =
@@ -49,6 +52,10 @@ impl ConnectString {
     /// # Errors
     /// `INVALID_ARGUMENT`, with the server at fault, or with the right spelling of the chroot. It shows no password.
     pub(crate) fn parse(hosts: &str, tls: bool) -> Result<ConnectString> {
+        if hosts.len() > MAX_BYTES {
+            let problem = format!("must be at most {MAX_BYTES} bytes long, not {}", hosts.len());
+            return Err(Error::invalid_argument("hosts", "...", problem));
+        }
         if hosts.trim_start().starts_with('<') && hosts.contains("</") {
             let problem = "is XML; write the hosts and ports in it as in \"zk1:2181,zk2:2181/app\"";
             return Err(Error::invalid_argument("hosts", "<...", problem));
@@ -57,6 +64,11 @@ impl ConnectString {
         let refuse = |problem: &str| Error::invalid_argument("hosts", without_credentials(hosts), problem);
         let literal = hosts.strip_suffix(LITERAL);
         let (listed, chroot) = split_chroot(literal.unwrap_or(hosts));
+        // The searches for secrets and misspellings take quadratic time.
+        if chroot.is_some_and(|chroot| chroot.trim_end_matches('/').len() > path::MAX_BYTES) {
+            let problem = format!("must be at most {} bytes long", path::MAX_BYTES);
+            return Err(Error::invalid_argument("hosts (chroot)", "...", problem));
+        }
         let parsed = ConnectString::parse_parts(listed, chroot, tls, &refuse);
         let doubtful = chroot.filter(|_| literal.is_none());
         if (parsed.is_err() && hosts.contains('@')) || doubtful.is_some_and(names_server) {
@@ -91,7 +103,7 @@ impl ConnectString {
                 Ok(server) => return Ok(server),
                 Err(problem) => stray_in_server(server).unwrap_or(problem),
             };
-            Err(refuse(&format!("server {:?} {problem}", without_credentials(server))))
+            Err(refuse(&format!("server {} {problem}", shorten(&without_credentials(server)))))
         });
         let servers = servers.collect::<Result<_>>()?;
         let chroot =
@@ -208,6 +220,9 @@ fn split_server(server: &str) -> Result<(&str, u16), &'static str> {
     };
     if host.is_empty() {
         return Err("has an empty host");
+    }
+    if host.len() > 255 {
+        return Err("has a host name of more than 255 bytes");
     }
     if host.contains('@') {
         return Err("has an \"@\" in its host");

@@ -51,8 +51,8 @@ pub(super) fn misspelling(listed: &str, chroot: &str) -> Option<String> {
         let stray = stray(&chroot[..at], c, &chroot[at + c.len_utf8()..], has_port)?;
         Some((at, stray))
     })?;
-    // All before an "@" may be a user and a password with a slash.
-    let (right, root) = match chroot.contains('@') {
+    // All before an "@" may be a user and a password with a slash. A long text would bury the advice.
+    let (right, root) = match chroot.contains('@') || listed.len() + chroot.len() > 500 {
         true => ("zk1:2181,zk2:2181/app".to_owned(), "/...".to_owned()),
         false => (right_spelling(listed, &chroot[..at], &chroot[at..], stray), without_credentials(chroot)),
     };

@@ -8,6 +8,9 @@ use super::span::{Moment, Span};
 /// The time within which all clients learn of another limit.
 const SPREADING: Millis = 11_000;
 
+/// The time after the start of a granted call in which its offer cannot lapse. The permits may have been reserved a while before.
+const RENEWED_FOR: Millis = 7000;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limit {
     pub permits: u64,
@@ -75,13 +78,31 @@ impl Limits {
         if spread().next().is_none() || limits.len() < updates.count() {
             let is_stored =
                 |span: &Span| has_spread(span) && created.is_some_and(|created| created <= span.ended.time);
-            let stored = self.offers.iter().filter(|offer| offer.confirmed.iter().any(is_stored));
-            let newest = stored.map(|offer| offer.connected.began.time).max().unwrap_or(0);
+            // When the newest offer lapses, any other may take its place until the next newest is made again.
+            let made = self.offers.iter().filter(|offer| offer.first_made <= until);
+            let newest = made.max_by_key(|offer| offer.connected.began.time).filter(|offer| {
+                let stored = offer.confirmed.iter().rposition(is_stored);
+                self.is_clearly_newest(offer, until)
+                    && stored.is_some_and(|first| self.is_renewed(&offer.confirmed[first..], until))
+            });
+            let newest = newest.map_or(0, |offer| offer.connected.began.time);
             let counts = |offer: &&Offer| {
                 offer.first_made <= until && offer.connected.ended.time + self.margin >= newest
             };
             limits.extend(self.offers.iter().filter(counts).map(|offer| offer.limit));
         }
         limits
+    }
+
+    fn is_clearly_newest(&self, offer: &Offer, until: Millis) -> bool {
+        let mut rivals =
+            self.offers.iter().filter(|other| other.first_made <= until && other.limit != offer.limit);
+        rivals.all(|other| other.connected.ended.time + self.margin < offer.connected.began.time)
+    }
+
+    /// Returns whether these calls have kept their offer from lapsing until a time.
+    fn is_renewed(&self, calls: &[Span], until: Millis) -> bool {
+        let renewals = calls.iter().skip(1).map(|next| next.ended.time.min(until)).chain([until]);
+        calls.iter().zip(renewals).all(|(call, next)| next + 2 * self.margin < call.began.time + RENEWED_FOR)
     }
 }

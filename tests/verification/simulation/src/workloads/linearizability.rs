@@ -47,6 +47,8 @@ pub struct Call {
 impl Call {
     /// The specification: returns the value after the call, and its answer.
     fn apply(&self, before: i64) -> (i64, Answer) {
+        // A value outside the bounds may move towards them.
+        let bounds = before.min(*self.bounds.start())..=before.max(*self.bounds.end());
         let (after, answer) = match self.action {
             Action::Damage => return (DAMAGED, Answer::Done(true)),
             Action::Repair(new) if before == DAMAGED => (Some(new), Some(Answer::Done(true))),
@@ -56,12 +58,12 @@ impl Call {
             Action::CompareAndSet(expected, _) if expected != before => return (before, Answer::Done(false)),
             Action::Add(n) => (before.checked_add(n), None),
             Action::AddSaturating(n) => {
-                (Some(before.saturating_add(n).clamp(*self.bounds.start(), *self.bounds.end())), None)
+                (Some(before.saturating_add(n).clamp(*bounds.start(), *bounds.end())), None)
             }
             Action::Set(new) | Action::CompareAndSet(_, new) => (Some(new), Some(Answer::Done(true))),
             Action::GetAndSet(new) => (Some(new), Some(Answer::Value(before))),
         };
-        match after.filter(|after| self.bounds.contains(after)) {
+        match after.filter(|after| bounds.contains(after)) {
             Some(after) => (after, answer.unwrap_or(Answer::Value(after))),
             None => (before, Answer::Overflow),
         }

@@ -17,6 +17,7 @@ mod once;
 mod permits;
 mod queues;
 mod rate_limiter;
+mod rollouts;
 mod run_loops;
 mod shards;
 pub mod span;

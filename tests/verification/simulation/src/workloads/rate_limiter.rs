@@ -187,11 +187,13 @@ impl RateLimiters {
             Some(decision.remaining) <= most && decision.allowed == decision.retry_after.is_zero(),
             "{decision:?}"
         );
-        // A decision that was made without a server does not say so, and may name the limit of its handle.
-        let limits = if choice == OnUnreachable::Raise {
-            self.in_force(caller, began.time, world::now())
-        } else {
+        let chosen = if decision.allowed { OnUnreachable::Allow } else { OnUnreachable::Deny };
+        check!(DecisionIsConsistent, !decision.degraded || choice == chosen, "{decision:?} with {choice:?}");
+        // A decision that was made without a server names the limit of its handle.
+        let limits = if decision.degraded {
             self.limits.clone()
+        } else {
+            self.in_force(caller, began.time, world::now())
         };
         check!(
             DecisionNamesTheLimitInForce,
@@ -286,6 +288,9 @@ impl Workload for RateLimiters {
             }
             sleep(2 * longest + 10_000 + self.clocks.error(longest)).await;
             self.check_free(caller, limit).await;
+            if chance(0.3) {
+                super::rollouts::check(caller).await;
+            }
         }
         .boxed()
     }

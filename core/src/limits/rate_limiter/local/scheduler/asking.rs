@@ -65,6 +65,7 @@ impl Scheduler {
         Some(Request {
             command: Command::Reserve,
             offer: self.offer,
+            is_offered: self.has_offered,
             usages: self.permit_cache.take_report(&self.limit),
             claims,
             demands,

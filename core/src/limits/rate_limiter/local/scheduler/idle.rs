@@ -12,6 +12,7 @@ use crate::util::time::Instant;
 pub(in crate::limits::rate_limiter) struct IdleState {
     /// Another limit takes the place of this one.
     offer: Offer,
+    has_offered: bool,
     /// The permits that may be refunded.
     used: Vec<Slot>,
     /// The time from which on no permit counts.
@@ -21,16 +22,21 @@ pub(in crate::limits::rate_limiter) struct IdleState {
 impl Scheduler {
     /// Returns what to keep when this scheduler is dropped at `instant`, if anything.
     pub(in crate::limits::rate_limiter) fn idle_state(&self, instant: Instant) -> Option<IdleState> {
-        let offer = self.offer()?;
+        let (offer, has_offered, used) = (self.offer, self.has_offered, self.permit_cache.used());
+        if !has_offered && used.is_empty() {
+            return None;
+        }
         let (since, left) = match self.last_known.as_ref().zip(self.clock) {
             Some(((node, _), (leader, at))) => (at, node.idle_from()?.saturating_sub(leader.latest)),
             None => (instant, self.limit.length()),
         };
         let until = since.checked_add(Duration::from_micros(left.try_into().ok()?))?;
-        (until > instant).then(|| IdleState { offer, used: self.permit_cache.used(), until })
+        (until > instant).then_some(IdleState { offer, has_offered, used, until })
     }
 
-    pub(in crate::limits::rate_limiter) fn resumed(IdleState { offer, used, .. }: IdleState) -> Scheduler {
-        Scheduler { has_offered: true, permit_cache: PermitCache::with_used(used), ..Scheduler::new(offer) }
+    pub(in crate::limits::rate_limiter) fn resumed(
+        IdleState { offer, has_offered, used, .. }: IdleState,
+    ) -> Scheduler {
+        Scheduler { has_offered, permit_cache: PermitCache::with_used(used), ..Scheduler::new(offer) }
     }
 }

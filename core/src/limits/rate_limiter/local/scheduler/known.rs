@@ -148,6 +148,7 @@ impl Scheduler {
                 false => after(known.free_from(permits.saturating_sub(held))).max(MIN_RETRY),
             },
             reset_after: known.idle_from().map_or(Duration::ZERO, after),
+            degraded: false,
         }
     }
 

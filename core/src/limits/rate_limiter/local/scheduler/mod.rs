@@ -75,7 +75,7 @@ pub(super) enum Wake {
 pub(super) struct Scheduler {
     /// The limit of this client, which need not be in force.
     offer: Offer,
-    /// A caller has asked for permits. Until then the limit in `offer` is a placeholder.
+    /// A handle with a limit of its own has asked for permits. Until then the limit in `offer` is a fallback.
     has_offered: bool,
     /// The limit in force, as far as it is known.
     limit: Limit,
@@ -161,6 +161,13 @@ impl Scheduler {
         self.has_offered = true;
         // Only the node tells whether it is in force.
         self.last_known = None;
+    }
+
+    /// Sets the limit for a node that has none, unless this client makes an offer.
+    pub(super) fn set_fallback(&mut self, limit: Limit) {
+        if !self.has_offered {
+            self.offer.limit = limit;
+        }
     }
 
     fn set_limit(&mut self, limit: Limit) {
@@ -328,7 +335,7 @@ impl Scheduler {
     /// Returns the error of a call for more permits than may ever be used at once.
     fn too_many(&self, permits: u64, max: u64) -> Error {
         let own = self.offer.limit.burst;
-        let problem = match permits <= own {
+        let problem = match self.has_offered && permits <= own {
             true => format!(
                 "more than the limit in force, {max}; a newer client or an update has changed it from {own}"
             ),

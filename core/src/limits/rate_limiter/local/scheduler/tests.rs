@@ -360,6 +360,7 @@ fn a_slot_is_void_after_a_limit_was_changed_and_changed_back() {
         for (permits, millis) in [(2, 1), (1, 2)] {
             own.now = START + millis * MS;
             own.scheduler = Scheduler::new(Offer { limit: limit(permits), made: boot_time(own.now) });
+            own.scheduler.set_offer(limit(permits), boot_time(own.now));
             own.call(2, WaitLimit::None);
         }
         own.call(1, WaitLimit::Endless)

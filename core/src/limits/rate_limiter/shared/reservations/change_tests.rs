@@ -90,6 +90,26 @@ fn the_limit_of_the_newest_client_applies_unless_an_update_has_set_another() {
 }
 
 #[test]
+fn an_offer_stays_while_it_is_made_and_lapses_afterwards() {
+    for canary in [1, 1000] {
+        let mut node = Node::new();
+        let stable = |node: &mut Node| {
+            node.now += SECOND;
+            let offer = Offer { limit: hourly(10), made: BootInstant::BOOT };
+            node.send(&Request { offer, ..request(&[1], 20_000) }).reservations.limit().unwrap().permits
+        };
+        for _ in 0..5 {
+            node.take(hourly(canary), 1);
+            assert_eq!([(); 19].map(|()| stable(&mut node)), [canary; 19]);
+        }
+        assert_eq!(stable(&mut node), 10);
+        node.update(Some(7.0), None, None);
+        node.now += HOUR;
+        assert_eq!(stable(&mut node), 7, "an update does not lapse");
+    }
+}
+
+#[test]
 fn a_limit_that_is_lowered_and_raised_has_exactly_the_permits_left_that_were_not_used() {
     for used in [3, 30, 100] {
         let mut node = Node::new();

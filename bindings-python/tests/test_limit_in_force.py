@@ -1,0 +1,57 @@
+"""The limit in force is one that somebody wants, and a decision without a server says so."""
+
+import re
+
+import pytest
+from conftest import TIMEOUT, Proxied, Sandbox, eventually
+from zkcoord import Client
+
+
+@pytest.mark.parametrize("call", ["check", "peek"])
+def test_the_limit_of_a_removed_canary_lapses(sandbox: Sandbox, client: Client, call: str) -> None:
+    stable = client.rate_limiter("/limit", permits=10, per=3600)
+    assert stable.check(timeout=TIMEOUT)
+
+    def deploy_canary() -> bool:
+        with sandbox.client() as canary:
+            return canary.rate_limiter("/limit", permits=1, per=3600).check(timeout=TIMEOUT).limit == 1
+
+    assert eventually(deploy_canary)
+    # Moving the last write back saves the wait.
+    node = client.value("/limit")
+    stored = node.get()
+    assert stored
+    node.set(re.sub(rb"(?<=written at )\d+", lambda time: b"%d" % (int(time[0]) - 20_000_000), stored.data))
+    decision = getattr(stable, call)(timeout=TIMEOUT)
+    assert (decision.allowed, decision.limit) == (True, 10)
+
+
+def test_a_handle_without_numbers_uses_the_stored_limit(sandbox: Sandbox, client: Client) -> None:
+    script = sandbox.client()
+    assert script.rate_limiter("/sms").check(timeout=TIMEOUT).limit == 100
+    assert client.rate_limiter("/sms", permits=20, per=86400).check(timeout=TIMEOUT).limit == 20
+    for one in (script, client, sandbox.client()):
+        decision = one.rate_limiter("/sms").check(timeout=TIMEOUT)
+        assert (decision.limit, decision.per) == (20, 86400)
+    assert eventually(
+        lambda: sandbox.client().rate_limiter("/sms", permits=100).check(timeout=TIMEOUT).limit == 100
+    )
+
+
+@pytest.mark.parametrize("choice", ["allow", "deny"])
+def test_degraded_decisions_are_visible(proxied: Proxied, caplog: pytest.LogCaptureFixture, choice) -> None:
+    client = proxied.client()
+    limiter = client.rate_limiter("/limit", permits=5, per=3600, on_unreachable=choice, name="api")
+    assert not limiter.check(timeout=TIMEOUT).degraded
+    proxied.proxy.refuse()
+    proxied.proxy.cut()
+    assert eventually(lambda: client.state != "connected")
+    for decision in (limiter.check(), limiter.peek()):
+        assert (decision.allowed, decision.degraded) == (choice == "allow", True)
+    limiter.try_acquire()
+    client.miss_guard("/misses", on_unreachable=choice, name="api").load("key", str, timeout=0)
+    for kind, count in (("rate_limiter", 3), ("miss_guard", 1)):
+        assert f'zkcoord_limit_degraded_total{{kind="{kind}",name="api"}} {count}\n' in client.metrics_text()
+    assert eventually(lambda: "node=/misses" in caplog.text)
+    assert caplog.text.count("on_unreachable decided") == 2
+    proxied.proxy.refuse(False)

@@ -1,0 +1,53 @@
+//! When the offer in a limiter's node was last renewed.
+//!
+//! Clients of earlier releases share the node and refuse any new field. So the offer's age goes into the last four digits of the time
+//! of the last write: [`MARK`] plus the age in seconds. Any other digits mean that the write itself renewed the offer. That suits the
+//! earlier releases, whose writes do not show which limit they want: no offer lapses while they use the limiter.
+//!
+//! One in 10,000 of their writes looks like a lapsed offer by chance. The offer then returns with its client's next request.
+
+const SECOND: i64 = 1_000_000;
+
+/// The age at which a renewal is worth a write of its own, in seconds.
+pub(super) const RENEW_AFTER: i64 = 5;
+
+/// The age at which an offer lapses, in seconds. A client whose callers only wait makes a request every ten seconds, and may have
+/// skipped a renewal just before.
+pub(super) const LAPSE_AFTER: i64 = 20;
+
+const DIGITS: i64 = 10_000;
+const MARK: i64 = 7300;
+
+/// Returns the age at `now`, in seconds, of the offer in a node that was `written` at this time.
+pub(super) fn age(written: i64, now: i64) -> i64 {
+    stored_age(written) + (now / SECOND - written / SECOND).max(0)
+}
+
+/// Returns the time to store for a write at `now`, when the offer has this age. It is at most 13 ms early, and never late.
+pub(super) fn stamp(now: i64, age: i64) -> i64 {
+    if age == 0 || now < DIGITS {
+        return now - stored_age(now);
+    }
+    let marked = (now / DIGITS - 1) * DIGITS + MARK;
+    marked + (age - (now / SECOND - marked / SECOND)).min(LAPSE_AFTER)
+}
+
+fn stored_age(written: i64) -> i64 {
+    Some(written % DIGITS - MARK).filter(|age| (0..=LAPSE_AFTER).contains(age)).unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_age_is_read_back_at_any_time() {
+        for now in 100 * SECOND - DIGITS..100 * SECOND + 2 * DIGITS {
+            for seconds in [0, 1, 19, 20, 5000] {
+                let written = stamp(now, seconds);
+                assert!((now - 13_000..=now).contains(&written));
+                assert_eq!(age(written, now).min(LAPSE_AFTER), seconds.min(LAPSE_AFTER), "at {now}");
+            }
+        }
+    }
+}

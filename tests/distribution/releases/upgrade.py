@@ -1,0 +1,64 @@
+"""Checks that a release and this build share a rate limiter, a counter and a lock, as in a rolling upgrade.
+
+zkcoord-testkit run -- python upgrade.py PACKAGES    PACKAGES is the folder with the release's built Python package
+"""
+
+import os
+import subprocess
+import sys
+import time
+import uuid
+
+import zkcoord
+
+HOSTS = f"{os.environ['ZKCOORD_HOSTS']}/{uuid.uuid4()}"
+# Longer than an offer lasts.
+STAGE = 23
+PROGRAM = """
+import sys, zkcoord
+with zkcoord.connect(sys.argv[1]) as client:
+    for line in sys.stdin:
+        print(eval(line), flush=True)
+"""
+
+
+def released(expression: str) -> str:
+    """Evaluates an expression in the process of the release."""
+    print(expression, file=process.stdin, flush=True)
+    return process.stdout.readline().strip()
+
+
+def old_limit(path: str, permits: int) -> int:
+    """Takes a permit with the release, and returns the limit in force."""
+    return int(
+        released(f"client.rate_limiter({path!r}, permits={permits}, per=3600).check(timeout=30).limit")
+    )
+
+
+def new_limit(path: str, permits: int) -> int:
+    """Takes a permit with this build, and returns the limit in force."""
+    return client.rate_limiter(path, permits=permits, per=3600).check(timeout=30).limit
+
+
+with zkcoord.connect(HOSTS) as client:
+    # The release connects later, so its limit is the newer one.
+    time.sleep(2)
+    command, environment = [sys.executable, "-c", PROGRAM, HOSTS], {**os.environ, "PYTHONPATH": sys.argv[1]}
+    with subprocess.Popen(
+        command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+    ) as process:
+        assert released("zkcoord.__file__") != zkcoord.__file__
+        assert (old_limit("/canary", 900), new_limit("/canary", 100)) == (900, 900)
+        for second in range(STAGE):
+            assert old_limit("/live", 200) == 200
+            time.sleep(1)
+            new_limit("/canary", 100)
+            in_force = new_limit("/live", 100)
+            assert released("client.counter('/counter').increment()") == str(2 * second + 1)
+            assert client.counter("/counter").increment() == 2 * second + 2
+        assert in_force == 200, "the limit of a live client has lapsed"
+        assert new_limit("/canary", 100) == 100, "the limit of the canary has stayed"
+        assert old_limit("/canary", 900) == 900
+        assert client.rate_limiter("/live").check(timeout=30).remaining == 200 - 2 * STAGE - 1
+        with client.mutex("/lock"):
+            assert released("client.mutex('/lock').try_acquire(timeout=30)") == "None"
