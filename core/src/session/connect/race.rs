@@ -4,7 +4,7 @@
 //! 2. Each address is tried on its own, with back-off. An attempt starts when the previous one has failed, or after the stagger.
 //! 3. For a new session, the first link wins.
 //! 4. Only one attempt at a time may resume a session, because each handshake takes it away from the other servers. Meanwhile the
-//!    others *probe* their servers with a throwaway session.
+//!    others *probe* their servers with a throwaway session. So does an address that was silent, before it gets another turn.
 //! 5. A probe that succeeds has measured how long connecting takes. If the resuming attempt takes clearly longer, it is abandoned.
 //! 6. A server's "expired" is believed only after a probe has shown that the server is not behind, or if no server permits one.
 //! 7. If the servers stay behind (`addresses.rs`), the client accepts that they have lost its history, and gives up its session.
@@ -13,7 +13,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{FutureExt, select_all};
+use futures_util::future::{FutureExt, OptionFuture, select_all};
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
 use tokio::sync::{Mutex, Notify};
 use tokio::time::{sleep, timeout};
@@ -92,14 +92,16 @@ impl<'a> Race<'a> {
         if goes_last && addresses.lock().has_several() {
             sleep(self.stagger / 10).await;
         }
-        let mut backoff = Backoff::new(self.session_timeout);
+        let (mut backoff, mut was_silent) = (Backoff::new(self.session_timeout), false);
         loop {
             if addresses.lock().of(candidate.server).contains(&candidate) {
-                let head_start = self.head_start.lock().await;
-                let mut attempt = self.attempt(candidate).boxed();
+                let head_start = OptionFuture::from((!was_silent).then(|| self.head_start.lock())).await;
+                let (started, mut attempt) = (Instant::now(), self.attempt(candidate, was_silent).boxed());
                 let early = timeout(self.stagger, &mut attempt).await;
                 drop(head_start);
-                match if let Ok(outcome) = early { outcome } else { attempt.await } {
+                let outcome = if let Ok(outcome) = early { outcome } else { attempt.await };
+                was_silent = started.elapsed() >= self.session_timeout / 4 && addresses.lock().has_several();
+                match outcome {
                     Ok(link) => {
                         addresses.lock().last_used = Some(candidate);
                         return Ok(link);
@@ -112,12 +114,12 @@ impl<'a> Race<'a> {
     }
 
     /// Steps 3 to 6.
-    async fn attempt(&self, candidate: Candidate) -> Outcome {
+    async fn attempt(&self, candidate: Candidate, was_silent: bool) -> Outcome {
         let attempt = Attempt::new(self.connector, candidate, self.session_timeout);
         if self.resumed.is_none() {
             return attempt.link(None).await;
         }
-        let outcome = if let Ok(_resuming) = self.resuming.try_lock() {
+        let outcome = if !was_silent && let Ok(_resuming) = self.resuming.try_lock() {
             tokio::select! {
                 biased;
                 outcome = attempt.link(self.resumed) => outcome,
