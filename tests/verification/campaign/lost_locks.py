@@ -9,6 +9,7 @@ import time
 import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from itertools import product
 
 import zkcoord
 from zkcoord_testkit import Kit, ZooKeeper
@@ -58,7 +59,7 @@ def hold(hosts: str, session_timeout: int) -> tuple[zkcoord.Client, zkcoord.Guar
 
 
 def main() -> None:
-    """Prints a row for each fault. All its columns are measured at the same time."""
+    """Prints the lost locks at both session timeouts, for each network and fault."""
     logging.disable()
     with (
         Kit() as kit,
@@ -74,23 +75,14 @@ def main() -> None:
             "silent address": f"{servers.hosts},127.0.0.1:{silent.getsockname()[1]}",
             "distant": ",".join(proxy.address for proxy in distant),
         }
-        columns = [(network, timeout) for network in networks for timeout in SESSION_TIMEOUTS]
-        print("fault", *(f"{network}, {timeout} s" for network, timeout in columns), sep=" | ")
-        for name, fault in FAULTS.items():
+        for (network, hosts), (name, fault) in product(networks.items(), FAULTS.items()):
             servers.wait_ready()
-            groups = [
-                list(pool.map(hold, [networks[network]] * HOLDERS, [timeout] * HOLDERS))
-                for network, timeout in columns
-            ]
+            groups = [list(pool.map(hold, [hosts] * HOLDERS, [it] * HOLDERS)) for it in SESSION_TIMEOUTS]
             time.sleep(5)
             fault(servers)
             time.sleep(OBSERVATION)
-            print(
-                name,
-                *(sum(not guard.is_held for _, guard in group) for group in groups),
-                sep=" | ",
-                flush=True,
-            )
+            lost = [sum(not guard.is_held for _, guard in group) for group in groups]
+            print(f"{network}, {name}: {lost}", flush=True)
             list(pool.map(zkcoord.Client.close, [client for group in groups for client, _ in group]))
 
 
