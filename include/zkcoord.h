@@ -1701,7 +1701,7 @@ zkcoord_status zkcoord_mutex_acquire_with_options_async(const zkcoord_mutex *mut
  * Acquires the lock if it is free. Blocks for the server's answer, but does not wait for other holders. Returns a
  * new guard, to be freed with zkcoord_guard_free(), or NULL with ZKCOORD_STATUS_OK if the lock is taken.
  *
- * Fails with ZKCOORD_STATUS_CONNECTION_LOST if there is no connection, or it is lost meanwhile, and with
+ * Fails with ZKCOORD_STATUS_CONNECTION_LOST if the client cannot reconnect in time, and with
  * ZKCOORD_STATUS_TIMEOUT if the server does not answer within a quarter of the session timeout; otherwise as
  * zkcoord_mutex_acquire().
  */

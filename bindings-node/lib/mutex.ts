@@ -117,7 +117,7 @@ export class Mutex {
    * @param options - `timeout` in milliseconds, for the server's answer, by default a quarter of the session timeout, and
    *   `signal`
    * @returns `null` if the lock is certainly not free
-   * @throws {@link ConnectionLostError} if there is no connection, or it is lost before the answer;
+   * @throws {@link ConnectionLostError} if the client cannot reconnect in time;
    *   {@link AcquireTimeoutError} if the server does not answer within the timeout; otherwise the errors of
    *   {@link Mutex.acquire}
    *

@@ -100,6 +100,10 @@ scenario('TIMEOUT', async ({ client }) => {
   const mutex = (await client()).mutex('/lock')
   await mutex.acquire()
   await rejectsWith(zkcoord.AcquireTimeoutError, 'ERR_ZKCOORD_TIMEOUT', () => mutex.acquire({ timeout: 20 }))
+  await assert.rejects(mutex.acquire({ timeout: 0 }), { unreachable: false })
+  const offline = await zkcoord.connect(REFUSING, { wait: false })
+  await assert.rejects(offline.mutex('/lock').acquire({ timeout: 20 }), { unreachable: true })
+  await offline.close()
 })
 
 scenario('CONNECTION_LOST', async () => {

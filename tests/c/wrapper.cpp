@@ -89,6 +89,14 @@ static void arguments_are_checked() {
         const auto *argument = error.argument();
         CHECK(argument && argument->name == "session_timeout" && argument->value == "50 ms" &&
               argument->is_out_of_range);
+        CHECK(!error.is_unreachable());
+    }
+    try {
+        auto offline = Client::connect(getenv("ZKCOORD_TESTKIT_REFUSING"), zkcoord::Options().wait(false));
+        (void)offline.mutex("/lock").acquire(20ms);
+        CHECK(false);
+    } catch (const zkcoord::Error &error) {
+        CHECK(error.status() == Status::timeout && error.is_unreachable());
     }
     CHECK(throws(Status::invalid_argument, [&] { (void)client.mutex(std::string("/a\0b", 4)); }));
     CHECK(throws(Status::invalid_argument, [&] { (void)client.mutex("/\xff"); }));

@@ -78,7 +78,7 @@ class Mutex(MutexOperations, Lock):
             timeout: The seconds to wait for the server's answer. ``None`` or 0: a quarter of the session timeout.
 
         Raises:
-            ConnectionLost: There is no connection, or it was lost before the answer.
+            ConnectionLost: The client could not reconnect within the timeout.
             AcquireTimeout: The server did not answer within the timeout.
             ZkcoordError: Otherwise as :meth:`acquire`.
 

@@ -340,7 +340,7 @@ impl Mutex {
     /// after a quarter of a second is done in the background.
     ///
     /// # Errors
-    /// `CONNECTION_LOST` if there is no connection, or it is lost meanwhile; `TIMEOUT` if the server does not answer in time;
+    /// `CONNECTION_LOST` if the client cannot reconnect in time; `TIMEOUT` if the server does not answer in time;
     /// otherwise as for [`acquire`](Mutex::acquire), except `WOULD_DEADLOCK`: in that case it returns `None`.
     ///
     /// # Cancel safety

@@ -263,7 +263,7 @@ impl RateLimiter {
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if `permits` is 0 or more than can ever be used at once; `BAD_DATA` if the node is not that of a limiter;
-    /// `CONNECTION_LOST` if a request is needed and there is no connection, or it is lost meanwhile; `TIMEOUT` if the server does not
+    /// `CONNECTION_LOST` if a request is needed and the client cannot reconnect in time; `TIMEOUT` if the server does not
     /// answer within the operation's timeout, by default a quarter of the session timeout; `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`,
     /// `FORKED`. [`on_unreachable`](RateLimiter::on_unreachable) replaces `CONNECTION_LOST` and `TIMEOUT`.
     ///
