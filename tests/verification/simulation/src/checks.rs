@@ -77,6 +77,8 @@ checks! {
     BadShardStopsNoOther, BadShardIsRetried, AllWorkResumes, EndingRunStartsNothing, LastCheckpointIsStored,
     OnlyFailuresAreReported, RetryBacksOff, RunEndsForItsReason, EveryFailureIsReported,
     RunWaitsForItsFunctions,
+    // served_jobs.rs
+    ServedRunsDoNotOverlap, ServedTimeRunsOnce, NewScheduleWaits, ServeOutlivesFaults, ServedJobKeepsRunning,
     // shards.rs
     SurvivorsShareEvenly, NewWorkersShareEvenly, FewestShardsMove, ShardWaitsForItsWork,
     // span.rs

@@ -22,7 +22,7 @@ use zkcoord_world::{self as world, Detail, History, Host, Violation};
 use crate::caller::Caller;
 use crate::plan::Plan;
 use crate::random::{one_of, up_to};
-use crate::workloads::{Choice, Workload};
+use crate::workloads::{Choice, Workload, year};
 use crate::{faults, program};
 
 /// The time after the work within which a run must end.
@@ -61,7 +61,7 @@ fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
     // Drawn apart from the rest, so that a seed keeps its run when workloads are added.
     let (name, make) = one_of(workloads);
     fastrand::seed(seed.rotate_left(32) ^ 0x5eed);
-    let plan = Plan::random();
+    let plan = if name == year::NAME { year::plan() } else { Plan::random() };
     let mut builder = Builder::new_current_thread();
     let runtime = builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
     runtime.build().expect("a runtime is made").block_on(async {
@@ -73,7 +73,7 @@ fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
         tokio::select! {
             () = phases(&plan, workload) => {}
             () = world::sleep(end) => world::violation("progress", "a call has not come back"),
-            () = violated() => {}
+            () = violated(&plan) => {}
         }
         let (simulated, mut history) = (world::now(), world::take_history());
         history.violation = PANIC.take().map(|text| Violation { kind: "panic", text }).or(history.violation);
@@ -81,9 +81,9 @@ fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
     })
 }
 
-async fn violated() {
+async fn violated(plan: &Plan) {
     while !world::has_violation() {
-        world::sleep(5000).await;
+        world::sleep(plan.servers.tick.max(5000)).await;
     }
 }
 

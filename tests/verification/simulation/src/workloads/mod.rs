@@ -19,6 +19,7 @@ mod queues;
 mod rate_limiter;
 mod rollouts;
 mod run_loops;
+mod served_jobs;
 mod shards;
 pub mod span;
 mod striped_counter;
@@ -26,6 +27,7 @@ mod unique_numbers;
 mod value;
 mod watches;
 mod window_counter;
+pub mod year;
 
 use std::sync::Arc;
 
@@ -89,10 +91,14 @@ const ALL: &[Choice] = &[
     ("shards-run", |plan| Arc::new(run_loops::RunLoops::new(run_loops::Recipe::Shards, plan))),
     ("election-run", |plan| Arc::new(run_loops::RunLoops::new(run_loops::Recipe::Election, plan))),
     ("once-run", |_| Arc::new(job_outcomes::JobOutcomes::new())),
+    ("once-serve", |plan| Arc::new(served_jobs::ServedJobs::new(plan))),
 ];
 
 /// Returns the workload with a name, or all.
 pub fn named(name: Option<&str>) -> Result<Vec<Choice>, String> {
+    if name == Some(year::NAME) {
+        return Ok(vec![(year::NAME, |_| Arc::new(year::Year))]);
+    }
     let found: Vec<_> = ALL.iter().filter(|(own, _)| name.is_none_or(|name| name == *own)).copied().collect();
     let names = || ALL.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
     if found.is_empty() { Err(format!("the workloads are {}", names())) } else { Ok(found) }
