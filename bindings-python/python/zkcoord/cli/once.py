@@ -7,9 +7,9 @@ import dataclasses
 import sys
 import time
 from contextlib import suppress
-from datetime import UTC, datetime, timedelta, timezone
+from datetime import datetime
 
-from zkcoord import _arguments, _zkcoord
+from zkcoord import cron
 from zkcoord.cli import command, exit_codes, kinds, options
 from zkcoord.cli.console import Console, printable, seconds
 from zkcoord.cli.program import CannotRun
@@ -45,7 +45,6 @@ overdue; otherwise as zkcoord lock.
 """
 # The seconds that --status and --forget wait for the servers, unless --timeout is given.
 _ANSWER_TIMEOUT = 10.0
-_MAX_NEXT = 10_000
 
 
 def add_to(commands: options.Commands) -> None:
@@ -110,7 +109,7 @@ def add_to(commands: options.Commands) -> None:
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
     if given.schedule is not None:
-        advice = _zkcoord.Once.schedule_ambiguity(_arguments.text("schedule", given.schedule))
+        advice = cron.schedule_ambiguity(given.schedule)
         if advice and not given.quiet:
             message = f"the schedule is ambiguous: {advice}"
             out.event("warning", f"warning: {message}", message=message)
@@ -188,11 +187,7 @@ def _print_next(given: argparse.Namespace, out: Console) -> int:
         given.parser.error("--next needs --schedule")
     if given.command is not None:
         given.parser.error("--next runs no command")
-    if given.next > _MAX_NEXT:
-        given.parser.error(f"argument --next: must be at most {_MAX_NEXT}")
-    zone = "UTC" if given.tz is None else _arguments.text("tz", given.tz)
-    found = _zkcoord.Once.scheduled_times(given.schedule, zone, datetime.now(UTC), given.next)
-    times = [moment.astimezone(timezone(timedelta(seconds=offset))) for moment, offset in found]
+    times = cron.scheduled_times(given.schedule, given.next, tz=given.tz)
     text = "\n".join(f"{moment:%a %Y-%m-%d %H:%M:%S %z}" for moment in times)
     out.result({"next": [moment.isoformat() for moment in times]}, text)
     return exit_codes.OK
