@@ -20,11 +20,11 @@ cargo build --quiet --locked
 while read -r workload seed _; do
     check simulate --workload "$workload" --from "$seed" --seeds 1
 done < <(grep -v '^#' seeds.txt)
-check simulate --workload once-year --seeds 1
 check simulate --seeds 15 --twice
 check simulate --from 15 --seeds 60
 if is_full; then
     check cargo clippy --quiet --locked --workspace --exclude zkcoord-seam --no-deps -- -D warnings
+    check ../../../.ci/suites/simulation.sh --workload once-year --seeds 1
     check ../../../.ci/suites/simulation.sh --from "$(date +%s)000" --seconds 300
 fi
 finish simulation

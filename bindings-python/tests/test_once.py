@@ -158,3 +158,11 @@ def test_a_damaged_record_gives_a_value_or_bad_data(sandbox: Sandbox, client: Cl
         assert (turn.by, f"{turn.since:%Y}") == ("a\0b", "9000")
     with pytest.raises(zkcoord.BadData, match="/bad"):
         client.once("/bad").run(_fail)
+
+
+def test_a_sweep_does_not_make_a_failed_job_look_running(client: Client) -> None:
+    job = client.once("/job")
+    with pytest.raises(LookupError):
+        job.run(_fail)
+    client.value("/job/lock/_zkcoord-sweep").set(b"")
+    assert not job.status().running
