@@ -187,7 +187,7 @@ def _print_next(given: argparse.Namespace, out: Console) -> int:
         given.parser.error("--next needs --schedule")
     if given.command is not None:
         given.parser.error("--next runs no command")
-    times = cron.scheduled_times(given.schedule, given.next, tz=given.tz)
+    times = cron.scheduled_times(str(given.schedule), given.next, tz=given.tz)
     text = "\n".join(f"{moment:%a %Y-%m-%d %H:%M:%S %z}" for moment in times)
     out.result({"next": [moment.isoformat() for moment in times]}, text)
     return exit_codes.OK
