@@ -20,13 +20,13 @@ from zkcoord.no_turn import NoTurn
 from zkcoord.once import Once, Turn
 
 _DESCRIPTION = """\
-Runs a command if no other host has run it in this period, for this time of the schedule, or
-for this key, and none is running it. Start it on every host, by cron or a systemd timer: one
-of them runs the command.
+Runs a command unless another host is running it, or has already run it for this period,
+scheduled time or key. Start it on every host from cron or a systemd timer, and one of them
+runs the command.
 
-A run counts if the command ends with 0 by itself. Otherwise, or if its host dies, the next
-host that asks runs it. The servers' clock counts. See docs/once.md for when a run is due.
-The command runs under a lock, with the same environment, signals and end as in zkcoord lock.
+A run succeeds if the command exits with 0 on its own. If it fails or its host dies, the next
+host to ask runs it again. The servers' clock decides when a run is due; see docs/once.md.
+The environment and signals work as for zkcoord lock.
 """
 _EPILOG = """\
 examples:
@@ -38,10 +38,10 @@ examples:
   zkcoord once --status /jobs/report                                   # fails if the job is overdue
   zkcoord once --schedule '0 9 * * MON#1' --next 3                     # check an expression
 
-exit codes: 0 the command ran and succeeded; 75 it was not its turn; 76 the command ended with
-0, but its lock was lost or it was told to end, so another host may run it again; 74 its start
-or success may or may not be recorded; 69 no server answers; 1 with --status: the job is
-overdue; otherwise as zkcoord lock.
+exit codes: 0 the command ran and succeeded; 75 not this host's turn; 76 the command exited
+with 0 after losing its lock or being told to stop, so another host may run it again; 74 its
+start or success may not have been recorded; 69 no server responds; 1 with --status, the job
+is overdue. The rest are the same as for zkcoord lock.
 """
 # The seconds that --status and --forget wait for the servers, unless --timeout is given.
 _ANSWER_TIMEOUT = 10.0
@@ -67,12 +67,12 @@ def add_to(commands: options.Commands) -> None:
     )
     which = parser.add_mutually_exclusive_group()
     which.add_argument(
-        "--every", metavar="PERIOD", type=options.period, help="once in each period, like 30m, 12h or 1d"
+        "--every", metavar="PERIOD", type=options.period, help="once per period, like 30m, 12h or 1d"
     )
     which.add_argument(
-        "--schedule", metavar="CRON", help="once for each time of a cron expression, like '0 2 1 * *'"
+        "--schedule", metavar="CRON", help="once per scheduled time of a cron expression, like '0 2 1 * *'"
     )
-    which.add_argument("--key", help="once for each key, like a date or the name of a release")
+    which.add_argument("--key", help="once per key, like a date or a release name")
     parser.add_argument(
         "--tz", metavar="ZONE", help="the time zone of the schedule, like Europe/Berlin; default: UTC"
     )
@@ -84,24 +84,24 @@ def add_to(commands: options.Commands) -> None:
         "--next", metavar="N", type=options.count, help="print the next N scheduled times; needs no server"
     )
     instead.add_argument(
-        "--status", action="store_true", help="show the past and the next run, and fail if the job is overdue"
+        "--status", action="store_true", help="show the last and next run, and fail if the job is overdue"
     )
     instead.add_argument("--forget", action="store_true", help="forget all runs, so that the job is due")
     parser.add_argument(
         "--on",
         choices=("success", "start"),
         default="success",
-        help="the runs that count: those that succeeded, or all that began; default: success",
+        help="record a run when it succeeds, or as soon as it starts; default: success",
     )
     parser.add_argument(
-        "--skip-ok", action="store_true", help="exit with 0 and without a message if it is not its turn"
+        "--skip-ok", action="store_true", help="exit silently with 0 if it is not this host's turn"
     )
     parser.add_argument(
         "--timeout",
         metavar="S",
         type=options.duration,
         default=0.0,
-        help="seconds to stand by while another host runs the command, to take over if that fails; default: 0",
+        help="seconds to stand by while another host runs the command, ready to take over; default: 0",
     )
     command.add_options(parser)
 

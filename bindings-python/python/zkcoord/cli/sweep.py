@@ -12,15 +12,15 @@ from zkcoord.cli.console import Console, printable
 from zkcoord.sweep_report import SweepReport
 
 _DESCRIPTION = """\
-Deletes what counts no more at and below PATH, and never a value that does: idle rate limiters
-and window counters, expired keys of miss guards, and the records and stripes of clients that are
-gone. It is safe while clients use PATH.
+Deletes expired nodes at and under PATH: idle rate limiters and window counters, expired miss
+guard keys, and the records and stripes left by departed clients. It never deletes live data,
+and is safe to run while clients use PATH.
 """
 _EPILOG = """\
 examples:
   zkcoord sweep --dry-run /                     list what would be deleted
-  zkcoord sweep /limits                         delete it below /limits
-  zkcoord sweep --once-older-than 90d /jobs     forget old keys of jobs, which can then run again
+  zkcoord sweep /limits                         clean up under /limits
+  zkcoord sweep --once-older-than 90d /jobs     forget old job keys; those jobs can then run again
 """
 _KINDS = {
     "rate_limiters": "idle rate limiters",
@@ -41,7 +41,7 @@ def add_to(commands: options.Commands) -> None:
         commands,
         "sweep",
         run,
-        summary="delete idle limiters and other nodes that count no more",
+        summary="delete idle limiters and other expired nodes",
         description=_DESCRIPTION,
         epilog=_EPILOG,
         path="any path, like /limits or /",
@@ -52,15 +52,15 @@ def add_to(commands: options.Commands) -> None:
         "--once-older-than",
         metavar="S",
         type=options.duration,
-        help="also delete the keys of jobs that are older, like 90d; their jobs can then run again",
+        help="also delete job keys older than S, like 90d; those jobs can then run again",
     )
     add(
         "--empty-directories",
         action="store_true",
-        help="also delete nodes with no data and no children any more, whatever program made them",
+        help="also delete nodes with no data and no remaining children, whichever program created them",
     )
-    add("--timeout", metavar="S", type=options.duration, help="seconds that it may take; default: no limit")
-    add("-v", "--verbose", action="store_true", help="show the progress, also if stderr is not a terminal")
+    add("--timeout", metavar="S", type=options.duration, help="stop after S seconds; default: no limit")
+    add("-v", "--verbose", action="store_true", help="report progress even without a terminal")
 
 
 def run(given: argparse.Namespace, out: Console) -> int:
