@@ -90,10 +90,6 @@ def run(given: argparse.Namespace, out: Console) -> int:
             show(number)
         elif number is not None:
             repaired = counter.repair(number, timeout=given.timeout)
-            if kind == "value" and not (repaired or given.format):
-                raise BadData(
-                    f"{given.path} may be a counter, but its kind is value; see `zkcoord value`, or pass --format"
-                )
             show(number if repaired else counter.get(timeout=given.timeout))
         else:
             show(counter.get(timeout=given.timeout))
@@ -113,6 +109,8 @@ def _checked_kind(client: Client, given: argparse.Namespace) -> str | None:
         raise BadData(
             f"cannot {given.action} {given.path}: its kind is striped_counter, which supports only get"
         )
+    if (found.kind, found.detail) == ("value", "8 bytes") and not given.format:
+        raise kinds.refusal(found, "a counter")  # a repair would take the text for a valid number
     if found.kind == "counter" and not given.format:
         stored = kinds.counter_format(client, found, given.timeout)
         if stored != "i64":
