@@ -10,7 +10,7 @@ help:         ## List the targets
 	@awk -f .ci/tools/help.awk $(MAKEFILE_LIST)
 setup:        ## Fetch what building and testing need into .build; needs no root
 	@.ci/setup.sh
-demo:         ## Start a real ZooKeeper, and let four languages contend for one lock
+demo:         ## Start a server, and let four languages contend for one lock
 	@.ci/suites/demo.sh
 test: setup   ## Test every behaviour once, in all languages; the last line is "N passed, M failed"
 	@.ci/test.sh test

@@ -42,8 +42,9 @@ check_toolchains() {
     at_least "${version:-0}" $NODE_AT_LEAST ||
         need "Node.js $NODE_AT_LEAST or newer (found: ${version:-none})" "Get it from https://nodejs.org/en/download"
     have npm || need "npm" "It comes with Node.js from https://nodejs.org, or with 'apt-get install npm'"
-    have javac || need "a JDK" "Get it with 'apt-get install default-jdk-headless'"
-    for program in "$@"; do have "$program" || need "$program" "Get it with 'apt-get install $program'"; done
+    for program in "$@"; do
+        have "$program" || need "$program" "Get it with 'apt-get install ${program/javac/default-jdk-headless}'"
+    done
     return $missing
 }
 
@@ -109,7 +110,7 @@ flock $lock
 for part in "${@:-tests}"; do
     case $part in
     tests)
-        check_toolchains gcc g++ make openssl pkg-config
+        check_toolchains javac gcc g++ make openssl pkg-config
         { has_own_zookeeper && [ -n "${CURATOR_CLASSPATH:-}" ]; } || unpack_jars
         provide "krb5kdc kdb5_util kadmin.local kinit" krb5-kdc krb5-admin-server krb5-user
         provide "cmake ctest" cmake cmake-data
@@ -123,7 +124,11 @@ for part in "${@:-tests}"; do
         ;;
     demo)
         check_toolchains gcc
-        has_own_zookeeper || unpack_jars
+        if have "${JAVA_HOME:+$JAVA_HOME/bin/}java" && ! has_own_zookeeper; then
+            # As a job, because `set -e` does not apply on the left of `||`.
+            unpack_jars &
+            wait $! || say "could not unpack ZooKeeper, so the demo uses the in-memory server"
+        fi
         install_typescript
         ;;
     zookeeper) unpack_jars ;;

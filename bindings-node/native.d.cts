@@ -225,6 +225,28 @@ export declare class Membership {
   detach(): void
 }
 
+/** An in-memory stand-in for ZooKeeper. */
+export declare class MemoryServer {
+  /** Starts a server. The tick is in milliseconds. */
+  constructor(port: number, tickTime?: number | undefined | null)
+  /** Rust's `MemoryServer::hosts`. */
+  get hosts(): string
+  /** Rust's `MemoryServer::is_running`. */
+  get isRunning(): boolean
+  /** Rust's `MemoryServer::expire`. */
+  expire(sessionId: bigint): void
+  /** Rust's `MemoryServer::pause`. */
+  pause(): void
+  /** Rust's `MemoryServer::resume`. */
+  resume(): void
+  /** Rust's `MemoryServer::stop`. */
+  stop(): void
+  /** Rust's `MemoryServer::start`. */
+  start(): void
+  /** Rust's `MemoryServer::close`. */
+  close(): void
+}
+
 /** Stops lookups of keys that do not exist. */
 export declare class MissGuard {
   /**

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the demo: builds its programs, starts a real ZooKeeper, and lets four languages contend. See tests/demo/README.md.
+# Runs the demo: builds its programs, starts a server, and lets four languages contend. See tests/demo/README.md.
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 build --demo

@@ -11,6 +11,7 @@
 //!   `counter.rs`, `striped_counter.rs`, `window_counter.rs`, `rate_limiter.rs`, `miss_guard.rs`, `once.rs`,
 //!   `value.rs`, `election.rs`, `group.rs`, `shards.rs`, `run_loop.rs`: the core's objects, method by method
 //! - `access.rs`, `inspect.rs`, `metrics.rs`, `stats.rs`, `sweep.rs`: the values that these return
+//! - `memory_server.rs`: the server of `zkcoord/testing`
 
 // Public because the lint `unreachable_pub` wants everything that `#[napi]` exports to be reachable. No Rust program links
 // this crate.
@@ -28,6 +29,7 @@ pub mod guard;
 pub mod inspect;
 pub mod labels;
 pub mod log;
+pub mod memory_server;
 pub mod metrics;
 pub mod miss_guard;
 pub mod multi_mutex;

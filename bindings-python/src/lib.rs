@@ -14,6 +14,7 @@ mod guard;
 mod interpreter;
 mod labels;
 mod log;
+mod memory_server;
 mod metrics;
 mod miss_guard;
 mod multi_mutex;
@@ -64,6 +65,7 @@ fn add_classes(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<group::Membership>()?;
     module.add_class::<guard::Guard>()?;
     module.add_class::<guard::LossHandler>()?;
+    module.add_class::<memory_server::MemoryServer>()?;
     module.add_class::<miss_guard::LoadTurn>()?;
     module.add_class::<miss_guard::MissGuard>()?;
     module.add_class::<multi_mutex::MultiMutex>()?;

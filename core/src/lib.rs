@@ -101,6 +101,12 @@ pub use stats::{HoldStats, WaitStats};
 pub use values::{Stored, Value, ValueWatch};
 pub use work::{OnError, RunLoop, Verdict, Work, WorkOutcome, within};
 
+/// An in-memory server for your tests. Requires the feature `testing`.
+#[cfg(feature = "testing")]
+pub mod testing {
+    pub use zkcoord_memory_server::{MemoryServer, MemoryServerBuilder};
+}
+
 /// The Rust code in the READMEs and in `docs/`, which is compiled together with the examples of this crate.
 #[cfg(doctest)]
 #[doc = include_str!("../../README.md")]

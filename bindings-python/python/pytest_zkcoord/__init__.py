@@ -1,4 +1,4 @@
-"""The pytest fixtures of zkcoord: a real ZooKeeper for tests. pytest finds them automatically.
+"""The pytest fixtures of zkcoord: a server for tests. pytest finds them automatically.
 
 ::
 
@@ -19,31 +19,41 @@ from typing import TYPE_CHECKING
 import pytest
 
 if TYPE_CHECKING:
-    from zkcoord.testing import ZooKeeper
+    from zkcoord.testing import MemoryServer, ZooKeeper
+
+_FALLBACK_REASON = pytest.StashKey[str]()
 
 
 @pytest.fixture(scope="session")
-def zookeeper() -> Iterator[ZooKeeper]:
+def zookeeper(pytestconfig: pytest.Config) -> Iterator[ZooKeeper | MemoryServer]:
     """A server for all tests of the session, started when it is first used.
 
-    Without Java or ZooKeeper the test fails with a message that names the packages to install. To use other servers,
-    for example three nodes, define a fixture of this name in ``conftest.py``.
+    It is a real ZooKeeper if one is installed, and otherwise the in-memory server. To choose for yourself, define a
+    fixture of this name in ``conftest.py``.
     """
-    from zkcoord.testing import NotInstalled, ZooKeeper
+    from zkcoord.testing import MemoryServer, NotInstalled, ZooKeeper
 
+    server: ZooKeeper | MemoryServer
     try:
         server = ZooKeeper()
     except NotInstalled as error:
-        pytest.fail(str(error), pytrace=False)
+        server = MemoryServer()
+        pytestconfig.stash[_FALLBACK_REASON] = str(error)
     with server:
         yield server
 
 
 @pytest.fixture
-def zookeeper_hosts(zookeeper: ZooKeeper) -> str:
+def zookeeper_hosts(zookeeper: ZooKeeper | MemoryServer) -> str:
     """The connect string for one test: the servers, and an existing chroot for this test alone."""
     import zkcoord
 
     hosts = f"{zookeeper.hosts}/test-{uuid.uuid4().hex}"
     zkcoord.connect(hosts).close()  # creates the chroot, for clients that do not
     return hosts
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+    """Reports a fallback to the in-memory server. A warning would fail suites that run with ``-W error``."""
+    if reason := config.stash.get(_FALLBACK_REASON, None):
+        terminalreporter.write_line(f"zkcoord: used the in-memory server ({reason})")

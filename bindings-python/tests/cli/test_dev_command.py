@@ -1,7 +1,9 @@
 import json
+import os
 import signal
 import socket
 import subprocess
+from contextlib import contextmanager
 
 import zkcoord
 from conftest import TIMEOUT
@@ -37,19 +39,39 @@ def test_a_server_runs_until_ctrl_c() -> None:
         assert probe.connect_ex(("127.0.0.1", port)) != 0, "the server has ended"
 
 
-def test_it_says_what_to_install() -> None:
-    port = str(free_port())
+@contextmanager
+def serving(*arguments, **environment):
+    command = words(*arguments, "--port", str(free_port()))
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=os.environ | environment) as dev:
+        try:
+            yield dev.stdout
+        finally:
+            dev.terminate()
+
+
+def test_without_zookeeper_it_starts_the_memory_server_and_says_why() -> None:
     for missing, advice in (
         ({"PATH": "/none", "JAVA_HOME": ""}, "default-jre-headless"),
         ({"ZOOKEEPER_CLASSPATH": "", "ZOOKEEPER_HOME": "/none"}, "there are no jars in /none/lib"),
     ):
-        ran = run(None, "dev", "--port", port, **missing)
-        assert ran.code == 69
-        assert advice in ran.err
+        with serving("dev", **missing) as output:
+            assert output.readline().startswith("The in-memory server is ready")
+            assert "development and tests only" in output.readline()
+            assert advice in output.readline()
 
 
 def test_it_takes_the_option_for_json_before_and_after_its_name() -> None:
-    port = str(free_port())
     for arguments in (("--json", "dev"), ("dev", "--json")):
-        ran = run(None, *arguments, "--port", port, PATH="/none", JAVA_HOME="")
-        assert (ran.code, json.loads(ran.err)["error"]["code"]) == (69, "NOT_INSTALLED")
+        with serving(*arguments, "--memory") as output:
+            assert json.loads(output.readline())["server"] == "memory"
+
+
+def test_tokens_keep_growing_across_restarts_of_either_kind() -> None:
+    last = 0
+    for kind in "memory", "memory", "zookeeper", "zookeeper", "memory":
+        with serving("dev", "--json", *(["--memory"] if kind == "memory" else [])) as output:
+            ready = json.loads(output.readline())
+            assert ready["server"] == kind
+            with zkcoord.connect(ready["hosts"]) as client, client.mutex("/lock") as guard:
+                assert last < guard.token < 2**53
+                last = guard.token

@@ -49,6 +49,7 @@ def test_another_has_a_chroot_of_its_own(zookeeper_hosts, zookeeper):
     )
     assert ran.returncode == 0, ran.stdout + ran.stderr
     assert "2 passed" in ran.stdout
+    assert "in-memory" not in ran.stdout
 
 
 def test_zkcoord_is_not_imported_unless_a_fixture_is_used(tmp_path: Path) -> None:
@@ -65,8 +66,7 @@ def test_alone():
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
-def test_without_java_a_test_fails_with_a_clear_message(tmp_path: Path) -> None:
-    ran = _pytest(tmp_path, "def test_one(zookeeper): pass", PATH="/nowhere", JAVA_HOME="")
-    assert ran.returncode == 1
-    assert "apt-get install default-jre-headless" in ran.stdout
-    assert "Traceback" not in ran.stdout
+def test_without_java_the_fixtures_use_the_memory_server_and_say_so(tmp_path: Path) -> None:
+    ran = _pytest(tmp_path, "def test_one(zookeeper_hosts): pass", PATH="/nowhere", JAVA_HOME="")
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    assert "used the in-memory server (a ZooKeeper server needs Java" in ran.stdout

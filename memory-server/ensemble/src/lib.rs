@@ -13,28 +13,38 @@
 //! | --- | --- |
 //! | `protocol.rs` | the messages of clients |
 //! | `tree.rs` | nodes, reads and transactions |
+//! | `acl.rs` | permissions |
 //! | `server.rs` | connections, the order of responses, watches |
 //! | `leader.rs` | the expiry of sessions |
 //! | `replication.rs` | the way of a request through the leader |
 //! | `membership.rs` | faults of servers, and elections |
 //! | `journal.rs` | the past of every node |
+//! | `standalone.rs` | the single server behind `zkcoord-memory-server` |
+//!
+//! This crate is an implementation detail of zkcoord, and its API may change in any release.
 
+#![forbid(unsafe_code)]
+
+mod acl;
 mod journal;
 mod leader;
 mod membership;
 mod protocol;
 mod replication;
 mod server;
+mod standalone;
 mod tree;
 
 use std::collections::{BTreeMap, VecDeque};
 
+pub use acl::{Acl, Grant};
 pub use journal::{Commit, Incarnation, Journal};
 use leader::Leader;
 pub use membership::Fault;
 pub use protocol::*;
 use replication::Message;
 use server::Server;
+pub use standalone::Standalone;
 use tree::Transaction;
 pub use tree::{Node, Tree};
 
@@ -94,6 +104,7 @@ pub struct Ensemble {
     log: VecDeque<Transaction>,
     truncated: usize,
     last_session: SessionId,
+    max_session_timeout: Millis,
     /// The timers, by their time and the order in which they were set.
     timers: BTreeMap<(Millis, u64), Timer>,
     timers_set: u64,
@@ -176,6 +187,7 @@ impl Ensemble {
             log: VecDeque::new(),
             truncated: 0,
             last_session: 0,
+            max_session_timeout: 20 * config.tick,
             timers: BTreeMap::new(),
             timers_set: 0,
             held: Vec::new(),

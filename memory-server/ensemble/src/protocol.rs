@@ -2,13 +2,18 @@
 
 use std::fmt;
 
+use crate::acl::{Acl, Grant};
+
+/// The default of `jute.maxbuffer`. A server closes the connection at a larger request.
+pub const MAX_REQUEST: usize = 0xfffff;
+
 /// A time or a duration in milliseconds.
 pub type Millis = u64;
 pub type SessionId = i64;
 /// The number that the caller has given to a connection.
 pub type ConnectionId = usize;
-/// The identity as which a connection is authenticated.
-pub type User = u32;
+/// A `digest` identity of a connection: `name:hash`.
+pub type User = String;
 
 #[derive(Clone, Debug)]
 pub enum ToServer {
@@ -50,9 +55,24 @@ pub enum ToClient {
 pub enum Request {
     Write(Write),
     Multi(Vec<Write>),
-    Read { read: Read, watch: bool },
+    Read {
+        read: Read,
+        watch: bool,
+    },
     MultiRead(Vec<Read>),
     RemoveWatch(WatchKind, String),
+    /// Fails unless the connection has one of these watches, and may remove them.
+    CheckWatches {
+        kinds: &'static [WatchKind],
+        path: String,
+        remove: bool,
+    },
+    /// Restores the watches of these reads after a reconnect. Those that missed a change after the zxid `since` fire at once.
+    SetWatches {
+        since: i64,
+        reads: Vec<Read>,
+    },
+    Authenticate(User),
     Sync,
     Ping,
     CloseSession,
@@ -68,16 +88,13 @@ impl Request {
     pub fn bytes(&self) -> usize {
         // A multi has one before each member and one at the end.
         const MULTI_HEADER: usize = 9;
+        let acl_bytes = |acl: &Acl| {
+            4 + acl.grants().iter().map(|grant| grant.scheme.len() + grant.id.len() + 12).sum::<usize>()
+        };
         let bytes = |write: &Write| match write {
-            Write::Create { path, data, acl, .. } => {
-                let acl = match acl {
-                    Acl::Open => 27,
-                    Acl::Creator => 20,
-                    Acl::Read => 43,
-                };
-                path.len() + data.0.len() + acl + 12
-            }
-            Write::Set { path, data, .. } => path.len() + data.0.len() + 12,
+            Write::Create { path, data, acl, .. } => path.len() + data.bytes().len() + acl_bytes(acl) + 12,
+            Write::Set { path, data, .. } => path.len() + data.bytes().len() + 12,
+            Write::SetAcl { path, acl, .. } => path.len() + acl_bytes(acl) + 8,
             Write::Delete { path, .. } | Write::Check { path, .. } => path.len() + 8,
         };
         8 + match self {
@@ -94,6 +111,7 @@ impl Request {
 pub enum Write {
     Create { path: String, data: Data, mode: Mode, acl: Acl },
     Set { path: String, data: Data, version: Option<i32> },
+    SetAcl { path: String, acl: Acl, version: Option<i32> },
     Delete { path: String, version: Option<i32> },
     Check { path: String, version: Option<i32> },
 }
@@ -103,14 +121,16 @@ pub enum Read {
     Exists(String),
     Data(String),
     Children(String),
+    ChildrenAndStat(String),
+    Acl(String),
 }
 
 impl Read {
     /// Returns the watch that it sets if it is asked to.
     pub fn watch(&self) -> (WatchKind, String) {
         match self {
-            Read::Exists(path) | Read::Data(path) => (WatchKind::Data, path.clone()),
-            Read::Children(path) => (WatchKind::Children, path.clone()),
+            Read::Exists(path) | Read::Data(path) | Read::Acl(path) => (WatchKind::Data, path.clone()),
+            Read::Children(path) | Read::ChildrenAndStat(path) => (WatchKind::Children, path.clone()),
         }
     }
 }
@@ -122,24 +142,30 @@ pub enum Response {
     Stat(Stat),
     Data(Data, Stat),
     Children(Vec<String>),
+    ChildrenAndStat(Vec<String>, Stat),
+    Acl(Vec<Grant>, Stat),
     /// The results of all members, or the index and the error of the first that failed.
     Multi(Result<Vec<Response>, (usize, Code)>),
     MultiRead(Vec<Result<Response, Code>>),
 }
 
+/// An error, with its number on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Code {
-    NoNode,
-    NodeExists,
-    NotEmpty,
-    BadVersion,
-    NoAuth,
-    InvalidAcl,
-    NoChildrenForEphemerals,
-    NoWatcher,
-    SessionExpired,
-    SessionMoved,
-    Throttled,
+    Unimplemented = -6,
+    BadArguments = -8,
+    NoNode = -101,
+    NoAuth = -102,
+    BadVersion = -103,
+    NoChildrenForEphemerals = -108,
+    NodeExists = -110,
+    NotEmpty = -111,
+    SessionExpired = -112,
+    InvalidAcl = -114,
+    AuthFailed = -115,
+    SessionMoved = -118,
+    NoWatcher = -121,
+    Throttled = -127,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,15 +175,6 @@ pub enum Mode {
     Ephemeral,
     EphemeralSequential,
     Container,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Acl {
-    Open,
-    /// Only the creator may do anything.
-    Creator,
-    /// Others may read.
-    Read,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -195,6 +212,9 @@ pub struct Stat {
     pub version: i32,
     /// The number of children that were created or deleted.
     pub cversion: i32,
+    /// The number of changes of the ACL.
+    pub aversion: i32,
+    pub data_length: i32,
     pub children: i32,
     /// The session of an ephemeral node, or 0.
     pub owner: SessionId,
@@ -206,12 +226,33 @@ impl fmt::Debug for Stat {
     }
 }
 
-/// The bytes of a node, which a history shows as text.
-#[derive(Clone, Default, PartialEq, Eq)]
-pub struct Data(pub Vec<u8>);
+/// The bytes of a node, which a history shows as text. ZooKeeper tells null from empty.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Data(pub Option<Vec<u8>>);
+
+impl Data {
+    pub fn bytes(&self) -> &[u8] {
+        self.0.as_deref().unwrap_or_default()
+    }
+}
+
+impl Default for Data {
+    fn default() -> Data {
+        Data(Some(Vec::new()))
+    }
+}
+
+impl From<&[u8]> for Data {
+    fn from(bytes: &[u8]) -> Data {
+        Data(Some(bytes.into()))
+    }
+}
 
 impl fmt::Debug for Data {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "\"{}\"", self.0.escape_ascii())
+        match &self.0 {
+            Some(bytes) => write!(f, "\"{}\"", bytes.escape_ascii()),
+            None => f.write_str("null"),
+        }
     }
 }

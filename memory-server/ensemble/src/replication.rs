@@ -9,20 +9,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::leader::{Leader, Outstanding};
-use crate::protocol::{Code, ConnectionId, Millis, Request, SessionId, ToClient, ToServer, User};
+use crate::protocol::{
+    Code, ConnectionId, MAX_REQUEST, Millis, Request, SessionId, ToClient, ToServer, User,
+};
 use crate::server::{Connection, WaitsFor};
 use crate::tree::{Action, Origin, Transaction};
 use crate::{Commit, Ensemble, Envelope, Peer, Role, START, Timer};
-
-/// The default of `jute.maxbuffer`. A server closes the connection at a larger request.
-const MAX_REQUEST: usize = 0xfffff;
 
 /// A message between a follower and its leader.
 #[derive(Debug)]
 pub(crate) enum Message {
     Forward {
         session: SessionId,
-        user: Option<User>,
+        users: Vec<User>,
         origin: Origin,
         action: Action,
     },
@@ -71,10 +70,11 @@ impl Ensemble {
             ToServer::Connect { session, timeout, user } => self.handshake(at, id, session, timeout, user),
             ToServer::Request { request, .. } if request.bytes() > MAX_REQUEST => peer.server.close(id),
             ToServer::Request { xid, request } => {
-                let Some(&Connection { session, timeout, user, .. }) = peer.server.connections.get(&id)
+                let Some(&Connection { session, timeout, ref users, .. }) = peer.server.connections.get(&id)
                 else {
                     return;
                 };
+                let users = users.clone();
                 let mut refusal = None;
                 if let Role::Leading(_, leader) = &mut peer.role {
                     // A leader drops the requests of a session that it is closing, and checks the session of reads too.
@@ -98,7 +98,7 @@ impl Ensemble {
                         at,
                         Message::Forward {
                             session,
-                            user,
+                            users,
                             origin: Some((id, xid)),
                             action: Action::Request(request),
                         },
@@ -121,19 +121,23 @@ impl Ensemble {
         timeout: Millis,
         user: Option<User>,
     ) {
-        let timeout = timeout.clamp(2 * self.config.tick, 20 * self.config.tick);
+        let timeout = timeout.clamp(2 * self.config.tick, self.max_session_timeout);
+        let users = Vec::from_iter(user);
         let session = resumed.unwrap_or_else(|| {
             self.last_session += 1;
             self.last_session
         });
         let server = &mut self.peers[at].server;
         server.close_connections_of(session);
-        server
-            .connections
-            .insert(connection, Connection { session, timeout, user, watches: BTreeSet::new() });
+        server.connections.insert(
+            connection,
+            Connection { session, timeout, users: users.clone(), watches: BTreeSet::new() },
+        );
         let message = match resumed {
             Some(_) => Message::Resume { connection, session, timeout },
-            None => Message::Forward { session, user, origin: None, action: Action::OpenSession { timeout } },
+            None => {
+                Message::Forward { session, users, origin: None, action: Action::OpenSession { timeout } }
+            }
         };
         self.tell_leader(at, message);
     }
@@ -190,9 +194,9 @@ impl Ensemble {
                 peer.server.outbox.push((connection, ToClient::Expired));
                 peer.server.close(connection);
             }
-            (Message::Forward { session, user, origin, action }, Role::Leading(_, leader)) => {
+            (Message::Forward { session, users, origin, action }, Role::Leading(_, leader)) => {
                 let action = prepare(leader, from, session, action, now);
-                self.propose(to, session, user, origin, action);
+                self.propose(to, session, users, origin, action);
             }
             (Message::Sync(session), Role::Leading(_, leader)) => {
                 leader.outstanding.push_back(Outstanding::Sync { server: from, session });
@@ -210,14 +214,16 @@ impl Ensemble {
     }
 
     /// Proposes a transaction (step 2).
-    fn propose(&mut self, at: usize, session: SessionId, user: Option<User>, origin: Origin, action: Action) {
+    fn propose(&mut self, at: usize, session: SessionId, users: Vec<User>, origin: Origin, action: Action) {
         let is_replicated = !self.followers_in_reach(at).is_empty();
-        let logged = self.after(self.config.log_delay) + 1 + self.random.u64(..=self.config.latency);
+        let acknowledgement = Millis::from(self.config.servers > 1);
+        let logged =
+            self.after(self.config.log_delay) + acknowledgement + self.random.u64(..=self.config.latency);
         let peer = &mut self.peers[at];
         let Role::Leading(_, leader) = &mut peer.role else { return };
         leader.last_zxid += 1;
         let time = START + self.now as i64 + peer.clock_offset;
-        let txn = Transaction { zxid: leader.last_zxid, time, session, user, origin, action };
+        let txn = Transaction { zxid: leader.last_zxid, time, session, users, origin, action };
         leader.outstanding.push_back(Outstanding::Proposal { txn, logged, is_replicated });
         self.set_timer(logged, Timer::Logged);
     }
@@ -292,17 +298,21 @@ impl Ensemble {
                 continue;
             };
             for session in leader.expired(self.now) {
-                let action = Action::Request(Request::CloseSession);
-                self.handle_now(at, at, Message::Forward { session, user: None, origin: None, action });
+                self.expire(at, session);
             }
         }
+    }
+
+    pub(crate) fn expire(&mut self, at: usize, session: SessionId) {
+        let action = Action::Request(Request::CloseSession);
+        self.handle_now(at, at, Message::Forward { session, users: Vec::new(), origin: None, action });
     }
 
     pub(crate) fn delete_containers(&mut self) {
         self.set_timer(self.now + self.config.container_interval, Timer::Containers);
         let Some(at) = self.leader().filter(|at| !self.peers[*at].is_paused) else { return };
         for path in self.peers[at].server.tree.empty_containers() {
-            self.propose(at, 0, None, None, Action::DeleteContainer(path));
+            self.propose(at, 0, Vec::new(), None, Action::DeleteContainer(path));
         }
     }
 }

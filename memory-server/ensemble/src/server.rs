@@ -8,7 +8,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::protocol::{Code, ConnectionId, Read, Request, Response, SessionId, ToClient, User, WatchKind};
+use crate::acl::READ;
+use crate::protocol::{
+    Code, ConnectionId, Event, Read, Request, Response, SessionId, ToClient, User, WatchKind,
+};
 use crate::tree::{Action, Origin, Transaction, Tree, Trigger};
 
 #[derive(Debug, Default)]
@@ -16,6 +19,7 @@ pub(crate) struct Server {
     pub(crate) tree: Tree,
     /// The number of transactions that were applied.
     pub(crate) applied: usize,
+    pub(crate) last_zxid: i64,
     pub(crate) connections: BTreeMap<ConnectionId, Connection>,
     queues: BTreeMap<SessionId, VecDeque<Queued>>,
     pub(crate) outbox: Vec<(ConnectionId, ToClient)>,
@@ -27,7 +31,7 @@ pub(crate) struct Server {
 pub(crate) struct Connection {
     pub(crate) session: SessionId,
     pub(crate) timeout: u64,
-    pub(crate) user: Option<User>,
+    pub(crate) users: Vec<User>,
     pub(crate) watches: BTreeSet<(WatchKind, String)>,
 }
 
@@ -60,11 +64,12 @@ impl Server {
     pub(crate) fn commit(&mut self, txn: &Transaction) -> Vec<Trigger> {
         let (result, events) = self.tree.apply(txn);
         self.applied += 1;
-        for Trigger { path, event, only_reader } in &events {
+        self.last_zxid = txn.zxid;
+        for Trigger { path, event, acl } in &events {
             for (id, connection) in &mut self.connections {
                 let fired =
                     event.fires().iter().filter(|kind| connection.watches.remove(&(**kind, path.clone())));
-                if fired.count() > 0 && only_reader.is_none_or(|reader| connection.user == Some(reader)) {
+                if fired.count() > 0 && acl.allows(READ, &connection.users) {
                     self.outbox.push((*id, ToClient::Event { path: path.clone(), event: *event }));
                 }
             }
@@ -136,6 +141,16 @@ impl Server {
         let is_local = |head: &Queued| matches!(head.waits_for, WaitsFor::Turn(_) | WaitsFor::Refusal(_));
         while let Some(Queued { connection, xid, waits_for }) = self.pop_if(session, is_local) {
             let result = match (waits_for, self.connections.get_mut(&connection)) {
+                (WaitsFor::Turn(Request::SetWatches { since, reads }), Some(Connection { watches, .. })) => {
+                    for read in reads {
+                        let (kind, path) = read.watch();
+                        match missed_event(&self.tree, &read, since) {
+                            Some(event) => self.outbox.push((connection, ToClient::Event { path, event })),
+                            None => _ = watches.insert((kind, path)),
+                        }
+                    }
+                    Ok(Response::Done)
+                }
                 (WaitsFor::Turn(request), Some(connection)) => answer(&self.tree, connection, request),
                 (WaitsFor::Refusal(code), _) => Err(code),
                 _ => continue,
@@ -156,18 +171,39 @@ impl Server {
 fn answer(tree: &Tree, connection: &mut Connection, request: Request) -> Result<Response, Code> {
     match request {
         Request::Read { read, watch } => {
-            let result = tree.read(&read, connection.user);
+            let result = tree.read(&read, &connection.users);
             if watch && matches!((&read, &result), (_, Ok(_)) | (Read::Exists(_), Err(Code::NoNode))) {
                 connection.watches.insert(read.watch());
             }
             result
         }
         Request::MultiRead(reads) => {
-            Ok(Response::MultiRead(reads.iter().map(|read| tree.read(read, connection.user)).collect()))
+            Ok(Response::MultiRead(reads.iter().map(|read| tree.read(read, &connection.users)).collect()))
         }
         Request::RemoveWatch(kind, path) if !connection.watches.remove(&(kind, path.clone())) => {
             Err(Code::NoWatcher)
         }
+        Request::CheckWatches { kinds, path, remove } => {
+            let watches = &mut connection.watches;
+            let named = kinds.iter().map(|kind| (*kind, path.clone()));
+            let found =
+                named.filter(|watch| if remove { watches.remove(watch) } else { watches.contains(watch) });
+            if found.count() > 0 { Ok(Response::Done) } else { Err(Code::NoWatcher) }
+        }
+        Request::Authenticate(user) if !connection.users.contains(&user) => {
+            connection.users.push(user);
+            Ok(Response::Done)
+        }
         _ => Ok(Response::Done),
+    }
+}
+
+/// Returns the event that a watch missed after the zxid `since`. Clients restore it as `Exists` only if the node was absent.
+fn missed_event(tree: &Tree, read: &Read, since: i64) -> Option<Event> {
+    match (read, tree.nodes().get(&read.watch().1)) {
+        (Read::Exists(_), node) => node.map(|_| Event::Created),
+        (_, None) => Some(Event::Deleted),
+        (Read::Data(_), Some(node)) => (node.stat.mzxid > since).then_some(Event::DataChanged),
+        (_, Some(node)) => (node.stat.pzxid > since).then_some(Event::ChildrenChanged),
     }
 }

@@ -5,9 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::acl::{ADMIN, Acl, CREATE, DELETE, READ, StoredAcl, WRITE};
 use crate::protocol::{
-    Acl, Code, ConnectionId, Data, Event, Mode, Read, Request, Response, SessionId, Stat, User, Write,
+    Code, ConnectionId, Data, Event, Mode, Read, Request, Response, SessionId, Stat, User, Write,
 };
+
+/// The nodes of a new server, which cannot be deleted.
+const SYSTEM_NODES: [&str; 4] = ["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
 
 /// One entry of the log.
 #[derive(Clone, Debug)]
@@ -16,7 +20,7 @@ pub(crate) struct Transaction {
     /// By the leader's clock, in milliseconds since 1970.
     pub(crate) time: i64,
     pub(crate) session: SessionId,
-    pub(crate) user: Option<User>,
+    pub(crate) users: Vec<User>,
     pub(crate) origin: Origin,
     pub(crate) action: Action,
 }
@@ -40,8 +44,7 @@ pub struct Node {
     pub data: Data,
     pub stat: Stat,
     pub is_container: bool,
-    /// The only user who may write, and whether others may read.
-    restriction: Option<(User, bool)>,
+    acl: StoredAcl,
     /// The number of children that were ever created, which names the next sequential one.
     created: i32,
 }
@@ -49,6 +52,8 @@ pub struct Node {
 #[derive(Clone, Debug)]
 pub struct Tree {
     nodes: BTreeMap<String, Node>,
+    /// The ephemeral nodes by their owner, so that closing a session does not scan the tree.
+    ephemerals: BTreeSet<(SessionId, String)>,
     /// The open sessions, with the timeouts at which they were opened.
     pub(crate) sessions: BTreeMap<SessionId, u64>,
     /// See [`Config::is_old`](crate::Config::is_old).
@@ -59,8 +64,8 @@ pub struct Tree {
 pub(crate) struct Trigger {
     pub(crate) path: String,
     pub(crate) event: Event,
-    /// The only user who may read the node. The watches of others end without an event (`NIOServerCnxn.process`).
-    pub(crate) only_reader: Option<User>,
+    /// The watches of clients that may not read the node end without an event (`NIOServerCnxn.process`).
+    pub(crate) acl: StoredAcl,
 }
 
 /// The effects of a transaction so far.
@@ -75,6 +80,7 @@ impl Default for Tree {
     fn default() -> Tree {
         Tree {
             nodes: BTreeMap::from([("/".into(), Node::default())]),
+            ephemerals: BTreeSet::new(),
             sessions: BTreeMap::new(),
             is_old: false,
         }
@@ -82,6 +88,21 @@ impl Default for Tree {
 }
 
 impl Tree {
+    pub(crate) fn with_system_nodes() -> Tree {
+        // ZooKeeper derives `cversion` from the number of creates, which leaves these children out.
+        let directory = |children: i32| Node {
+            stat: Stat { children, cversion: -children, ..Stat::default() },
+            ..Node::default()
+        };
+        let config = Node {
+            acl: StoredAcl::read_only(),
+            stat: Stat { aversion: -1, ..Stat::default() },
+            ..Node::default()
+        };
+        let nodes = [directory(1), directory(2), config, directory(0)];
+        Tree { nodes: SYSTEM_NODES.into_iter().map(String::from).zip(nodes).collect(), ..Tree::default() }
+    }
+
     pub fn nodes(&self) -> &BTreeMap<String, Node> {
         &self.nodes
     }
@@ -90,22 +111,35 @@ impl Tree {
         self.sessions.contains_key(&session)
     }
 
-    pub(crate) fn read(&self, read: &Read, user: Option<User>) -> Result<Response, Code> {
-        let (Read::Exists(path) | Read::Data(path) | Read::Children(path)) = read;
-        let node = self.nodes.get(path).ok_or(Code::NoNode)?;
-        let may_read = node.only_reader().is_none_or(|reader| user == Some(reader));
+    pub(crate) fn read(&self, read: &Read, users: &[User]) -> Result<Response, Code> {
+        let readable = |path| self.permitted(path, READ, users);
         match read {
-            Read::Exists(_) if may_read || self.is_old => Ok(Response::Stat(node.stat)),
-            Read::Data(_) if may_read => Ok(Response::Data(node.data.clone(), node.stat)),
-            Read::Children(_) if may_read => Ok(Response::Children(self.children(path))),
-            _ => Err(Code::NoAuth),
+            Read::Exists(path) if self.is_old => self.node(path).map(|node| Response::Stat(node.stat)),
+            Read::Exists(path) => readable(path).map(|node| Response::Stat(node.stat)),
+            Read::Data(path) => readable(path).map(|node| Response::Data(node.data.clone(), node.stat)),
+            Read::Children(path) => readable(path).map(|_| Response::Children(self.children(path))),
+            Read::ChildrenAndStat(path) => {
+                readable(path).map(|node| Response::ChildrenAndStat(self.children(path), node.stat))
+            }
+            Read::Acl(path) => {
+                let node = self.permitted(path, READ | ADMIN, users)?;
+                Ok(Response::Acl(node.acl.shown_to(users), node.stat))
+            }
         }
     }
 
     fn children(&self, path: &str) -> Vec<String> {
         let prefix = format!("{}/", path.trim_end_matches('/'));
-        let below = self.nodes.range(prefix.clone()..).map_while(|(path, _)| path.strip_prefix(&prefix));
-        below.filter(|name| !name.is_empty() && !name.contains('/')).map(str::to_owned).collect()
+        let (mut names, mut below) = (Vec::new(), self.nodes.range(prefix.clone()..));
+        while let Some(rest) = below.next().and_then(|(path, _)| path.strip_prefix(&prefix)) {
+            match rest.split_once('/') {
+                // Skips the child's subtree: '0' is the character after '/'.
+                Some((child, _)) => below = self.nodes.range(format!("{prefix}{child}0")..),
+                None if rest.is_empty() => {}
+                None => names.push(rest.to_owned()),
+            }
+        }
+        names
     }
 
     /// Returns the containers that have had children and have none.
@@ -134,8 +168,9 @@ impl Tree {
             Action::Request(Request::Multi(writes)) => result = Ok(self.multi(writes, txn, &mut effects)),
             Action::Request(_close_session) => {
                 self.sessions.remove(&txn.session);
-                let own = self.nodes.iter().filter(|(_, node)| node.stat.owner == txn.session);
-                for path in own.map(|(path, _)| path.clone()).collect::<BTreeSet<_>>() {
+                let from_first = self.ephemerals.range((txn.session, String::new())..);
+                let own = from_first.take_while(|(owner, _)| *owner == txn.session);
+                for (_, path) in own.cloned().collect::<Vec<_>>() {
                     self.remove(&path, txn, &mut effects);
                 }
             }
@@ -157,10 +192,7 @@ impl Tree {
         }
         if results.is_err() {
             for (path, node) in std::mem::take(effects).before.into_iter().rev() {
-                match node {
-                    Some(node) => self.nodes.insert(path, node),
-                    None => self.nodes.remove(&path),
-                };
+                self.replace(&path, node);
             }
         }
         Response::Multi(results)
@@ -168,20 +200,34 @@ impl Tree {
 
     fn write(&mut self, write: &Write, txn: &Transaction, effects: &mut Effects) -> Result<Response, Code> {
         match write {
-            Write::Create { path, data, mode, acl } => self.create(path, data, *mode, *acl, txn, effects),
+            Write::Create { path, data, mode, acl } => self.create(path, data, *mode, acl, txn, effects),
             Write::Set { path, data, version } => {
-                self.writable(path, txn.user)?.check_version(*version)?;
+                validate(path)?;
+                check_version(self.permitted(path, WRITE, &txn.users)?.stat.version, *version)?;
                 let node = self.change(path, effects);
                 node.data = data.clone();
+                node.stat.data_length = data.bytes().len() as i32;
                 node.stat.version = node.stat.version.wrapping_add(1);
                 (node.stat.mzxid, node.stat.mtime) = (txn.zxid, txn.time);
                 effects.events.push(node.trigger(path, Event::DataChanged));
                 Ok(Response::Stat(node.stat))
             }
+            Write::SetAcl { path, acl, version } => {
+                validate(path)?;
+                let acl = acl.resolve(&txn.users)?;
+                check_version(self.permitted(path, ADMIN, &txn.users)?.stat.aversion, *version)?;
+                let node = self.change(path, effects);
+                node.acl = acl;
+                node.stat.aversion = node.stat.aversion.wrapping_add(1);
+                Ok(Response::Stat(node.stat))
+            }
             Write::Delete { path, version } => {
-                self.writable(parent(path), txn.user)?;
-                let node = self.nodes.get(path).ok_or(Code::NoNode)?;
-                node.check_version(*version)?;
+                if !has_parent(path) || SYSTEM_NODES.contains(&path.as_str()) {
+                    return Err(Code::BadArguments);
+                }
+                self.permitted(parent(path), DELETE, &txn.users)?;
+                let node = self.node(path)?;
+                check_version(node.stat.version, *version)?;
                 if node.stat.children > 0 {
                     return Err(Code::NotEmpty);
                 }
@@ -189,8 +235,9 @@ impl Tree {
                 Ok(Response::Done)
             }
             Write::Check { path, version } => {
-                self.read(&Read::Data(path.clone()), txn.user)?;
-                self.nodes[path].check_version(*version).map(|()| Response::Done)
+                validate(path)?;
+                check_version(self.permitted(path, READ, &txn.users)?.stat.version, *version)?;
+                Ok(Response::Done)
             }
         }
     }
@@ -200,19 +247,20 @@ impl Tree {
         path: &str,
         data: &Data,
         mode: Mode,
-        acl: Acl,
+        acl: &Acl,
         txn: &Transaction,
         effects: &mut Effects,
     ) -> Result<Response, Code> {
-        let restriction = match acl {
-            Acl::Open => None,
-            _ => Some((txn.user.ok_or(Code::InvalidAcl)?, acl == Acl::Read)),
-        };
-        let above = self.writable(parent(path), txn.user)?;
+        if !has_parent(path) {
+            return Err(Code::BadArguments);
+        }
+        let acl = acl.resolve(&txn.users)?;
+        let above = self.permitted(parent(path), CREATE, &txn.users)?;
         let path = match mode {
             Mode::PersistentSequential | Mode::EphemeralSequential => format!("{path}{:010}", above.created),
             _ => path.to_owned(),
         };
+        validate(&path)?;
         if self.nodes.contains_key(&path) {
             return Err(Code::NodeExists);
         } else if above.stat.owner != 0 {
@@ -227,20 +275,34 @@ impl Tree {
             ctime: time,
             mtime: time,
             owner,
+            data_length: data.bytes().len() as i32,
             ..Stat::default()
         };
-        let node =
-            Node { data: data.clone(), stat, is_container: mode == Mode::Container, restriction, created: 0 };
+        let node = Node { data: data.clone(), stat, is_container: mode == Mode::Container, acl, created: 0 };
         effects.events.push(node.trigger(&path, Event::Created));
-        effects.before.push((path.clone(), self.nodes.insert(path.clone(), node)));
+        effects.before.push((path.clone(), self.replace(&path, Some(node))));
         self.count_child(&path, 1, txn, effects);
         Ok(Response::Created(path, stat))
     }
 
     fn remove(&mut self, path: &str, txn: &Transaction, effects: &mut Effects) {
         effects.events.push(self.nodes[path].trigger(path, Event::Deleted));
-        effects.before.push((path.to_owned(), self.nodes.remove(path)));
+        effects.before.push((path.to_owned(), self.replace(path, None)));
         self.count_child(path, -1, txn, effects);
+    }
+
+    /// Stores or removes a node, and returns the previous one.
+    fn replace(&mut self, path: &str, node: Option<Node>) -> Option<Node> {
+        let ephemeral = |node: &Node| (node.stat.owner != 0).then(|| (node.stat.owner, path.to_owned()));
+        let previous = self.nodes.remove(path);
+        if let Some(entry) = previous.as_ref().and_then(ephemeral) {
+            self.ephemerals.remove(&entry);
+        }
+        if let Some(node) = node {
+            self.ephemerals.extend(ephemeral(&node));
+            self.nodes.insert(path.to_owned(), node);
+        }
+        previous
     }
 
     fn count_child(&mut self, child: &str, difference: i32, txn: &Transaction, effects: &mut Effects) {
@@ -258,36 +320,43 @@ impl Tree {
         node
     }
 
-    fn writable(&self, path: &str, user: Option<User>) -> Result<&Node, Code> {
-        let node = self.nodes.get(path).ok_or(Code::NoNode)?;
-        if node.restriction.is_some_and(|(owner, _)| user != Some(owner)) {
-            Err(Code::NoAuth)
-        } else {
-            Ok(node)
-        }
+    fn node(&self, path: &str) -> Result<&Node, Code> {
+        self.nodes.get(path).ok_or(Code::NoNode)
+    }
+
+    fn permitted(&self, path: &str, permissions: i32, users: &[User]) -> Result<&Node, Code> {
+        let node = self.node(path)?;
+        if node.acl.allows(permissions, users) { Ok(node) } else { Err(Code::NoAuth) }
     }
 }
 
 impl Node {
-    fn only_reader(&self) -> Option<User> {
-        self.restriction.and_then(|(owner, others_read)| (!others_read).then_some(owner))
-    }
-
     fn trigger(&self, path: &str, event: Event) -> Trigger {
-        Trigger { path: path.to_owned(), event, only_reader: self.only_reader() }
-    }
-
-    fn check_version(&self, version: Option<i32>) -> Result<(), Code> {
-        if version.is_none_or(|version| version == self.stat.version) {
-            Ok(())
-        } else {
-            Err(Code::BadVersion)
-        }
+        Trigger { path: path.to_owned(), event, acl: self.acl.clone() }
     }
 
     fn is_empty_container(&self) -> bool {
         self.is_container && self.created > 0 && self.stat.children == 0
     }
+}
+
+fn check_version(actual: i32, expected: Option<i32>) -> Result<(), Code> {
+    if expected.is_none_or(|expected| expected == actual) { Ok(()) } else { Err(Code::BadVersion) }
+}
+
+/// Checks a path as `PathUtils.validatePath` does. Java sees characters beyond U+FFFF as surrogates, which it refuses.
+fn validate(path: &str) -> Result<(), Code> {
+    let is_forbidden = |c: char| c.is_control() || matches!(c, '\u{e000}'..='\u{f8ff}' | '\u{fff0}'..);
+    let is_name = |name: &str| !matches!(name, "" | "." | "..") && !name.contains(is_forbidden);
+    match path.strip_prefix('/') {
+        Some(names) if names.is_empty() || names.split('/').all(is_name) => Ok(()),
+        _ => Err(Code::BadArguments),
+    }
+}
+
+/// The only check of a path that ZooKeeper makes before it looks up the parent.
+fn has_parent(path: &str) -> bool {
+    path.contains('/') && !path.contains('\0')
 }
 
 fn parent(path: &str) -> &str {

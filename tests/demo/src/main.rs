@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
+use zkcoord_memory_server::MemoryServer;
 use zkcoord_testkit::{Observer, ZooKeeper};
 
 const ROUNDS: usize = 50;
@@ -14,7 +15,7 @@ const ROUNDS: usize = 50;
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 fn main() -> ExitCode {
-    match demo() {
+    match start_server_and_run() {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             println!("FAILED: {error}");
@@ -23,16 +24,29 @@ fn main() -> ExitCode {
     }
 }
 
-fn demo() -> Result<()> {
+fn start_server_and_run() -> Result<()> {
+    match ZooKeeper::start(1) {
+        Ok(zookeeper) => {
+            println!("A real ZooKeeper listens on {}.", zookeeper.hosts());
+            demo(&zookeeper.hosts())
+        }
+        Err(error) => {
+            let server = MemoryServer::new()?;
+            println!("No real ZooKeeper is available: {error}");
+            println!("The in-memory server, for development and tests only, listens on {}.", server.hosts());
+            demo(&server.hosts())
+        }
+    }
+}
+
+fn demo(hosts: &str) -> Result<()> {
     let commands = contenders()?;
-    let zookeeper = ZooKeeper::start(1)?;
-    println!("A real ZooKeeper listens on {}.", zookeeper.hosts());
     let folder = Folder::new()?;
     fs::write(folder.0.join("tally"), "0")?;
     fs::write(folder.0.join("journal"), "")?;
     let mut running = Vec::new();
     for (language, mut command) in commands {
-        command.env("ZKCOORD_HOSTS", zookeeper.hosts());
+        command.env("ZKCOORD_HOSTS", hosts);
         command.env("DEMO_FOLDER", &folder.0).env("DEMO_ROUNDS", ROUNDS.to_string());
         running.push(Contender::start(language, command)?);
     }
@@ -46,7 +60,7 @@ fn demo() -> Result<()> {
     let took = start.elapsed();
     report(&waits);
     println!("\nAll of it took {:.2} s.", took.as_secs_f64());
-    check(&zookeeper, &folder.0, &waits)
+    check(hosts, &folder.0, &waits)
 }
 
 /// Returns the commands of the four programs. The build sets the environment variables for programs in other places.
@@ -137,10 +151,10 @@ fn report(waits: &[(&'static str, Vec<Duration>)]) {
 }
 
 /// Fails unless mutual exclusion, counting and fencing hold, and no node is left behind.
-fn check(zookeeper: &ZooKeeper, folder: &Path, waits: &[(&'static str, Vec<Duration>)]) -> Result<()> {
+fn check(hosts: &str, folder: &Path, waits: &[(&'static str, Vec<Duration>)]) -> Result<()> {
     let expected = ROUNDS * waits.len();
     let tally: usize = fs::read_to_string(folder.join("tally"))?.trim().parse()?;
-    let observer = Observer::connect(&zookeeper.hosts())?;
+    let observer = Observer::connect(hosts)?;
     let (data, _) = observer.data("/demo/hits")?.ok_or("/demo/hits is missing")?;
     let hits = i64::from_be_bytes(data.try_into().map_err(|_| "/demo/hits has not 8 bytes")?);
     let journal = fs::read_to_string(folder.join("journal"))?;

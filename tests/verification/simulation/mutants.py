@@ -30,8 +30,9 @@ def build(mutants: dict[str, Any]) -> Path:
     for folder in "core", "tests/verification/simulation":
         shutil.copytree(ROOT / folder, COPY / folder, copy_function=shutil.copy)
     # The crates beside the core take their version from the workspace of the repository.
-    manifest = COPY / "tests/verification/simulation/seam/Cargo.toml"
-    manifest.write_text(manifest.read_text().replace("../../../../core/at-exit", str(ROOT / "core/at-exit")))
+    for manifest in (COPY / "tests/verification/simulation").rglob("Cargo.toml"):
+        shared = r"(\.\./)+(core/at-exit|memory-server)"
+        manifest.write_text(re.sub(shared, lambda found: str(ROOT / found[2]), manifest.read_text()))
     for name, mutant in mutants.items():
         for file, old, new in mutant["edits"]:
             path = COPY / "core/src" / file

@@ -1,17 +1,18 @@
-"""Real ZooKeeper servers for your own tests.
+"""Servers for your own tests.
 
 ::
 
-    from zkcoord.testing import ZooKeeper
+    from zkcoord.testing import MemoryServer
 
-    with ZooKeeper() as zookeeper, zkcoord.connect(zookeeper.hosts) as client:
+    with MemoryServer() as server, zkcoord.connect(server.hosts) as client:
         assert client.counter("/runs").increment() == 1
 
-pytest finds the fixtures ``zookeeper`` and ``zookeeper_hosts`` automatically (see :mod:`pytest_zkcoord`). A Java
-runtime and ZooKeeper's jars must be installed: on Debian and Ubuntu ``apt-get install zookeeper default-jre-headless``.
+:class:`MemoryServer` is built in. :class:`ZooKeeper` starts real servers, and needs Java and ZooKeeper's jars. pytest
+finds the fixtures ``zookeeper`` and ``zookeeper_hosts`` automatically (see :mod:`pytest_zkcoord`).
 """
 
 from zkcoord.testing.installation import NotInstalled
+from zkcoord.testing.memory_server import MemoryServer
 from zkcoord.testing.zookeeper import StartError, ZooKeeper
 
-__all__ = ["NotInstalled", "StartError", "ZooKeeper"]
+__all__ = ["MemoryServer", "NotInstalled", "StartError", "ZooKeeper"]

@@ -94,7 +94,8 @@ pub(crate) struct Settings<'a> {
 
 pub(super) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(Client, OwnedTask), Error> {
     let port: usize = endpoint.rsplit(':').next().and_then(|port| port.parse().ok()).expect("a port");
-    let user = settings.auth.first().map(|(_, credentials)| crate::util::hash::hash_of(credentials) as u32);
+    let user =
+        settings.auth.first().map(|(_, credentials)| crate::util::hash::hash_of(credentials).to_string());
     let (session, timeout) = (settings.session.map(SessionKey::id), settings.session_timeout);
     let (client, work) = client::connect(port - 1, session, timeout, settings.longest_silence, user).await?;
     let has_containers = !settings.lacking.contains(Operation::CreateContainer);
@@ -278,10 +279,10 @@ impl Client {
                     Acl::Creator => model::Acl::Creator,
                     Acl::Read => model::Acl::Read,
                 };
-                model::Write::Create { path: self.full(path), data: Data(data.into()), mode, acl }
+                model::Write::Create { path: self.full(path), data: Data::from(data), mode, acl }
             }
             Write::Set { path, data, version } => {
-                model::Write::Set { path: self.full(path), data: Data(data.into()), version }
+                model::Write::Set { path: self.full(path), data: Data::from(data), version }
             }
             Write::Delete { path, version } => model::Write::Delete { path: self.full(path), version },
             Write::Check { path } => model::Write::Check { path: self.full(path), version: None },
@@ -315,7 +316,7 @@ fn found(response: Response) -> Found {
     match response {
         Response::Data(Data(data), stat @ Stat { version, czxid, mzxid, ctime, mtime, owner, .. }) => {
             Found::Entry(Entry {
-                data,
+                data: data.unwrap_or_default(),
                 version,
                 czxid,
                 mzxid,

@@ -92,7 +92,10 @@ impl Period {
             modified: writes[writes.len() - 1].0,
             deleted: *deleted,
             is_lasting: earlier > 0 && deleted.is_none(),
-            contents: writes[earlier.saturating_sub(1)..].iter().map(|(_, data)| data.0.clone()).collect(),
+            contents: writes[earlier.saturating_sub(1)..]
+                .iter()
+                .map(|(_, data)| data.bytes().to_vec())
+                .collect(),
         }
     }
 }

@@ -28,7 +28,7 @@ pub(crate) enum Step {
         connection: ConnectionId,
         server: usize,
         session: Option<ConnectionId>,
-        user: Option<User>,
+        user: Option<&'static str>,
     },
     /// Sends these requests without waiting in between.
     Send(ConnectionId, Vec<Request>),
@@ -78,6 +78,7 @@ impl<S: Servers> Clients<S> {
         match step {
             &Step::Connect { connection, server, session, user } => {
                 let session = session.map(|first| self.sessions[&first]);
+                let user = user.map(User::from);
                 self.connections.insert(connection, server);
                 self.servers.send(server, connection, ToServer::Connect { session, timeout: SESSION, user });
                 self.receive(connection, &mut messages);

@@ -2,22 +2,21 @@
 
 use std::collections::VecDeque;
 
-use zkcoord_ensemble::{
-    Acl, Code, Data, Event, Mode, Read, Request, Response, Stat, ToClient, User, WatchKind, Write,
-};
+use zkcoord_ensemble::{Code, Event, Mode, Read, Request, Response, Stat, ToClient, WatchKind, Write};
 use zkcoord_testkit::wire::{Decoder, Encoder, code};
 
-const CHECK: i32 = 13;
-const REMOVE_WATCHES: i32 = 18;
-const AUTH: i32 = 100;
+pub(crate) const CHECK: i32 = 13;
+pub(crate) const REMOVE_WATCHES: i32 = 18;
+pub(crate) const AUTH: i32 = 100;
 /// The type of a member of a multi that has failed, or was not tried.
 const ERROR: i32 = -1;
 const EVENT_XID: i32 = -1;
 const PING_XID: i32 = -2;
 const AUTH_XID: i32 = -4;
 
-pub(crate) fn authentication(user: User) -> Vec<u8> {
-    Encoder::default().int(AUTH_XID).int(AUTH).int(0).text("digest").text(&format!("user{user}:password")).0
+pub(crate) fn authentication(user: &str) -> Vec<u8> {
+    let (name, _digest) = user.split_once(':').unwrap();
+    Encoder::default().int(AUTH_XID).int(AUTH).int(0).text("digest").text(&format!("{name}:password")).0
 }
 
 pub(crate) fn request(xid: i32, request: &Request) -> Vec<u8> {
@@ -32,11 +31,12 @@ pub(crate) fn request(xid: i32, request: &Request) -> Vec<u8> {
         Request::Sync => (code::SYNC, body.text("/")),
         Request::Ping => (code::PING, body),
         Request::CloseSession => (code::CLOSE_SESSION, body),
+        other => unreachable!("only frames.rs sends {other:?}"),
     };
     [Encoder::default().int(xid).int(code).0, body.0].concat()
 }
 
-fn multi(members: impl Iterator<Item = (i32, Encoder)>) -> Encoder {
+pub(crate) fn multi(members: impl Iterator<Item = (i32, Encoder)>) -> Encoder {
     let all = members.fold(Encoder::default(), |all, (code, body)| {
         Encoder([all.int(code).flag(false).int(-1).0, body.0].concat())
     });
@@ -47,15 +47,11 @@ fn write(write: &Write) -> (i32, Encoder) {
     let body = Encoder::default();
     match write {
         Write::Create { path, data, mode, acl } => {
-            let entries: &[(i32, &str, &str)] = match acl {
-                Acl::Open => &[(31, "world", "anyone")],
-                Acl::Creator => &[(31, "auth", "")],
-                Acl::Read => &[(31, "auth", ""), (1, "world", "anyone")],
-            };
-            let body = body.text(path).bytes(&data.0).int(entries.len() as i32);
+            let entries = acl.grants();
+            let body = body.text(path).bytes(data.bytes()).int(entries.len() as i32);
             let body = entries
                 .iter()
-                .fold(body, |body, (rights, scheme, id)| body.int(*rights).text(scheme).text(id));
+                .fold(body, |body, grant| body.int(grant.permissions).text(&grant.scheme).text(&grant.id));
             match mode {
                 Mode::Persistent => (code::CREATE2, body.int(0)),
                 Mode::Ephemeral => (code::CREATE2, body.int(1)),
@@ -65,10 +61,11 @@ fn write(write: &Write) -> (i32, Encoder) {
             }
         }
         Write::Set { path, data, version } => {
-            (code::SET_DATA, body.text(path).bytes(&data.0).int(version.unwrap_or(-1)))
+            (code::SET_DATA, body.text(path).bytes(data.bytes()).int(version.unwrap_or(-1)))
         }
         Write::Delete { path, version } => (code::DELETE, body.text(path).int(version.unwrap_or(-1))),
         Write::Check { path, version } => (CHECK, body.text(path).int(version.unwrap_or(-1))),
+        other => unreachable!("only frames.rs sends {other:?}"),
     }
 }
 
@@ -77,6 +74,7 @@ fn read(read: &Read, watch: bool) -> (i32, Encoder) {
         Read::Exists(path) => (code::EXISTS, path),
         Read::Data(path) => (code::GET_DATA, path),
         Read::Children(path) => (code::GET_CHILDREN, path),
+        other => unreachable!("only frames.rs sends {other:?}"),
     };
     (code, Encoder::default().text(path).flag(watch))
 }
@@ -131,7 +129,7 @@ fn response(code: i32, frame: &mut Decoder<'_>) -> Option<Response> {
         code::CREATE => Response::Created(frame.text()?, Stat::default()),
         code::CREATE2 | code::CREATE_CONTAINER => Response::Created(frame.text()?, stat(frame)?),
         code::SET_DATA | code::EXISTS => Response::Stat(stat(frame)?),
-        code::GET_DATA => Response::Data(Data(frame.bytes()?.into()), stat(frame)?),
+        code::GET_DATA => Response::Data(frame.bytes()?.into(), stat(frame)?),
         code::GET_CHILDREN => {
             let mut names = frame.texts()?;
             names.sort();
@@ -142,28 +140,18 @@ fn response(code: i32, frame: &mut Decoder<'_>) -> Option<Response> {
 }
 
 fn stat(frame: &mut Decoder<'_>) -> Option<Stat> {
-    let zkcoord_testkit::Stat {
-        czxid,
-        mzxid,
-        pzxid,
-        ctime,
-        mtime,
-        version,
-        cversion,
-        num_children,
-        ephemeral_owner,
-        ..
-    } = frame.stat()?;
     Some(Stat {
-        czxid,
-        mzxid,
-        pzxid,
-        ctime,
-        mtime,
-        version,
-        cversion,
-        children: num_children,
-        owner: ephemeral_owner,
+        czxid: frame.long()?,
+        mzxid: frame.long()?,
+        ctime: frame.long()?,
+        mtime: frame.long()?,
+        version: frame.int()?,
+        cversion: frame.int()?,
+        aversion: frame.int()?,
+        owner: frame.long()?,
+        data_length: frame.int()?,
+        children: frame.int()?,
+        pzxid: frame.long()?,
     })
 }
 

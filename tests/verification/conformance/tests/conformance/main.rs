@@ -6,6 +6,7 @@
 
 mod clients;
 mod encoding;
+mod frames;
 mod model;
 mod real;
 mod script;
@@ -21,6 +22,7 @@ use model::Model;
 use real::Real;
 use script::Script;
 use zkcoord_ensemble::{Acl, Config, Data, Mode, Request, Write};
+use zkcoord_memory_server::MemoryServer;
 use zkcoord_testkit::{Builder, Observer, ZooKeeper, eventually};
 
 const THREADS: usize = 4;
@@ -43,6 +45,18 @@ fn scripts_get_the_same_answers_from_one_server() {
 #[test]
 fn scripts_get_the_same_answers_from_three_servers() {
     compare(3, 40, 1000);
+}
+
+/// Covers several sessions, pipelining and expiry over the wire. `frames.rs` compares that server directly with a real one.
+#[test]
+fn scripts_get_the_same_answers_from_the_memory_server() {
+    for seed in 0..100 {
+        let server = MemoryServer::builder().tick_time(Duration::from_millis(25)).start().unwrap();
+        run_script(
+            Real::at(vec![server.hosts()]),
+            Config { servers: 1, container_interval: 1 << 40, seed, ..Config::default() },
+        );
+    }
 }
 
 /// The scripts run without the deletion of containers, which comes at a moment that they cannot choose.

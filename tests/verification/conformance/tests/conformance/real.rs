@@ -1,4 +1,4 @@
-//! Real servers as the other side of a script.
+//! Servers behind sockets as the other side of a script.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::BufReader;
@@ -34,9 +34,13 @@ struct Connection {
 impl Real {
     pub(crate) fn new(zookeeper: &ZooKeeper) -> Real {
         let (leader, count) = (zookeeper.leader().unwrap(), zookeeper.nodes());
-        let hosts = (0..count).map(|server| zookeeper.host((leader + server) % count)).collect();
+        Real::at((0..count).map(|server| zookeeper.host((leader + server) % count)).collect())
+    }
+
+    /// Connects to servers, of which the first leads.
+    pub(crate) fn at(hosts: Vec<String>) -> Real {
         let mut real = Real { hosts, connections: BTreeMap::new(), passwords: BTreeMap::new() };
-        for server in 0..count {
+        for server in 0..real.hosts.len() {
             // These sessions may be idle for long.
             real.send(
                 server,
@@ -113,7 +117,7 @@ impl Servers for Real {
         }
         self.passwords.insert(session, frame.bytes().unwrap().into());
         connection.is_established = true;
-        if let Some(user) = connection.user {
+        if let Some(user) = &connection.user {
             connection.write(&encoding::authentication(user));
             connection.read().unwrap();
         }

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use fastrand::Rng;
-use zkcoord_ensemble::{Acl, ConnectionId, Data, Mode, Read, Request, Tree, User, WatchKind, Write};
+use zkcoord_ensemble::{Acl, ConnectionId, Data, MAX_REQUEST, Mode, Read, Request, Tree, WatchKind, Write};
 
 use crate::clients::Step;
 use crate::{create, encoding};
 
 const STEPS: usize = 16;
-const USERS: [Option<User>; 3] = [Some(1), Some(2), None];
-/// The default of `jute.maxbuffer`.
-const MAX_REQUEST: usize = 0xfffff;
+/// The digests are those of the password `password`.
+pub(crate) const USERS: [Option<&str>; 3] =
+    [Some("user1:CGujN0OWj2wmttV5NJgM2ja68PQ="), Some("user2:8vtUIYYEWvkNoLkeIjZGl+Qy66U="), None];
 
 pub(crate) struct Script {
     random: Rng,
@@ -119,7 +119,8 @@ impl Script {
     fn large(&mut self, tree: &Tree) -> Request {
         let others: Vec<_> = (0..self.random.u8(..4)).map(|_| self.write(tree, true)).collect();
         let request = |bytes: usize| {
-            let write = Write::Set { path: "/missing".into(), data: Data(vec![0; bytes]), version: None };
+            let write =
+                Write::Set { path: "/missing".into(), data: Data(Some(vec![0; bytes])), version: None };
             if others.is_empty() {
                 Request::Write(write)
             } else {
@@ -130,7 +131,7 @@ impl Script {
     }
 
     fn write(&mut self, tree: &Tree, is_member: bool) -> Write {
-        let data = Data((0..self.random.u8(..4)).map(|_| self.random.u8(..)).collect());
+        let data = Data(Some((0..self.random.u8(..4)).map(|_| self.random.u8(..)).collect()));
         let path = self.path(tree);
         let current = tree.nodes().get(&path).map_or(0, |node| node.stat.version);
         let version =
@@ -141,7 +142,7 @@ impl Script {
                     [Mode::PersistentSequential, Mode::Ephemeral, Mode::EphemeralSequential, Mode::Container];
                 let mode = modes.get(self.random.usize(..6)).copied().unwrap_or(Mode::Persistent);
                 let acl =
-                    [Acl::Creator, Acl::Read].get(self.random.usize(..10)).copied().unwrap_or(Acl::Open);
+                    [Acl::Creator, Acl::Read].get(self.random.usize(..10)).cloned().unwrap_or(Acl::Open);
                 Write::Create { path: self.child(tree), data, mode, acl }
             }
             4..6 => Write::Set { path, data, version },

@@ -1,0 +1,94 @@
+import assert from 'node:assert/strict'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+
+import { connect } from 'zkcoord'
+import { MemoryServer } from 'zkcoord/testing'
+
+import { endsWith, run } from './process.js'
+import { aborted, SHORT_SESSION, TIMEOUT } from './support.js'
+
+const CLI = fileURLToPath(new URL('../dist/cli.js', import.meta.url))
+const portOf = (server: MemoryServer) => server.hosts.replace(/.*:/, '')
+
+test('an expired session loses its lock', async () => {
+  await using server = await MemoryServer.start()
+  await using client = await connect(server.hosts)
+  const guard = await client.mutex('/lock').acquire()
+  server.expire(client.sessionId)
+  await aborted(guard.signal)
+})
+
+test('a lock is lost during a long pause, and is available afterwards', async () => {
+  await using server = await MemoryServer.start()
+  await using client = await connect(server.hosts, SHORT_SESSION)
+  const guard = await client.mutex('/lock').acquire()
+  server.pause()
+  await aborted(guard.signal)
+  server.resume()
+  await using other = await connect(server.hosts)
+  assert((await other.mutex('/lock').run(({ token }) => token)) > guard.token)
+})
+
+test('a restart keeps data and sessions', async () => {
+  await using server = await MemoryServer.start()
+  await using client = await connect(server.hosts, { sessionTimeout: TIMEOUT })
+  const session = client.sessionId
+  await client.counter('/runs').increment()
+  server.stop()
+  assert(!server.isRunning())
+  server.start()
+  assert.equal(await client.counter('/runs').increment(), 2n)
+  assert.equal(client.sessionId, session)
+})
+
+test('errors name their cause', async () => {
+  await using server = await MemoryServer.start()
+  await assert.rejects(MemoryServer.start({ port: Number(portOf(server)) }), /port \d+: .*in use/)
+  await assert.rejects(MemoryServer.start({ port: 65536 }), /port 65536/)
+  await assert.rejects(MemoryServer.start({ tickTime: 0 }), /tick time/)
+  assert.throws(() => server.expire(1n), /does not know it/)
+  await server.close()
+  assert.throws(() => server.pause(), /closed/)
+})
+
+test('a server outlives its last reference, but not the program', async () => {
+  await using outer = await MemoryServer.start()
+  const program = `
+    const address = (await (await import('zkcoord/testing')).MemoryServer.start()).hosts
+    for (let round = 0; round < 3; round++) await new Promise(setImmediate).then(() => gc())
+    const own = await (await import('zkcoord')).connect(address)
+    console.log(await own.counter('/runs').increment())`
+  assert.deepEqual(await run(outer.hosts, program, '--expose-gc').ended, endsWith('1n\n'))
+})
+
+test('zkcoord dev serves until Ctrl-C', async (context) => {
+  // A stopped server keeps its port from being handed out.
+  await using reserved = await MemoryServer.start()
+  reserved.stop()
+  const dev = spawn(process.execPath, [CLI, 'dev', '--json', '--port', portOf(reserved)])
+  context.after(() => dev.kill())
+  const [line] = await once(dev.stdout, 'data', { signal: AbortSignal.timeout(TIMEOUT) })
+  assert.deepEqual(JSON.parse(line), { hosts: `localhost:${portOf(reserved)}`, server: 'memory' })
+  {
+    await using client = await connect(reserved.hosts)
+    assert.equal(await client.counter('/runs').increment(), 1n)
+  }
+  dev.kill('SIGINT')
+  assert.deepEqual(await once(dev, 'exit'), [0, null])
+})
+
+test('zkcoord dev explains why it does not start', async () => {
+  await using server = await MemoryServer.start()
+  for (const [args, code, message] of [
+    [['dev', '--port', portOf(server)], 69, /in use.*--port/],
+    [['dev', '--port', 'x'], 64, /from 1 to 65535/],
+    [['ls'], 64, /Python package/],
+  ] as const) {
+    const { status, stderr } = spawnSync(process.execPath, [CLI, ...args], { encoding: 'utf8', timeout: TIMEOUT })
+    assert.equal(status, code)
+    assert.match(stderr, message)
+  }
+})

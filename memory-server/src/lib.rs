@@ -1,0 +1,18 @@
+//! An in-memory server that speaks ZooKeeper's protocol, for development and tests. See [`MemoryServer`].
+//!
+//! The rules of ZooKeeper are in `zkcoord-ensemble`, the model that zkcoord's simulator uses too. This crate puts it behind a socket.
+
+#![forbid(unsafe_code)]
+
+mod credentials;
+mod event_loop;
+#[cfg(any(test, fuzzing))]
+pub mod fuzzing;
+mod jute;
+mod port;
+mod requests;
+mod responses;
+mod server;
+mod service;
+
+pub use server::{MemoryServer, MemoryServerBuilder};
