@@ -1,6 +1,7 @@
 # For FetchContent and add_subdirectory: builds libzkcoord with cargo, and defines the targets of the installed package.
 #   zkcoord::zkcoord   the shared library
 #   zkcoord::static    the static library, with the system libraries that it needs
+#   zkcoord::server    the program zkcoord-memory-server, for tests
 cmake_minimum_required(VERSION 3.16)
 project(zkcoord LANGUAGES C)
 
@@ -18,7 +19,7 @@ set(folder "${CMAKE_CURRENT_BINARY_DIR}/target")
 if(IS_ABSOLUTE "$ENV{CARGO_TARGET_DIR}")
   set(folder "$ENV{CARGO_TARGET_DIR}")
 endif()
-set(build "${ZKCOORD_CARGO}" build --locked --release --package zkcoord-ffi --target-dir "${folder}")
+set(build "${ZKCOORD_CARGO}" build --locked --release --package zkcoord-ffi --package zkcoord-memory-server --target-dir "${folder}")
 # Rust links musl statically by default, and then makes no shared libraries.
 list(APPEND build --config [=[target.'cfg(target_env = "musl")'.rustflags = ["-Ctarget-feature=-crt-static"]]=])
 if(NOT ZKCOORD_TLS)
@@ -27,7 +28,8 @@ endif()
 
 set(shared "${folder}/release/${CMAKE_SHARED_LIBRARY_PREFIX}zkcoord${CMAKE_SHARED_LIBRARY_SUFFIX}")
 set(static "${folder}/release/${CMAKE_STATIC_LIBRARY_PREFIX}zkcoord${CMAKE_STATIC_LIBRARY_SUFFIX}")
-set(products "${shared}" "${static}")
+set(server "${folder}/release/zkcoord-memory-server${CMAKE_EXECUTABLE_SUFFIX}")
+set(products "${shared}" "${static}" "${server}")
 
 add_library(zkcoord::zkcoord SHARED IMPORTED GLOBAL)
 add_library(zkcoord::static STATIC IMPORTED GLOBAL)
@@ -63,3 +65,7 @@ set_target_properties(zkcoord::static PROPERTIES
   IMPORTED_LOCATION "${static}"
   INTERFACE_LINK_LIBRARIES "${system_libraries}"
 )
+
+add_executable(zkcoord::server IMPORTED GLOBAL)
+add_dependencies(zkcoord::server zkcoord_cargo)
+set_target_properties(zkcoord::server PROPERTIES IMPORTED_LOCATION "${server}")

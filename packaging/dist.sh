@@ -29,7 +29,7 @@ pack() { (cd "$1" && npm pack --silent --pack-destination "$dist" >/dev/null); }
 build_sources() {
     # Cargo treats copies of a crate in different places as one, and decides by the dates of the files whether to compile it again. So
     # the files get the date of the last change, instead of maturin's default in 2006.
-    SOURCE_DATE_EPOCH=$(git ls-files -z core bindings-python Cargo.* | xargs -0 stat --format %Y | sort -n | tail -n 1) \
+    SOURCE_DATE_EPOCH=$(git ls-files -z core memory-server bindings-python Cargo.* | xargs -0 stat --format %Y | sort -n | tail -n 1) \
         maturin sdist --manifest-path bindings-python/Cargo.toml --out "$dist"
     tar -xzf "$dist/zkcoord-$version.tar.gz" -C "$work"
 
@@ -41,7 +41,7 @@ build_sources() {
 
     # Cargo would write over the files of an earlier run without shortening them.
     rm -rf "$target/package"
-    cargo package --quiet --allow-dirty --no-verify --package=zkcoord{-at-exit,-any-host-name,-sasl,}
+    cargo package --quiet --allow-dirty --no-verify --package=zkcoord{-at-exit,-any-host-name,-sasl,-ensemble,-memory-server,}
     cp "$target"/package/zkcoord*-"$version".crate "$dist"
 }
 
@@ -64,10 +64,10 @@ hide_paths() {
     done
 }
 
-# The addon and libzkcoord at once, so that their dependencies are compiled once.
+# The addon, libzkcoord and the in-memory server at once, so that their dependencies are compiled once.
 build_libraries() {
     CARGO_PROFILE_LIBRARY_STRIP=symbols \
-        cargo-zigbuild build --locked --package zkcoord-node --package zkcoord-ffi --profile library --target "$zig"
+        cargo-zigbuild build --locked --package=zkcoord-{node,ffi,memory-server} --profile library --target "$zig"
 }
 
 # From the source distribution, which shows that it is complete.

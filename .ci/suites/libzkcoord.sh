@@ -110,6 +110,15 @@ check_pkg_config() {
     count "lock runs" runs lock "$root.lock-static"
 }
 
+check_memory_server() {
+    local server hosts input
+    coproc server { "$root/bin/zkcoord-memory-server" --port 0 --control; }
+    read -r hosts <&"${server[0]}"
+    count "lock runs against the installed server" runs lock "$root.lock-static" ZKCOORD_HOSTS="$hosts"
+    input=${server[1]}
+    exec {input}>&-
+}
+
 check_cmake() {
     local example standard
     for example in "${examples[@]}"; do
@@ -226,6 +235,7 @@ elif [ "${1:-}" = --with-server ]; then
     check_library
     check_abi
     check_pkg_config
+    check_memory_server
     check_cmake
     check_docs
     check_versions

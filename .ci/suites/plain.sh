@@ -60,6 +60,6 @@ if is_full; then
     check has_whole_patch
     check sample_runs
 
-    check cargo package --quiet --allow-dirty --package zkcoord-at-exit --package zkcoord-any-host-name --package zkcoord-sasl --package zkcoord
+    check cargo package --quiet --allow-dirty --package=zkcoord{-at-exit,-any-host-name,-sasl,-ensemble,-memory-server,}
 fi
 finish plain

@@ -27,7 +27,7 @@ jobs:
       - id: targets
         run: echo "names=$(node --print "JSON.stringify(require('./packaging/targets.json').map(({ name }) => name))")" >>"$GITHUB_OUTPUT"
       - run: cargo install --locked cargo-deny@0.19.0 && cargo deny check
-      - run: cargo publish --dry-run --locked -p zkcoord-at-exit -p zkcoord-any-host-name -p zkcoord-sasl -p zkcoord
+      - run: cargo publish --dry-run --locked -p zkcoord-at-exit -p zkcoord-any-host-name -p zkcoord-sasl -p zkcoord-ensemble -p zkcoord-memory-server -p zkcoord
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends default-jdk-headless python3-venv
       - uses: taiki-e/install-action@v2
         with:
@@ -104,7 +104,7 @@ jobs:
       - id: crates
         uses: rust-lang/crates-io-auth-action@v1
       - run: |
-          for name in zkcoord-at-exit zkcoord-any-host-name zkcoord-sasl zkcoord; do
+          for name in zkcoord-at-exit zkcoord-any-host-name zkcoord-sasl zkcoord-ensemble zkcoord-memory-server zkcoord; do
             (cd / && cargo info "$name@${GITHUB_REF_NAME#v}") || cargo publish --locked --package "$name"
           done
         env:

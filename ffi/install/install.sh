@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs libzkcoord for C and C++ programs: the shared and the static library, headers, pkg-config and CMake files.
-# Called by
+# Installs libzkcoord for C and C++ programs: the shared and the static library, headers, pkg-config and CMake files, and the
+# program zkcoord-memory-server for their tests. Called by
 #
 #     make lib                          builds the library
 #     make install   [SETTING=...]...   builds it if the user has cargo, and installs it
@@ -9,7 +9,7 @@
 # If root has no cargo, use `make lib && sudo make install`.
 #
 # Settings: PREFIX (/usr/local), LIBDIR (PREFIX/lib), DESTDIR (for packagers: the folder that replaces the root),
-# TLS (yes; no builds without it), STRIP (strip), BUILT (a folder with both libraries, which are then installed without a build).
+# TLS (yes; no builds without it), STRIP (strip), BUILT (a folder with the libraries and the program, to install without a build).
 # Requires only Linux, cargo and a C compiler with its binutils.
 set -euo pipefail
 
@@ -32,6 +32,7 @@ built=${BUILT:-$target/${CARGO_BUILD_TARGET:+$CARGO_BUILD_TARGET/}library}
 version=$(sed -n 's/^#define ZKCOORD_VERSION "\(.*\)"$/\1/p' include/zkcoord.h)
 soname=$(sed -n 's/.*-soname,\(libzkcoord\.so\.[0-9]*\).*/\1/p' ffi/build.rs)
 shared=libzkcoord.so.$version
+server=zkcoord-memory-server
 
 say() { echo "libzkcoord: $*" >&2; }
 fail() { say "$@" && exit 1; }
@@ -57,6 +58,7 @@ build() {
     # Cargo prints the native libraries even if there is nothing to build.
     cargo rustc --profile library --package zkcoord-ffi --lib "${features[@]}" -- --print native-static-libs 2>&1 | tee "$log" >&2
     note_native_libraries <"$log"
+    cargo build --profile library --package zkcoord-memory-server
 }
 
 # Replaces every @name@ in a template by the variable of that name: render TEMPLATE FILE
@@ -83,6 +85,11 @@ install_library() {
     # Needed by zkcoord.pc; the reason is given there.
     mkdir -p "$lib/zkcoord"
     ln -sfn ../libzkcoord.a "$lib/zkcoord/libzkcoord.a"
+}
+
+install_server() {
+    install -D -m 755 "$built/$server" "$destdir$prefix/bin/$server"
+    ${STRIP:-strip} --strip-unneeded "$destdir$prefix/bin/$server"
 }
 
 install_headers() {
@@ -119,7 +126,7 @@ refresh_cache() {
 uninstall() {
     local lib=$destdir$libdir include=$destdir$prefix/include
     rm -f "$lib"/libzkcoord.{a,so} "$lib/$soname" "$lib/$shared" "$lib"/pkgconfig/zkcoord{,-library}.pc \
-        "$include"/zkcoord.{h,hpp}
+        "$include"/zkcoord.{h,hpp} "$destdir$prefix/bin/$server"
     rm -rf "$lib/zkcoord" "$lib/cmake/zkcoord" "$include/zkcoord"
     refresh_cache
 }
@@ -143,6 +150,7 @@ install)
         fail "cargo not found for this user; run 'make lib' as a user that has it (https://rustup.rs)"
     fi
     install_library
+    install_server
     install_headers
     install_metadata
     refresh_cache

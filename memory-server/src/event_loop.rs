@@ -110,7 +110,7 @@ impl EventLoop {
             (Command::Pause, _) => self.state = State::Paused,
             (Command::Resume, _) => self.state = State::Serving,
             (Command::Expire(session), _) if self.service.model.tree().has_session(session) => {
-                self.service.model.expire(session)
+                self.service.model.expire(session);
             }
             (Command::Expire(session), _) => {
                 return Err(invalid(&format!("session {session:#x}: the server does not know it")));

@@ -93,11 +93,11 @@ impl Service {
             };
             match message {
                 ToClient::Connected { session, timeout } => {
-                    output.extend(responses::connected(session, timeout))
+                    output.extend(responses::connected(session, timeout));
                 }
                 ToClient::Expired => output.extend(responses::expired()),
                 ToClient::Response { result, .. } => {
-                    output.extend(responses::response(last_request, zxid, &result))
+                    output.extend(responses::response(last_request, zxid, &result));
                 }
                 ToClient::Event { path, event } => output.extend(responses::event(&path, event)),
                 ToClient::Close => *is_closing = true,

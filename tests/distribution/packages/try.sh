@@ -26,6 +26,7 @@ c)
     LD_LIBRARY_PATH=lib ./shared
     cc "$here/lock.c" -Iinclude lib/libzkcoord.a -lpthread -lm -ldl -o static
     ./static
+    echo pause | bin/zkcoord-memory-server --port 0 --control | grep -qx ok
     ;;
 *) echo "usage: try.sh python|node|c TARGET" >&2 && exit 2 ;;
 esac

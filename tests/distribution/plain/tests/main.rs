@@ -9,6 +9,7 @@ mod restores;
 mod sample;
 #[path = "../../../../core/tests/core/sasl.rs"]
 mod sasl;
+mod testing;
 mod tls;
 mod unsupported;
 

@@ -25,10 +25,15 @@ fn parser(name: &str) -> &'static Parser {
     PARSERS.iter().find(|parser| parser.name == name).expect("a parser with the name of the target")
 }
 
-/// Adds the parser's samples to the corpus in the folder `ZKCOORD_CORPUS`, if that is set.
+/// Adds the parser's samples to the corpus.
 pub fn write_samples(name: &str) {
+    add_to_corpus(&(parser(name).samples)());
+}
+
+/// Adds samples to the corpus in the folder `ZKCOORD_CORPUS`, if that is set.
+pub fn add_to_corpus(samples: &[Vec<u8>]) {
     let Ok(corpus) = std::env::var("ZKCOORD_CORPUS") else { return };
-    for (number, sample) in (parser(name).samples)().iter().enumerate() {
+    for (number, sample) in samples.iter().enumerate() {
         std::fs::write(format!("{corpus}/sample-{number}"), sample).expect("a folder for the corpus");
     }
 }
