@@ -76,7 +76,7 @@ build_python() {
 build_node() {
     (cd bindings-node && quietly "$tools/node/node_modules/.bin/typedoc" --treatWarningsAsErrors --readme none \
         --intentionallyNotExported Meter --intentionallyNotExported Tracer \
-        --disableSources --name "zkcoord for Node" --out "$book/api/node" lib/index.ts)
+        --disableSources --name "zkcoord for Node" --out "$book/api/node" lib/index.ts lib/testing.ts)
 }
 
 build_c() {

@@ -7,8 +7,9 @@ import { fileURLToPath } from 'node:url'
 import { connect } from 'zkcoord'
 import { MemoryServer } from 'zkcoord/testing'
 
+import * as page from './page.js'
 import { endsWith, run } from './process.js'
-import { aborted, SHORT_SESSION, TIMEOUT } from './support.js'
+import { aborted, REFUSING, SHORT_SESSION, TIMEOUT } from './support.js'
 
 const CLI = fileURLToPath(new URL('../dist/cli.js', import.meta.url))
 const portOf = (server: MemoryServer) => server.hosts.replace(/.*:/, '')
@@ -19,6 +20,11 @@ test('an expired session loses its lock', async () => {
   const guard = await client.mutex('/lock').acquire()
   server.expire(client.sessionId)
   await aborted(guard.signal)
+})
+
+test('the program of the manual runs', async () => {
+  const program = page.write('testing.mjs', page.find(page.blocks('testing'), 'MemoryServer'))
+  assert.deepEqual(await page.run(program, REFUSING).ended, page.prints(''))
 })
 
 test('a lock is lost during a long pause, and is available afterwards', async () => {

@@ -190,7 +190,7 @@ impl Requests<'_> {
 
     fn path(&mut self) -> String {
         let odd = self.pick(&["/", "//a", "/.", "/a/..", "/\0", "/\u{7f}", "/\u{f000}", "/😀", "/é", "/..."]);
-        format!("{}{}", self.root, self.pick(&["/a", "/a", "/a", "/a/b", "/a/b", "/a-", "", odd]))
+        self.root.to_owned() + self.pick(&["/a", "/a", "/a", "/a/b", "/a/b", "/a-", "", odd])
     }
 
     fn data(&mut self, body: Encoder) -> Encoder {
