@@ -210,6 +210,8 @@ def node() -> Surface:
     modifiers = "(?:(?:declare|static|readonly|get|async|abstract|override) )*"
     begin = r"^export (?:abstract )?(class|interface) (\w+)(?: (?:extends|implements) [^{]*)? \{\n"
     for file in sorted((ROOT / "bindings-node/lib").glob("*.ts")):
+        if file.stem == "testing":  # as in Python, the test server is not part of the client
+            continue
         text = file.read_text()
         for start, body in blocks(text, begin, "\n}"):
             kind, name = start[1], start[2]

@@ -22,7 +22,8 @@ export class MemoryServer implements AsyncDisposable {
   readonly #native: native.MemoryServer
 
   private constructor(server: native.MemoryServer) {
-    if (!(server instanceof native.MemoryServer)) throw new TypeError('use `await MemoryServer.start()` instead of `new`')
+    if (!(server instanceof native.MemoryServer))
+      throw new TypeError('use `await MemoryServer.start()` instead of `new`')
     this.#native = server
     open.add(this)
   }
@@ -31,7 +32,12 @@ export class MemoryServer implements AsyncDisposable {
   static async start(options?: MemoryServerOptions): Promise<MemoryServer> {
     const { port = 0, tickTime } = check.options(options, ['port', 'tickTime'])
     if (!Number.isInteger(port) || port < 0 || port > 65535) {
-      throw check.invalid('port', port, 'must be an integer from 0 to 65535', typeof port === 'number' ? 'range' : 'type')
+      throw check.invalid(
+        'port',
+        port,
+        'must be an integer from 0 to 65535',
+        typeof port === 'number' ? 'range' : 'type',
+      )
     }
     const tick = tickTime === undefined ? undefined : check.duration('tickTime', tickTime)
     return new MemoryServer(new native.MemoryServer(port, tick))

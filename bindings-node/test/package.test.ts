@@ -15,7 +15,18 @@ test('the package has the version of the core', () => {
 test('the manifest for an installation from git agrees with that of the package', () => {
   const own = JSON.parse(read('package.json'))
   const root = JSON.parse(read('../package.json').replaceAll('bindings-node/', ''))
-  for (const key of ['name', 'version', 'license', 'engines', 'main', 'types', 'exports', 'typesVersions', 'bin', 'files']) {
+  for (const key of [
+    'name',
+    'version',
+    'license',
+    'engines',
+    'main',
+    'types',
+    'exports',
+    'typesVersions',
+    'bin',
+    'files',
+  ]) {
     assert.deepEqual(root[key], own[key], key)
   }
   for (const [name, version] of Object.entries(root.devDependencies)) assert.equal(version, own.devDependencies[name])

@@ -4,10 +4,9 @@ import subprocess
 import sys
 
 import pytest
-from kazoo.client import KazooClient
-
 import zkcoord
 from conftest import TIMEOUT
+from kazoo.client import KazooClient
 from zkcoord.testing import MemoryServer, StartError, ZooKeeper
 
 

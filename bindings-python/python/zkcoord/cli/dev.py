@@ -46,7 +46,9 @@ def add_to(commands: options.Commands) -> None:
     parser.add_argument(
         "--port", type=options.count, default=_PORT, help=f"the port to listen on; default: {_PORT}"
     )
-    parser.add_argument("--memory", action="store_true", help="use the in-memory server even if ZooKeeper is installed")
+    parser.add_argument(
+        "--memory", action="store_true", help="use the in-memory server even if ZooKeeper is installed"
+    )
 
 
 def run(given: argparse.Namespace, out: Console) -> int:

@@ -85,7 +85,9 @@ class MemoryServer:
         Raises:
             ValueError: The session is unknown, the password is wrong, or the server is not running.
         """
-        session_id = _arguments.integer_in(range(-(2**63), 2**63), "session_id", session_id, "must fit into 64 bits")
+        session_id = _arguments.integer_in(
+            range(-(2**63), 2**63), "session_id", session_id, "must fit into 64 bits"
+        )
         if password not in (None, password_of(session_id)):
             raise ValueError(f"session {session_id:#x}: the password is wrong")
         self._native.expire(session_id)

@@ -129,18 +129,20 @@ impl Client {
         }
     }
 
-    /// Replaces the session, recent times and zxids. Each is too large a number to occur by accident.
+    /// Replaces zxids, and then the session and recent times. In this order, a number that only looks like a time does so on both sides.
     fn normalize(&self, mut bytes: Vec<u8>) -> String {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
-        for at in 0..bytes.len() {
-            let Some(window) = bytes[at..].first_chunk_mut() else { break };
-            *window = match i64::from_be_bytes(*window) {
-                session if session == self.session => *b"session!",
-                time if time.abs_diff(now) < 600_000 => *b"recently",
-                zxid if (self.base..=self.last_zxid).contains(&zxid) => (zxid - self.base).to_be_bytes(),
-                _ => continue,
-            };
-        }
+        let mut replace = |rule: &dyn Fn(i64) -> Option<[u8; 8]>| {
+            for at in 0..bytes.len() {
+                let Some(window) = bytes[at..].first_chunk_mut() else { break };
+                *window = rule(i64::from_be_bytes(*window)).unwrap_or(*window);
+            }
+        };
+        replace(&|zxid| {
+            (self.base..=self.last_zxid).contains(&zxid).then(|| (zxid - self.base).to_be_bytes())
+        });
+        replace(&|session| (session == self.session).then_some(*b"session!"));
+        replace(&|time| (time.abs_diff(now) < 600_000).then_some(*b"recently"));
         bytes.escape_ascii().to_string()
     }
 }
@@ -189,7 +191,8 @@ impl Requests<'_> {
     }
 
     fn path(&mut self) -> String {
-        let odd = self.pick(&["/", "//a", "/.", "/a/..", "/\0", "/\u{7f}", "/\u{f000}", "/😀", "/é", "/..."]);
+        let odd =
+            self.pick(&["/", "//a", "/.", "/a/..", "/\0", "/\u{7f}", "/\u{f000}", "/\u{fff0}", "/é", "/..."]);
         self.root.to_owned() + self.pick(&["/a", "/a", "/a", "/a/b", "/a/b", "/a-", "", odd])
     }
 
