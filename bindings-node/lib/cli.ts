@@ -41,9 +41,8 @@ async function main(): Promise<void> {
   if (!/^[1-9]\d*$/.test(values.port) || port > 65535) fail('USAGE', `--port ${values.port}: must be from 1 to 65535`)
 
   // The tick of a typical server, so that sessions last as long as in production.
-  await MemoryServer.start({ port, tickTime: 2000 })
-  const keepAlive = setInterval(() => {}, 2 ** 30)
-  process.on('SIGINT', () => clearInterval(keepAlive))
+  const server = await MemoryServer.start({ port, tickTime: 2000 })
+  process.on('SIGINT', () => server.close())
   const hosts = `localhost:${port}`
   const advice = `The in-memory server is ready at ${hosts}. Ctrl-C ends it and deletes its data.
 It stands in for ZooKeeper in development and tests only.

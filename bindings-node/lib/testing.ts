@@ -1,5 +1,7 @@
 // The entry `zkcoord/testing`.
 
+import { clearInterval, setInterval } from 'node:timers'
+
 import native from '../native.cjs'
 import * as check from './arguments.js'
 
@@ -11,21 +13,20 @@ export interface MemoryServerOptions {
   tickTime?: number | undefined
 }
 
-/** Keeps a server from being garbage collected while a test remembers only its address. */
-const open = new Set<MemoryServer>()
-
 /**
  * An in-memory stand-in for ZooKeeper, for development and tests. It listens on 127.0.0.1 and runs on its own thread, so fake timers
- * and a blocked event loop do not affect it. It does not keep the process alive.
+ * and a blocked event loop do not affect it. Like any server, it keeps the process alive until it is closed.
  */
 export class MemoryServer implements AsyncDisposable {
   readonly #native: native.MemoryServer
+  readonly #keepAlive: NodeJS.Timeout
 
   private constructor(server: native.MemoryServer) {
     if (!(server instanceof native.MemoryServer))
       throw new TypeError('use `await MemoryServer.start()` instead of `new`')
     this.#native = server
-    open.add(this)
+    // The timer also saves the server from garbage collection while a test remembers only its address.
+    this.#keepAlive = setInterval(() => server, 2 ** 30)
   }
 
   /** Starts a server. Rejects if the port is not available. */
@@ -81,7 +82,7 @@ export class MemoryServer implements AsyncDisposable {
   /** Frees the port and discards the data. May be called again. */
   async close(): Promise<void> {
     this.#native.close()
-    open.delete(this)
+    clearInterval(this.#keepAlive)
   }
 
   /** Closes the server at the end of an `await using` block. */

@@ -129,7 +129,7 @@ impl Client {
         }
     }
 
-    /// Replaces zxids, and then the session and recent times. In this order, a number that only looks like a time does so on both sides.
+    /// Replaces the session, zxids and recent times. In this order, a number that only looks like a time does so on both sides.
     fn normalize(&self, mut bytes: Vec<u8>) -> String {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
         let mut replace = |rule: &dyn Fn(i64) -> Option<[u8; 8]>| {
@@ -138,10 +138,10 @@ impl Client {
                 *window = rule(i64::from_be_bytes(*window)).unwrap_or(*window);
             }
         };
+        replace(&|session| (session == self.session).then_some(*b"session!"));
         replace(&|zxid| {
             (self.base..=self.last_zxid).contains(&zxid).then(|| (zxid - self.base).to_be_bytes())
         });
-        replace(&|session| (session == self.session).then_some(*b"session!"));
         replace(&|time| (time.abs_diff(now) < 600_000).then_some(*b"recently"));
         bytes.escape_ascii().to_string()
     }
