@@ -148,6 +148,7 @@ SUITES = (
             ".ci/suites/node.sh test readme",
             ".ci/suites/node.sh test docs",
             ".ci/suites/node.sh test frameworks",
+            ".ci/suites/node.sh test tutorial",
         ),
         (ROOT / "bindings-node/dist-test/docs").iterdir,
     ),

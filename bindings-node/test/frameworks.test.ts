@@ -2,10 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { get } from 'node:http'
+import { tmpdir } from 'node:os'
 
 import { blocks, find, run, write } from './page.js'
-import { eventually, scenario, type TestContext } from './support.js'
+import { eventually, REFUSING, scenario, type TestContext } from './support.js'
 
 // The functions of the user that the recipes call.
 const OWN_CODE = `const charge = async (order, token) => ({ order: Number(order), fenced: token > 0n })
@@ -36,6 +40,22 @@ scenario('Express pays under a lock', async (context) => {
   assert.deepEqual(await context.children('/locks/orders/7'), [])
 })
 
+scenario('Express tells a busy order from an outage', async (context) => {
+  const file = write('recipe-express.mjs', OWN_CODE + find(blocks('frameworks'), '/payment'))
+  await using _guard = await (await context.client()).mutex('/locks/orders/7').acquire()
+  const responds = (hosts: string, status: number) =>
+    serve(file, { ...context, hosts }, async (address) => assert.equal((await pay(address)).status, status))
+  assert.deepEqual(await Promise.all([responds(context.hosts, 409), responds(REFUSING, 503)]), [0, 0])
+})
+
+scenario('Fastify leads again after an error', async ({ hosts }) => {
+  const fails = `console.error = console.log\nconst sendReminders = () => Promise.reject('no mail')\n`
+  const { child, ended, output } = run(write('failing.mjs', fails + find(blocks('frameworks'), 'sendReminders')), hosts)
+  await eventually(() => /no mail.*no mail/s.test(output()) && output().includes('http'), 'it has led twice')
+  child.kill('SIGTERM')
+  assert.equal((await ended).code, 0)
+})
+
 scenario('Fastify leads', async (context) => {
   const file = write('recipe-fastify.mjs', OWN_CODE + find(blocks('frameworks'), 'sendReminders'))
   const end = await serve(file, context, async (address) => {
@@ -59,3 +79,32 @@ scenario('NestJS injects the client', async (context) => {
   assert.equal(end, 'SIGTERM') // NestJS sends it to itself again after the shutdown
   assert.deepEqual(await context.children('/locks/orders/7'), [])
 })
+
+for (const [framework, mark] of Object.entries({ Express: 'trust proxy', Fastify: 'trustProxy' })) {
+  const recipe = find(blocks('frameworks'), mark)
+
+  scenario(`${framework} limits the clients of a proxy on a Unix socket`, async ({ hosts }) => {
+    const socketPath = `${tmpdir()}/${randomUUID()}`
+    const code = recipe.replace('timeout: 500', 'timeout: 30_000').replace('port: Number', 'path: String')
+    const { child, ended, output } = run(write(`socket-${framework}.mjs`, code), hosts, { port: socketPath })
+    await eventually(() => output() !== '', 'it listens')
+    const remaining = []
+    for (const forwarded of ['203.0.113.7', 'forged, 203.0.113.7', '203.0.113.8', '..', '']) {
+      const [response] = await once(
+        get({ socketPath, agent: false, headers: { 'x-forwarded-for': forwarded } }),
+        'response',
+      )
+      remaining.push(response.resume().headers['ratelimit-remaining'])
+    }
+    child.kill('SIGTERM')
+    assert.deepEqual(remaining, ['9', '8', '9', '9', '9'])
+    assert.equal((await ended).code, 0)
+  })
+
+  scenario(`${framework} starts and serves during an outage`, async (context) => {
+    await serve(write(`outage-${framework}.mjs`, recipe), { ...context, hosts: REFUSING }, async (address) => {
+      const response = await fetch(address, { headers: { connection: 'close' } })
+      assert.deepEqual([await response.text(), response.headers.get('ratelimit-limit')], ['hello\n', null])
+    })
+  })
+}

@@ -29,10 +29,10 @@ export function write(name: string, code: string): string {
   return file.pathname
 }
 
-/** Runs a file, with a free port for a server. Bounded by a minute. */
-export function run(file: string, hosts: string) {
-  const env = { ...process.env, ZKCOORD_HOSTS: hosts, PORT: '0' }
-  const child = spawn(process.execPath, [file], { env, stdio: ['ignore', 'pipe', 'inherit'], timeout: 60_000 })
+/** Runs a file, by default with a free port for a server. Bounded by a minute. */
+export function run(file: string, hosts: string, { cwd = '.', port = '0' } = {}) {
+  const env = { ...process.env, ZKCOORD_HOSTS: hosts, PORT: port }
+  const child = spawn(process.execPath, [file], { cwd, env, stdio: ['ignore', 'pipe', 'inherit'], timeout: 60_000 })
   let output = ''
   child.stdout.on('data', (chunk) => (output += String(chunk)))
   const ended = once(child, 'close').then(([code, signal]: unknown[]) => ({ code, signal, output }))

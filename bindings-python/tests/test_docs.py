@@ -24,11 +24,11 @@ def _is_program(block: str) -> bool:
 
 
 PROGRAMS = list(filter(_is_program, blocks("python")))
-# The tests of the frameworks run the others.
+# The other pages have tests of their own.
 PAGES = [
     page.stem
     for page in sorted((ROOT / "docs").glob("*.md"))
-    if page.stem not in ("frameworks", "tls-and-acls")
+    if page.stem not in ("frameworks", "tls-and-acls", "tutorial")
 ]
 SNIPPETS = [
     pytest.param(block, id=f"{page}: {block.strip().splitlines()[0]}")
@@ -134,4 +134,12 @@ def test_the_commands_run(sandbox: Sandbox, page: str, tmp_path: Path) -> None:
         text=True,
         timeout=3 * TIMEOUT,
     )
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+
+
+def test_the_tutorial_quotes_a_service_whose_tests_pass() -> None:
+    folder = ROOT / "examples/tutorial"
+    code = noted("".join(file.read_text() for file in folder.glob("*.py")))
+    assert [block for block in blocks("tutorial") if block not in code] == []
+    ran = subprocess.run([sys.executable, "-m", "pytest", folder], capture_output=True, text=True)
     assert ran.returncode == 0, ran.stdout + ran.stderr

@@ -11,11 +11,12 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from conftest import TIMEOUT, Proxied, Sandbox, eventually
 from documents import blocks, noted
-from zkcoord import Client
+from zkcoord import Client, connect
 
 # The folder of the programs that the recipes start.
 PROGRAMS = "/usr/local/bin/"
@@ -44,8 +45,8 @@ def load(
         names: dict[str, Any] = {
             "__name__": "recipe",
             "write_report": lambda: written.append("report"),
-            "send_reminders": lambda fence: written.append(fence),
-            "charge": lambda order, fence: {"order": order, "fenced": fence > 0},
+            "send_reminders": AsyncMock(side_effect=lambda fence: written.append(fence)),
+            "charge": AsyncMock(side_effect=lambda order, fence: {"order": order, "fenced": fence > 0}),
         }
         # The deadline of a check is not the subject, and a request that misses it would pass uncounted.
         exec(recipe("python", mark).replace("check(timeout=0.5)", "check(timeout=30)"), names)
@@ -122,6 +123,25 @@ def test_celery_runs_a_task_once_though_every_host_has_a_beat(
     assert written == ["report"]
 
 
+def test_celery_retries_a_failed_run(load: Callable[[str], dict[str, Any]]) -> None:
+    names = load("celery")
+    names["write_report"] = Mock(side_effect=[OSError, None])
+    with names["client"]():
+        assert names["report"].apply().successful()
+    assert names["write_report"].call_count == 2
+
+
+@pytest.mark.usefixtures("programs")
+@pytest.mark.parametrize("mark", ["celery", "get_response"])
+def test_a_gevent_pool_shares_one_session(sandbox: Sandbox, mark: str) -> None:
+    patch, code = "import gevent.monkey; gevent.monkey.patch_all(ssl=False)", recipe("python", mark)
+    # Celery patches before it loads the app, and `gunicorn --preload` afterwards.
+    start = [patch, code] if mark == "celery" else [code, "settings.configure(ZKCOORD_HOSTS=hosts)", patch]
+    count = "print(len({id(task.get()) for task in [gevent.spawn(client) for _ in range(20)]}))"
+    output, errors = sandbox.run_python("\n".join([*start, count])).communicate(timeout=TIMEOUT)
+    assert output == "1\n", errors
+
+
 def test_apscheduler_runs_a_job_in_one_process(
     load: Callable[[str], dict[str, Any]], written: list[object]
 ) -> None:
@@ -190,19 +210,54 @@ def test_fastapi_leads_and_locks(
     assert client.election("/services/reminders").leader() is None
 
 
-def assert_limited(answer: Callable[[], Any]) -> None:
+def test_fastapi_leads_again_after_an_error(
+    load: Callable[[str], dict[str, Any]], caplog: pytest.LogCaptureFixture
+) -> None:
+    from fastapi.testclient import TestClient
+
+    names = load("/services/reminders")
+    names["send_reminders"].side_effect = [OSError, None]
+    with TestClient(names["app"]):
+        assert eventually(lambda: names["send_reminders"].call_count == 2)
+    assert "sending the reminders failed" in caplog.text
+
+
+def test_fastapi_tells_a_busy_order_from_an_outage(
+    load: Callable[[str], dict[str, Any]], proxied: Proxied, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    from fastapi.testclient import TestClient
+
+    monkeypatch.setenv("ZKCOORD_HOSTS", proxied.hosts)
+    with (
+        connect(proxied.hosts) as other,
+        other.mutex("/locks/orders/7"),
+        TestClient(load("/services/reminders")["app"]) as http,
+    ):
+        assert http.post("/orders/7/payment").status_code == 409
+    proxied.proxy.refuse()
+    with TestClient(load("/services/reminders")["app"]) as http:
+        assert http.post("/orders/7/payment").status_code == 503
+
+
+# The peers of a web server, and whether they are proxies. A Unix socket has no address.
+PEERS = pytest.mark.parametrize(("peer", "is_proxy"), [("", True), ("127.0.0.1", True), ("192.0.2.1", False)])
+
+
+def assert_limited(answer: Callable[[dict[str, str]], Any], is_proxy: bool) -> None:
     """Checks the answers of a server that lets ten requests through."""
-    answers = [answer() for _ in range(12)]
+    answers = [answer({"X-Forwarded-For": f"forged-{number}, 203.0.113.7"}) for number in range(12)]
+    assert answer({"X-Forwarded-For": ".."}).status_code == (200 if is_proxy else 429)
     assert [each.status_code for each in answers] == [200] * 10 + [429] * 2
     assert [each.headers["RateLimit-Remaining"] for each in answers[:3]] == ["9", "8", "7"]
     assert ["Retry-After" in each.headers for each in answers[8:]] == [False, False, True, True]
 
 
-def test_fastapi_limits_an_address(load: Callable[..., dict[str, Any]]) -> None:
+@PEERS
+def test_fastapi_limits_an_address(load: Callable[..., dict[str, Any]], peer: str, is_proxy: bool) -> None:
     from fastapi.testclient import TestClient
 
-    with TestClient(load("Depends(limited)")["app"]) as http:
-        assert_limited(lambda: http.get("/"))
+    with TestClient(load("Depends(limited)")["app"], client=(peer, 1) if peer else None) as http:
+        assert_limited(lambda headers: http.get("/", headers=headers), is_proxy)
 
 
 def test_fastapi_starts_and_serves_during_an_outage(
@@ -215,17 +270,35 @@ def test_fastapi_starts_and_serves_during_an_outage(
     names: dict[str, Any] = {}
     exec(recipe("python", "Depends(limited)"), names)
     with TestClient(names["app"]) as http:
-        assert http.get("/").json() == "hello"
+        response = http.get("/")
+        assert (response.json(), response.headers.get("RateLimit-Limit")) == ("hello", None)
         proxied.proxy.refuse(False)
         assert eventually(lambda: http.get("/").status_code == 429)
 
 
 @pytest.mark.usefixtures("django")
-def test_django_limits_an_address(load: Callable[..., dict[str, Any]]) -> None:
+@PEERS
+def test_django_limits_an_address(load: Callable[..., dict[str, Any]], peer: str, is_proxy: bool) -> None:
     from django.http import HttpResponse
     from django.test import RequestFactory
 
     names = load("get_response")
     middleware = names["limit"](lambda _: HttpResponse("hello"))
-    assert_limited(lambda: middleware(RequestFactory().get("/")))
+    assert_limited(
+        lambda headers: middleware(RequestFactory().get("/", headers=headers, REMOTE_ADDR=peer)), is_proxy
+    )
     names["client"]().close()
+
+
+@pytest.mark.usefixtures("django")
+def test_django_starts_and_serves_during_an_outage(proxied: Proxied, monkeypatch: pytest.MonkeyPatch) -> None:
+    from django.http import HttpResponse
+    from django.test import RequestFactory
+
+    proxied.proxy.refuse()
+    names: dict[str, Any] = {}
+    exec(recipe("python", "get_response"), names)
+    monkeypatch.setattr(names["settings"], "ZKCOORD_HOSTS", proxied.hosts)
+    with names["client"]():
+        response = names["limit"](lambda _: HttpResponse())(RequestFactory().get("/"))
+    assert (response.status_code, response.get("RateLimit-Limit")) == (200, None)
