@@ -19,7 +19,6 @@ import sys
 import tempfile
 import time
 import tomllib
-import venv
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
@@ -217,7 +216,8 @@ class Reader:
         (self.project / "src").mkdir(parents=True)
         (self.project / "Cargo.toml").write_text(CARGO)
         copy_work_tree(home / "zkcoord")
-        venv.create(home / "venv", with_pip=True)
+        # What the README activates. Each command has its own shell, so the PATH below keeps it active.
+        self.venv = self.project / ".venv"
         # `sudo make install` installs into the home folder, which needs no root.
         (home / "bin").mkdir()
         (home / "bin/sudo").write_text('#!/bin/sh\nexec "$@"\n')
@@ -227,7 +227,7 @@ class Reader:
             "RUSTUP_HOME": os.environ.get("RUSTUP_HOME", f"{Path.home()}/.rustup"),
             "NPM_CONFIG_USERCONFIG": f"{Path.home()}/.npmrc",
             "HOME": str(home),
-            "PATH": f"{home}/bin:{home}/venv/bin:{os.environ['PATH']}",
+            "PATH": f"{home}/bin:{self.venv}/bin:{os.environ['PATH']}",
             "PREFIX": f"{home}/usr",
             # As docs/c.md says for an installation in the home folder.
             "CMAKE_PREFIX_PATH": f"{home}/.local",
@@ -260,9 +260,9 @@ class Reader:
 
     def runs(self, command: str, folder: Path | None = None) -> bool:
         """Runs a command, in the project unless a folder is given, with a server as soon as one is installed."""
-        if self.server is None and (self.home / "venv/bin/zkcoord").exists():
-            program = f"{self.home}/venv/bin/zkcoord"
-            self.server = subprocess.Popen([program, "dev"], stdout=subprocess.PIPE, text=True)
+        if self.server is None and (self.venv / "bin/zkcoord").exists():
+            program = f"{self.venv}/bin/zkcoord"
+            self.server = subprocess.Popen([program, "dev", "--memory"], stdout=subprocess.PIPE, text=True)
             assert self.server.stdout
             print(self.server.stdout.readline(), end="")
         folder = folder or self.project

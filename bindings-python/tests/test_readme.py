@@ -44,12 +44,16 @@ def test_the_table_has_eight_uses() -> None:
 @pytest.mark.parametrize("use", USES)
 def test_each_use_runs(client: Client, use: str) -> None:
     calls: list[object] = []
-    names = dict.fromkeys(("lead", "job", "query"), lambda *arguments: calls.append(arguments))
+    names = dict.fromkeys(("lead", "query"), lambda *arguments: calls.append(arguments))
     values = {"client": client, "path": "/path", "key": "user-1", "name": "worker-1", "data": b"on"}
     if "(work)" in use:
         # A worker runs until it leaves or its function fails.
         with pytest.raises(ZeroDivisionError):
             eval(use, {**values, "work": lambda shard, guard: shard / 0})
+    elif ".serve(" in use:
+        # A job is served until its client is closed.
+        eval(use.replace("0 2", "* * *"), {**values, "job": lambda guard: client.close()})
+        assert client.state == "closed"
     else:
         eval(use, values | names)
-    assert len(calls) == ("(lead)" in use or "(job)" in use or "query" in use)
+    assert len(calls) == ("(lead)" in use or "query" in use)

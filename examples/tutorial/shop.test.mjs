@@ -37,7 +37,7 @@ test('concurrent requests get one receipt', async () => {
 test('a late write is rejected', async () => {
   const [first, second] = shops
   first.charge = async (order) => {
-    await server.expire(first.client.sessionId)
+    server.expire(first.client.sessionId)
     await pay(second, order)
     return 'late'
   }
@@ -54,7 +54,7 @@ test('the instances share each limit', async () => {
 
 test('an outage is a 503', async () => {
   shops[0].timeout = 200
-  await server.stop(0)
+  server.stop()
   assert.equal((await post(apps[0])).status, 503)
 })
 

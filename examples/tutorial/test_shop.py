@@ -55,7 +55,7 @@ def test_the_instances_share_each_limit(apps):
 
 def test_an_outage_is_a_503(server, shops, apps):
     shops[0].timeout = 0.2
-    server.stop(0)
+    server.stop()
     assert apps[0].post(PAYMENT).status_code == 503
 
 
