@@ -148,6 +148,8 @@ SUITES = (
             ".ci/suites/node.sh test docs",
             ".ci/suites/node.sh test frameworks",
             ".ci/suites/node.sh test tutorial",
+            ".ci/suites/node.sh test run_loops 'of the manual'",
+            ".ci/suites/node.sh test testing 'of the manual'",
         ),
         (ROOT / "bindings-node/dist-test/docs").iterdir,
     ),
