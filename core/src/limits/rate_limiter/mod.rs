@@ -585,7 +585,11 @@ fn peek(
     choice.check_reachable(context)?;
     let seen = tried(context.clone(), deadline, choice, driver.read(context, limit)?);
     let given = context.clone();
-    Ok(then(context, seen, move |seen| Ok(driver.peek_at(&given, permits, seen?))))
+    Ok(then(context, seen, move |seen| match seen {
+        // The caller need not know whether the offer was renewed.
+        Err(error) if error.code() == ErrorCode::Indeterminate => given.check_open().and(Err(no_server())),
+        seen => Ok(driver.peek_at(&given, permits, seen?)),
+    }))
 }
 
 fn try_acquire(

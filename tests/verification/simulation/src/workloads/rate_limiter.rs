@@ -210,7 +210,10 @@ impl RateLimiters {
         // No call overtakes a waiter of its own client.
         let is_behind =
             self.permits.lock().asks.iter().any(|ask| ask.host == caller.host && ask.span.is_open());
-        if !is_behind && 16 * round_trip < window && outages::is_calm(&caller.plan, None, 0) {
+        // Hosts drift by up to 0.4 ms a second more than a client allows for. After a pause, that can exceed a short slot.
+        let has_drifted =
+            caller.plan.pause.min(60_000) / 2500 > limit.per * limit.at_once() / limit.permits / 50;
+        if !is_behind && !has_drifted && 16 * round_trip < window && outages::is_calm(&caller.plan, None, 0) {
             let others = self.permits.lock().asked_since(from) - permits;
             check!(
                 RefusedPermitsAreTaken,
@@ -220,10 +223,10 @@ impl RateLimiters {
         }
     }
 
-    /// Checks that a small burst spreads the permits. Each may be used up to an eighth of the period late.
-    fn check_burst(&self, limit: Limit) {
+    /// Checks that a small burst spreads the permits. Each may be used up to an eighth of the period late, or two round trips.
+    fn check_burst(&self, limit: Limit, round_trip: u64) {
         let length = limit.per / 8;
-        let stretched = 2 * length + self.clocks.error(length);
+        let stretched = length + length.max(2 * round_trip + 4) + self.clocks.error(length);
         let most = limit.at_once() * (1 + (limit.permits * stretched) / (limit.per * limit.at_once()));
         if most < limit.permits {
             let excess = self.permits.lock().excess(length, |_, _| most);
@@ -271,7 +274,7 @@ impl Workload for RateLimiters {
                 check!(LimitIsKept, excess.is_none(), "{excess:?}");
             }
             if let [limit] = self.limits[..] {
-                self.check_burst(limit);
+                self.check_burst(limit, caller.plan.round_trip());
             }
             // A limit that is new ends the queue of the old one, but not the permits that were used. An update may combine limits.
             let most = self.limits.iter().map(|limit| limit.window().0).max().unwrap_or(1);

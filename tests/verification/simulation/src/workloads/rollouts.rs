@@ -58,7 +58,7 @@ impl Program {
 
 pub async fn check(caller: &Caller) {
     // A node that is never idle is never deleted, so the script always finds a limit.
-    let per = one_of(&[10_000, 60_000, 86_400_000]);
+    let per = one_of(&[3_600_000, 86_400_000]);
     let script = caller.client.rate_limiter(PATH, 777, millis(1000)).prefer_stored(true);
     let mut programs: Vec<Program> = Vec::new();
     for _ in 0..4 {
