@@ -45,6 +45,12 @@ def test_a_counter_keeps_a_value_that_reads_as_a_word_but_not_typed_digits(clien
         counter.increment()
 
 
+def test_a_repair_replaces_text(client: Client) -> None:
+    client.value("/text").set(b"disabled")
+    counter = client.counter("/text")
+    assert (counter.repair(5), counter.get()) == (True, 5)
+
+
 def test_digits_are_not_the_permits_of_a_semaphore(client: Client, kazoo: KazooClient) -> None:
     kazoo.create("/seats", b"1000")
     client.semaphore("/seats", 1000).acquire(timeout=TIMEOUT).release()

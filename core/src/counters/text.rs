@@ -8,7 +8,10 @@ use crate::session::Entry;
 /// in the node, so a node that has had children is text only if it reads as a decimal number.
 pub(super) fn holds_text(entry: &Entry) -> bool {
     let is_decimal = |text: &str| text.trim().parse::<f64>().is_ok();
-    as_text(&entry.data).is_some_and(|text| is_decimal(text) || entry.children.created() == 0)
+    let children = &entry.children;
+    // A repair creates its record before it writes, which says nothing about the older bytes.
+    let newer = u32::from(children.count == 1 && children.changed_last);
+    as_text(&entry.data).is_some_and(|text| is_decimal(text) || children.created() == newer)
 }
 
 /// Returns the bytes as one line of printable text, if they are one.
