@@ -491,6 +491,8 @@ export interface AcquireOptions {
   maxWaiters?: number
   /** The listener for core's `AcquireOptions::on_queued`, which gets the position as a text. */
   onQueued?: number
+  /** The listener for core's `AcquireOptions::on_position`, likewise. */
+  onPosition?: number
 }
 
 /** The argument that an error is about. */

@@ -96,13 +96,12 @@ export function waitForGuard(
   const { native, onQueued } = call
   return traced(subject, call.signal, (tellSpan) => {
     if (!onQueued && !tellSpan) return acquireGuard(call, (timeout) => start(timeout, native))
-    const listener = listen((position) => {
-      tellSpan?.(Number(position))
-      // An exception of the callback is uncaught, and does not stop other events.
-      if (onQueued) queueMicrotask(() => onQueued(Number(position)))
-    })
-    const acquired = acquireGuard(call, (timeout) => start(timeout, { ...native, onQueued: listener }))
-    return acquired.finally(() => unlisten(listener))
+    const listeners: { onPosition?: number; onQueued?: number } = {}
+    if (tellSpan) listeners.onPosition = listen((position) => tellSpan(Number(position)))
+    // An exception of the callback is uncaught, and does not stop other events.
+    if (onQueued) listeners.onQueued = listen((position) => queueMicrotask(() => onQueued(Number(position))))
+    const acquired = acquireGuard(call, (timeout) => start(timeout, { ...native, ...listeners }))
+    return acquired.finally(() => Object.values(listeners).forEach(unlisten))
   })
 }
 

@@ -59,7 +59,7 @@ const ERROR = 2
 export function traced<G extends { token: bigint } | null>(
   { tracing: { tracer }, kind, name = '', path }: Subject,
   signal: AbortSignal | undefined,
-  acquire: (onQueued?: (position: number) => void) => Promise<G>,
+  acquire: (onPosition?: (position: number) => void) => Promise<G>,
 ): Promise<G> {
   if (!tracer) return acquire()
   const attributes = { 'zkcoord.kind': kind, 'zkcoord.name': name, 'zkcoord.path': path }
@@ -89,5 +89,5 @@ export function traced<G extends { token: bigint } | null>(
     }
     throw error
   }
-  return acquire(span.isRecording() ? (known) => (position ??= known) : undefined).then(succeed, fail)
+  return acquire(span.isRecording() ? (known) => (position ??= known || undefined) : undefined).then(succeed, fail)
 }

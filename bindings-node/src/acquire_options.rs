@@ -16,6 +16,8 @@ pub struct AcquireOptions {
     pub max_waiters: Option<u32>,
     /// The listener for core's `AcquireOptions::on_queued`, which gets the position as a text.
     pub on_queued: Option<u32>,
+    /// The listener for core's `AcquireOptions::on_position`, likewise.
+    pub on_position: Option<u32>,
 }
 
 impl AcquireOptions {
@@ -35,8 +37,12 @@ impl AcquireOptions {
 
     fn into_core(self, env: &Env) -> napi::Result<zkcoord::AcquireOptions> {
         let max_waiters = self.max_waiters.map(|max| max as usize);
-        let options =
+        let mut options =
             zkcoord::AcquireOptions::new().max_hold(self.max_hold.map(milliseconds)).max_waiters(max_waiters);
+        if let Some(listener) = self.on_position {
+            let listener = Listener::new(env, listener)?;
+            options = options.on_position(move |position| _ = listener.notify(position.to_string()));
+        }
         let Some(listener) = self.on_queued else { return Ok(options) };
         let listener = Listener::new(env, listener)?;
         Ok(options.on_queued(move |position| _ = listener.notify(position.to_string())))

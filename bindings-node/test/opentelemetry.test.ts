@@ -115,7 +115,7 @@ scenario('an acquire has a span below its parent', async ({ client }) => {
     'acquired 0',
     'busy ',
     'cancelled 2',
-    'timeout ',
+    'timeout 2',
     'acquired 1',
   ])
   assert.deepEqual([spans[2]!.status.code, spans[3]!.status.code], [SpanStatusCode.UNSET, SpanStatusCode.ERROR])

@@ -55,6 +55,7 @@ fn add_classes(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<client::Client>()?;
     module.add_class::<client::Subscription>()?;
     module.add_class::<completion_queue::CompletionQueue>()?;
+    module.add_class::<options::Position>()?;
     module.add_class::<counter::Counter>()?;
     module.add_class::<counter::CounterWatch>()?;
     module.add_class::<counter::UniqueNumbers>()?;

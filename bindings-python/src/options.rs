@@ -1,6 +1,7 @@
 //! Options from Python, which passes them as the typed dictionaries of `_zkcoord.pyi`. Times are in seconds.
 
 use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 
 use pyo3::prelude::*;
 use zkcoord::{Counted, Once, Sasl, Tls};
@@ -16,11 +17,31 @@ pub(crate) struct AcquireOptions {
     max_hold: Option<f64>,
     max_waiters: Option<usize>,
     on_queued: Option<Py<PyAny>>,
+    position: Option<Py<Position>>,
+}
+
+/// Receives the first position of an acquire in its queue, without the GIL.
+#[pyclass(frozen, module = "zkcoord._zkcoord")]
+pub(crate) struct Position(Arc<OnceLock<usize>>);
+
+#[pymethods]
+impl Position {
+    #[new]
+    fn new() -> Position {
+        Position(Arc::default())
+    }
+
+    fn get(&self) -> Option<usize> {
+        self.0.get().copied()
+    }
 }
 
 impl From<AcquireOptions> for zkcoord::AcquireOptions {
     fn from(given: AcquireOptions) -> Self {
-        let options = Self::new().max_hold(given.max_hold.map(seconds)).max_waiters(given.max_waiters);
+        let mut options = Self::new().max_hold(given.max_hold.map(seconds)).max_waiters(given.max_waiters);
+        if let Some(first) = given.position.map(|position| position.get().0.clone()) {
+            options = options.on_position(move |position| _ = first.set(position));
+        }
         let Some(function) = given.on_queued else { return options };
         options.on_queued(move |position| callback::call(&function, (position,)))
     }

@@ -9,7 +9,7 @@ from conftest import TIMEOUT, Sandbox
 from zkcoord import Client, _zkcoord
 
 # Those of an acquire that has none.
-OPTIONS = {"max_hold": None, "max_waiters": None, "on_queued": None}
+OPTIONS = {"max_hold": None, "max_waiters": None, "on_queued": None, "position": None}
 
 
 def _complete(op: Any) -> Any:

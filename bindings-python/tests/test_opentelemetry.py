@@ -149,6 +149,24 @@ async def test_the_span_of_a_task_has_its_position(sandbox: Sandbox, sdk: Sdk) -
     assert seen == [("acquired", 0), ("cancelled", 2), ("acquired", 1)]
 
 
+@pytest.mark.parametrize("permits", [None, 4])
+async def test_a_span_costs_no_requests(sandbox: Sandbox, sdk: Sdk, permits: int | None) -> None:
+    async with aio.connect(sandbox.hosts) as client:
+        instrument(client, **sdk.providers)
+        lock = client.semaphore("/lock", permits) if permits else client.mutex("/lock")
+
+        async def use() -> None:
+            async with lock.acquire():
+                await asyncio.sleep(0)
+
+        with sdk.request():
+            await use()
+            await asyncio.gather(*(use() for _ in range(200)))
+        # A waiter that asks for its position makes more than five.
+        assert client.metrics().value("zkcoord.request.duration") < 200 * 4
+    assert max(span.attributes["zkcoord.position"] for span in sdk.acquires()) > 1
+
+
 def test_a_child_of_fork_reports_only_its_own_client(sandbox: Sandbox) -> None:
     program = sandbox.run_python("""
         import warnings, zkcoord.opentelemetry

@@ -27,6 +27,7 @@ __all__ = [
     "Once",
     "OnceRun",
     "Op",
+    "Position",
     "RateLimiter",
     "ReentrantMutex",
     "RunLoop",
@@ -90,6 +91,7 @@ class _AcquireOptions(TypedDict):
     max_hold: float | None
     max_waiters: int | None
     on_queued: Callable[[int], object] | None
+    position: Position | None
 
 class _Labels(TypedDict):
     identity: str | None
@@ -130,6 +132,11 @@ class Op(Generic[_T]):
     def result(self) -> _T: ...
     def cancel(self) -> None: ...
     def abandon(self) -> None: ...
+
+@final
+class Position:
+    def __new__(cls) -> Position: ...
+    def get(self) -> int | None: ...
 
 @final
 class CompletionQueue:

@@ -90,6 +90,7 @@ pub(crate) fn acquire<A: Attempt>(
     let given = context.clone();
     Op::with_options(context.runtime(), move |deadline, options| {
         let attempt = make(deadline.retry(), options.clone().filter(|options| options.needs_position()));
+        let call = call.on_position(options.as_ref().and_then(|options| options.on_position()));
         run_acquire(attempt, given, deadline, options, call.start())
     })
 }

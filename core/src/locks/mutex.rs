@@ -425,6 +425,7 @@ impl Mutex {
         });
         let (mutex, local_queue) = (self.clone(), local_queue.clone());
         Op::starting_with_options(&context.runtime().clone(), move |deadline, options| {
+            let call = call.on_position(options.as_ref().and_then(|options| options.on_position()));
             if deadline.is_once() {
                 let attempt = mutex.attempt(context.clone(), path.clone())(Retry::Never, None);
                 let runtime = context.runtime().clone();

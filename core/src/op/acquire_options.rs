@@ -30,6 +30,7 @@ use crate::runtime::callback;
 pub struct AcquireOptions {
     max_waiters: Option<usize>,
     on_queued: Option<Arc<OnQueued>>,
+    on_position: Option<Arc<OnQueued>>,
     max_hold: Option<Duration>,
 }
 
@@ -86,6 +87,14 @@ impl AcquireOptions {
         self
     }
 
+    /// For the spans of the bindings: calls `listener` with the positions that the call learns anyway, before the call returns. It runs on
+    /// any thread, and must neither block nor call the client.
+    #[doc(hidden)]
+    pub fn on_position(mut self, listener: impl Fn(usize) + Send + Sync + 'static) -> AcquireOptions {
+        self.on_position = Some(Arc::new(listener));
+        self
+    }
+
     /// Gives the lock up when it has been held for `limit`, as [`Guard::max_hold`](crate::Guard::max_hold) does. The time starts when
     /// the lock is acquired. With a limit of 0 the acquire fails with `INVALID_ARGUMENT`.
     ///
@@ -138,6 +147,10 @@ impl OneAcquire {
         self.options.max_hold
     }
 
+    pub(crate) fn on_position(&self) -> Option<Arc<OnQueued>> {
+        self.options.on_position.clone()
+    }
+
     /// Returns whether the call must learn its position in the queue. Other calls wait behind those of their own client without a look
     /// at the queue, which takes far fewer requests.
     pub(crate) fn needs_position(&self) -> bool {
@@ -177,6 +190,7 @@ impl OneAcquire {
 
     /// Reports the position in the queue, if it has changed.
     pub(crate) fn report(&self, position: usize) {
+        self.options.on_position.iter().for_each(|listener| listener(position));
         if let Some(callback) = self.options.on_queued.clone()
             && self.position.swap(position, Ordering::Relaxed) != position
         {

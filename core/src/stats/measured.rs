@@ -16,8 +16,16 @@ use crate::util::time::Instant;
 pub(crate) struct Call {
     meters: Arc<Meters>,
     /// Boxed, because a thousand calls may wait, and most programs do not trace.
-    span: Option<Box<Span>>,
+    trace: Option<Box<Trace>>,
 }
+
+struct Trace {
+    span: Span,
+    /// Passes the position to the span of a binding.
+    on_position: Option<OnPosition>,
+}
+
+type OnPosition = Arc<dyn Fn(usize) + Send + Sync>;
 
 /// An acquire under way. If it is dropped before its end, it counts as cancelled.
 pub(crate) struct Wait {
@@ -50,12 +58,24 @@ impl Call {
             zkcoord.token = Empty,
             zkcoord.result = Empty,
         );
-        Call { meters: meters.clone(), span: (!span.is_disabled()).then(|| Box::new(span)) }
+        Call {
+            meters: meters.clone(),
+            trace: (!span.is_disabled()).then(|| Box::new(Trace { span, on_position: None })),
+        }
+    }
+
+    /// Reports the position to a listener too, if there is one.
+    pub(crate) fn on_position(mut self, on_position: Option<OnPosition>) -> Call {
+        if on_position.is_some() {
+            let span = self.trace.map_or_else(Span::none, |trace| trace.span);
+            self.trace = Some(Box::new(Trace { span, on_position }));
+        }
+        self
     }
 
     pub(crate) fn start(self) -> Wait {
         self.meters.instruments.begin_wait();
-        Wait { lacks_position: self.span.is_some(), call: self, start: Some(Instant::now()) }
+        Wait { lacks_position: self.trace.is_some(), call: self, start: Some(Instant::now()) }
     }
 }
 
@@ -63,8 +83,10 @@ impl Wait {
     /// Notes the position of the call in the queue, if it has a span and this is the first. Returns whether it did.
     pub(crate) fn note_position(&mut self, position: impl FnOnce() -> usize) -> bool {
         let is_first = std::mem::take(&mut self.lacks_position);
-        if is_first && let Some(span) = &self.call.span {
-            span.record("zkcoord.position", position());
+        if is_first && let Some(trace) = &self.call.trace {
+            let position = position();
+            trace.span.record("zkcoord.position", position);
+            trace.on_position.iter().for_each(|listener| listener(position));
         }
         is_first
     }
@@ -80,8 +102,8 @@ impl Wait {
     /// Ends a try with the lock. The statistics leave tries out, because they predict waits.
     pub(crate) fn succeed_try(&mut self, token: u64) -> Held {
         self.note_position(|| 0);
-        if let Some(span) = &self.call.span {
-            span.record("zkcoord.token", token);
+        if let Some(trace) = &self.call.trace {
+            trace.span.record("zkcoord.token", token);
         }
         let since = self.end(Acquire::Acquired);
         let instruments = self.call.meters.instruments.clone();
@@ -102,8 +124,8 @@ impl Wait {
         if let Some(start) = self.start.take() {
             self.call.meters.instruments.end_wait(result, now - start);
         }
-        if let Some(span) = self.call.span.take() {
-            span.record("zkcoord.result", result.text());
+        if let Some(trace) = self.call.trace.take() {
+            trace.span.record("zkcoord.result", result.text());
         }
         now
     }

@@ -27,4 +27,5 @@ def checked(
         "max_hold": _arguments.optional(_arguments.seconds, "max_hold", max_hold),
         "max_waiters": _arguments.optional(_arguments.count, "max_waiters", max_waiters),
         "on_queued": None if on_queued is None else _work.callback("on_queued", on_queued),
+        "position": None,
     }

@@ -18,27 +18,18 @@ class AcquireSpan:
 
     def __init__(self, span: trace.Span) -> None:
         self._span = span
-        self.position: int | None = None
+        self.position = _zkcoord.Position()
 
     def watch_queue(self, options: _zkcoord._AcquireOptions) -> _zkcoord._AcquireOptions:
         """Returns options with which the span learns the position in the queue, if it is sampled."""
-        if not self._span.is_recording():
-            return options
-        on_queued = options["on_queued"]
-
-        def note(position: int) -> None:
-            self.position = self.position or position
-            if on_queued is not None:
-                on_queued(position)
-
-        return {**options, "on_queued": note}
+        return {**options, "position": self.position} if self._span.is_recording() else options
 
     def set_result(self, guard: _zkcoord.Guard | None) -> None:
         """Notes the result of a call that has not failed."""
         self._span.set_attribute("zkcoord.result", "busy" if guard is None else "acquired")
         if guard is not None:
             self._span.set_attribute("zkcoord.token", guard.token)
-            self.position = self.position or 0
+            self._span.set_attribute("zkcoord.position", self.position.get() or 0)
 
 
 @contextmanager
@@ -59,6 +50,6 @@ def acquire_span(tracer: trace.Tracer, subject: Subject) -> Generator[AcquireSpa
         span.set_status(trace.StatusCode.ERROR, str(error))
         raise
     finally:
-        if acquire.position is not None:
-            span.set_attribute("zkcoord.position", acquire.position)
+        if position := acquire.position.get():
+            span.set_attribute("zkcoord.position", position)
         span.end()
