@@ -64,7 +64,7 @@ impl<M: Model> Ledger<M> {
         let state = self.state_of(&node);
         if let Node::Absent = node {
             // The record needs a parent. An empty node is equivalent to a missing one, so creating it changes nothing.
-            memory.node = match self.try_write(context, session, node, state, memory).await {
+            memory.node = match self.try_write(context, session, node, state, None, memory).await {
                 Ok(WriteOutcome::Applied(node)) => Some(node),
                 Ok(WriteOutcome::NotApplied(node)) => node,
                 Err(error) if error.code() == ErrorCode::Indeterminate => None,

@@ -5,6 +5,7 @@
 
 use super::node::Node;
 use super::{Ledger, Model};
+use crate::path::directory_of;
 use crate::session::{Entry, Fault, Link};
 
 /// The incarnation of a directory, and the number of its children that were deleted.
@@ -12,6 +13,12 @@ use crate::session::{Entry, Fault, Link};
 pub(super) struct Deletions {
     czxid: i64,
     count: u32,
+}
+
+impl Deletions {
+    pub(super) fn of(directory: Entry) -> Deletions {
+        Deletions { czxid: directory.czxid, count: directory.children.deleted }
+    }
 }
 
 impl<M: Model> Ledger<M> {
@@ -23,9 +30,13 @@ impl<M: Model> Ledger<M> {
 
     /// Reads the directory above the node.
     pub(super) async fn deletions(&self, link: &Link) -> Result<Deletions, Fault> {
-        let directory = self.path.parent();
-        let Entry { czxid, children, .. } =
-            link.get(directory.as_ref().map_or("/", |it| it.as_str())).await?;
-        Ok(Deletions { czxid, count: children.deleted })
+        link.get(self.directory()).await.map(Deletions::of)
+    }
+
+    pub(super) fn directory(&self) -> &str {
+        match directory_of(self.path.as_str()) {
+            "" => "/",
+            directory => directory,
+        }
     }
 }

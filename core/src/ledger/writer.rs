@@ -5,7 +5,8 @@
 //!    waits for a moment for the next requests of the same threads (`batch_window.rs`).
 //! 2. The result is written in one `multi`: a `setData` of the node, conditional on the remembered version (or a `create`), and
 //!    a `setData` (or `create`) of the dedupe record, conditional on its version. The record is a persistent child of the node
-//!    that only this client writes, each time with a larger number. This takes one round trip.
+//!    that only this client writes, each time with a larger number. This takes one round trip, and shares a request with the writes
+//!    of other ledgers unless the node is contended.
 //! 3. If the server refuses with `BadVersion`, or because the node exists or is missing against expectation, another client
 //!    wrote: read again and go to 2. `fairness.rs` describes how each client gets its turn.
 //! 4. If the connection was lost, or the session with it, write the record again, with the next number and on the same condition
@@ -37,6 +38,7 @@ use tokio::time::{sleep, timeout};
 
 use super::batch::Batch;
 use super::batch_window::WindowEnd;
+use super::directory::Deletions;
 use super::fairness::{Ask, Fairness, Yield};
 use super::node::{Dedupe, Memory, Node, conditional_writes};
 use super::outcome::Sent;
@@ -215,15 +217,21 @@ impl<M: Model> Ledger<M> {
                 (memory.node, memory.fairness) = (None, Fairness::default());
                 self.give_up_dedupe(context, memory);
             }
+            let mut first_read = None;
             if self.is_deduped && memory.dedupe.is_none() {
                 let path = context.shared::<Records>().begin(context, self.path.as_str(), Some(self.clone()));
                 memory.dedupe = Some(Dedupe { path, version: None });
+                // `learn_time` must not start from a stale read.
+                let knows_time = !M::TIMED || context.server_time(&session).is_some();
+                if memory.node.is_none() && knows_time {
+                    (memory.node, first_read) = Box::pin(self.read_first(&session)).await.unzip();
+                }
             }
             // Without a record, a lost write can only be settled at a node whose `czxid` is known.
             let is_usable =
                 |node: &Node<M>| self.is_deduped || !matches!(node, Node::Present { czxid: None, .. });
             let (node, fresh) = match memory.node.take().filter(is_usable) {
-                Some(node) => (node, false),
+                Some(node) => (node, first_read.is_some() && !M::STARTS_STALE),
                 None => match self.reread(&session).await? {
                     Some(node) => (node, true),
                     None => continue,
@@ -265,7 +273,17 @@ impl<M: Model> Ledger<M> {
                 batch.requeue();
                 continue;
             }
-            match self.try_write(context, &session, node, state, memory).await? {
+            let is_denied =
+                |error: &Error| matches!(error.code(), ErrorCode::NotAuthorized | ErrorCode::Quota);
+            let outcome =
+                match self.try_write(context, &session, node, state, first_read.flatten(), memory).await {
+                    // The node may exist after all: a server checks the permission to create it first.
+                    Err(error) if M::STARTS_STALE && first_read.is_some() && is_denied(&error) => {
+                        WriteOutcome::NotApplied(None)
+                    }
+                    outcome => outcome?,
+                };
+            match outcome {
                 WriteOutcome::Applied(node) => {
                     memory.learn(node);
                     self.clients.store(memory.fairness.clients(), Ordering::Relaxed);
@@ -318,20 +336,20 @@ impl<M: Model> Ledger<M> {
         }
     }
 
-    /// Makes one write, conditional on `node`, and determines its outcome.
+    /// Makes one write, conditional on `node`, and determines its outcome. `deletions` is the directory, if it was just read.
     pub(super) async fn try_write(
         &self,
         context: &Context,
         session: &Arc<Session>,
         node: Node<M>,
         state: M::State,
+        mut deletions: Option<Deletions>,
         memory: &mut Memory<M>,
     ) -> Result<WriteOutcome<M>> {
         let Ok(link) = session.link().await else {
             return Ok(WriteOutcome::NotApplied(Some(node)));
         };
-        let mut deletions = None;
-        if Self::may_be_erased(&node) {
+        if Self::may_be_erased(&node) && deletions.is_none() {
             match Box::pin(self.deletions(&link)).await {
                 Ok(read) => deletions = Some(read),
                 Err(Fault::Refused(Refusal::NoNode)) if self.path.parent().is_some() => {
@@ -360,7 +378,7 @@ impl<M: Model> Ledger<M> {
             let (outcome, entry) = join(link.multi(&writes), link.get(self.path.as_str())).await;
             (outcome, Some(entry))
         } else {
-            (link.multi(&writes).await, None)
+            (link.multi_grouped(&writes).await, None)
         };
         match outcome {
             Ok(written) => {

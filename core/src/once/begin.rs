@@ -292,7 +292,7 @@ impl Call {
 
     /// Does steps 3 and 4.
     async fn decide(&mut self, guard: Guard) -> Result<Turn> {
-        let stored = self.nodes.stored().await?;
+        let stored = self.nodes.stored_for_holder().await?;
         let mut node = RecordNode::new(self.nodes.clone(), &guard, &stored)?;
         let mut last = stored.record;
         if let Some(unused) = self.unused.as_ref().filter(|unused| last.as_ref() == Some(&unused.record)) {

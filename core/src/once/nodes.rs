@@ -97,6 +97,20 @@ impl Nodes {
         self.decode_stored(entry, history)
     }
 
+    /// Like [`stored`](Nodes::stored) in one request, for the holder of the mutex. The server that granted it knows the writes of all
+    /// earlier holders, so only a new link needs a fence.
+    pub(super) async fn stored_for_holder(&self) -> Result<Stored> {
+        let read = |link: Arc<Connection>| async move {
+            let paths = [self.record.as_str(), self.history.as_str()];
+            let (fenced, entries) = join(link.fence_once(), link.get_all(&paths)).await;
+            fenced?;
+            let [record, history] = entries?.try_into().map_err(|_| Fault::Unknown)?;
+            Ok((found(record)?, found(history)?))
+        };
+        let (entry, history) = self.request("reading", read).await?;
+        self.decode_stored(entry, history)
+    }
+
     /// Like [`stored`](Nodes::stored), with the leader's time as for [`record`](Nodes::record).
     pub(super) async fn stored_and_time(&self) -> Result<(Stored, Option<i64>)> {
         let path = self.record.as_str();

@@ -36,6 +36,7 @@ mod load;
 mod metrics;
 mod multi_mutex;
 mod mutex;
+mod new_paths;
 mod newer_formats;
 mod objects;
 mod once;

@@ -219,7 +219,7 @@ fn lookups_and_verdicts_send_the_documented_requests() {
     assert!(eventually(TIMEOUT, || contenders(&sandbox) == 0));
     let mut held = None;
     let new = cost("first load", &mut || held = Some(turn(&guard, KEY)));
-    assert_eq!(new[..5], [2, 2, 1, 1, 1]);
+    assert_eq!(new[..5], [1, 1, 0, 0, 1]);
     let missed = cost("missed", &mut || held.take().unwrap().missed().wait().unwrap());
     assert_eq!(missed[..5], [0, 0, 0, 0, 1]);
     assert!(eventually(TIMEOUT, || contenders(&sandbox) == 0));

@@ -4,7 +4,7 @@
 //! keys create them faster. So each client deletes as many as it uses:
 //!
 //! 1. A key is noted when its last lookup in this client ends, and when its tombstone is deleted.
-//! 2. When [`BATCH`] keys are noted, their children are listed, and the keys without any are deleted. A server refuses that if a child
+//! 2. When [`BATCH`] keys are noted, those without children or an operator's ACL are deleted. A server refuses that if a child
 //!    was created meanwhile. So nothing is deleted that the servers could not delete at the same moment.
 //! 3. A key that has children is noted again by the client whose child goes last.
 //! 4. The rest is left to the servers: fewer keys than a batch, and those that were under way when the connection was lost.
@@ -61,9 +61,12 @@ impl fmt::Debug for IdleKeys {
 async fn delete(supervisor: Arc<Supervisor>, nodes: BTreeSet<ZnodePath>) {
     tokio::time::sleep(PAUSE).await;
     let Some(link) = supervisor.session_now().and_then(|session| session.linked_now()) else { return };
-    // The listing comes first, because each refused delete would cost the other writes of its request a round trip.
+    // The read comes first, because each refused delete would cost the other writes of its request a round trip.
     let deletes = nodes.iter().map(async |node| {
-        if link.children_grouped(node).await.is_ok_and(|names| names.is_empty()) {
+        if let [Ok(entry)] = &link.get_grouped(&[node.as_str()]).await[..]
+            && entry.children.count == 0
+            && !entry.acl_was_changed
+        {
             let _left_to_the_servers = link.delete_grouped(node.as_str().into()).await;
         }
     });

@@ -54,6 +54,11 @@ impl NodeVersion {
 }
 
 impl LastRead {
+    /// Returns the content of a node as transaction `czxid` has created it.
+    pub(super) fn created(requested_at: Instant, czxid: i64) -> LastRead {
+        LastRead { requested_at, version: Some(NodeVersion { czxid, version: 0 }), record: Record::default() }
+    }
+
     /// Returns whether this answers a lookup that read `since`: a load missed after that, and the key was neither found nor
     /// forgotten later, because that would have cleared the record.
     pub(super) fn answers(&self, since: &LastRead) -> bool {
@@ -137,8 +142,7 @@ impl Key {
 
     /// Asks for the leader's time unless it is known well enough. Of several tasks, one asks.
     async fn learn_time(&self, link: &Connection) -> Result<(), Fault> {
-        let well_known = || self.time().is_some_and(|now| now.latest - now.earliest <= self.tolerance);
-        if well_known() {
+        if self.knows_time() {
             return Ok(());
         }
         let shared = self.context.shared::<MissGuardState>();
@@ -151,10 +155,15 @@ impl Key {
                 Err(_) => return Ok(()),
             },
         };
-        match well_known() {
+        match self.knows_time() {
             true => Ok(()),
             false => self.write_probe(link, false).await.map_err(|fault| fault.fault),
         }
+    }
+
+    /// Returns whether the leader's time is known well enough.
+    pub(super) fn knows_time(&self) -> bool {
+        self.time().is_some_and(|now| now.latest - now.earliest <= self.tolerance)
     }
 
     /// Returns the time on the leader's clock, if it is known.

@@ -5,7 +5,8 @@
 //!
 //! 1. `sync`, or once a second a fence, and read the record, back to back. If it says that the key is absent, for certain, by
 //!    the leader's clock, that is the answer. One round trip.
-//! 2. Otherwise wait until no other task of this process looks the same key up, and create the node if it is missing.
+//! 2. Otherwise wait until no other task of this process looks the same key up, and create the node if it is missing. If the leader's
+//!    time is known, the transaction of step 3 creates it, which also saves the read of step 4.
 //! 3. Queue for the key's lock. While others are ahead, watch the record: if one of them records a miss, that is the answer
 //!    for this lookup too, and it leaves the queue.
 //! 4. With the lock, read again as in step 1. A miss that was recorded since step 1 is the answer. Otherwise the caller loads.
@@ -240,7 +241,7 @@ impl MissGuard {
 
     /// Looks up a key: any bytes, or none. Waits while another caller loads it.
     ///
-    /// Costs one round trip if the key is held absent. Costs three if the caller is to load it, and four if the key was not
+    /// Costs one round trip if the key is held absent. Costs three if the caller is to load it, and usually two if the key was not
     /// looked up for a while.
     ///
     /// Not reentrant: a caller that has the turn for a key and looks up the same key again waits for itself. It is told so, with

@@ -88,7 +88,10 @@ impl Search {
         };
         self.wait_reason = None;
         if first_read.version.is_none() {
-            self.key.create(self.retry).await?;
+            match self.key.knows_time() {
+                true => self.attempt.directory_is_missing = true,
+                false => self.key.create(self.retry).await?,
+            }
         }
         self.contend(first_read, local, local_lock).await
     }
@@ -101,6 +104,7 @@ impl Search {
         local_lock: LocalLock,
     ) -> Result<SharedLookup> {
         loop {
+            let requested_at = Instant::now();
             let acquired = tokio::select! {
                 biased;
                 read = wait_for_miss(&self.key, &self.behind, &first_read) => {
@@ -112,7 +116,9 @@ impl Search {
             let Some(guard) = acquired else {
                 return Err(self.timed_out());
             };
-            match self.decide(&guard, &first_read, &local).await? {
+            let created =
+                self.attempt.made_directory.then(|| LastRead::created(requested_at, guard.token() as i64));
+            match self.decide(&guard, created, &first_read, &local).await? {
                 Decision::Absent => return Ok(SharedLookup::Absent),
                 Decision::Load(load) => {
                     let (key, rules, local_lock) = (self.key.clone(), self.rules, Some(local_lock));
@@ -125,10 +131,19 @@ impl Search {
         }
     }
 
-    /// Step 4, with the lock.
-    async fn decide(&self, guard: &Guard, first_read: &LastRead, local: &LocalLookup) -> Result<Decision> {
+    /// Step 4, with the lock. A node that was `created` together with the lock need not be read.
+    async fn decide(
+        &self,
+        guard: &Guard,
+        mut created: Option<LastRead>,
+        first_read: &LastRead,
+        local: &LocalLookup,
+    ) -> Result<Decision> {
         loop {
-            let read = self.key.read(self.retry).await?;
+            let read = match created.take() {
+                Some(read) => read,
+                None => self.key.read(self.retry).await?,
+            };
             local.publish(&read);
             if read.answers(first_read) {
                 return Ok(Decision::Absent);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::{OptionFuture, join};
 
 use super::blocker::identity;
-use super::node_name::{ContenderName, Kind, prefix};
+use super::node_name::{ContenderName, Kind, Scheme, prefix};
 use super::order;
 use super::own_node::{NodeState, OwnNode};
 use super::position::is_used_up;
@@ -13,7 +13,7 @@ use super::{Interruption, LockAttempt, State, View};
 use crate::locks::succession::{GrantReceiver, OwnPositions, Successions};
 use crate::path::name_of;
 use crate::session::parents::{ParentsError, make_directory};
-use crate::session::{Created, Fault, Grouping, Link, Refusal, Session};
+use crate::session::{Created, DirectoryHint, Fault, Grouping, Link, Listing, Refusal, Session};
 
 impl LockAttempt {
     /// Creates the attempt's node. Returns it, and the state in which the attempt goes on.
@@ -69,7 +69,7 @@ impl LockAttempt {
         receiver
     }
 
-    /// Returns the new node, and a list of the directory that contains it if the attempt `lists`.
+    /// Returns the new node, and a list of the directory that contains it, if one came with it.
     async fn create(
         &mut self,
         session: &Arc<Session>,
@@ -86,13 +86,25 @@ impl LockAttempt {
             // Ahead of the create, so that this attempt does not wait for a lock that the client has lost.
             drop(session.delete_lost_in(&link, &self.directory));
             let _room = link.claim(&self.directory, &marker).map_err(|refusal| self.refused(refusal))?;
-            let create = link.create_grouped(self.directory.child(&marker), identity.clone(), grouping);
+            let hint = DirectoryHint {
+                is_missing: std::mem::take(&mut self.directory_is_missing),
+                // kazoo fails if a directory vanishes, and a miss guard deletes its own.
+                is_disposable: self.scheme != Scheme::Kazoo && self.kind != Kind::Load,
+            };
+            self.made_directory = false;
+            let create = link.create_grouped(self.directory.child(&marker), identity.clone(), grouping, hint);
+            let lists = lists && !create.expects_new_directory();
             let state = NodeState::Pending { marker, create };
             let node = self.own_node.insert(OwnNode { session: session.clone(), state, position: None });
             let listing = lists.then(|| link.children_grouped(&self.directory));
             let (created, names) = join(node.answer(), OptionFuture::from(listing)).await;
             let created = match created {
-                Ok(created) => created,
+                Ok((created, true)) => {
+                    self.made_directory = true;
+                    let names = Arc::new(Listing::new(vec![name_of(&created.path).to_owned()]));
+                    return Ok((created, Some(View { names, shared: None })));
+                }
+                Ok((created, false)) => created,
                 Err(Fault::Refused(refusal)) => {
                     self.own_node = None;
                     Box::pin(self.handle_refusal(&link, session, refusal)).await?;

@@ -6,7 +6,8 @@
 //!    may be deleted by now, send the delete of that node ahead (`session/lost_nodes.rs`). If another attempt of this client waits, so
 //!    will this one, and there will be time for the list later.
 //! 2. If the server answers `NoNode`, create the directory and its parents, then repeat step 1. For the creates of many tasks,
-//!    group commit does this.
+//!    group commit does this. If it expects the directory to be missing, it creates it in one transaction with the node, which is
+//!    then first without a list.
 //! 3. If the connection is lost, send a fence over the new one (`Link::fence`), then look for the uuid. If it is found, go on
 //!    with that node. If not, the node was never created and never will be: repeat step 1. If the session is lost, its nodes are
 //!    deleted by the server: repeat step 1 with a new session.
@@ -74,6 +75,10 @@ pub(crate) struct LockAttempt {
     kind: Kind,
     /// The data of its node. By default the identity of the client.
     pub(crate) identity: Arc<str>,
+    /// Set by a caller that has just found the directory missing, so that the first request creates it too.
+    pub(crate) directory_is_missing: bool,
+    /// Whether one transaction has created the attempt's latest node and the directory.
+    pub(crate) made_directory: bool,
     retry: Retry,
     own_node: Option<OwnNode>,
     on_behind: Option<OnBehind>,
@@ -159,6 +164,8 @@ impl LockAttempt {
             scheme,
             kind,
             retry: Retry::UntilDone,
+            directory_is_missing: false,
+            made_directory: false,
             own_node: None,
             on_behind: None,
             work: None,

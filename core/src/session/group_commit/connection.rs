@@ -2,16 +2,21 @@
 
 use std::ops::Deref;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
+use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use super::directories::{Directories, DirectoryHint};
 use super::pending_create::{PendingCreate, Progress};
 use super::tokens::Tokens;
+use super::transaction::Transaction;
 use super::write::{Grouping, Member};
 use super::{GroupCommit, sender};
-use crate::path::ZnodePath;
+use crate::path::{ZnodePath, directory_of};
 use crate::session::link::Link;
-use crate::session::protocol::{Fault, Names};
+use crate::session::protocol::{Entry, Fault, MultiFault, Names, Write, Written};
 use crate::util::time::Instant;
 
 /// Has all requests of a [`Link`], and those that go out together with the requests of other tasks.
@@ -20,6 +25,21 @@ pub(crate) struct Connection {
     link: Arc<Link>,
     pub(super) group_commit: GroupCommit,
     pub(super) tokens: Tokens,
+    pub(super) directories: Mutex<Directories>,
+    /// The number of [`Caller`]s.
+    callers: AtomicUsize,
+}
+
+/// A task that waits for a transaction or for reads. One that is alone sends its request itself, which saves a copy and two task switches.
+struct Caller<'a> {
+    callers: &'a AtomicUsize,
+    is_alone: bool,
+}
+
+impl Drop for Caller<'_> {
+    fn drop(&mut self) {
+        self.callers.fetch_sub(1, Ordering::Relaxed);
+    }
 }
 
 impl Deref for Connection {
@@ -33,23 +53,81 @@ impl Deref for Connection {
 impl Connection {
     /// Starts the group commit of a link. It ends with the link.
     pub(crate) fn start(link: Arc<Link>) -> Arc<Connection> {
-        let (group_commit, tokens) = Default::default();
-        let connection = Arc::new(Connection { link: link.clone(), group_commit, tokens });
+        let (group_commit, tokens, directories, callers) = Default::default();
+        let connection =
+            Arc::new(Connection { link: link.clone(), group_commit, tokens, directories, callers });
         link.spawn(Box::pin(sender::run(connection.clone())));
         connection
     }
 
     /// Creates an ephemeral sequential node whose path begins with `prefix`, in one request with the writes of other tasks at
     /// this moment.
-    pub(crate) fn create_grouped(&self, prefix: String, data: Arc<str>, grouping: Grouping) -> PendingCreate {
+    pub(crate) fn create_grouped(
+        &self,
+        prefix: String,
+        data: Arc<str>,
+        grouping: Grouping,
+        hint: DirectoryHint,
+    ) -> PendingCreate {
+        let guess = match grouping {
+            Grouping::Deferred => 0,
+            _ if hint.is_missing => 1,
+            _ => self.directories.lock().predict(directory_of(&prefix)),
+        };
+        let is_disposable = hint.is_disposable && self.has_containers();
         let (reply, answer) = oneshot::channel();
         let progress = Arc::<Progress>::default();
-        let create = Member::Create { prefix, data, grouping, lookups: 0, progress: progress.clone(), reply };
+        let create = Member::Create {
+            prefix,
+            data,
+            grouping,
+            lookups: 0,
+            guess,
+            is_disposable,
+            progress: progress.clone(),
+            reply,
+        };
         match grouping {
             Grouping::Deferred => self.group_commit.defer(create, Instant::now()),
             Grouping::Separate | Grouping::Shared => self.group_commit.create(create),
         }
-        PendingCreate::new(self.link.clone(), progress, answer)
+        PendingCreate::new(self.link.clone(), progress, answer, guess > 0)
+    }
+
+    /// Applies all writes or none, in one request with the transactions of other tasks. Later requests may overtake it.
+    pub(crate) async fn multi_grouped(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
+        let caller = self.caller();
+        if caller.is_alone {
+            return self.multi(writes).await;
+        }
+        let (transaction, answer) = Transaction::new(writes);
+        self.group_commit.add(|waiting| waiting.transactions.push(transaction));
+        // It may have been sent before the link ended, even if the session has ended too.
+        answer.await.unwrap_or(Err(MultiFault::whole(Fault::Unknown)))
+    }
+
+    /// Reads nodes, in one request with the reads of other tasks.
+    pub(crate) async fn get_grouped(&self, paths: &[&str]) -> Vec<Result<Entry, Fault>> {
+        let caller = self.caller();
+        if caller.is_alone {
+            return self.get_each(paths).await;
+        }
+        let answers = paths.iter().map(|path| {
+            let (reply, answer) = oneshot::channel();
+            self.group_commit.add(|waiting| waiting.reads.push(((*path).into(), reply)));
+            answer
+        });
+        let answers = join_all(answers).await.into_iter();
+        answers.map(|answer| answer.unwrap_or_else(|_| Err(self.unsent_fault()))).collect()
+    }
+
+    /// Reads nodes at once, and returns an outcome for each.
+    pub(super) async fn get_each(&self, paths: &[&str]) -> Vec<Result<Entry, Fault>> {
+        self.get_all(paths).await.unwrap_or_else(|fault| vec![Err(fault); paths.len()])
+    }
+
+    fn caller(&self) -> Caller<'_> {
+        Caller { callers: &self.callers, is_alone: self.callers.fetch_add(1, Ordering::Relaxed) == 0 }
     }
 
     /// Deletes a node, in one request with the writes of other tasks at this moment.

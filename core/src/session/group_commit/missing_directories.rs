@@ -73,6 +73,15 @@ pub(super) async fn without_container(
     FollowUp { parent_unknown, ..FollowUp::default() }
 }
 
+/// Returns what remains of a refused group whose containers were a guess. The guess may be the cause, so no member fails yet.
+pub(super) fn without_guesses(group: Group, index: Option<usize>, refusal: &Refusal) -> FollowUp {
+    let refused = index.and_then(|index| group.containers.get(index));
+    let existing = refused.filter(|_| *refusal == Refusal::NodeExists).map(String::as_str);
+    let needs_lookup = |member: &Member| member.guessed().next().is_some_and(|path| Some(path) != existing);
+    let (parent_unknown, others) = group.members.into_iter().partition(needs_lookup);
+    FollowUp { groups: vec![Group::of(others)], parent_unknown, ..FollowUp::default() }
+}
+
 impl Member {
     /// Counts one more lookup for the directory. Answers the member if there were enough, if its missing directories would not
     /// fit in a request, or if nobody waits for it.

@@ -24,16 +24,22 @@
 //! 6. A create or a listing whose caller no longer waits is left out.
 //! 7. The create of an attempt that has to wait for its lock anyway may be deferred for [`MAX_DEFERRAL`], to go out with a release of that
 //!    lock to a successor (`succession.rs`), or with other creates of the same queue.
+//! 8. A directory that is probably missing is created together with its first node (`new_directories.rs`), and deleted when it has become
+//!    idle (`directories.rs`).
+//! 9. The reads and transactions of ledgers wait in the same way, and go out in requests of their own (`transaction.rs`).
 //!
 //! Requests that go out again do not count as being under way in step 2: nothing new waits for them. This file keeps the requests that wait;
 //! `connection.rs` adds them, and `sender.rs` sends them and has the limits of step 2.
 
 mod connection;
+mod directories;
 mod missing_directories;
+mod new_directories;
 mod pending_create;
 mod sender;
 mod succession;
 mod tokens;
+mod transaction;
 mod write;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,12 +48,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use super::protocol::{Fault, Names};
+use super::protocol::{Entry, Fault, Names};
 use crate::path::ZnodePath;
 use crate::util::time::Instant;
+use transaction::Transaction;
 use write::Member;
 
 pub(crate) use connection::Connection;
+pub(crate) use directories::DirectoryHint;
 pub(crate) use pending_create::PendingCreate;
 pub(crate) use write::Grouping;
 
@@ -62,6 +70,9 @@ type Reply<T> = oneshot::Sender<Result<T, Fault>>;
 
 /// A directory, and a caller who waits for its names.
 type PendingListing = (ZnodePath, Reply<Names>);
+
+/// A node, and a caller who waits for its content.
+type PendingRead = (Box<str>, Reply<Entry>);
 
 /// The requests that wait to go out over one link.
 #[derive(Debug, Default)]
@@ -80,13 +91,15 @@ struct Waiting {
     /// Set while the sender waits for the end of a deferral. Later ones end later, so it need not be woken for them.
     has_timer: bool,
     listings: Vec<PendingListing>,
+    transactions: Vec<Transaction>,
+    reads: Vec<PendingRead>,
     /// Set when the link has ended and nothing is sent any more.
     closed: bool,
 }
 
 impl Waiting {
     fn len(&self) -> usize {
-        self.writes.len() + self.listings.len()
+        self.writes.len() + self.listings.len() + self.transactions.len() + self.reads.len()
     }
 
     /// Returns since when the oldest create is deferred, for which the sender sets its timer.
@@ -203,7 +216,16 @@ mod tests {
             let (reply, answer) = oneshot::channel();
             self.0.push(answer);
             let (prefix, data, progress) = (prefix.to_owned(), "".into(), Default::default());
-            Member::Create { prefix, data, grouping, lookups: 0, progress, reply }
+            Member::Create {
+                prefix,
+                data,
+                grouping,
+                lookups: 0,
+                guess: 0,
+                is_disposable: false,
+                progress,
+                reply,
+            }
         }
     }
 

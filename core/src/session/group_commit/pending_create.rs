@@ -14,6 +14,7 @@ use crate::session::protocol::{Created, Fault};
 pub(super) struct Progress {
     given_up: AtomicBool,
     sent: AtomicBool,
+    made_directory: AtomicBool,
 }
 
 impl Progress {
@@ -27,6 +28,11 @@ impl Progress {
         self.sent.store(true, Ordering::Release);
     }
 
+    /// Notes that one transaction has created the node and its directory. Must be called before the answer.
+    pub(super) fn note_made_directory(&self) {
+        self.made_directory.store(true, Ordering::Release);
+    }
+
     fn was_sent(&self) -> bool {
         self.sent.load(Ordering::Acquire)
     }
@@ -37,6 +43,7 @@ pub(crate) struct PendingCreate {
     link: Arc<Link>,
     progress: Arc<Progress>,
     answer: oneshot::Receiver<Result<Created, Fault>>,
+    expects_new_directory: bool,
 }
 
 impl PendingCreate {
@@ -44,8 +51,19 @@ impl PendingCreate {
         link: Arc<Link>,
         progress: Arc<Progress>,
         answer: oneshot::Receiver<Result<Created, Fault>>,
+        expects_new_directory: bool,
     ) -> PendingCreate {
-        PendingCreate { link, progress, answer }
+        PendingCreate { link, progress, answer, expects_new_directory }
+    }
+
+    /// Returns whether the directory is probably missing, so that there is no queue to list.
+    pub(crate) fn expects_new_directory(&self) -> bool {
+        self.expects_new_directory
+    }
+
+    /// Returns whether one transaction has created the directory, and the node as its first child.
+    pub(crate) fn made_directory(&self) -> bool {
+        self.progress.made_directory.load(Ordering::Acquire)
     }
 
     /// Waits for the answer. The wait can be dropped and started again until then.

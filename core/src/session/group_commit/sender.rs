@@ -11,10 +11,12 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
-use super::PendingListing;
 use super::connection::Connection;
+use super::directories::delete_idle;
 use super::missing_directories::find_missing;
+use super::transaction::{Transaction, batches, commit};
 use super::write::{FollowUp, Group, Member, groups, write};
+use super::{PendingListing, PendingRead};
 use crate::session::protocol::Listing;
 use crate::session::protocol::limits::MAX_MEMBERS;
 use crate::util::time::Instant;
@@ -38,6 +40,9 @@ const MAX_PIPELINED: usize = 4;
 /// The number of requests under way above which no write goes out. A server answers so many within a fraction of a second.
 const MAX_REQUESTS: usize = 500;
 
+/// The number of nodes that one request reads. It keeps the response small even if the nodes are large.
+const MAX_READS: usize = 128;
+
 /// Sends the requests of a link until it ends (steps 1 and 2). Requests that still wait then are dropped unsent. Only the
 /// caller of a create can tell that from a lost reply.
 pub(super) async fn run(connection: Arc<Connection>) {
@@ -56,6 +61,7 @@ pub(super) async fn run(connection: Arc<Connection>) {
                     sender.settle(answered).await;
                 }
                 sender.find_directories().await;
+                sender.delete_directories().await;
                 sender.send_next().await;
             }
             _ = &mut ended => break,
@@ -128,6 +134,9 @@ struct Sender<'a> {
     /// The writes that go out next, and the listings that go out behind them, sorted by their directories.
     writes: VecDeque<Group>,
     listings: Vec<PendingListing>,
+    /// The requests of step 9 that go out next.
+    transactions: Vec<Transaction>,
+    reads: Vec<PendingRead>,
 }
 
 impl<'a> Sender<'a> {
@@ -140,6 +149,8 @@ impl<'a> Sender<'a> {
             parent_unknown: Vec::new(),
             writes: VecDeque::new(),
             listings: Vec::new(),
+            transactions: Vec::new(),
+            reads: Vec::new(),
         }
     }
 
@@ -156,7 +167,10 @@ impl<'a> Sender<'a> {
     /// Combines the waiting members into as few requests as possible.
     fn combine_waiting(&mut self) {
         let waiting = self.connection.group_commit.take(Instant::now());
-        for mut group in groups(waiting.writes, HashSet::new()) {
+        (self.transactions, self.reads) = (waiting.transactions, waiting.reads);
+        let guessed = waiting.writes.iter().flat_map(Member::guessed);
+        let missing = guessed.filter(|path| !self.containers.contains(*path)).map(str::to_owned).collect();
+        for mut group in groups(waiting.writes, missing) {
             let alone = group.take_deferred_create(self.connection);
             if group.len() > 0 {
                 self.writes.push_back(group);
@@ -171,9 +185,17 @@ impl<'a> Sender<'a> {
 
     /// Sends the combined requests, or as many as may be under way. The listings go behind the last write.
     async fn send_next(&mut self) {
+        // Reads first: behind a write, they would wait for the server's disk.
+        while !self.reads.is_empty() {
+            let reads = self.reads.split_off(self.reads.len().saturating_sub(MAX_READS));
+            self.send(reads.len(), Vec::new(), read(self.connection.clone(), reads)).await;
+        }
+        for batch in batches(std::mem::take(&mut self.transactions)) {
+            self.send(batch.len(), Vec::new(), commit(self.connection.clone(), batch)).await;
+        }
         while self.in_flight.len() < MAX_REQUESTS {
             let Some(group) = self.writes.pop_front() else { break };
-            self.send(group.len(), Vec::new(), write(self.connection.clone(), group)).await;
+            self.send_group(group.members.len(), group).await;
         }
         self.connection.group_commit.has_backlog.store(!self.writes.is_empty(), Ordering::Relaxed);
         if !self.writes.is_empty() {
@@ -192,15 +214,32 @@ impl<'a> Sender<'a> {
     /// Sends what an answered request has left (steps 3 and 4).
     async fn settle(&mut self, Answered { counted, containers, mut follow_up }: Answered) {
         self.under_way -= counted;
-        self.containers.retain(|path| !containers.contains(path));
+        for path in &containers {
+            self.containers.remove(path);
+        }
         follow_up.missing.retain(|path| !self.containers.contains(path));
         follow_up.groups.extend(groups(follow_up.parent_missing, follow_up.missing));
         for group in follow_up.groups {
-            let containers = group.containers.clone();
-            self.containers.extend(containers.iter().cloned());
-            self.send(0, containers, write(self.connection.clone(), group)).await;
+            self.send_group(0, group).await;
+        }
+        for batch in follow_up.transactions {
+            self.send(0, Vec::new(), commit(self.connection.clone(), batch)).await;
         }
         self.parent_unknown.extend(follow_up.parent_unknown);
+    }
+
+    async fn send_group(&mut self, counted: usize, group: Group) {
+        let containers = group.containers.clone();
+        self.containers.extend(containers.iter().cloned());
+        self.send(counted, containers, write(self.connection.clone(), group)).await;
+    }
+
+    /// Deletes idle directories, if enough new ones were created (step 8).
+    async fn delete_directories(&mut self) {
+        loop {
+            let Some(due) = self.connection.directories.lock().take_due() else { return };
+            self.send(0, Vec::new(), delete_idle(self.connection.clone(), due)).await;
+        }
     }
 
     /// Looks for the directories of the creates that were refused for want of one.
@@ -249,6 +288,21 @@ async fn list(connection: Arc<Connection>, mut listings: Vec<PendingListing>) ->
         let outcome = outcome.map(|names| Arc::new(Listing::new(names)));
         for (_, reply) in listings.by_ref().take(callers) {
             drop(reply.send(outcome.clone()));
+        }
+    }
+    FollowUp::default()
+}
+
+/// Sends one group of reads, in which each node occurs once.
+async fn read(connection: Arc<Connection>, reads: Vec<PendingRead>) -> FollowUp {
+    let (wanted, replies): (Vec<_>, Vec<_>) = reads.into_iter().unzip();
+    let mut paths: Vec<&str> = wanted.iter().map(|path| &**path).collect();
+    paths.sort_unstable();
+    paths.dedup();
+    let entries = connection.get_each(&paths).await;
+    for (path, reply) in wanted.iter().zip(replies) {
+        if let Some(entry) = paths.binary_search(&&**path).ok().and_then(|index| entries.get(index)) {
+            drop(reply.send(entry.clone()));
         }
     }
     FollowUp::default()

@@ -12,8 +12,10 @@ use futures_util::future::{OptionFuture, join};
 
 use super::Reply;
 use super::connection::Connection;
-use super::missing_directories::without_container;
+use super::directories::Along;
+use super::missing_directories::{without_container, without_guesses};
 use super::pending_create::Progress;
+use super::transaction::Transaction;
 use crate::path::directory_of;
 use crate::session::protocol::limits::{MAX_BYTES, MAX_MEMBERS};
 use crate::session::protocol::{Created, Fault, NodeMode, Refusal, Write, Written};
@@ -43,6 +45,10 @@ pub(super) enum Member {
         grouping: Grouping,
         /// The number of times that its directory was looked for.
         lookups: u8,
+        /// The number of directories above it that are assumed to be missing without a lookup (`new_directories.rs`).
+        guess: usize,
+        /// Whether directories that are created for it are deleted when they are idle (`directories.rs`).
+        is_disposable: bool,
         progress: Arc<Progress>,
         reply: Reply<Created>,
     },
@@ -65,6 +71,8 @@ pub(super) struct Group {
 pub(super) struct FollowUp {
     /// The writes that go out again at once.
     pub(super) groups: Vec<Group>,
+    /// The batches of transactions that go out at once.
+    pub(super) transactions: Vec<Vec<Transaction>>,
     /// The creates whose directories may be missing.
     pub(super) parent_unknown: Vec<Member>,
     /// The creates whose directories were looked for and not found.
@@ -119,12 +127,13 @@ pub(super) fn groups(writes: Vec<Member>, mut missing: HashSet<String>) -> Vec<G
 
 /// Sends one group of writes.
 pub(super) async fn write(connection: Arc<Connection>, mut group: Group) -> FollowUp {
-    group.members.retain(|member| !member.is_unwanted());
+    group.drop_unwanted();
     if group.members.is_empty() {
         return FollowUp::default();
     }
     group.members.iter().for_each(Member::note_sent);
-    if group.members.len() == 1 && !group.members[0].needs_probe(&connection) {
+    let is_guess = group.is_guess();
+    if group.members.len() == 1 && !is_guess && !group.members[0].needs_probe(&connection) {
         return write_alone(&connection, &mut group).await;
     }
     let probe = ZxidProbe::for_group(&connection, &group.members);
@@ -132,10 +141,11 @@ pub(super) async fn write(connection: Arc<Connection>, mut group: Group) -> Foll
     match outcome {
         Ok(mut written) => {
             written.drain(..group.containers.len().min(written.len()));
-            probe.answer(&connection, group.members, written);
+            probe.answer(&connection, group, written);
             FollowUp::default()
         }
         Err(fault) => match (fault.fault, fault.member) {
+            (Fault::Refused(refusal), index) if is_guess => without_guesses(group, index, &refusal),
             (Fault::Refused(refusal), Some(index)) => match index.checked_sub(group.containers.len()) {
                 Some(index) => without_member(group, probe.member_at(index), refusal),
                 None => Box::pin(without_container(&connection, group, index, &refusal)).await,
@@ -159,6 +169,11 @@ async fn write_alone(connection: &Connection, group: &mut Group) -> FollowUp {
     let writes: Vec<_> = group.container_writes().collect();
     let directories = (!writes.is_empty()).then(|| Box::pin(connection.multi(&writes)));
     let (made, written) = join(OptionFuture::from(directories), member.send_alone(connection)).await;
+    if let Ok(Some(created)) = &written {
+        let levels =
+            if matches!(made, Some(Ok(_))) { member.take_levels(&mut set_of(&group.containers)) } else { 0 };
+        member.note_directory(connection, created.czxid, Along { levels, probe: false });
+    }
     group.members.extend(member.answer_alone(written));
     match made.and_then(Result::err).map(|fault| (fault.fault, fault.member)) {
         Some((Fault::Refused(refusal), Some(index))) if !group.members.is_empty() => {
@@ -256,11 +271,14 @@ impl ZxidProbe {
     }
 
     /// Answers the members of a group that was applied.
-    fn answer(&self, connection: &Connection, members: Vec<Member>, mut written: Vec<Written>) {
+    fn answer(&self, connection: &Connection, group: Group, mut written: Vec<Written>) {
         let own = self.behind.map_or(0..0, |behind| behind + 1..behind + 1 + ZxidProbe::WRITES);
         let zxid = written.drain(own).find_map(|written| written.mzxid());
-        for (member, written) in members.into_iter().zip(written) {
-            member.answer(connection, written, zxid);
+        let mut containers = set_of(&group.containers);
+        for (index, (member, written)) in group.members.into_iter().zip(written).enumerate() {
+            let along =
+                Along { levels: member.take_levels(&mut containers), probe: self.behind == Some(index) };
+            member.answer(connection, written, zxid, along);
         }
     }
 }
@@ -272,6 +290,23 @@ impl Group {
 
     pub(super) fn len(&self) -> usize {
         self.containers.len() + self.members.len()
+    }
+
+    /// Returns whether its containers are only assumed to be missing.
+    fn is_guess(&self) -> bool {
+        let is_first_try = |member: &Member| matches!(member, Member::Create { lookups: 0, .. });
+        !self.containers.is_empty() && self.members.iter().any(is_first_try)
+    }
+
+    /// Leaves out the creates that nobody waits for, and their directories: most servers never delete a container that has had no child.
+    fn drop_unwanted(&mut self) {
+        let before = self.members.len();
+        self.members.retain(|member| !member.is_unwanted());
+        if self.members.len() < before {
+            let needed: HashSet<_> =
+                self.members.iter().filter_map(Member::directory).flat_map(chain_to).collect();
+            self.containers.retain(|path| needed.contains(path.as_str()));
+        }
     }
 
     /// Takes out a create that was deferred, if it needs a probe in the group and none alone. A probe takes a sequence number, and then
@@ -295,6 +330,29 @@ impl Member {
         match self {
             Member::Create { prefix, .. } => Some(directory_of(prefix)),
             Member::Delete { .. } => None,
+        }
+    }
+
+    /// Returns the directories that are assumed to be missing.
+    pub(super) fn guessed(&self) -> impl Iterator<Item = &str> {
+        match self {
+            Member::Create { prefix, guess: guess @ 1.., .. } => {
+                upwards_from(directory_of(prefix)).take(*guess)
+            }
+            _ => upwards_from("").take(0),
+        }
+    }
+
+    /// Takes its directory and the ancestors out of the containers that were `created`, and returns their number.
+    fn take_levels(&self, created: &mut HashSet<&str>) -> usize {
+        let directory = if created.is_empty() { None } else { self.directory() };
+        directory
+            .map_or(0, |directory| upwards_from(directory).take_while(|path| created.remove(*path)).count())
+    }
+
+    fn note_directory(&self, connection: &Connection, czxid: i64, along: Along) {
+        if let Member::Create { prefix, is_disposable, .. } = self {
+            connection.directories.lock().note(directory_of(prefix), czxid, along, *is_disposable);
         }
     }
 
@@ -359,12 +417,26 @@ impl Member {
     }
 
     /// Answers a member of a `multi` that was applied. `witnessed` is the number of the transaction, if a write in it has reported that.
-    pub(super) fn answer(self, connection: &Connection, written: Written, witnessed: Option<i64>) {
-        match (self, written) {
-            (Member::Create { reply, .. }, Written::Created { path, czxid }) => {
-                let created =
-                    connection.tokens.of(czxid, witnessed).map(|czxid| Created { path: path.into(), czxid });
-                drop(reply.send(created.ok_or(Fault::Unknown)));
+    pub(super) fn answer(
+        self,
+        connection: &Connection,
+        written: Written,
+        witnessed: Option<i64>,
+        along: Along,
+    ) {
+        let created = match written {
+            Written::Created { path, czxid } => {
+                connection.tokens.of(czxid, witnessed).map(|czxid| Created { path: path.into(), czxid })
+            }
+            _ => None,
+        };
+        created.iter().for_each(|created| self.note_directory(connection, created.czxid, along));
+        match (self, created) {
+            (Member::Create { progress, reply, .. }, Some(created)) => {
+                if along.levels > 0 {
+                    progress.note_made_directory();
+                }
+                drop(reply.send(Ok(created)));
             }
             (Member::Delete { reply, .. }, _) => drop(reply.send(Ok(()))),
             // The answer does not match the request, so the caller has to look for its node.
@@ -384,4 +456,14 @@ impl Member {
 pub(super) fn chain_to(directory: &str) -> impl Iterator<Item = &str> {
     let ancestors = directory.match_indices('/').skip(1).map(|(end, _)| &directory[..end]);
     ancestors.chain([directory])
+}
+
+/// Returns the path of a directory, and then those of its ancestors from the bottom up.
+pub(super) fn upwards_from(directory: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(Some(directory), |path| Some(directory_of(path)))
+        .take_while(|path| !path.is_empty())
+}
+
+fn set_of(paths: &[String]) -> HashSet<&str> {
+    paths.iter().map(String::as_str).collect()
 }

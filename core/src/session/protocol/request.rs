@@ -46,6 +46,8 @@ pub(crate) struct Entry {
     pub(crate) mtime: i64,
     /// The session that an ephemeral node belongs to, or 0 for other nodes.
     pub(crate) owner: i64,
+    /// Its ACL was set after its creation, which zkcoord never does.
+    pub(crate) acl_was_changed: bool,
     pub(crate) children: Children,
 }
 

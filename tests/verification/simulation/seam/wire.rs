@@ -323,6 +323,7 @@ fn found(response: Response) -> Found {
                 ctime,
                 mtime,
                 owner,
+                acl_was_changed: stat.aversion != 0,
                 children: children(&stat),
             })
         }

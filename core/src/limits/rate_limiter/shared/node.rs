@@ -57,6 +57,8 @@ impl Model for LimiterNode {
     const NOUN: &'static str = "rate limiter";
     const TIMED: bool = true;
     const BACKS_OFF: bool = true;
+    // A reservation with an unknown outcome is simply made again.
+    const STARTS_STALE: bool = true;
 
     fn absent(&self) -> Reservations {
         Reservations::default()
