@@ -26,8 +26,10 @@ const MAX_OPEN: usize = 8;
 pub struct Counters {
     format: CounterFormat,
     default: i64,
-    /// The number of counters in use at a time. The second is below the first.
+    /// The number of counters in a chain. The second is below the first.
     depth: usize,
+    /// The number of chains in use at a time.
+    width: usize,
     deletes: bool,
     /// Another program writes foreign bytes, which the hosts repair.
     is_damaged: bool,
@@ -49,6 +51,7 @@ impl Counters {
             format,
             default: one_of(&[0, 0, 10, range(format).end() - 20, range(format).start() + 20]),
             depth,
+            width: 1,
             deletes: chance(0.5),
             is_damaged: false,
             recorded: Mutex::default(),
@@ -61,6 +64,11 @@ impl Counters {
 
     pub fn damaged() -> Counters {
         Counters { is_damaged: true, deletes: false, depth: 1, ..Counters::new() }
+    }
+
+    /// Returns counters of which several are in use at a time, each for a few calls.
+    pub fn short_lived() -> Counters {
+        Counters { width: 6, calls_per_counter: one_of(&[1, 4, 20]), ..Counters::new() }
     }
 
     fn decode(&self, data: &[u8]) -> i64 {
@@ -92,7 +100,7 @@ impl Counters {
 
     fn choose(&self) -> usize {
         let mut histories = self.histories.lock();
-        let number = histories.len() - 1 - fastrand::usize(..self.depth);
+        let number = histories.len() - 1 - fastrand::usize(..histories.len().min(self.depth * self.width));
         let open = histories[number].iter().filter(|call| call.span.is_open()).count();
         if histories[number].len() >= self.calls_per_counter || open >= MAX_OPEN {
             histories.extend(vec![Vec::new(); self.depth]);

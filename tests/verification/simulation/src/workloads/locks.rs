@@ -124,6 +124,15 @@ impl Locks {
         }
     }
 
+    /// Uses a mutex or a read/write lock at a path that the caller has chosen.
+    pub async fn use_at(&self, caller: &Caller, path: &'static str) {
+        let claim = Claim::exclusive(caller, path);
+        match self.recipe {
+            Recipe::ReadWrite => self.nested(caller, claim).await,
+            _ => self.mutex(caller, claim).await,
+        }
+    }
+
     async fn mutex(&self, caller: &Caller, mut claim: Claim) {
         let (handoff, linger) =
             if chance(self.local) { one_of(&[(3, 0), (0, up_to(3000)), (1, up_to(3000))]) } else { (0, 0) };

@@ -21,6 +21,7 @@ mod rollouts;
 mod run_loops;
 mod served_jobs;
 mod shards;
+mod short_lived;
 pub mod span;
 mod striped_counter;
 mod unique_numbers;
@@ -76,6 +77,7 @@ const ALL: &[Choice] = &[
     ("multi-mutex", |plan| Arc::new(locks::Locks::new(locks::Recipe::Several, plan))),
     ("election", |plan| Arc::new(locks::Locks::new(locks::Recipe::Election, plan))),
     ("connections", |_| Arc::new(connections::Connections)),
+    ("short-lived", |plan| Arc::new(short_lived::ShortLived::new(plan))),
     ("counter", |_| Arc::new(counter::Counters::new())),
     ("damaged-counter", |_| Arc::new(counter::Counters::damaged())),
     ("unique-numbers", |_| Arc::new(unique_numbers::UniqueNumbers::default())),
