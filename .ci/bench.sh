@@ -76,7 +76,7 @@ if [ ${#parts[@]} = 0 ]; then
 fi
 for part in "${parts[@]}"; do
     case $part in
-    others) with=(benches/peers/stores.sh) ;;
+    others | paths) with=(benches/peers/stores.sh) ;;
     newest) with=(env ZOOKEEPER_CLASSPATH="$newest") ;;
     *) with=() ;;
     esac

@@ -8,6 +8,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.LongStream;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
@@ -21,6 +22,7 @@ import org.apache.curator.retry.RetryNTimes;
 /** Curator as a contestant. Reads jobs from stdin and answers each with its score; see benches/README.md. */
 public final class CuratorPeer {
     private final CuratorFramework client;
+    private final AtomicLong paths = new AtomicLong();
 
     private CuratorPeer(CuratorFramework client) {
         this.client = client;
@@ -83,6 +85,12 @@ public final class CuratorPeer {
                 return cycle(new InterProcessMutex(client, path));
             case "locks":
                 return cycle(new InterProcessMutex(client, path + "/" + number));
+            case "lock-new":
+                return () -> operation("lock", path + "/" + paths.getAndIncrement(), number).call();
+            case "add-new":
+                return () -> operation("add", path + "/" + paths.getAndIncrement(), number).call();
+            case "add-known":
+                return () -> operation("add", path + "/" + paths.getAndIncrement() % 64, number).call();
             case "read":
                 return cycle(new InterProcessReadWriteLock(client, path).readLock());
             case "semaphore":

@@ -1,5 +1,7 @@
 """kazoo as a contestant."""
 
+import functools
+import itertools
 import sys
 
 from contestant import Operation, serve
@@ -10,10 +12,17 @@ from kazoo.retry import KazooRetry
 client = KazooClient(
     sys.argv[1], command_retry=KazooRetry(max_tries=-1, delay=0.001, backoff=1, max_delay=0.01)
 )
+paths = itertools.count()
+# A new object would check that its node exists.
+known_counter = functools.cache(client.Counter)
 
 
 def operation_of(verb: str, path: str, number: int) -> Operation:
     """Returns an operation that adds to a counter, or that acquires and releases a lock or a permit."""
+    if verb.endswith("-new"):
+        return lambda: operation_of(verb.removesuffix("-new"), f"{path}/{next(paths)}", number)()
+    if verb == "add-known":
+        return lambda: known_counter(f"{path}/{next(paths) % 64}").__add__(1)
     if verb == "add":
         counter = client.Counter(path)
         return lambda: counter.__add__(1)

@@ -10,8 +10,8 @@ out=$PWD/.build/bench
 export PYTHONPATH=$out/python BENCH_NODE_MODULES=$out/node_modules BENCH_REDIS=16379 BENCH_ETCD=12379
 cp benches/peers/package.json "$out"
 npm install --prefix "$out" --no-audit --no-fund --loglevel=error
-[ -d "$PYTHONPATH" ] ||
-    .build/venv/bin/python -m pip install --quiet --disable-pip-version-check --target "$PYTHONPATH" redis==8.2.1
+[ -d "$PYTHONPATH/limits" ] ||
+    .build/venv/bin/python -m pip install --quiet --disable-pip-version-check --target "$PYTHONPATH" redis==8.2.1 limits==5.8.0
 
 folder=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null; wait; rm -rf "$folder"' EXIT

@@ -54,6 +54,7 @@ const SOME: &[&str] = &["lock-1", "lock-8", "lock-4x4", "locks-1000", "add-1", "
 pub(crate) const PARTS: &[Part] = &[
     speed("locks", "Locks", NEAR, &["lock", "locks", "readers", "semaphore"]),
     speed("counters", "Counters and limits", NEAR, &["add", "permits"]),
+    speed("paths", "Many paths", NEAR, &["paths"]),
     speed("languages", "Languages", NEAR, &["overhead"]),
     speed("waiters", "Many waiters", NEAR, &["waiters"]),
     speed("scale", "Scale", NO_FSYNC, &["scale"]),

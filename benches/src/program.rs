@@ -33,7 +33,7 @@ pub(crate) enum Program {
     Kazoo,
     /// The npm package node-zookeeper-client, with ZooKeeper's recipe by hand.
     Recipe,
-    /// redis-py's lock.
+    /// redis-py's lock, and the rate limiter of the package limits.
     Redis,
     /// node-redlock with one Redis.
     Redlock,

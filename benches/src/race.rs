@@ -83,7 +83,7 @@ fn prepare(observer: &Observer, workload: &Workload) -> Result<()> {
     for entry in workload.entries {
         let path = path(workload, entry);
         match workload.kind {
-            Kind::Lock => observer.create_all(&path)?,
+            Kind::Lock | Kind::Paths => observer.create_all(&path)?,
             Kind::Locks => {
                 observer.create_all(&path)?;
                 let own: Vec<_> = (0..workload.crew).map(|number| format!("{path}/{number}")).collect();

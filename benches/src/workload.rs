@@ -34,6 +34,8 @@ pub(crate) enum Kind {
     Add,
     /// All tasks acquire permits of one rate limiter.
     Permits,
+    /// Each operation uses another path.
+    Paths,
 }
 
 /// A contestant in a workload.
@@ -142,6 +144,25 @@ const OTHERS: &[Entry] = &[
     variant("Redis, redlock", Program::Redlock, "lock"),
     variant("etcd", Program::Etcd, "lock"),
 ];
+
+/// A lock for each order, or a counter for each user. `.ci/bench.sh goals` leaves these out: the server would delete their directories
+/// during the other workloads.
+const fn paths(
+    name: &'static str,
+    title: &'static str,
+    crew: usize,
+    goals: &'static [Goal],
+    entries: &'static [Entry],
+) -> Workload {
+    Workload { name, title, goals, kind: Kind::Paths, crew, processes: 1, entries }
+}
+
+const fn everyone(verb: &'static str) -> [Entry; 4] {
+    [ours(verb), curator(verb), kazoo(verb), limit(verb)]
+}
+
+const NEW_LIMITERS: &[Entry] =
+    &[ours("permit-new"), variant("Redis, limits", Program::Redis, "permit-new"), limit("add-new")];
 
 pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
@@ -355,6 +376,30 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         processes: 1,
         entries: &[ours("semaphore"), curator("semaphore"), kazoo("semaphore"), limit("semaphore")],
     },
+    paths("paths-lock-1", "1 thread, a new mutex", 1, &[Times(OURS, 0.8, LIMIT)], &everyone("lock-new")),
+    paths("paths-lock-16", "16 threads, a new mutex", 16, &[Times(OURS, 0.55, LIMIT)], &everyone("lock-new")),
+    paths("paths-add-1", "1 thread, a new counter", 1, &[Times(OURS, 0.6, LIMIT)], &everyone("add-new")),
+    paths("paths-add-16", "16 threads, a new counter", 16, &[Times(OURS, 0.45, LIMIT)], &everyone("add-new")),
+    paths(
+        "paths-known-1",
+        "1 thread, 64 known counters",
+        1,
+        &[Times(OURS, 0.85, LIMIT)],
+        &everyone("add-known"),
+    ),
+    paths(
+        "paths-known-16",
+        "16 threads, 64 known counters",
+        16,
+        &[Times(OURS, 0.6, LIMIT)],
+        &everyone("add-known"),
+    ),
+    paths("paths-permit-1", "1 thread, a new rate limiter", 1, &[], NEW_LIMITERS),
+    paths("paths-permit-16", "16 threads, a new rate limiter", 16, &[], NEW_LIMITERS),
+    paths("paths-window-1", "1 thread, a new window counter", 1, &[], &[ours("window-new")]),
+    paths("paths-load-1", "1 thread, miss guard, a new key that exists", 1, &[], &[ours("load-new")]),
+    paths("paths-miss-1", "1 thread, miss guard, a new key that is missing", 1, &[], &[ours("miss-new")]),
+    paths("paths-once-1", "1 thread, `once` with a new key", 1, &[], &[ours("once-new")]),
     waiters("waiters-1", "1 task", 1),
     waiters("waiters-10", "10 tasks", 10),
     waiters("waiters-100", "100 tasks", 100),

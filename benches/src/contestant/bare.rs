@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 use zookeeper_client as zk;
 
 use super::limits::{self, BARE, BURST, NAMED, OPEN, Places};
-use super::{Contestant, SEMAPHORE_PERMITS, batches};
+use super::{Contestant, SEMAPHORE_PERMITS, batches, paths};
 use crate::Result;
 use crate::job::{Job, Score};
 use crate::laps::{self, Laps};
@@ -90,6 +90,9 @@ impl Contestant for Bare {
                 "semaphore" => {
                     let permits = |laps| limits::permits(client(), path(), SEMAPHORE_PERMITS, laps);
                     laps::tasks(job, 1, |_, laps| permits(laps)).await
+                }
+                "lock-new" | "add-new" | "add-known" => {
+                    laps::tasks(job, 1, |_, laps| paths::limit(client(), job.clone(), laps)).await
                 }
                 "crate-lock" => {
                     laps::tasks(job, job.crew, |_, laps| crate_lock(client(), path(), laps)).await

@@ -12,7 +12,7 @@ use crate::laps::Laps;
 pub(super) const OPEN: zk::Acls<'static> = zk::Acls::anyone_all();
 
 pub(super) const EPHEMERAL: zk::CreateOptions<'static> = zk::CreateMode::EphemeralSequential.with_acls(OPEN);
-const PERSISTENT: zk::CreateOptions<'static> = zk::CreateMode::Persistent.with_acls(OPEN);
+pub(super) const PERSISTENT: zk::CreateOptions<'static> = zk::CreateMode::Persistent.with_acls(OPEN);
 
 /// The maximum number of writes in a multi.
 pub(super) const BURST: usize = 250;
@@ -251,7 +251,7 @@ pub(super) async fn add(
     Ok(laps)
 }
 
-async fn create_counter(client: &zk::Client, path: &str) -> Result<()> {
+pub(super) async fn create_counter(client: &zk::Client, path: &str) -> Result<()> {
     match client.create(path, &[0; 8], &PERSISTENT).await {
         Ok(_) | Err(zk::Error::NodeExists) => Ok(()),
         Err(error) => Err(error.into()),

@@ -4,6 +4,7 @@ mod bare;
 mod batches;
 mod limits;
 mod ours;
+mod paths;
 
 use std::io::BufRead;
 

@@ -4,9 +4,9 @@ use std::future::Future;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use zkcoord::{Client, Counter, Guard, Mutex, Op, RateLimiter};
+use zkcoord::{Client, Counter, Guard, Lookup, Mutex, Op, RateLimiter, Turn};
 
-use super::{Contestant, SEMAPHORE_PERMITS};
+use super::{Contestant, SEMAPHORE_PERMITS, paths};
 use crate::Result;
 use crate::job::{Job, Score};
 use crate::laps::{self, Laps};
@@ -19,6 +19,9 @@ const LINGER: Duration = Duration::from_secs(60);
 
 /// The limiter's permits per second, more than any contestant acquires.
 const PERMITS: u64 = 1_000_000;
+
+/// The period of each user's limit, and the window of each user's count.
+const HOUR: Duration = Duration::from_secs(3600);
 
 /// The number of tasks that share the work if there are more mutexes.
 const MUTEX_TASKS: usize = 1000;
@@ -99,9 +102,37 @@ impl Contestant for Ours {
             "add" => laps::threads(job, |_, laps| add_on_a_thread(&counter(), laps)),
             "add-tasks" => self.tasks(job, |_, laps| add_in_a_task(counter(), laps)),
             "permits-tasks" => self.tasks(job, |_, laps| acquire_permits_in_a_task(limiter(), laps)),
-            verb => Err(format!("ours does not {verb}").into()),
+            _ => laps::threads(job, |_, mut laps| {
+                while let Some(start) = laps.start() {
+                    use_next_path(&self.client, job)?;
+                    laps.end(start);
+                }
+                Ok(laps)
+            }),
         }
     }
+}
+
+/// Does one operation of a job that moves from path to path.
+fn use_next_path(client: &Client, job: &Job) -> Result<()> {
+    let path = paths::next(job);
+    let key = &path[job.path.len() + 1..];
+    match job.verb.as_str() {
+        "lock-new" => client.mutex(path).acquire().wait()?.release().wait()?,
+        "add-new" | "add-known" => _ = client.counter(path).add(1).wait()?,
+        "window-new" => _ = client.window_counter(path, HOUR, 10).add(1).wait()?,
+        "permit-new" => _ = client.rate_limiter(path, 100, HOUR).try_acquire(1).wait()?,
+        verb @ ("load-new" | "miss-new") => match client.miss_guard(&job.path).begin(key).wait()? {
+            Lookup::Load(turn) => turn.report(verb == "load-new").wait()?,
+            _ => return Err("a new key is absent".into()),
+        },
+        "once-new" => match client.once(&job.path).key(key).begin().wait()? {
+            Turn::Run(run) => run.succeed().wait()?,
+            _ => return Err("a new job has run".into()),
+        },
+        verb => return Err(format!("ours does not {verb}").into()),
+    }
+    Ok(())
 }
 
 fn acquire_on_a_thread(acquire: impl Fn() -> Op<Guard>, mut laps: Laps) -> Result<Laps> {
