@@ -79,7 +79,9 @@ fn translate(text: &str) -> String {
     let mut fields: Vec<_> = text.split_whitespace().map(str::to_owned).collect();
     for (field, max) in fields.iter_mut().rev().zip(MAXIMA.into_iter().rev()) {
         let with_range = |item: &str| match item.split_once('/') {
-            Some((first, step)) if !first.contains(['*', '?', '-']) => format!("{first}-{max}/{step}"),
+            Some((first, step)) if first.starts_with(char::is_alphanumeric) && !first.contains('-') => {
+                format!("{first}-{max}/{step}")
+            }
             _ => item.to_owned(),
         };
         *field = field.split(',').map(with_range).collect::<Vec<_>>().join(",");
