@@ -53,6 +53,8 @@ fn is_part(parent: &Node, objects: &[ObjectInfo], node: &Node) -> bool {
     let name = node.name();
     matches!(node.data, Data::Identity(_))
         || parent.queue.as_ref().is_some_and(|queue| queue.first == name)
+        // A job whose only run was withdrawn has these nodes, but is not listed.
+        || [once::RECORD, once::HISTORY].contains(&name) && parent.child(once::HISTORY).is_some()
         || objects.iter().any(|object| match object.kind {
             ObjectKind::Semaphore => [LEASES, LOCKS].contains(&name),
             ObjectKind::Once => [once::LOCK, once::RECORD, once::HISTORY, once::ADOPTIONS].contains(&name),
