@@ -9,7 +9,7 @@
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 
 use crate::session::link::HighWater;
 use crate::session::protocol::Fault;
@@ -35,9 +35,9 @@ impl CatchUp<'_> {
         if self.has_witness().await? && last_zxid() >= self.seen.last_zxid() {
             return Ok(true);
         }
-        match self.client.delete(FENCE_PATH).await {
-            Err(error) if error.kind() != ErrorKind::NoNode => Err(error),
-            _ => Ok(self.has_witness().await? && last_zxid() >= self.seen.last_zxid()),
+        match join(self.client.delete(FENCE_PATH), self.has_witness()).await {
+            (Err(error), _) if error.kind() != ErrorKind::NoNode => Err(error),
+            (_, has_witness) => Ok(has_witness? && last_zxid() >= self.seen.last_zxid()),
         }
     }
 

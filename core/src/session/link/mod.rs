@@ -44,6 +44,7 @@ use super::protocol::{Fault, LinkEnd, Operation, hexadecimal};
 use super::wire::{Client, SessionKey};
 use crate::metrics::RequestDurations;
 use crate::runtime::{OwnedTask, Task, guarded, spawn};
+use crate::util::time::Instant;
 use fences::Fences;
 use multi_read::MultiRead;
 use throttling::Throttling;
@@ -122,7 +123,7 @@ impl Link {
             end: watch::Sender::new(None),
             client: ArcSwapOption::from_pointee(client),
         });
-        link.clone().spawn(Box::pin(link.clone().supervise(client_end)));
+        link.clone().spawn(Box::pin(link.clone().supervise(Instant::now(), client_end)));
         link
     }
 
@@ -226,10 +227,10 @@ impl Link {
     }
 
     /// Ends the link when the connection of its client ends, or when a request stays unanswered.
-    async fn supervise(self: Arc<Link>, client_end: impl Future<Output = LinkEnd>) {
+    async fn supervise(self: Arc<Link>, started: Instant, client_end: impl Future<Output = LinkEnd>) {
         tokio::pin!(client_end);
         let interval = self.lease.shortest_timeout() / CHECKS_PER_TIMEOUT;
-        let mut traffic_check = tokio::time::interval(interval.max(Duration::from_millis(1)));
+        let mut traffic_check = tokio::time::interval_at(started, interval.max(Duration::from_millis(1)));
         // A process that was stopped makes no checks in quick succession.
         traffic_check.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut checks = Checks::default();
