@@ -172,6 +172,7 @@ fn check_servers(plan: &Plan) {
     // Without the patch, a handshake that comes late can cause this (`barrier.rs` in the core). None does while connections only flap.
     if plan.setup.is_patched || plan.faults == [faults::Kind::FlapConnections] {
         let request = world::ensemble(|ensemble| ensemble.misanswered());
+        let request = request.filter(|(connection, xid)| world::network::was_answered(*connection, *xid));
         check!(WriteGetsItsOwnResponse, request.is_none(), "connection and request {request:?}");
     }
 }

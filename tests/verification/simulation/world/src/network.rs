@@ -47,6 +47,8 @@ struct Connection {
     /// Nothing more is sent to the server.
     is_closed: bool,
     writes: usize,
+    /// The number of the latest request whose response has reached the client.
+    answered: i32,
     last_arrival: [Millis; 2],
 }
 
@@ -73,6 +75,7 @@ impl Socket {
             inbox: Some(sender),
             is_closed: false,
             writes: 0,
+            answered: 0,
             last_arrival: [0; 2],
         };
         with(|world| {
@@ -111,6 +114,11 @@ pub fn set_stray(server: Option<usize>) {
     with(|world| {
         world.network.stray = server.map(|server| (server, Ensemble::new(world.ensemble.config().clone())));
     });
+}
+
+/// Returns whether the response to a request has reached its client.
+pub fn was_answered(connection: ConnectionId, xid: i32) -> bool {
+    with(|world| world.network.connections[connection].answered >= xid)
 }
 
 /// Resets the connections of a host.
@@ -217,6 +225,9 @@ impl World {
                             Some(host),
                             format_args!("  <- server {server} #{id} {message:?}"),
                         );
+                    }
+                    if let ToClient::Response { xid: xid @ 1.., .. } = message {
+                        self.network.connections[id].answered = xid;
                     }
                     drop(inbox.send(message));
                 }
