@@ -1,4 +1,4 @@
-"""The errors of zkcoord, by class and by code. The same table serves all languages of zkcoord (docs/troubleshooting.md).
+"""The errors of zkcoord, by class and by code. The same table serves all languages (docs/troubleshooting.md).
 
 ::
 
