@@ -185,21 +185,25 @@ def by_label(workload: Result) -> dict[str, Result]:
     return {row["label"]: row for row in measured(workload)}
 
 
-def peers(parts: dict[str, Result]) -> str:
+def peers(parts: list[Result], labels: tuple[str, ...]) -> str:
     """Returns a table of the rates and requests of zkcoord, with a line for each option, and of its peers."""
 
     def cell(row: Result | None) -> str:
-        return f"{row['ops_per_s']:,.0f} ({row['requests_per_op']:.2f})" if row else ""
+        if not row:
+            return ""
+        # Only requests to ZooKeeper are counted.
+        requests = "" if row["label"].startswith("Redis") else f" ({row['requests_per_op']:.2f})"
+        return f"{row['ops_per_s']:,.0f}{requests}"
 
     lines = []
-    for workload in (w for name in ("locks", "counters") for w in parts[name]["workloads"]):
+    for workload in (w for part in parts for w in part["workloads"]):
         rows = by_label(workload)
         for label in (label for label in rows if label.startswith("zkcoord")):
             option = label.partition(", ")[2]
             title = workload["title"] + ("" if option in workload["title"] else f", with {option}")
-            others = [cell(None if option else rows.get(peer)) for peer in PEERS]
+            others = [cell(None if option else rows.get(peer)) for peer in labels]
             lines.append([title, cell(rows[label]), *others])
-    return table(["workload", "zkcoord", *PEERS], lines)
+    return table(["workload", "zkcoord", *labels], lines)
 
 
 def setups(parts: dict[str, Result]) -> str:
@@ -252,18 +256,19 @@ def origins(parts: dict[str, Result]) -> str:
     versions = dict.fromkeys(one for part in parts.values() for one in part["versions"].split(", "))
     commits: dict[str, list[str]] = {}
     for name, part in sorted(parts.items(), key=lambda item: item[1]["date"], reverse=True):
-        stolen = f"; {part['stolen'] * 100:.0f} % steal time" if "stolen" in part else ""
-        commits.setdefault(part["commit"], []).append(f"`{name}` ({part['rounds']}{stolen})")
+        commits.setdefault(part["commit"], []).append(f"`{name}`")
+    stolen = max(part.get("stolen", 0) for part in parts.values())
     lines = [[commit, ", ".join(names)] for commit, names in commits.items()]
-    setup = f"- Machine: {'; '.join(machines)}\n- Software: {', '.join(versions)}"
-    return f"{setup}\n\n{table(['commit', 'parts (rounds)'], lines)}"
+    setup = f"- Machine: {'; '.join(machines)}; at most {stolen:.0%} steal time\n- Software: {', '.join(versions)}"
+    return f"{setup}\n\n{table(['commit', 'parts'], lines)}"
 
 
 def page(text: str, parts: dict[str, Result]) -> str:
     """Returns the page with its tables filled in, each between a line `<!-- NAME -->` and `<!-- end -->`."""
     tables = {
         "origins": origins(parts),
-        "peers": peers(parts),
+        "peers": peers([parts["locks"], parts["counters"]], PEERS),
+        "paths": peers([parts["paths"]], ("Curator", "kazoo", "Redis, limits", "limit")),
         "setups": setups(parts),
         "languages": relative(parts["languages"]),
         "others": relative(parts["others"]),
