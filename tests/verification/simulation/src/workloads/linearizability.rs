@@ -48,7 +48,10 @@ impl Call {
     /// The specification: returns the value after the call, and its answer.
     fn apply(&self, before: i64) -> (i64, Answer) {
         // A value outside the bounds may move towards them.
-        let bounds = before.min(*self.bounds.start())..=before.max(*self.bounds.end());
+        let bounds = match before {
+            DAMAGED => self.bounds.clone(),
+            _ => before.min(*self.bounds.start())..=before.max(*self.bounds.end()),
+        };
         let (after, answer) = match self.action {
             Action::Damage => return (DAMAGED, Answer::Done(true)),
             Action::Repair(new) if before == DAMAGED => (Some(new), Some(Answer::Done(true))),
