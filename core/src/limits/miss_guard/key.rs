@@ -62,7 +62,9 @@ impl LastRead {
     /// Returns whether this answers a lookup that read `since`: a load missed after that, and the key was neither found nor
     /// forgotten later, because that would have cleared the record.
     pub(super) fn answers(&self, since: &LastRead) -> bool {
-        self.requested_at >= since.requested_at && self.version != since.version && !self.record.is_empty()
+        // A lookup that could not read the node cannot tell a new miss from an old one.
+        let has_changed = self.version != since.version && since.version != Some(NodeVersion::UNREACHABLE);
+        self.requested_at >= since.requested_at && has_changed && !self.record.is_empty()
     }
 }
 
