@@ -121,7 +121,7 @@ fn stored(node: &Node) -> Option<ObjectInfo> {
 fn group(node: &Node) -> Option<ObjectInfo> {
     let read = node.children.iter().filter(|child| may_be_member(child.name()));
     let (members, others): (Vec<_>, Vec<_>) = read.partition(|child| matches!(child.data, Data::Identity(_)));
-    let detail = children(node.members - others.len(), "member", "members");
+    let detail = children(node.members.saturating_sub(others.len()), "member", "members");
     (node.may_be_group() && !members.is_empty() && node.path != "/")
         .then(|| object_of(node, ObjectKind::Group, detail))
 }
