@@ -63,3 +63,11 @@ def test_a_paused_process_keeps_its_connection(proxied):
     child.send_signal(signal.SIGCONT)
     assert child.stdout.readline() == "True\n"
     assert len({frame.connection for frame in proxied.proxy.frames()}) == 1
+
+
+def test_a_new_session_drops_reserved_numbers_because_its_servers_may_be_new(zookeeper, client):
+    ids, session = client.counter("/ids").block(100), client.session_id
+    assert next(ids) == 1
+    zookeeper.expire(session)
+    assert eventually(lambda: client.session_id not in (0, session))
+    assert next(ids) == 101

@@ -44,6 +44,7 @@ pub(crate) struct Supervisor {
     /// True until the first session is open.
     is_starting: AtomicBool,
     expirations: AtomicU64,
+    generation: AtomicU64,
     leftovers: Arc<Leftovers>,
 }
 
@@ -62,6 +63,7 @@ impl Supervisor {
             closing: watch::Sender::new(false),
             is_starting: AtomicBool::new(true),
             expirations: AtomicU64::new(0),
+            generation: AtomicU64::new(0),
             leftovers: Arc::default(),
             connector: Connector::new(options),
         };
@@ -172,9 +174,14 @@ impl Supervisor {
         self.session_now().map_or(self.options().session_timeout, |session| session.timeout())
     }
 
-    /// Returns how often the servers have gone back in time. What was read or reserved before the last time is void.
+    /// Returns how often the servers are known to have gone back in time. What was read or reserved before that is void.
     pub(crate) fn rollbacks(&self) -> u64 {
         self.connector.rollbacks()
+    }
+
+    /// Returns the number of sessions before the latest one.
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation.load(Ordering::Acquire)
     }
 
     /// Returns the handle on which the operations of this client run.
@@ -259,6 +266,7 @@ impl Supervisor {
     fn publish_session(&self, link: &Arc<Link>) -> Arc<Session> {
         let session = Session::new(&Connection::start(link.clone()));
         tracing::info!(session = %hexadecimal(session.id()), "connected, with a new session");
+        self.generation.store(self.expirations.load(Ordering::Relaxed), Ordering::Release);
         self.slot.send_replace(Slot::Open(session.clone()));
         self.set_state(State::Connected);
         self.is_starting.store(false, Ordering::Release);

@@ -3,7 +3,7 @@
 //! 1. `next` takes the next number of the current block, in memory.
 //! 2. When half of the block is used up, the next block is requested, and the callers go on with the rest of this one.
 //! 3. When the block is used up, the callers go on with the next one. If it is not there yet, all of them wait for it.
-//! 4. If the servers go back in time, both blocks are dropped: other clients may now reserve the same numbers.
+//! 4. A new session drops both blocks. Its servers may have been rebuilt, which does not always show, and would hand them out again.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -47,8 +47,8 @@ struct Blocks {
     current: RangeInclusive<i64>,
     /// The request for the next block. Dropping it cancels it.
     next: Option<Reservation>,
-    /// The number of rollbacks before these blocks.
-    rollbacks: u64,
+    /// The generation of the session for which they were requested.
+    generation: u64,
 }
 
 type Reservation = Shared<Op<RangeInclusive<i64>>>;
@@ -83,7 +83,7 @@ impl Counter {
     /// memory, to any number of threads and tasks. Makes no request before the first [`next`](UniqueNumbers::next).
     ///
     /// The next block is requested when half of the current one is used up. So nobody waits as long as half a block lasts longer
-    /// than a write. The numbers that are left when the program ends are lost: the larger the blocks, the larger the gaps.
+    /// than a write. The numbers that are left when the session ends are lost: the larger the blocks, the larger the gaps.
     ///
     /// The numbers are unique as long as no caller lowers, sets or [deletes](Counter::delete) the counter.
     ///
@@ -162,15 +162,15 @@ impl UniqueNumbers {
 
 impl Blocks {
     #[expect(clippy::reversed_empty_ranges, reason = "there is no block yet")]
-    fn empty(rollbacks: u64) -> Blocks {
-        Blocks { current: 1..=0, next: None, rollbacks }
+    fn empty(generation: u64) -> Blocks {
+        Blocks { current: 1..=0, next: None, generation }
     }
 
     /// Takes a number, or returns the reservation that the caller has to wait for. Requests the next block in time.
     fn take(&mut self, source: &Source) -> Result<Result<i64>, Reservation> {
-        let rollbacks = source.counter.checked().map_or(0, |(context, _)| context.supervisor().rollbacks());
-        if rollbacks != self.rollbacks {
-            *self = Blocks::empty(rollbacks);
+        let generation = source.counter.checked().map_or(0, |(context, _)| context.supervisor().generation());
+        if generation != self.generation {
+            *self = Blocks::empty(generation);
         }
         loop {
             if let Some(number) = self.current.next() {
