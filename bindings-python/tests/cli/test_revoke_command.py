@@ -22,3 +22,11 @@ def test_one_of_several_holders_can_be_chosen(sandbox: Sandbox, client: Client) 
         assert call(sandbox, "revoke", "--force", "--holder", "nobody", "/gpus").code == 1
         assert call(sandbox, "revoke", "--force", "--holder", second.node, "/gpus").code == 0
         assert [each.node for each in semaphore.inspect()] == [first.node]
+
+
+def test_a_holder_whose_identity_was_replaced_is_not_denied(sandbox: Sandbox, client: Client) -> None:
+    with client.mutex("/lock", identity="web-1").acquire() as guard:
+        assert call(sandbox, "revoke", "--holder", "web-1", "/lock").code == 0
+        assert (
+            f"--holder {guard.node}" in call(sandbox, "revoke", "--force", "--holder", "web-1", "/lock").err
+        )

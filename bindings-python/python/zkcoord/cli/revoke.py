@@ -47,14 +47,17 @@ def add_to(commands: options.Commands) -> None:
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
     with options.connect(given) as client:
+        everyone = [each for each in queues.read(client, given.path, given.timeout) if each.role == "holder"]
         holders = [
             each
-            for each in queues.read(client, given.path, given.timeout)
-            if each.role == "holder"
-            and given.holder in (None, each.identity, each.node, each.node.rpartition("/")[2])
+            for each in everyone
+            if given.holder in (None, each.identity, each.node, each.node.rpartition("/")[2])
         ]
         if given.holder is not None and not holders:
-            out.error("NOT_FOUND", f"{given.holder} does not hold {given.path}; see zkcoord inspect")
+            problem = f"{given.holder} does not hold {given.path}; see zkcoord inspect"
+            if asked := [printable(each.node) for each in everyone if each.identity == "__REVOKE__"]:
+                problem = f"a request to release has replaced the holder's identity; pass --holder {' or '.join(asked)}"
+            out.error("NOT_FOUND", problem)
             return exit_codes.PROBLEMS_FOUND
         if given.force:
             revoked = [each for each in holders if client.value(each.node).delete(timeout=given.timeout)]
