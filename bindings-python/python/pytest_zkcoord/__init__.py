@@ -21,11 +21,11 @@ import pytest
 if TYPE_CHECKING:
     from zkcoord.testing import MemoryServer, ZooKeeper
 
-_FALLBACK_REASON = pytest.StashKey[str]()
+_fallback_reasons: list[str] = []
 
 
 @pytest.fixture(scope="session")
-def zookeeper(pytestconfig: pytest.Config) -> Iterator[ZooKeeper | MemoryServer]:
+def zookeeper() -> Iterator[ZooKeeper | MemoryServer]:
     """A server for all tests of the session, started when it is first used.
 
     It is a real ZooKeeper if one is installed, and otherwise the in-memory server. To choose for yourself, define a
@@ -38,7 +38,7 @@ def zookeeper(pytestconfig: pytest.Config) -> Iterator[ZooKeeper | MemoryServer]
         server = ZooKeeper()
     except NotInstalled as error:
         server = MemoryServer()
-        pytestconfig.stash[_FALLBACK_REASON] = str(error)
+        _fallback_reasons.append(str(error))
     with server:
         yield server
 
@@ -53,7 +53,7 @@ def zookeeper_hosts(zookeeper: ZooKeeper | MemoryServer) -> str:
     return hosts
 
 
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     """Reports a fallback to the in-memory server. A warning would fail suites that run with ``-W error``."""
-    if reason := config.stash.get(_FALLBACK_REASON, None):
-        terminalreporter.write_line(f"zkcoord: used the in-memory server ({reason})")
+    while _fallback_reasons:
+        terminalreporter.write_line(f"zkcoord: used the in-memory server ({_fallback_reasons.pop()})")
