@@ -135,7 +135,7 @@ node_types_fit() {
     sed -i "s#'./sasl.js'#'zkcoord'#" "$package/dist/options.d.ts"
     find "$package/dist" -name '*.d.ts' -exec grep -qE 'function \w+\(client: Client' {} \; -exec sed -i "s#'./client.js'#'zkcoord'#" {} +
     # A new recipe adds a kind of object, as in the other languages. CHANGELOG.md lists these.
-    sed -i "s/kind: 'mutex' |/kind: 'group' | 'shards' | 'mutex' |/" "$package"/dist/*.d.ts
+    sed -i "s/kind: 'mutex' |/kind: 'group' | 'shards' | 'value' | 'mutex' |/" "$package"/dist/*.d.ts
     {
         echo "import * as ours from 'zkcoord'; import type * as released from './dist/index.js'"
         echo "ours satisfies typeof released"

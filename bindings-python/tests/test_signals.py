@@ -108,6 +108,7 @@ CALLS = """{
     "Once.begin": lambda: job.begin(timeout=None),
     "Once.forget": job.forget,
     "Once.run": lambda: job.run(dict, timeout=None),
+    "Once.serve": lambda: client.once("/served", every=60).serve(id),
     "Once.status": job.status,
     "RateLimiter.acquire": limiter.acquire,
     "RateLimiter.check": limiter.check,

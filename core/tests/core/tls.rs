@@ -213,7 +213,9 @@ fn a_reconnect_reads_the_files_again() {
     let made = zookeeper.certificates().unwrap();
     // A server that has just started may need longer for its first handshake than the next call waits.
     drop(connected(builder(&zookeeper.secure_hosts()).tls(accepted(made))));
-    let message = connect_error(builder(&zookeeper.secure_hosts()).tls(Tls::new().ca(made.ca())));
+    // Its first refusal is slow too, and the reason takes a second handshake.
+    let anonymous = builder(&zookeeper.secure_hosts()).tls(Tls::new().ca(made.ca()));
+    let message = connect_error(anonymous.connect_timeout(TIMEOUT / 4));
     assert!(message.contains("failed the TLS handshake: it refused with"), "{message}");
 
     let folder = Folder::new();
