@@ -9,7 +9,7 @@ import time
 import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from itertools import product
+from itertools import chain, product
 
 import zkcoord
 from zkcoord_testkit import Kit, ZooKeeper
@@ -80,7 +80,9 @@ def main() -> None:
             groups = [list(pool.map(hold, [hosts] * HOLDERS, [it] * HOLDERS)) for it in SESSION_TIMEOUTS]
             time.sleep(5)
             fault(servers)
-            time.sleep(OBSERVATION)
+            # A lock that is still held after a new write has survived.
+            list(pool.map(lambda it: it[0].value("/none").get(timeout=60), chain(*groups)))
+            time.sleep(3)
             lost = [sum(not guard.is_held for _, guard in group) for group in groups]
             print(f"{network}, {name}: {lost}", flush=True)
             list(pool.map(zkcoord.Client.close, [client for group in groups for client, _ in group]))
