@@ -12,6 +12,7 @@ import zkcoord
 from conftest import SESSION_TIMEOUT, TIMEOUT, Sandbox
 from zkcoord.cli.supervision import Ended, Supervisor
 from zkcoord_command import call
+from zkcoord_testkit import Kit, ZooKeeper
 
 PATH = "/it"
 LOCKS = ["mutex", "rw_lock", "election"]
@@ -67,6 +68,13 @@ FINAL = {
     "once --forget /it": {"once": None},
     "elect /it -- true": each([*DATA, "once"], "acquired") | dict.fromkeys(LOCKS),
 }
+
+
+@pytest.fixture(scope="module")
+def zookeeper(kit: Kit) -> Iterator[ZooKeeper]:
+    """A server that deletes no empty containers, so that every change of a node comes from a client."""
+    with kit.zookeeper(java_options=["-Dznode.container.checkIntervalMs=86400000"]) as server:
+        yield server
 
 
 def keep_running(loop: zkcoord.Election | zkcoord.Shards, held: ExitStack) -> None:
