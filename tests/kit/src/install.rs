@@ -18,7 +18,7 @@ pub(crate) const BUILD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../.buil
 const PACKAGE: &str = "org.apache.zookeeper";
 
 /// Options for a quick start. The servers run for seconds, so peak speed does not matter.
-const FAST_START: [&str; 11] = [
+const FAST_START: [&str; 10] = [
     "-XX:TieredStopAtLevel=1",
     "-XX:+UseSerialGC",
     "-XX:-UsePerfData",
@@ -27,8 +27,6 @@ const FAST_START: [&str; 11] = [
     "-XX:+UnlockDiagnosticVMOptions",
     "-XX:-BytecodeVerificationRemote",
     "-Xmx512m",
-    // A killed server keeps what it has written, because the machine stays up.
-    "-Dzookeeper.forceSync=no",
     // A server that misses a round of an election would wait twice as long each time, up to a minute, before it votes again.
     "-Dzookeeper.fastleader.maxNotificationInterval=1000",
     "-Dzookeeper.jmx.log4j.disable=true",
@@ -50,6 +48,11 @@ pub(crate) fn java() -> Result<PathBuf, Error> {
 pub(crate) fn arguments(config: &Path, quorum: bool, extra: &[String]) -> Result<Vec<String>, Error> {
     let main = if quorum { "quorum.QuorumPeerMain" } else { "ZooKeeperServerMain" };
     let mut arguments: Vec<String> = FAST_START.map(String::from).into();
+    // A killed server keeps what it has written without fsync, because the machine stays up. But a follower that skips it often
+    // acknowledges a proposal before its new leader, which then gives up after `initLimit` (ZOOKEEPER-4685).
+    if !quorum {
+        arguments.push("-Dzookeeper.forceSync=no".into());
+    }
     // .ci/build.sh makes the archive.
     let archive = format!("{BUILD}/zookeeper.jsa");
     if given("ZOOKEEPER_CLASSPATH").is_none() && Path::new(&archive).exists() {

@@ -245,7 +245,7 @@ impl ZooKeeper {
                 return Ok(leader);
             }
             if Instant::now() > deadline {
-                return Err(Error::new("no node became the leader"));
+                return Err(Error::new(format!("no node became the leader{}", self.report())));
             }
             std::thread::sleep(Duration::from_millis(25));
         }
@@ -266,9 +266,9 @@ impl ZooKeeper {
                 return Err(Error::new(format!("ZooKeeper node {node} ended:\n{}", tail(&self.log(*node)))));
             }
             if Instant::now() > deadline {
-                let log = running.first().map(|node| tail(&self.log(*node))).unwrap_or_default();
                 return Err(Error::new(format!(
-                    "ZooKeeper was not ready after {timeout:?}: {modes:?}\n{log}"
+                    "ZooKeeper was not ready after {timeout:?}{}",
+                    self.report()
                 )));
             }
             std::thread::sleep(Duration::from_millis(25));
@@ -314,6 +314,19 @@ impl ZooKeeper {
             TcpStream::connect_timeout(&address, Duration::from_secs(1)).is_ok()
         };
         self.certificates.is_none() || nodes.iter().all(listens)
+    }
+
+    /// Describes every running node, with the end of its log.
+    fn report(&self) -> String {
+        let describe = |node| {
+            let idle = if self.has_died(node) { "has ended" } else { "serves no clients" };
+            format!(
+                "\nnode {node} ({}):\n{}",
+                self.mode(node).as_deref().unwrap_or(idle),
+                tail(&self.log(node))
+            )
+        };
+        self.running().into_iter().map(describe).collect()
     }
 
     fn running(&self) -> Vec<usize> {

@@ -75,7 +75,13 @@ class Cluster:
         subprocess.run(["javac", "-Xlint:all,-path", "-d", folder, "-cp", CLASS_PATH, source], check=True)
         # The values of zoo_sample.cfg.
         limits = {"initLimit": "10", "syncLimit": "5"}
-        self.servers = kit.zookeeper(len(SERVERS), tick_ms=2000, properties=limits, partitionable=True)
+        self.servers = kit.zookeeper(
+            len(SERVERS),
+            tick_ms=2000,
+            properties=limits,
+            java_options=["-Dzookeeper.forceSync=no"],
+            partitionable=True,
+        )
         self.sites = [
             Site(site, [kit.proxy(self.servers.host(server)) for server in SERVERS], folder, seed)
             for site in SITES

@@ -63,7 +63,12 @@ def main() -> None:
     logging.disable()
     with (
         Kit() as kit,
-        kit.zookeeper(nodes=3, tick_ms=2000, properties={"initLimit": "10", "syncLimit": "5"}) as servers,
+        kit.zookeeper(
+            nodes=3,
+            tick_ms=2000,
+            properties={"initLimit": "10", "syncLimit": "5"},
+            java_options=["-Dzookeeper.forceSync=no"],
+        ) as servers,
         socket.create_server(("127.0.0.1", 0), backlog=4096) as silent,
         ThreadPoolExecutor(HOLDERS) as pool,
     ):
