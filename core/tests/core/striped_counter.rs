@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::thread::scope;
 use std::time::{Duration, Instant};
 
-use crate::support::{SESSION, Sandbox, TIMEOUT, all_at_once};
+use crate::support::{SESSION, Sandbox, SetOnDrop, TIMEOUT, all_at_once};
 use zkcoord::{ErrorCode, StripedCounter};
 use zkcoord_testkit::{Op, eventually};
 
@@ -415,6 +415,7 @@ fn each_add_is_in_exactly_one_taken_sum() {
                 })
             })
             .collect();
+        let stop = SetOnDrop(&is_done);
         let takers: Vec<_> = (0..2)
             .map(|_| {
                 let striped = sandbox.client().striped_counter("/hits");
@@ -427,7 +428,7 @@ fn each_add_is_in_exactly_one_taken_sum() {
             })
             .collect();
         adders.into_iter().for_each(|adder| adder.join().unwrap());
-        is_done.store(true, Ordering::Relaxed);
+        drop(stop);
         takers.into_iter().for_each(|taker| taker.join().unwrap());
     });
     take(&sandbox.client().striped_counter("/hits"));

@@ -4,7 +4,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::support::{SHORT_SESSION, TIMEOUT, setting};
+use crate::support::{SHORT_SESSION, SetOnDrop, TIMEOUT, setting};
 use zkcoord::Client;
 use zkcoord_testkit::{Observer, ZooKeeper, eventually};
 
@@ -40,6 +40,7 @@ fn a_new_leader_is_elected_although_the_last_one_keeps_its_lost_guard() {
     let (writes, stop) = (AtomicU64::new(0), AtomicBool::new(false));
 
     std::thread::scope(|scope| {
+        let _stop = SetOnDrop(&stop);
         for number in 0..CANDIDATES {
             let (hosts, writes, stop) = (zookeeper.hosts(), &writes, &stop);
             scope.spawn(move || run_for_leader(&hosts, number, writes, stop));
@@ -68,7 +69,6 @@ fn a_new_leader_is_elected_although_the_last_one_keeps_its_lost_guard() {
 
             leads &= follows(before);
         }
-        stop.store(true, Ordering::Relaxed);
         assert!(leads, "no leader");
     });
 

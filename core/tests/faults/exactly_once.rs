@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
 
-use crate::support::{SHORT_SESSION, setting, size};
+use crate::support::{SHORT_SESSION, SetOnDrop, setting, size};
 use zkcoord::Client;
 use zkcoord_testkit::{Observer, Op, Proxy, ZooKeeper, eventually};
 
@@ -120,7 +120,8 @@ fn every_add_counts_once_whatever_happens_while_the_clients_live() {
     let run = |client: &Client| {
         let counter = client.counter("/c");
         let (mut values, mut errors) = (Vec::new(), Vec::new());
-        while started.fetch_add(1, SeqCst) < goal || rounds.load(SeqCst) <= ALL_KINDS {
+        while !done.load(SeqCst) && (started.fetch_add(1, SeqCst) < goal || rounds.load(SeqCst) <= ALL_KINDS)
+        {
             match counter.add(1).timeout(LONG).wait() {
                 Ok(value) => values.push(value),
                 Err(error) => errors.push(error.to_string()),
@@ -136,6 +137,7 @@ fn every_add_counts_once_whatever_happens_while_the_clients_live() {
             .map(|client| scope.spawn(move || run(client)))
             .collect();
         let faults = scope.spawn(|| {
+            let _stop = SetOnDrop(&done);
             make_faults(&zookeeper, &members, &done, |adds| {
                 rounds.fetch_add(1, SeqCst);
                 let until = finished.load(SeqCst) + adds;

@@ -14,7 +14,7 @@ pub(crate) mod tier;
 use std::hash::BuildHasher;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{LazyLock, OnceLock, mpsc};
 use std::time::Duration;
 
@@ -274,4 +274,13 @@ pub(crate) fn outcomes_at_once<T: Send + 'static>(mut ops: Vec<Op<T>>) -> Vec<zk
     let early: Vec<_> = ops.iter_mut().map(|op| op.wait_for(Duration::ZERO)).collect();
     let outcome = |(op, early): (&mut Op<T>, Option<_>)| early.or_else(|| op.wait_for(TIMEOUT));
     ops.iter_mut().zip(early).map(outcome).map(Option::unwrap).collect()
+}
+
+/// Sets the flag that stops a test's threads, even if the test panics. Their scope would otherwise wait forever.
+pub(crate) struct SetOnDrop<'a>(pub(crate) &'a AtomicBool);
+
+impl Drop for SetOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::SeqCst);
+    }
 }
