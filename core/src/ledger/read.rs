@@ -3,15 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{OptionFuture, join};
-
 use super::directory::Deletions;
 use super::node::Node;
 use super::{Ledger, Model};
 use crate::context::{Attempt, Context};
 use crate::error::{Error, Result};
 use crate::op::Retry;
-use crate::session::{Entry, Fault, Fence, Link, Refusal, Session};
+use crate::session::{Entry, Fault, Link, Refusal, Session};
 
 /// A link with a fence this recent is busy, and its server lags by no more than this.
 const RECENT_FENCE: Duration = Duration::from_secs(1);
@@ -60,11 +58,7 @@ impl<M: Model> Ledger<M> {
         let link = session.linked_now().filter(|link| link.was_fenced_within(RECENT_FENCE))?;
         let paths = [self.path.as_str(), self.directory()];
         let paths = if Self::may_be_erased(&Node::Absent) { &paths[..] } else { &paths[..1] };
-        let fence = if M::STARTS_STALE { None } else { Some(link.send_fence().await) };
-        let (fenced, entries) =
-            join(OptionFuture::from(fence.map(Fence::answer)), link.get_grouped(paths)).await;
-        fenced.transpose().ok()?;
-        let mut entries = entries.into_iter();
+        let mut entries = link.get_grouped(paths, !M::STARTS_STALE).await.into_iter();
         let node = self.node(entries.next()?).ok()?.ok()?;
         Some((node, entries.next().and_then(Result::ok).map(Deletions::of)))
     }

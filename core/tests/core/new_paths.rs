@@ -199,6 +199,17 @@ fn adds_to_different_counters_share_requests() {
 }
 
 #[test]
+fn new_counters_share_their_fence_and_their_read() {
+    let (_sandbox, proxy, client) = setup();
+    let add = |round: usize| {
+        let adds = (0..32).map(|user| client.counter(format!("/hits/{round}-{user}")).add(1));
+        assert_eq!(all_at_once(while_paused(&client, || started(adds))), [1; 32]);
+    };
+    let cost = usual_cost(&proxy, add);
+    assert!(cost <= 8, "{cost}");
+}
+
+#[test]
 fn a_refused_add_does_not_affect_the_others_in_its_request() {
     let sandbox = Sandbox::new();
     let (client, other) = (sandbox.client(), sandbox.client());

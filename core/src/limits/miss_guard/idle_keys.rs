@@ -63,7 +63,7 @@ async fn delete(supervisor: Arc<Supervisor>, nodes: BTreeSet<ZnodePath>) {
     let Some(link) = supervisor.session_now().and_then(|session| session.linked_now()) else { return };
     // The read comes first, because each refused delete would cost the other writes of its request a round trip.
     let deletes = nodes.iter().map(async |node| {
-        if let [Ok(entry)] = &link.get_grouped(&[node.as_str()]).await[..]
+        if let [Ok(entry)] = &link.get_grouped(&[node.as_str()], false).await[..]
             && entry.children.count == 0
             && !entry.acl_was_changed
         {

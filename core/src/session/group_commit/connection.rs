@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -13,7 +13,7 @@ use super::pending_create::{PendingCreate, Progress};
 use super::tokens::Tokens;
 use super::transaction::Transaction;
 use super::write::{Grouping, Member};
-use super::{GroupCommit, sender};
+use super::{GroupCommit, PendingRead, sender};
 use crate::path::{ZnodePath, directory_of};
 use crate::session::link::Link;
 use crate::session::protocol::{Entry, Fault, MultiFault, Names, Write, Written};
@@ -106,15 +106,16 @@ impl Connection {
         answer.await.unwrap_or(Err(MultiFault::whole(Fault::Unknown)))
     }
 
-    /// Reads nodes, in one request with the reads of other tasks.
-    pub(crate) async fn get_grouped(&self, paths: &[&str]) -> Vec<Result<Entry, Fault>> {
+    /// Reads nodes, in one request with the reads of other tasks. If they are `fenced`, they share the fence too.
+    pub(crate) async fn get_grouped(&self, paths: &[&str], fenced: bool) -> Vec<Result<Entry, Fault>> {
         let caller = self.caller();
         if caller.is_alone {
-            return self.get_each(paths).await;
+            return self.get_each(paths, fenced).await;
         }
-        let answers = paths.iter().map(|path| {
+        let answers = paths.iter().map(|&path| {
             let (reply, answer) = oneshot::channel();
-            self.group_commit.add(|waiting| waiting.reads.push(((*path).into(), reply)));
+            self.group_commit
+                .add(|waiting| waiting.reads.push(PendingRead { path: path.into(), fenced, reply }));
             answer
         });
         let answers = join_all(answers).await.into_iter();
@@ -122,8 +123,14 @@ impl Connection {
     }
 
     /// Reads nodes at once, and returns an outcome for each.
-    pub(super) async fn get_each(&self, paths: &[&str]) -> Vec<Result<Entry, Fault>> {
-        self.get_all(paths).await.unwrap_or_else(|fault| vec![Err(fault); paths.len()])
+    pub(super) async fn get_each(&self, paths: &[&str], fenced: bool) -> Vec<Result<Entry, Fault>> {
+        let entries = if fenced {
+            let (fence, entries) = join(self.send_fence().await.answer(), self.get_all(paths)).await;
+            fence.and(entries)
+        } else {
+            self.get_all(paths).await
+        };
+        entries.unwrap_or_else(|fault| vec![Err(fault); paths.len()])
     }
 
     fn caller(&self) -> Caller<'_> {

@@ -72,7 +72,13 @@ type Reply<T> = oneshot::Sender<Result<T, Fault>>;
 type PendingListing = (ZnodePath, Reply<Names>);
 
 /// A node, and a caller who waits for its content.
-type PendingRead = (Box<str>, Reply<Entry>);
+#[derive(Debug)]
+struct PendingRead {
+    path: Box<str>,
+    /// Whether the read must follow a fence.
+    fenced: bool,
+    reply: Reply<Entry>,
+}
 
 /// The requests that wait to go out over one link.
 #[derive(Debug, Default)]

@@ -295,11 +295,12 @@ async fn list(connection: Arc<Connection>, mut listings: Vec<PendingListing>) ->
 
 /// Sends one group of reads, in which each node occurs once.
 async fn read(connection: Arc<Connection>, reads: Vec<PendingRead>) -> FollowUp {
-    let (wanted, replies): (Vec<_>, Vec<_>) = reads.into_iter().unzip();
+    let fenced = reads.iter().any(|read| read.fenced);
+    let (wanted, replies): (Vec<_>, Vec<_>) = reads.into_iter().map(|read| (read.path, read.reply)).unzip();
     let mut paths: Vec<&str> = wanted.iter().map(|path| &**path).collect();
     paths.sort_unstable();
     paths.dedup();
-    let entries = connection.get_each(&paths).await;
+    let entries = connection.get_each(&paths, fenced).await;
     for (path, reply) in wanted.iter().zip(replies) {
         if let Some(entry) = paths.binary_search(&&**path).ok().and_then(|index| entries.get(index)) {
             drop(reply.send(entry.clone()));
