@@ -31,7 +31,7 @@ use super::run::{OnceRun, Start};
 use super::schedule::Schedule;
 use super::{Counted, Turn, bounded};
 use crate::error::{Error, ErrorCode, Result};
-use crate::locks::acquire::try_once;
+use crate::locks::acquire::{TRIES_PER_SESSION_TIMEOUT, try_once};
 use crate::locks::{Guard, Mutex};
 use crate::op::Deadline;
 use crate::op::deadline::ONE_ANSWER;
@@ -172,7 +172,8 @@ impl Call {
         }
     }
 
-    /// Does step 1. The wait for a scheduled time extends the deadline: a cron that is turned away may not ask again for a month.
+    /// Does step 1. A deadline that would pass during the wait for a scheduled time is moved to leave one attempt after it: a cron that
+    /// is turned away may not ask again for a month.
     async fn read_on_time(&mut self) -> Result<Reading> {
         let limit = bounded(self.deadline, &self.nodes.context);
         let snapshot = limit.answer(self.snapshot()).await?;
@@ -184,7 +185,8 @@ impl Call {
         };
         let wait = Duration::from_millis(early_by as u64);
         if let Deadline::At(end) = &mut self.deadline {
-            *end += wait;
+            let attempt = self.nodes.context.options().session_timeout / TRIES_PER_SESSION_TIMEOUT;
+            *end = (self.asked + wait + attempt).clamp(*end, *end + wait);
         }
         // The read fails if the client is being closed.
         let _closing = timeout(wait, self.nodes.context.closing()).await;

@@ -161,7 +161,8 @@ impl Once {
     /// [timeout](Op::timeout) it then returns [`Turn::Running`]; with a timeout of 0 it does so at once.
     ///
     /// A call shortly before a time of the [schedule](Once::schedule) waits for that time, because the clock of its host may be ahead:
-    /// for at most a minute, or a sixtieth of the time between two runs if that is less. This wait is added to the timeout.
+    /// for at most a minute, or a sixtieth of the time between two runs if that is less. A timeout that is too short for this wait and
+    /// one attempt is extended.
     ///
     /// # Errors
     /// `TIMEOUT` if the servers do not answer in time; with a timeout of 0 `CONNECTION_LOST` if there is no connection, and `LOCK_LOST`

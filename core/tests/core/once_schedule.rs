@@ -1,6 +1,6 @@
 //! Jobs by the calendar, and the status of jobs. `core/src/once/recurrence.rs` tests years of schedules without a server.
 
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use crate::once::{ask, connect, run};
 use crate::support::{Sandbox, TIMEOUT};
@@ -62,6 +62,24 @@ fn a_call_shortly_before_a_time_waits_for_it() {
     let Turn::Run(run) = ask(&job) else { panic!("skipped") };
     run.succeed().timeout(TIMEOUT).wait().unwrap();
     assert!(matches!(ask(&job), Turn::Done { since, .. } if since_1970(since).as_secs() >= time));
+}
+
+#[test]
+fn the_wait_for_a_time_counts_towards_a_long_timeout_and_extends_a_short_one() {
+    let sandbox = Sandbox::new();
+    let (holder, client) = (sandbox.client(), sandbox.client());
+    let _run = run(&holder.once("/running"));
+    let (early_by, timeout) = (Duration::from_secs(8), Duration::from_secs(13));
+    let time = since_1970(SystemTime::now() + early_by).as_secs();
+    let schedule = format!("{} {} {} * * *", time % 60, time / 60 % 60, time / 3600 % 24);
+    let begin =
+        |path, timeout| client.once(path).schedule(&schedule).begin().timeout(timeout).wait().unwrap();
+    std::thread::scope(|scope| {
+        scope.spawn(|| assert!(matches!(begin("/free", early_by * 3 / 4), Turn::Run(_))));
+        let asked = Instant::now();
+        assert!(matches!(begin("/running", timeout), Turn::Running { .. }));
+        assert!((timeout..timeout + early_by * 3 / 4).contains(&asked.elapsed()), "{:?}", asked.elapsed());
+    });
 }
 
 #[test]
