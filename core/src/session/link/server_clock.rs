@@ -44,11 +44,11 @@ struct Offset {
     link: u64,
 }
 
-/// The time for which an observation is valid. Clocks drift apart by up to 0.1 ms in a second.
+/// The time for which an observation is valid.
 const MAX_AGE: Duration = Duration::from_secs(60);
 
-/// The drift between two clocks, in microseconds per second. It is that of cheap crystals.
-const DRIFT: u64 = 100;
+/// The drift between two clocks, in microseconds per second: the fastest that ntpd slews a clock.
+const DRIFT: u64 = 500;
 
 /// The knowledge of the leader's clock that this client has from its writes.
 #[derive(Debug, Default)]

@@ -210,10 +210,7 @@ impl RateLimiters {
         // No call overtakes a waiter of its own client.
         let is_behind =
             self.permits.lock().asks.iter().any(|ask| ask.host == caller.host && ask.span.is_open());
-        // Hosts drift by up to 0.4 ms a second more than a client allows for. After a pause, that can exceed a short slot.
-        let has_drifted =
-            caller.plan.pause.min(60_000) / 2500 > limit.per * limit.at_once() / limit.permits / 50;
-        if !is_behind && !has_drifted && 16 * round_trip < window && outages::is_calm(&caller.plan, None, 0) {
+        if !is_behind && 16 * round_trip < window && outages::is_calm(&caller.plan, None, 0) {
             let others = self.permits.lock().asked_since(from) - permits;
             check!(
                 RefusedPermitsAreTaken,
