@@ -26,6 +26,7 @@
 //! 9. The limit is in the node, and `shared/configuration.rs` describes how it changes. If the leader's clock goes back, because another
 //!    server leads, the client that notices it moves all moments in the node back by the difference.
 
+mod answers;
 mod decision;
 mod local;
 #[cfg(any(test, fuzzing))]
@@ -35,21 +36,20 @@ mod shared;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use futures_util::FutureExt;
 use tokio::sync::oneshot;
 
-use super::on_unreachable::{OnUnreachable, note_degraded, then, unreachable};
+use super::on_unreachable::{OnUnreachable, note_degraded, then};
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
-use crate::locks::acquire::{try_once, try_while_connected};
 use crate::locks::labels::keep_error;
 use crate::metrics::{Instruments, Kind, labels};
-use crate::op::{Answer, Deadline, Op, answered, spawned};
+use crate::op::{Answer, Deadline, Op, spawned};
 use crate::path::ZnodePath;
 use crate::ranges;
 use crate::stats::{Recorder, WaitStats};
 use crate::util::time::Instant;
 
+use answers::{no_server, peek, tried, try_acquire, while_reachable};
 pub use decision::Decision;
 use local::{Caller, Driver, Drivers, timed_out};
 use shared::{Command, Limit, LimitChange, WaitLimit};
@@ -568,77 +568,4 @@ impl RateLimiter {
         let driver = self.driver.get_or_init(|| context.shared::<Drivers>().driver(path, *limit));
         Ok((context, driver, *limit))
     }
-}
-
-fn peek(
-    driver: Arc<Driver>,
-    context: &Arc<Context>,
-    permits: u64,
-    deadline: Deadline,
-    choice: OnUnreachable,
-    limit: Limit,
-) -> Result<Answer<Decision>> {
-    context.check_open()?;
-    if let Some(decision) = driver.peek(context, permits)? {
-        return Ok(answered(Ok(decision)));
-    }
-    choice.check_reachable(context)?;
-    let seen = tried(context.clone(), deadline, choice, driver.read(context, limit)?);
-    let given = context.clone();
-    Ok(then(context, seen, move |seen| match seen {
-        // The caller need not know whether the offer was renewed.
-        Err(error) if error.code() == ErrorCode::Indeterminate => given.check_open().and(Err(no_server())),
-        seen => Ok(driver.peek_at(&given, permits, seen?)),
-    }))
-}
-
-fn try_acquire(
-    driver: &Arc<Driver>,
-    context: Arc<Context>,
-    permits: u64,
-    deadline: Deadline,
-    choice: OnUnreachable,
-) -> Result<Answer<bool>> {
-    let (answer, verdict) = oneshot::channel();
-    let waits = driver.enter(&context, permits, WaitLimit::None, choice, Caller::Trying(answer))?;
-    Ok(if waits { tried(context, deadline, choice, verdict) } else { verdict })
-}
-
-/// Returns the answer to a call that tries once, or an error if there is none in time or the connection is lost.
-fn tried<T: Send + 'static>(
-    context: Arc<Context>,
-    deadline: Deadline,
-    choice: OnUnreachable,
-    verdict: Answer<T>,
-) -> Answer<T> {
-    let runtime = context.runtime().clone();
-    spawned(&runtime, async move {
-        let verdict = verdict
-            .map(|verdict| verdict.unwrap_or_else(|_| Err(Error::internal("a call was dropped unanswered"))));
-        let message = "the server did not answer within the timeout; no permits were acquired";
-        let unanswered = || Error::new(choice.unanswered(), message).unreachable_if(true);
-        let verdict = match choice {
-            OnUnreachable::Raise => try_once(&context, deadline, verdict).await?,
-            OnUnreachable::Allow | OnUnreachable::Deny => {
-                try_while_connected(&context, deadline, verdict).await?
-            }
-        };
-        verdict.ok_or_else(unanswered)
-    })
-}
-
-/// Returns the verdict, or an error when no server has been reachable for a while.
-fn while_reachable(context: Arc<Context>, verdict: Answer<()>) -> Answer<()> {
-    let runtime = context.runtime().clone();
-    spawned(&runtime, async move {
-        tokio::select! {
-            biased;
-            verdict = verdict => verdict.unwrap_or_else(|_| Err(Error::internal("a call was dropped unanswered"))),
-            () = unreachable(&context) => Err(no_server()),
-        }
-    })
-}
-
-fn no_server() -> Error {
-    Error::new(ErrorCode::ConnectionLost, "no server could be reached; no permits were acquired")
 }

@@ -1,0 +1,88 @@
+//! The answers to a limiter's calls: how long each waits for the servers, and how it fails without them.
+
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use tokio::sync::oneshot;
+
+use super::decision::Decision;
+use super::local::{Caller, Driver};
+use super::shared::{Limit, WaitLimit};
+use crate::context::Context;
+use crate::error::{Error, ErrorCode, Result};
+use crate::limits::on_unreachable::{OnUnreachable, then, unreachable};
+use crate::locks::acquire::{try_once, try_while_connected};
+use crate::op::{Answer, Deadline, answered, spawned};
+
+pub(super) fn peek(
+    driver: Arc<Driver>,
+    context: &Arc<Context>,
+    permits: u64,
+    deadline: Deadline,
+    choice: OnUnreachable,
+    limit: Limit,
+) -> Result<Answer<Decision>> {
+    context.check_open()?;
+    if let Some(decision) = driver.peek(context, permits)? {
+        return Ok(answered(Ok(decision)));
+    }
+    choice.check_reachable(context)?;
+    let seen = tried(context.clone(), deadline, choice, driver.read(context, limit)?);
+    let given = context.clone();
+    Ok(then(context, seen, move |seen| match seen {
+        // The caller need not know whether the offer was renewed.
+        Err(error) if error.code() == ErrorCode::Indeterminate => given.check_open().and(Err(no_server())),
+        seen => Ok(driver.peek_at(&given, permits, seen?)),
+    }))
+}
+
+pub(super) fn try_acquire(
+    driver: &Arc<Driver>,
+    context: Arc<Context>,
+    permits: u64,
+    deadline: Deadline,
+    choice: OnUnreachable,
+) -> Result<Answer<bool>> {
+    let (answer, verdict) = oneshot::channel();
+    let waits = driver.enter(&context, permits, WaitLimit::None, choice, Caller::Trying(answer))?;
+    Ok(if waits { tried(context, deadline, choice, verdict) } else { verdict })
+}
+
+/// Returns the answer to a call that tries once, or an error if there is none in time or the connection is lost.
+pub(super) fn tried<T: Send + 'static>(
+    context: Arc<Context>,
+    deadline: Deadline,
+    choice: OnUnreachable,
+    verdict: Answer<T>,
+) -> Answer<T> {
+    let runtime = context.runtime().clone();
+    spawned(&runtime, async move {
+        let verdict = verdict
+            .map(|verdict| verdict.unwrap_or_else(|_| Err(Error::internal("a call was dropped unanswered"))));
+        let message = "the server did not answer within the timeout; no permits were acquired";
+        let unanswered = || Error::new(choice.unanswered(), message).unreachable_if(true);
+        let verdict = match choice {
+            OnUnreachable::Raise => try_once(&context, deadline, verdict).await?,
+            OnUnreachable::Allow | OnUnreachable::Deny => {
+                try_while_connected(&context, deadline, verdict).await?
+            }
+        };
+        verdict.ok_or_else(unanswered)
+    })
+}
+
+/// Returns the verdict, or an error when no server has been reachable for a while.
+pub(super) fn while_reachable(context: Arc<Context>, verdict: Answer<()>) -> Answer<()> {
+    let runtime = context.runtime().clone();
+    spawned(&runtime, async move {
+        tokio::select! {
+            biased;
+            verdict = verdict => verdict.unwrap_or_else(|_| Err(Error::internal("a call was dropped unanswered"))),
+            () = unreachable(&context) => Err(no_server()),
+        }
+    })
+}
+
+pub(super) fn no_server() -> Error {
+    Error::new(ErrorCode::ConnectionLost, "no server could be reached; no permits were acquired")
+}
