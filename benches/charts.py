@@ -268,7 +268,7 @@ def page(text: str, parts: dict[str, Result]) -> str:
     tables = {
         "origins": origins(parts),
         "peers": peers([parts["locks"], parts["counters"]], PEERS),
-        "paths": peers([parts["paths"]], ("Curator", "kazoo", "Redis, limits", "limit")),
+        "paths": peers([parts["paths"]], ("Curator", "kazoo", "Redis, limits", "limit, record", "limit")),
         "setups": setups(parts),
         "languages": relative(parts["languages"]),
         "others": relative(parts["others"]),

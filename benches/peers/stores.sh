@@ -7,7 +7,9 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 out=$PWD/.build/bench
-export PYTHONPATH=$out/python BENCH_NODE_MODULES=$out/node_modules BENCH_REDIS=16379 BENCH_ETCD=12379
+free_port() { python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])'; }
+BENCH_REDIS=$(free_port) BENCH_ETCD=$(free_port)
+export PYTHONPATH=$out/python BENCH_NODE_MODULES=$out/node_modules BENCH_REDIS BENCH_ETCD
 cp benches/peers/package.json "$out"
 npm install --prefix "$out" --no-audit --no-fund --loglevel=error
 [ -d "$PYTHONPATH/limits" ] ||
@@ -29,7 +31,7 @@ start() {
     cat "$folder/$2.log"
     return 1
 }
-start $BENCH_REDIS redis-server --port $BENCH_REDIS
+start "$BENCH_REDIS" redis-server --bind 127.0.0.1 --port "$BENCH_REDIS"
 url=http://127.0.0.1:$BENCH_ETCD
-start $BENCH_ETCD etcd --listen-client-urls $url --advertise-client-urls $url --listen-peer-urls http://127.0.0.1:0
+start "$BENCH_ETCD" etcd --listen-client-urls "$url" --advertise-client-urls "$url" --listen-peer-urls http://127.0.0.1:0
 "$@"

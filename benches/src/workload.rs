@@ -157,10 +157,19 @@ const fn paths(
     Workload { name, title, goals, kind: Kind::Paths, crew, processes: 1, entries }
 }
 
-const fn everyone(verb: &'static str) -> [Entry; 4] {
-    [ours(verb), curator(verb), kazoo(verb), limit(verb)]
+const fn counters(verb: &'static str, with_records: &'static str) -> [Entry; 5] {
+    [
+        ours(verb),
+        curator(verb),
+        kazoo(verb),
+        variant("limit, record", Program::Limit, with_records),
+        limit(verb),
+    ]
 }
 
+const NEW_MUTEXES: &[Entry] = &[ours("lock-new"), curator("lock-new"), kazoo("lock-new"), limit("lock-new")];
+const NEW_COUNTERS: &[Entry] = &counters("add-new", "record-new");
+const KNOWN_COUNTERS: &[Entry] = &counters("add-known", "record-known");
 const NEW_LIMITERS: &[Entry] =
     &[ours("permit-new"), variant("Redis, limits", Program::Redis, "permit-new"), limit("add-new")];
 
@@ -376,24 +385,12 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         processes: 1,
         entries: &[ours("semaphore"), curator("semaphore"), kazoo("semaphore"), limit("semaphore")],
     },
-    paths("paths-lock-1", "1 thread, a new mutex", 1, &[Times(OURS, 0.8, LIMIT)], &everyone("lock-new")),
-    paths("paths-lock-16", "16 threads, a new mutex", 16, &[Times(OURS, 0.55, LIMIT)], &everyone("lock-new")),
-    paths("paths-add-1", "1 thread, a new counter", 1, &[Times(OURS, 0.6, LIMIT)], &everyone("add-new")),
-    paths("paths-add-16", "16 threads, a new counter", 16, &[Times(OURS, 0.45, LIMIT)], &everyone("add-new")),
-    paths(
-        "paths-known-1",
-        "1 thread, 64 known counters",
-        1,
-        &[Times(OURS, 0.85, LIMIT)],
-        &everyone("add-known"),
-    ),
-    paths(
-        "paths-known-16",
-        "16 threads, 64 known counters",
-        16,
-        &[Times(OURS, 0.6, LIMIT)],
-        &everyone("add-known"),
-    ),
+    paths("paths-lock-1", "1 thread, a new mutex", 1, &[Times(OURS, 0.8, LIMIT)], NEW_MUTEXES),
+    paths("paths-lock-16", "16 threads, a new mutex", 16, &[Times(OURS, 0.55, LIMIT)], NEW_MUTEXES),
+    paths("paths-add-1", "1 thread, a new counter", 1, &[Times(OURS, 0.6, LIMIT)], NEW_COUNTERS),
+    paths("paths-add-16", "16 threads, a new counter", 16, &[Times(OURS, 0.45, LIMIT)], NEW_COUNTERS),
+    paths("paths-known-1", "1 thread, 64 known counters", 1, &[Times(OURS, 0.85, LIMIT)], KNOWN_COUNTERS),
+    paths("paths-known-16", "16 threads, 64 known counters", 16, &[Times(OURS, 0.6, LIMIT)], KNOWN_COUNTERS),
     paths("paths-permit-1", "1 thread, a new rate limiter", 1, &[], NEW_LIMITERS),
     paths("paths-permit-16", "16 threads, a new rate limiter", 16, &[], NEW_LIMITERS),
     paths("paths-window-1", "1 thread, a new window counter", 1, &[], &[ours("window-new")]),

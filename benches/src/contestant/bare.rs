@@ -94,6 +94,10 @@ impl Contestant for Bare {
                 "lock-new" | "add-new" | "add-known" => {
                     laps::tasks(job, 1, |_, laps| paths::limit(client(), job.clone(), laps)).await
                 }
+                "record-new" | "record-known" => {
+                    laps::tasks(job, 1, |_, laps| paths::limit_with_records(client(), job.clone(), laps))
+                        .await
+                }
                 "crate-lock" => {
                     laps::tasks(job, job.crew, |_, laps| crate_lock(client(), path(), laps)).await
                 }

@@ -50,3 +50,35 @@ pub(super) async fn limit(client: zk::Client, job: Job, laps: Laps) -> Result<La
     }
     Ok(laps)
 }
+
+/// Runs `record-new` or `record-known`: the limit of an add, with the requests that make it count exactly once.
+pub(super) async fn limit_with_records(client: zk::Client, job: Job, laps: Laps) -> Result<Laps> {
+    let mut laps = laps.ops_per_lap(job.crew);
+    let is_known = job.verb == "record-known";
+    let record = |counter: &str| format!("{counter}/_zkcoord-{:032}-0", 0);
+    if is_known && client.check_stat(&next(&job)).await?.is_none() {
+        for path in (0..KNOWN).map(|_| next(&job)) {
+            create_counter(&client, &path).await?;
+            create_counter(&client, &record(&path)).await?;
+        }
+    }
+    while let Some(start) = laps.start() {
+        let paths: Vec<_> = (0..job.crew).map(|_| next(&job)).collect();
+        if !is_known {
+            let mut reads = client.new_multi_reader();
+            paths.iter().chain([&job.path]).try_for_each(|path| reads.add_get_data(path))?;
+            let (_fence, read) = tokio::join!(client.delete("/missing", None), reads.commit());
+            read?;
+        }
+        let mut multi = client.new_multi_writer();
+        for node in paths.iter().flat_map(|path| [path.clone(), record(path)]) {
+            match is_known {
+                true => multi.add_set_data(&node, &[0; 8], None)?,
+                false => multi.add_create(&node, &[0; 8], &PERSISTENT)?,
+            }
+        }
+        multi.commit().await?;
+        laps.end(start);
+    }
+    Ok(laps)
+}
