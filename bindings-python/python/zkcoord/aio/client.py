@@ -135,7 +135,7 @@ class Client(
         on_path: Callable[[str], object] | None = None,
         timeout: float | timedelta | None = None,
     ) -> SweepReport:
-        """Deletes what counts no more. As :meth:`zkcoord.Client.sweep`, but the event loop runs the callbacks."""
+        """Deletes expired nodes. As :meth:`zkcoord.Client.sweep`, but the event loop runs the callbacks."""
         sweep = self._sweep(
             path, dry_run, once_older_than, empty_directories, on_progress, on_path, timeout, in_loop
         )

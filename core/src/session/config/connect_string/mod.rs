@@ -201,7 +201,7 @@ fn split_server(server: &str) -> Result<(&str, u16), &'static str> {
         return Err("has a scheme other than tcp:// and tcp+tls://");
     }
     if server.contains('/') {
-        return Err("has a \"/\"; write the chroot behind the last server");
+        return Err("has a \"/\"; write the chroot after the last server");
     }
     let (host, port) = match server.strip_prefix('[') {
         Some(rest) => {
@@ -299,7 +299,7 @@ mod tests {
             (false, "zk 1:2181", "white space"),
             (false, "zk1/a//b", "empty component"),
             (false, "http://zk1", "scheme"),
-            (false, "zk1/app,tcp://zk2", "behind the last server"),
+            (false, "zk1/app,tcp://zk2", "after the last server"),
             (false, "tcp+tls://", "empty host"),
             (false, "tcp+tls://zk1,zk2", "\"zk2\" is not for TLS"),
             (false, "tcp+tls://zk1,tcp://zk2", "\"zk2\" is not for TLS"),

@@ -57,7 +57,7 @@ pub(super) fn misspelling(listed: &str, chroot: &str) -> Option<String> {
         false => (right_spelling(listed, &chroot[..at], &chroot[at..], stray), without_credentials(chroot)),
     };
     let mut advice = format!(
-        "the chroot has {}; write one chroot behind the last server and nothing behind it, as in {right:?}",
+        "the chroot has {}; write one chroot after the last server and nothing after it, as in {right:?}",
         stray.description()
     );
     // Other spellings have always been refused.
