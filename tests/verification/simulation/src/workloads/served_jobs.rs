@@ -95,7 +95,7 @@ impl ServedJobs {
         guard.check()?;
         check!(ServedRunsDoNotOverlap, self.runs.lock().len() == index + 1, "{run:?}");
         if chance(0.2) {
-            return Err(Failure::Own(guard.token() as u64));
+            return Err(Failure::Own(guard.token()));
         }
         self.runs.lock()[index].counts = true;
         Ok(())
