@@ -24,7 +24,7 @@ export ZKCOORD_OBSERVER="python3 tests/c/observer.py"
 export TSAN_OPTIONS=suppressions=tests/c/tsan.supp
 export LD_LIBRARY_PATH=$target/debug # for dlopen: with a sanitizer it is the sanitizer that loads, and it ignores our rpath
 count_report "$logs/c.xml" "$kit" run --tls -- ctest --test-dir "$programs" "${selection[@]}" --output-on-failure \
-    --no-tests=error --test-output-size-passed 1000000 --output-junit "$logs/c.xml"
+    --timeout 600 --no-tests=error --test-output-size-passed 1000000 --output-junit "$logs/c.xml"
 # A program that exits with 0 halfway has not passed.
 count "every program ran to its end" [ "$(grep -c '<testcase ' "$logs/c.xml")" -le "$(grep -c ' passed, [0-9]* failed$' "$logs/c.xml")" ]
 finish c

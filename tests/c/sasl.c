@@ -1,5 +1,6 @@
 /* Logins by DIGEST-MD5 and Kerberos, at servers that demand them. This program starts its servers with a test kit of its own. */
 #include "support.h"
+#include "valgrind_locks.h"
 
 enum { TEXT = 256 };
 
