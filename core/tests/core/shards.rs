@@ -255,8 +255,12 @@ fn shards_are_listed_as_one_object_and_swept_only_without_workers() {
     let exists = || sandbox.observer.exists(&sandbox.path("/shards")).unwrap().is_some();
     sweep(SweepOptions::new().empty_directories(true));
     assert_eq!(shards.owners().wait().unwrap().len(), 3);
-    drop(worker);
+    drop(worker.worker);
     sandbox.await_children("/shards/workers", 0);
+    // A worker that leaves while it has guards is draining, and that keeps the directory too.
+    sandbox.await_children("/shards/draining", 1);
+    drop(worker.guards);
+    sandbox.await_children("/shards/draining", 0);
     assert!(eventually(TIMEOUT, || shards.owners().wait().unwrap().is_empty()));
     sweep(SweepOptions::new());
     assert!(exists());
