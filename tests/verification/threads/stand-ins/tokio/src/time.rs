@@ -1,12 +1,13 @@
 //! Instants and timers on the virtual clock.
 
 use std::ops::{Add, Sub};
-use std::pin::pin;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use futures_util::future::{Either, select};
+use futures_util::FutureExt;
 use stand_in_std::clock::{self, Timer};
-pub use tokio::time::{MissedTickBehavior, interval};
+pub use tokio::time::MissedTickBehavior;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Instant(Duration);
@@ -53,16 +54,35 @@ pub fn sleep_until(end: Instant) -> Timer {
     Timer::at(end.0)
 }
 
+/// Only connections use intervals, and no model has one, so this stays on tokio's clock.
+pub fn interval_at(start: Instant, period: Duration) -> tokio::time::Interval {
+    tokio::time::interval_at(tokio::time::Instant::now() + (start - Instant::now()), period)
+}
+
 #[derive(Debug)]
 pub struct Elapsed;
 
-pub fn timeout<F: Future>(time: Duration, future: F) -> impl Future<Output = Result<F::Output, Elapsed>> {
+pub fn timeout<F: Future>(time: Duration, future: F) -> Timeout<F> {
     timeout_at(Instant::now() + time, future)
 }
 
-pub async fn timeout_at<F: Future>(end: Instant, future: F) -> Result<F::Output, Elapsed> {
-    match select(pin!(future), sleep_until(end)).await {
-        Either::Left((output, _)) => Ok(output),
-        Either::Right(_) => Err(Elapsed),
+pub fn timeout_at<F: Future>(end: Instant, future: F) -> Timeout<F> {
+    Timeout { future: Box::pin(future), timer: sleep_until(end) }
+}
+
+/// A named type, like tokio's. With an `async fn`, the compiler cannot prove that every caller is `Send`.
+pub struct Timeout<F> {
+    future: Pin<Box<F>>,
+    timer: Timer,
+}
+
+impl<F: Future> Future for Timeout<F> {
+    type Output = Result<F::Output, Elapsed>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        match self.future.poll_unpin(context) {
+            Poll::Ready(output) => Poll::Ready(Ok(output)),
+            Poll::Pending => self.timer.poll_unpin(context).map(|()| Err(Elapsed)),
+        }
     }
 }
