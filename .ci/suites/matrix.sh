@@ -53,7 +53,8 @@ selected_in_keeper=(mutex:: rw_lock:: semaphore:: election:: once:: fenced_write
 # These need a session that outlasts its connection.
 skipped_in_keeper=(a_lost_reply_is_indeterminate that_waits_for_a_connection a_run_that_is_under_way_counts a_forget_times_out_only
     a_report_goes_on_although the_end_of_a_run_does_not_wait a_lost_lock_whose_node_still_exists a_swallowed_reply_to_a_downgrade
-    a_waiter_acquires_after_an_outage a_sweep_goes_on_after_lost_responses a_loaded_value_is_returned_whatever)
+    a_waiter_acquires_after_an_outage a_sweep_goes_on_after_lost_responses a_loaded_value_is_returned_whatever
+    a_block_whose_reply_is_lost)
 # These count on the requests that are sent. Without create2, a lock's create goes out as a multi, which uses two sequence numbers.
 skipped_in_keeper+=(an_acquire_sends_create_and_list lookups_and_verdicts_send a_permit_that_is_deleted_before_its_holder
     a_waiter_behind_its_own_client_watches a_start_that_is_not_confirmed_in_time)
