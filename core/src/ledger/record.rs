@@ -262,8 +262,9 @@ async fn delete_all(
         let expiring = |tracked: &Tracked| tracked.owner.as_ref().and_then(|owner| owner.expiring());
         tracked.iter().map(|(path, tracked)| (path.clone(), expiring(tracked))).unzip()
     };
+    // Before the link is chosen, because a cleanup costs the connection on ZooKeeper 3.5.
+    records.cleanups.finish().await;
     if let Some(link) = supervisor.session_now().and_then(|session| session.linked_now()) {
-        records.cleanups.finish().await;
         records.delete(&link, &paths).await;
         if let Some(context) = context.upgrade() {
             expiring.into_iter().flatten().for_each(|node| records.expiring.add(node));

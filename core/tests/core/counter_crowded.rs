@@ -36,8 +36,8 @@ fn leave(sandbox: &Sandbox, names: impl Iterator<Item = String>, data: &[u8]) {
 }
 
 /// Leaves records that have to be kept for so many seconds.
-fn leave_records(sandbox: &Sandbox, keep: u32) {
-    let names = (0..crowd()).map(|number| format!("_zkcoord-{}-{number}", "ab".repeat(16)));
+fn leave_records(sandbox: &Sandbox, count: usize, keep: u32) {
+    let names = (0..count).map(|number| format!("_zkcoord-{}-{number}", "ab".repeat(16)));
     leave(sandbox, names, &[&[0; 8][..], &keep.to_be_bytes()].concat());
     // Times are whole milliseconds.
     std::thread::sleep(std::time::Duration::from_millis(2));
@@ -77,7 +77,7 @@ fn run_short_clients(sandbox: &Sandbox, left: usize, add: impl Fn(&Client)) -> i
 #[test]
 fn short_clients_delete_all_expired_records() {
     let (_server, sandbox) = counted();
-    leave_records(&sandbox, 0);
+    leave_records(&sandbox, crowd(), 0);
     let add = |client: &Client| assert!(client.counter(path()).add(1).timeout(TIMEOUT).wait().unwrap() > 5);
     let clients = run_short_clients(&sandbox, 0, add);
     assert_eq!(sandbox.client().counter(path()).get().timeout(TIMEOUT).wait().unwrap(), 5 + clients);
@@ -86,12 +86,26 @@ fn short_clients_delete_all_expired_records() {
 #[test]
 fn a_cleanup_goes_on_when_its_multi_read_has_cost_the_connection() {
     let (_server, sandbox) = counted();
-    leave_records(&sandbox, 0);
+    leave_records(&sandbox, crowd(), 0);
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
     proxy.hide_operation(code::MULTI_READ);
     assert_eq!(client.counter(path()).add(1).timeout(TIMEOUT).wait().unwrap(), 6);
     assert!(eventually(TIMEOUT, || children(&sandbox) < crowd()));
+}
+
+/// Timed, because a close waits only a second for the cleanup and its new connection.
+#[test]
+fn timed_a_closing_client_deletes_its_record_after_its_cleanup_has_cost_the_connection() {
+    let sandbox = Sandbox::new();
+    sandbox.observer.create(&sandbox.path(&path()), &5i64.to_be_bytes()).unwrap();
+    leave_records(&sandbox, 100, 3600);
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    proxy.hide_operation(code::MULTI_READ);
+    assert_eq!(client.counter(path()).add(1).timeout(TIMEOUT).wait().unwrap(), 6);
+    client.close().timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(children(&sandbox), 100);
 }
 
 #[test]
@@ -125,7 +139,7 @@ fn sums_are_exact_while_others_merge_and_the_stripes_of_the_last_hour_stay() {
 #[test]
 fn a_deletion_removes_all_records_and_stripes() {
     let (_server, sandbox) = counted();
-    leave_records(&sandbox, 3600);
+    leave_records(&sandbox, crowd(), 3600);
     leave_stripes(&sandbox, 100);
     sandbox.client().counter(path()).delete().timeout(4 * TIMEOUT).wait().unwrap();
     assert_eq!(sandbox.children(""), [""; 0]);
