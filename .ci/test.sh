@@ -2,7 +2,7 @@
 # Runs the suites of some targets from one debug build, and prints one line over all of them at the end: "N passed, M failed".
 #
 #     .ci/test.sh test     behaviour, in all languages, against real servers
-#     .ci/test.sh check    linters, types, documents, the simulator, the installed library, the plain crate and the releases
+#     .ci/test.sh check    linters, types, documents, the simulator, thread orders, the installed library, the plain crate and the releases
 #     .ci/test.sh full     both in their long forms; also valgrind, the optimized packages, other servers, the guide and the site
 #
 # Each suite writes to .build/logs, and ends with a line "<name>: N passed, M failed". One without that line has failed.
@@ -24,7 +24,7 @@ target_check() {
     ) &
     suites 1 "rust check"
     # These share cargo's lock on the build.
-    suites 1 lint rustdoc plain libzkcoord &
+    suites 1 lint rustdoc plain libzkcoord threads &
     suites 1 releases "python check" "node check"
     wait
 }
@@ -34,7 +34,7 @@ target_full() {
     suites 1 "c valgrind"
     (
         renice -n 10 -p $BASHPID >/dev/null || true
-        suites 2 packages fuzz threads docs
+        suites 2 packages fuzz docs
     ) &
     # The matrix runs the short forms.
     ZKCOORD_FULL='' suites 1 matrix

@@ -26,7 +26,7 @@ python_files() { files '*.py' '*.pyi'; }
 c_files() { files '*.c' '*.h' '*.cpp' '*.hpp' ':!include/zkcoord.h' ':!ffi/preamble.h'; }
 shell_files() { files '*.sh' .ci/run; }
 
-# The other workspaces need builds of their own for clippy, so their suites run it, in the full tier.
+# The other workspaces need builds of their own for clippy, so their suites run it.
 format_rust() {
     cargo fmt --all "$@" &&
         files 'tests/verification/fuzz/*.rs' 'tests/verification/simulation/*.rs' 'tests/verification/threads/*.rs' | xargs rustfmt --edition 2024 "$@"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the core under seeded faults on virtual time (tests/verification/simulation). Needs no server.
 #
-#     .ci/suites/simulation.sh                 the seeds that once failed, and fixed seeds twice each; in the full tier also random ones, and clippy
+#     .ci/suites/simulation.sh                 the seeds that once failed, fixed seeds twice each, and clippy; in the full tier also random seeds
 #     .ci/suites/simulation.sh ARGUMENT...     the optimized simulator with these arguments; --help lists them
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
@@ -22,8 +22,8 @@ while read -r workload seed _; do
 done < <(grep -v '^#' seeds.txt)
 check simulate --seeds 15 --twice
 check simulate --from 15 --seeds 60
+check cargo clippy --quiet --locked --workspace --exclude zkcoord-seam --no-deps -- -D warnings
 if is_full; then
-    check cargo clippy --quiet --locked --workspace --exclude zkcoord-seam --no-deps -- -D warnings
     check ../../../.ci/suites/simulation.sh --workload once-year --seeds 1
     check ../../../.ci/suites/simulation.sh --from "$(date +%s)000" --seconds 300
 fi
