@@ -115,6 +115,19 @@ fn a_second_close_waits_for_the_flush_of_the_first() {
     assert_eq!(sum(&sandbox.client().striped_counter("/deep/hits")), 7);
 }
 
+/// Timed, because the retry after a second would free the client too.
+#[test]
+fn timed_a_failed_flush_is_not_retried_after_the_close() {
+    let sandbox = Sandbox::new();
+    sandbox.observer.create(&sandbox.path("/hits"), b"seven").unwrap();
+    let client = sandbox.client();
+    client.striped_counter("/hits").flush_interval(Duration::MAX).add(5).unwrap();
+    assert_eq!(client.close().timeout(TIMEOUT).wait().unwrap_err().code(), ErrorCode::BadData);
+    let weak = client.downgrade().unwrap();
+    drop(client);
+    assert!(eventually(Duration::from_millis(700), || weak.upgrade().is_none()));
+}
+
 #[test]
 fn closing_and_dropping_flush_and_the_next_client_merges() {
     let sandbox = Sandbox::new();

@@ -144,6 +144,25 @@ fn a_flush_whose_stripe_is_taken_by_others_after_the_end_of_the_session_is_indet
 }
 
 #[test]
+fn a_close_writes_the_adds_that_follow_an_indeterminate_write() {
+    let sandbox = Sandbox::new();
+    let (proxy, client, striped) = one_added(&sandbox);
+    let other = sandbox.client();
+    proxy.hold_replies(true);
+    client.striped_counter("/hits").flush_interval(Duration::ZERO).add(10).unwrap();
+    assert!(eventually(TIMEOUT, || matches!(&stripes(&sandbox)[..], [(_, 11)])));
+    expire_while_cut_off(&client, &proxy, || {
+        sandbox.observer.delete(&sandbox.path(&format!("/hits/{}/live", stripes(&sandbox)[0].0))).unwrap();
+        assert_eq!(sum_of(&other), 11);
+    });
+    assert_eq!(sum_of(&client), 11);
+    striped.add(100).unwrap();
+    let error = client.close().timeout(TIMEOUT).wait().unwrap_err();
+    assert_eq!(error.code(), ErrorCode::Indeterminate, "{error}");
+    assert_eq!(sum_of(&other), 111);
+}
+
+#[test]
 fn a_lost_reply_to_a_merge_merges_once() {
     let sandbox = Sandbox::new();
     let former = sandbox.client();

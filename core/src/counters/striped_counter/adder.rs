@@ -61,6 +61,11 @@ struct Pending {
 }
 
 impl Pending {
+    /// Returns whether everything has been written and every error has been reported.
+    fn is_idle(&self) -> bool {
+        !self.running && self.unreported.is_none()
+    }
+
     /// Returns the value of the stripe, after the write under way if there is one.
     fn written(&self) -> i128 {
         self.in_flight.unwrap_or_else(|| self.stripe.as_ref().map_or(0, |stripe| stripe.value.into()))
@@ -146,21 +151,22 @@ impl Adder {
         Ok(())
     }
 
-    /// Returns whether everything has been written and every error has been reported.
     pub(super) fn is_idle(&self) -> bool {
-        let pending = self.pending.lock();
-        !pending.running && pending.unreported.is_none()
+        self.pending.lock().is_idle()
     }
 
     /// Starts to write everything now. The answer comes when it has been written, or at once with an unreported error.
     pub(super) fn flush(&self) -> Answer<()> {
+        self.request_flush(&mut self.pending.lock())
+    }
+
+    fn request_flush(&self, pending: &mut Pending) -> Answer<()> {
         let (sender, answer) = oneshot::channel();
-        let mut pending = self.pending.lock();
         let outcome = match pending.unreported.take() {
             Some(error) => Err(error),
             None if pending.running => {
                 pending.flushes.push(sender);
-                self.make_due(&mut pending, Some(Instant::now()));
+                self.make_due(pending, Some(Instant::now()));
                 return answer;
             }
             None if pending.closed => Err(Error::closed()),
@@ -170,10 +176,22 @@ impl Adder {
         answer
     }
 
-    /// Refuses further adds. Returns the answer of a flush unless there is nothing to write or to report.
-    pub(super) fn close(&self) -> Option<Answer<()>> {
+    /// Refuses further adds, and writes the pending ones.
+    pub(super) async fn close(&self) -> Result<()> {
         self.pending.lock().closed = true;
-        (!self.is_idle()).then(|| self.flush())
+        let flush_unless_idle = || {
+            let mut pending = self.pending.lock();
+            (!pending.is_idle()).then(|| self.request_flush(&mut pending))
+        };
+        let mut earlier = Ok(());
+        while let Some(answer) = flush_unless_idle() {
+            match answer.await.unwrap_or_else(|_| Err(Error::closed())) {
+                // The adds made since that write began are still pending, and no later flush will write them.
+                Err(error) if error.code() == ErrorCode::Indeterminate => earlier = Err(error),
+                outcome => return outcome.and(earlier),
+            }
+        }
+        earlier
     }
 
     /// Takes the stripes that other clients may merge from now on.
@@ -205,9 +223,8 @@ impl Adder {
 
     /// Returns whether there is nothing to remember.
     pub(super) fn is_empty(&self) -> bool {
-        let is_idle = self.is_idle();
         let pending = self.pending.lock();
-        is_idle && pending.stripe.is_none() && pending.given_up.is_none()
+        pending.is_idle() && pending.stripe.is_none() && pending.given_up.is_none()
     }
 
     /// Starts to write everything now, without an answer.
@@ -249,6 +266,8 @@ impl Adder {
                     tokio::select! {
                         () = due => {}
                         () = self.wake.notified() => {}
+                        // That write fails with `CLOSED`, so this task ends with its client.
+                        () = context.closing() => self.flush_in_background(),
                     }
                     continue;
                 }

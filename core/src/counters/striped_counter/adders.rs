@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use super::adder::Adder;
 use crate::context::{Context, PerClient};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::ledger::{Cleanups, IDLE_TIMEOUTS};
 use crate::path::ZnodePath;
 use crate::session::Supervisor;
@@ -78,8 +78,7 @@ async fn flush_all(shared: Arc<Mutex<AddersByPath>>) -> Result<()> {
         shared.closed = true;
         shared.adders.values().cloned().collect()
     };
-    let outcomes = join_all(adders.iter().filter_map(|adder| adder.close())).await;
-    outcomes.into_iter().try_for_each(|outcome| outcome.unwrap_or_else(|_| Err(Error::closed())))
+    join_all(adders.iter().map(|adder| adder.close())).await.into_iter().collect()
 }
 
 /// Lets other clients merge the stripes of a client that is being closed.
