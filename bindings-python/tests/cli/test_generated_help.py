@@ -1,5 +1,6 @@
 """The completions and the manual page."""
 
+import json
 import re
 import shlex
 import shutil
@@ -47,3 +48,9 @@ def test_every_option_of_every_command_is_described(command: list[str]) -> None:
         assert f".SS zkcoord {name} " in text or f"    {name}) " in text
         for option in re.findall(r"^  (--[a-z-]+)", call(None, name, "--help").out, re.MULTILINE):
             assert option in text
+
+
+def test_the_manual_page_describes_the_json_of_an_error() -> None:
+    section = call(None, "manual").out.partition(".SH JSON")[2]
+    error = json.loads(call(None, "--json", "lock").err)["error"]
+    assert [field for field in error if f'"{field}":' in section] == ["code", "message"]

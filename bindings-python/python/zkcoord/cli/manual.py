@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 
 import zkcoord
-from zkcoord.cli import exit_codes, options
+from zkcoord.cli import exit_codes, options, reference
 from zkcoord.cli.console import Console
 
 _DESCRIPTION = "Prints the zkcoord(1) man page."
@@ -46,6 +46,8 @@ def _page(program: options.Parser) -> Iterator[str]:
         yield "\n.PP\n".join(map(_escaped, (parser.description or "").strip().split("\n\n")))
         yield from _arguments(own)
         yield from (".PP", *_verbatim(parser.epilog))
+    for title, text in reference.SECTIONS.items():
+        yield from (f".SH {title}", *_verbatim(text))
 
 
 def _arguments(actions: Iterable[argparse.Action]) -> Iterator[str]:

@@ -124,7 +124,7 @@ def _for_output() -> Parser:
     """Returns the options of all commands, also of those that do not connect."""
     # Without defaults: those of the place that is not used must not override the values of the other.
     made = Parser(add_help=False, argument_default=argparse.SUPPRESS)
-    made.add_argument("--json", action="store_true", help="print JSON, as described in docs/cli.md")
+    made.add_argument("--json", action="store_true", help="print JSON, as described in the man page")
     return made
 
 

@@ -1,0 +1,192 @@
+"""The sections of the man page that apply to several commands."""
+
+SECTIONS: dict[str, str] = {
+    "PATHS": """
+Each command first checks what is at its path. If that is the wrong kind of
+object, it names the kind and exits with 65. A mutex, election or job may
+still share its path with a counter, limiter or value, and a mutex with a job,
+though neither excludes the other. A binary value of 4 or 8 bytes looks like a
+counter, so zkcoord value needs --force for it.
+""",
+    "ENVIRONMENT": """
+The command of lock, once and elect inherits all open files, and gets the
+fencing token in ZKCOORD_TOKEN and the path in ZKCOORD_LOCK. ZKCOORD_AUTH,
+ZKCOORD_SASL and ZKCOORD_TLS_KEY_PASSWORD are removed if they might contain a
+password, so use @FILE if the command itself calls zkcoord. A script without
+#! runs in /bin/sh.
+
+Every user of a machine can see a process's arguments, so pass secrets in a
+file or a variable. A secret is a single line, spaces included. Blank lines,
+CRLF, a byte order mark and UTF-16 are fine; a second line, even a comment, is
+refused.
+
+Output is coloured only on a terminal, and never with NO_COLOR.
+""",
+    "SIGNALS": """
+SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM interrupt a
+wait without leaving a node behind.
+
+The command runs in its own process group, in the foreground if zkcoord was.
+
+- SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGWINCH,
+  SIGTSTP and SIGCONT are forwarded to the group. The first four are followed
+  by SIGCONT, so that stopped processes handle them, but not by SIGKILL: a
+  process that ignores them keeps the lock.
+- Ctrl-Z suspends zkcoord and the whole group, including processes that ignore
+  it, and they resume together. A suspension longer than a fifth of the
+  session timeout puts the lock at risk.
+- If zkcoord is killed, so is the group.
+
+After a signal or a loss, zkcoord keeps the lock until the whole group has
+exited, because a shell can die while its children keep working. They keep the
+terminal and receive signals as the command would; the exit code is still the
+command's. After a second, zkcoord prints the group's id, for kill -KILL --
+-ID. Zombies are ignored, and on Linux zkcoord reaps orphans, so a container
+needs no init.
+
+When a command exits on its own, its background processes continue without the
+lock. End the script with wait if they need it.
+""",
+    "LOSING THE LOCK": """
+If the servers stop responding, the lock's lease runs out. With a session
+timeout of T, the process group receives these signals:
+
+  the lease is down to --grace plus T/32, by default after about T/3
+      SIGTERM. If a server responds within the grace period, the lock is kept
+      and surviving processes continue
+  the lease is down to T/32
+      SIGKILL, before another client can acquire the lock
+  another client deletes the lock's node or ends the session
+      SIGTERM immediately, and SIGKILL within the grace period. The next
+      waiter may already hold the lock
+
+Send the token with every write, because three cases are not covered:
+
+- If zkcoord itself is suspended, by SIGSTOP or a sleeping machine, it cannot
+  act until it resumes.
+- A process that leaves the group, through setsid or timeout in a script, is
+  neither signalled nor waited for.
+- Another user's process, under sudo for example, is waited for but cannot be
+  killed.
+
+After --max-hold has stopped a command, an exit code of 0 becomes 76.
+""",
+    "JSON": """
+With --json, each result or change is one JSON object on its own line. Later
+versions may add fields, but never rename or remove them.
+
+inspect:
+
+  {"path": "/locks/report", "warnings": [], "contenders": [{"node":
+   "/locks/report/_c_...-lock-0000000007", "identity": "web-2:4711",
+   "session_id": "0x100017692dc000f", "role": "holder", "mode": "write",
+   "library": "zkcoord", "waiting_since":
+   "2026-01-31T12:00:00.123000+00:00"}]}
+
+role is holder or waiter, mode is read or write, and library is zkcoord,
+curator, kazoo, go-zookeeper, zookeeper-recipe or other.
+
+members, where data is null if it is not UTF-8:
+
+  {"path": "/workers", "members": [{"name": "web-1", "data": "ready",
+   "data_base64": "cmVhZHk=", "since": "2026-01-31T12:00:00.123000+00:00",
+   "session_id": "0x100017692dc000f"}]}
+
+ls, where holder and since may be null:
+
+  {"path": "/", "objects": [{"path": "/locks/report", "kind": "mutex",
+   "holder": "web-2:4711", "since": "2026-01-31T12:00:00.123000+00:00",
+   "waiters": 2, "detail": ""}]}
+
+sweep, which with -v also prints {"event": "sweeping", "examined": 480,
+"deleted": 0} on stderr:
+
+  {"path": "/limits", "dry_run": false, "examined": 100214, "deleted": 99120,
+   "rate_limiters": 99100, "window_counters": 0, "miss_keys": 0, "once_keys":
+   0, "records": 20, "stripes": 0, "directories": 0, "refused": 0}
+
+counter: {"path": "/counters/runs", "value": 42}
+
+value: {"path": "/config/mode", "data": "ready", "data_base64": "cmVhZHk=",
+"version": 3}. set omits version, and delete prints path and deleted.
+
+revoke: {"path": "/locks/report", "forced": false, "holders": [...]}, with
+contenders as for inspect.
+
+once --status, where all but path, running and overdue may be null:
+
+  {"path": "/jobs/report", "last_success": "2026-01-31T00:00:07.523000+00:00",
+   "last_failure": null, "duration": 5.4, "by": "web-2:4711", "running":
+   false, "next_due": "2026-02-01T00:00:00+00:00", "overdue": false}
+
+limit, with times in seconds, and with null for all numbers while the limiter
+is not in use:
+
+  {"path": "/limits/api", "limit": 50, "per": 1.0, "remaining": 8,
+   "retry_after": 0.0, "reset_after": 0.7, "detail": "50 per 1 s by an
+   update"}
+
+metrics: {"metrics": [{"name": "zkcoord_up", "labels": {}, "value": 1}]}, or
+with --port {"url": "http://127.0.0.1:9281/metrics"}
+
+dev, when the server is ready: {"hosts": "localhost:2181", "server": "memory"}
+
+once --next prints the array next, and sweep --dry-run adds the array paths.
+
+doctor:
+
+  {"path": "/locks/report", "status": "warn", "checks": [{"name": "ensemble",
+   "status": "warn", "message": "a standalone server: ...", "advice": "run three
+   or five servers in ..."}]}
+
+lock, once and elect report their progress on stderr, because stdout belongs
+to the command:
+
+  {"event": "waiting", "place": 3, "holders": [{"identity": "web-2:4711",
+   "seconds": 12.0}]}
+      lock: the queue has changed. place is null while no server responds
+  {"event": "leader", "identity": "web-2:4711"}
+      elect: the current leader, then each new one; null if there is none
+  {"event": "skipped", "why": "done", "by": "web-2:4711", "since":
+   "2026-01-31T00:00:02.123000+00:00"}
+      once: it is not this host's turn. why is running or done
+  {"event": "interrupted"}
+      once: the command exited with 0 after being told to stop, so the run
+      failed
+  {"event": "acquired", "token": 4294967298, "node": "/locks/report/_c_..."}
+      the lock is acquired
+  {"event": "losing", "why": "..."}
+      no server responds: the group gets SIGTERM
+  {"event": "kept"}
+      servers respond again: the lock is kept
+  {"event": "lost", "why": "..."}
+      the lock is lost: the group gets SIGTERM
+  {"event": "max_hold"}
+      --max-hold is exceeded: the group gets SIGTERM
+  {"event": "killed"}
+      the group gets SIGKILL
+  {"event": "outlived", "group": 4712}
+      the command exited a second ago, but its group is still running
+  {"event": "ended", "code": 0}
+      the command has exited; after a signal or a loss, so has its whole group
+
+Any command may print a warning event with a message. If no server responds,
+inspect --watch and metrics --port print {"event": "unanswered", "code":
+"..."} and continue. metrics also has the events answered and, with a message,
+unreadable.
+
+Errors, including usage errors, are {"error": {"code": "TIMEOUT", "message":
+"..."}} on stderr. The code is one of the library's, or one of these:
+
+  NOT_FOUND
+      the command to run, the value or the holder does not exist
+  NOT_EXECUTABLE
+      the command cannot be run
+  RESULT_LOST
+      the result could not be written to stdout
+  CANNOT_LISTEN
+      metrics cannot open its port
+  NOT_STARTED, PORT_TAKEN, ENDED
+      dev cannot run its server
+""",
+}
