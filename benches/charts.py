@@ -1,4 +1,4 @@
-"""Draws the charts of docs/performance.md and fills in its tables, from the results in benches/results/.
+"""Draws the charts and fills in the tables of docs/performance.md and benches/README.md, from benches/results/.
 
 python3 benches/charts.py            after `make bench`, which calls it
 python3 benches/charts.py --check    changes nothing, and fails if a chart or a table differs from the results
@@ -15,7 +15,7 @@ import rate_chart
 import svg
 
 ROOT = Path(__file__).resolve().parent.parent
-PAGE = ROOT / "docs/performance.md"
+PAGES = (ROOT / "docs/performance.md", ROOT / "benches/README.md")
 IMAGES = ROOT / "docs/images"
 # The rates that a server grants to a client without any recipe, see benches/README.md.
 LIMITS = (
@@ -285,7 +285,7 @@ def main() -> int:
         file.stem: json.loads(file.read_text()) for file in sorted((ROOT / "benches/results").glob("*.json"))
     }
     files = {IMAGES / name: text for name, text in charts(parts).items()}
-    files[PAGE] = page(PAGE.read_text(), parts)
+    files |= {file: page(file.read_text(), parts) for file in PAGES}
     if "--check" not in sys.argv:
         for file, text in files.items():
             file.write_text(text)

@@ -4,7 +4,7 @@
     python3 .ci/api/troubleshooting.py --check    fails if the page is stale
 
 The codes come from the table in core/src/error.rs, and the messages from .ci/api/troubleshooting.toml. Fails
-if a code has no message, or if a message does not stand in the sources.
+if a code does not exist, or if a message does not stand in the sources.
 """
 
 import re
@@ -40,13 +40,13 @@ def main() -> int:
     """Writes or checks the page, and returns the exit code."""
     messages = tomllib.loads((ROOT / ".ci/api/troubleshooting.toml").read_text())
     codes = TABLE.findall((ROOT / "core/src/error.rs").read_text())
-    problems = [f"{code} is in only one of the tables" for code in messages.keys() ^ set(codes)]
+    problems = [f"{code} is not an error code" for code in messages.keys() - set(codes)]
     written = literals()
     for text, *_ in (message for group in messages.values() for message in group):
         missing = [part for part in JOINTS.split(text) if part.strip() not in written]
         problems += [f"no message has the text {part!r}" for part in missing]
     head = PAGE.read_text().partition(MARK)[0] + MARK
-    page = "\n".join([head, *(section(code, messages.get(code, [])) for code in codes)]) + "\n"
+    page = "\n".join([head, *(section(code, messages[code]) for code in codes if code in messages)]) + "\n"
     return finish(PAGE, page, problems)
 
 

@@ -114,12 +114,9 @@ def run(command: str, folder: Path = ROOT, environment: dict[str, str] | None = 
     return ran.returncode == 0
 
 
-def included() -> list[Path]:
-    """Returns the pages that the core includes, whose code is tested like that of its own documentation."""
-    source = ROOT / "core/src"
-    return [
-        source / page for page in re.findall(r'include_str!\("(.*\.md)"\)', (source / "lib.rs").read_text())
-    ]
+def compiled() -> Iterable[Path]:
+    """Returns the blocks in C, C++ and Rust that have passed tests/docs/run.py."""
+    return (ROOT / os.environ.get("CARGO_TARGET_DIR", "target")).glob("docs/*/*.passed")
 
 
 @dataclass(frozen=True)
@@ -153,17 +150,8 @@ SUITES = (
         ),
         (ROOT / "bindings-node/dist-test/docs").iterdir,
     ),
-    Suite(
-        ("rust",),
-        ("cargo test --doc --workspace --exclude zkcoord-python --exclude zkcoord-node -- pages",),
-        included,
-    ),
-    # Compiles them only.
-    Suite(
-        ("c", "cpp"),
-        (".ci/suites/libzkcoord.sh docs",),
-        (ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "installed/docs").iterdir,
-    ),
+    Suite(("rust",), (".ci/suites/rustdoc.sh docs",), compiled),
+    Suite(("c", "cpp"), (".ci/suites/libzkcoord.sh docs",), compiled),
 )
 TESTED = {language: suite for suite in SUITES for language in suite.languages}
 
@@ -175,8 +163,8 @@ def code_of(suite: Suite) -> str:
 
 
 def is_in(code: str, block: Block) -> bool:
-    """Returns whether code contains the block, perhaps with another server or a longer timeout."""
-    pattern = re.escape(block.code).replace("localhost:2181", ".*").replace(re.escape("timeout: 500"), ".*")
+    """Returns whether code contains the block, perhaps with another server."""
+    pattern = re.escape(block.code).replace("localhost:2181", ".*")
     return re.search(pattern, code) is not None
 
 

@@ -3,8 +3,8 @@
 1. Relative links of all Markdown files lead to a file, and to a heading where they name one.
 2. Paths in some documents exist: those in inline code, and those at the beginning of the lines of a folder tree. A path
    may be shortened from the left: `session/link/mod.rs` is core/src/session/link/mod.rs.
-3. Tests that docs/guarantees.md and docs/performance.md name exist.
-4. README.zh-CN.md has the code and the links of README.md.
+3. Tests that tests/verification/README.md and benches/README.md name exist.
+4. README.zh-CN.md has the code and the links of README.md. Only the comments may differ.
 5. The READMEs of the packages have no relative links: crates.io, PyPI and npm show them without the repository.
 
 Prints a line for each finding, and exits with 1 if there is one.
@@ -19,8 +19,8 @@ from urllib.parse import unquote, urlsplit
 
 from documents import README, ROOT, TRANSLATION, Piece, read, tracked
 
-WITH_PATHS = ("ARCHITECTURE.md", "CONTRIBUTING.md", "README.md", "docs/guarantees.md")
-WITH_TESTS = ("docs/guarantees.md", "docs/performance.md")
+WITH_PATHS = ("ARCHITECTURE.md", "CONTRIBUTING.md", "README.md", "tests/verification/README.md")
+WITH_TESTS = ("tests/verification/README.md", "benches/README.md")
 OF_PACKAGES = ("core/README.md", "bindings-python/README.md", "bindings-node/README.md")
 # The parser leaves `[text][name]` as prose if there is no definition `[name]: target`.
 UNDEFINED = re.compile(r"\]\[([\w-]+)\]")
@@ -98,8 +98,8 @@ def differences(name: str, translation: str) -> list[str]:
 
 
 def code(name: str) -> list[str]:
-    """Returns the lines in the code blocks of a document."""
-    return [line.text for line in read(name).block_lines]
+    """Returns the lines in the code blocks of a document, without the text of their comments."""
+    return [re.sub(r" (#|//|/\*) .*", r" \1", line.text) for line in read(name).block_lines]
 
 
 def links(name: str) -> list[str]:

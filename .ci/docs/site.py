@@ -10,6 +10,7 @@ every document that can be reached from there, and the sources to which these re
 import os
 import re
 import shutil
+import subprocess
 import sys
 from html.parser import HTMLParser
 from pathlib import Path
@@ -17,7 +18,7 @@ from urllib.parse import unquote, urlsplit
 
 from documents import INDEX, README, ROOT, TRANSLATION, read
 
-API = "api/index.md"
+API, PARITY = "api/index.md", "api/parity.md"
 API_PAGE = """# API references
 
 - [Rust](rust/zkcoord/index.html)
@@ -26,6 +27,7 @@ API_PAGE = """# API references
 - [Node](node/index.html)
 - [C](c/zkcoord_8h.html)
 - [C++](c/namespacezkcoord.html)
+- [Members that differ between the languages](parity.md)
 """
 # The languages of code blocks, by the ends of file names.
 LANGUAGES = {".h": "c", ".hpp": "cpp", ".mjs": "js", ".py": "python", ".rs": "rust", ".sh": "sh"}
@@ -130,6 +132,7 @@ def make(source: Path) -> None:
             page.write_text(text_of(path))
     (source / API).parent.mkdir()
     (source / API).write_text(API_PAGE)
+    (source / PARITY).write_bytes(subprocess.check_output([sys.executable, ROOT / ".ci/api/parity.py"]))
     summary = [
         "# Summary",
         "",
@@ -142,7 +145,7 @@ def make(source: Path) -> None:
         for path in paths:
             below = is_source(path) and (ROOT / path).is_file()
             summary.append(f"{'  ' * below}- [{title(path)}]({page_of(path)})")
-    summary += ["", "# API", "", f"- [API references]({API})"]
+    summary += ["", "# API", "", f"- [API references]({API})", f"- [Members that differ]({PARITY})"]
     (source / "SUMMARY.md").write_text("\n".join(summary) + "\n")
 
 

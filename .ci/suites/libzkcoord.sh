@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Tests libzkcoord as C and C++ teams get it: installs it into a temporary folder, checks the library and its ABI, links it in
-# every way that the docs name, runs the examples against a real server, moves the installation, and removes it. Also compiles
+# every way that the docs name, runs the examples against a real server, moves the installation, and removes it. Also runs
 # the code that the docs show. The gate installs the debug build; the full tier builds the library as users do, with and without TLS.
 #
 #     .ci/suites/libzkcoord.sh         does all of that
-#     .ci/suites/libzkcoord.sh docs    only compiles the code of the docs
+#     .ci/suites/libzkcoord.sh docs    only runs the code of the docs
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 .ci/setup.sh abidiff
 
@@ -135,26 +135,6 @@ check_cmake() {
     done
 }
 
-# Compiles a C or C++ block of the documents as a program of its own, in C++20 only if it needs that.
-check_block() {
-    local compiler=("${cpp17[@]}")
-    case $1 in
-    *.c) compiler=("${c11[@]}") ;;
-    *) if grep -qE 'jthread|stop_token' "$1"; then compiler=("${cpp20[@]}"); fi ;;
-    esac
-    count "$(basename "$1")" "${compiler[@]}" "${warnings[@]}" -Wno-unused-variable -Wno-unused-but-set-variable \
-        -I"$work/docs" -Itests/c/docs -I"$root/include" -fsyntax-only "$1"
-}
-
-check_docs() {
-    mkdir -p "$work/docs"
-    python3 tests/c/docs/extract.py "$work/docs" README.md docs/*.md
-    # Reading the headers would take most of the time of each block.
-    "${cpp17[@]}" "${warnings[@]}" -I"$root/include" tests/c/docs/context.hpp -o "$work/docs/context.hpp.gch"
-    side_by_side check_block "$work"/docs/*.c "$work"/docs/*.cpp
-    rm "$work/docs/context.hpp.gch"
-}
-
 check_versions() {
     count "pkg-config's version" [ "$(config --modversion)" = "$(version)" ]
     count "any version" is_suitable
@@ -226,8 +206,8 @@ check_without_tls() {
 }
 
 if [ "${1:-}" = docs ]; then
-    root=$PWD
-    check_docs
+    build
+    check "$kit" run -- python3 tests/docs/run.py c cpp
     finish libzkcoord
 # The script calls itself within the test kit, which provides a server.
 elif [ "${1:-}" = --with-server ]; then
@@ -237,7 +217,7 @@ elif [ "${1:-}" = --with-server ]; then
     check_pkg_config
     check_memory_server
     check_cmake
-    check_docs
+    check python3 tests/docs/run.py c cpp
     check_versions
     check_dlopen
     check_exit

@@ -112,7 +112,7 @@ export class SequenceExhaustedError extends ZkcoordError {
   override readonly code = 'ERR_ZKCOORD_SEQUENCE_EXHAUSTED'
 }
 
-/** The server refused the operation because of a quota, or the client has as many locks as the servers can bear. */
+/** The server refused the operation because of a quota, or the client has reached its lock limit. */
 export class QuotaExceededError extends ZkcoordError {
   override readonly code = 'ERR_ZKCOORD_QUOTA'
 }

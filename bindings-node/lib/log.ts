@@ -8,7 +8,7 @@ import { listen } from './events.js'
 
 /** A message on the channel `zkcoord` of `node:diagnostics_channel`. */
 export interface LogMessage {
-  /** The severity. docs/metrics.md lists the lines of each level. */
+  /** The severity. docs/metrics.md says what each level reports. */
   level: 'error' | 'warn' | 'info' | 'debug'
   /** The line, without a time. Never contains a secret. */
   message: string

@@ -2,42 +2,34 @@
 
 import assert from 'node:assert/strict'
 
-import { blocks, find, prints, run, write } from './page.js'
+import { blocks, example, find, prints, run, write } from './page.js'
 import { eventually, scenario } from './support.js'
 
-const pages = [
-  'node',
-  'rate-limits',
-  'once',
-  'election',
-  'groups',
-  'values',
-  'locks',
-  'counters',
-  'miss-guard',
-  'migration',
-]
-const page = pages.flatMap((name) => blocks(name))
-const program = (mark: string, hosts: string) => run(write(`${mark}.mjs`, find(page, mark)), hosts)
+const page = ['node', 'election'].flatMap((name) => blocks(name))
 
 scenario('the program with a lock', async ({ hosts, client }) => {
-  assert.deepEqual(await program('writeReport', hosts).ended, prints('written, with the fencing token of the lock\n'))
+  const file = write('lock.mjs', find(page, 'AcquireTimeoutError').replace('localhost:2181', hosts))
+  const { code, output } = await run(file, hosts).ended
+  assert.equal(code, 0)
+  assert.match(output, /^writing with token \d+\n$/)
   const guard = await (await client()).mutex('/locks/report').acquire()
-  assert.deepEqual(await program('writeReport', hosts).ended, prints('the lock is busy, or ZooKeeper is unreachable\n'))
+  assert.deepEqual(await run(file, hosts).ended, prints('the lock is busy, or ZooKeeper is unreachable\n'))
   guard.check()
 })
 
-scenario('the job that runs on one host', async ({ hosts, client }) => {
-  await using turn = await (await client()).once('/jobs/cleanup').begin()
-  assert.deepEqual(await program('cleanUp', hosts).ended, prints('another host cleans up today\n'))
-  await turn[Symbol.asyncDispose]()
-  assert.deepEqual(await program('cleanUp', hosts).ended, prints('removed 3 files\n'))
-  assert.deepEqual(await program('cleanUp', hosts).ended, prints('another host cleans up today\n'))
+scenario('the calls of the guides', async ({ hosts }) => {
+  const file = write('recipes.mjs', example('recipes.mjs'))
+  const { code, output } = await run(file, hosts).ended
+  assert.equal(code, 0)
+  assert.match(
+    output,
+    /^held by \S+\n9 left, invoice 1, 1 failed\nallowed\nweb-1 is alive\nprimary: db-2\nreport \d+\n$/,
+  )
+  assert.match((await run(file, hosts).ended).output, /\ndone by \S+\n$/)
 })
 
-const limiters = blocks('frameworks').filter((block) => block.includes('rateLimiter'))
 for (const framework of ['express', 'fastify']) {
-  const code = find(limiters, framework)
+  const code = example(`middleware/${framework}_limit.mjs`)
   scenario(`the HTTP server with a rate limit, in ${framework}`, async ({ hosts }) => {
     // The deadline is not the subject, and a request that misses it would pass uncounted.
     const file = write(`${framework}.mjs`, code.replace('timeout: 500', 'timeout: 30_000'))
@@ -59,14 +51,13 @@ for (const framework of ['express', 'fastify']) {
 }
 
 scenario('the HTTP server that refuses late writes', async ({ hosts, client }) => {
-  const page = blocks('lost-locks')
-  const server = run(write('receiver.mjs', find(page, 'createServer')), hosts)
+  const server = run(write('receiver.mjs', example('fencing/receiver.mjs')), hosts)
   await eventually(() => server.output().includes('port '), 'the server listens')
   const url = `http://127.0.0.1:${/port (\d+)/.exec(server.output())![1]}/december`
   const late = await (await client()).mutex('/locks/report').acquire()
   await late.release()
   process.env.REPORTS = url
-  assert.deepEqual(await run(write('sender.mjs', find(page, 'PUT')), hosts).ended, prints('written\n\n'))
+  assert.deepEqual(await run(write('sender.mjs', example('fencing/sender.mjs')), hosts).ended, prints('written\n\n'))
   const put = async (headers: Record<string, string>) =>
     (await fetch(url, { method: 'PUT', body: 'draft', headers })).status
   assert.equal(await put({ 'fencing-token': String(late.token), connection: 'close' }), 409)
@@ -114,8 +105,11 @@ scenario('the snippets between the programs', async ({ hosts }) => {
   const prologue = `
     import { connect } from 'zkcoord'
     const client = await connect(process.env.ZKCOORD_HOSTS)
-    const database = { findUser: () => null }
-    const [migrate, schedule, writeReport] = [() => {}, () => {}, () => {}]`
+    const writeReport = (token) => console.log('report', token > 0n)
+    const schedule = (token) => console.log('leading', token > 0n)`
   const code = [prologue, ...snippets.map((snippet) => `{\n${snippet}}`), `await client.close()`].join('\n')
-  assert.deepEqual(await run(write('snippets.mjs', code), hosts).ended, prints('3n 4n 4n\n99n\nreport exclusive\n[]\n'))
+  assert.deepEqual(
+    await run(write('snippets.mjs', code), hosts).ended,
+    prints('report true\nreport true\nleading true\n'),
+  )
 })

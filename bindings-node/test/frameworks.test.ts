@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { tmpdir } from 'node:os'
 
-import { blocks, find, run, write } from './page.js'
+import { blocks, example, find, run, write } from './page.js'
 import { eventually, REFUSING, scenario, type TestContext } from './support.js'
 
 // The functions of the user that the recipes call.
@@ -80,8 +80,8 @@ scenario('NestJS injects the client', async (context) => {
   assert.deepEqual(await context.children('/locks/orders/7'), [])
 })
 
-for (const [framework, mark] of Object.entries({ Express: 'trust proxy', Fastify: 'trustProxy' })) {
-  const recipe = find(blocks('frameworks'), mark)
+for (const framework of ['Express', 'Fastify']) {
+  const recipe = example(`middleware/${framework.toLowerCase()}_limit.mjs`)
 
   scenario(`${framework} limits the clients of a proxy on a Unix socket`, async ({ hosts }) => {
     const socketPath = `${tmpdir()}/${randomUUID()}`

@@ -15,6 +15,9 @@ export function blocks(page: string, language = 'js'): string[] {
   return [...text.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, 'gms'))].map((match) => match[1]!)
 }
 
+/** Returns the code of a file in examples/. */
+export const example = (name: string) => readFileSync(new URL(`../../examples/${name}`, import.meta.url), 'utf8')
+
 /** Returns the only program among the blocks that contains `mark`. */
 export function find(blocks: string[], mark: string): string {
   const found = blocks.filter((block) => block.startsWith('import ') && block.includes(mark))

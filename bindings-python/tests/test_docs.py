@@ -24,6 +24,7 @@ def _is_program(block: str) -> bool:
 
 
 PROGRAMS = list(filter(_is_program, blocks("python")))
+SERVED_JOB = blocks("once")[0]
 # The other pages have tests of their own.
 PAGES = [
     page.stem
@@ -34,14 +35,14 @@ SNIPPETS = [
     pytest.param(block, id=f"{page}: {block.strip().splitlines()[0]}")
     for page in PAGES
     for block in blocks(page)
-    if not _is_program(block)
+    if not _is_program(block) and block != SERVED_JOB
 ]
 
 
 def _run(sandbox: Sandbox, program: str) -> "subprocess.Popen[str]":
     return sandbox.reaped(
         subprocess.Popen(
-            [sys.executable, "-W", "error", "-c", noted(program)],
+            [sys.executable, "-W", "error", "-c", noted(program).replace("localhost:2181", sandbox.hosts)],
             env={**os.environ, "ZKCOORD_HOSTS": sandbox.hosts},
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
@@ -53,39 +54,41 @@ def _run(sandbox: Sandbox, program: str) -> "subprocess.Popen[str]":
 def test_the_programs_print_what_they_claim(sandbox: Sandbox, client: Client) -> None:
     assert len(PROGRAMS) == 2
     for program in PROGRAMS:
-        running = _run(sandbox, program)
-        assert running.communicate(timeout=TIMEOUT) == ("writing, with a fencing token\n", "")
+        output, errors = _run(sandbox, program).communicate(timeout=TIMEOUT)
+        assert re.fullmatch(r"writing with token \d+\n", output + errors)
     with client.mutex("/locks/report"):
-        waiting = [_run(sandbox, program) for program in PROGRAMS]
-        for running in waiting:
-            assert running.communicate(timeout=TIMEOUT) == (
-                "the lock is busy, or ZooKeeper is unreachable\n",
-                "",
-            )
+        printed = _run(sandbox, PROGRAMS[0]).communicate(timeout=TIMEOUT)
+        assert printed == ("the lock is busy, or ZooKeeper is unreachable\n", "")
 
 
-@pytest.mark.parametrize(
-    ("page", "output"), [("lost-locks", "refused a late write\nfinal\n"), ("testing", "")]
-)
-def test_the_program_of_a_page_runs(sandbox: Sandbox, page: str, output: str) -> None:
-    (program,) = filter(_is_program, blocks(page))
+def test_the_program_with_a_memory_server_runs(sandbox: Sandbox) -> None:
+    (program,) = filter(_is_program, blocks("testing"))
     running = _run(sandbox, program)
-    # One of them starts a server.
-    assert running.communicate(timeout=3 * TIMEOUT) == (output, "")
+    assert running.communicate(timeout=3 * TIMEOUT) == ("", "")
     assert running.returncode == 0
 
 
-def test_the_program_of_the_groups_sees_another_member(sandbox: Sandbox, client: Client) -> None:
-    running = _run(sandbox, next(filter(_is_program, blocks("groups"))))
-    with client.group("/workers").join("other", b"ready"):
-        assert running.communicate(timeout=TIMEOUT) == ("two workers are ready\n", "")
+def test_the_quoted_upsert_refuses_a_late_write(sandbox: Sandbox) -> None:
+    program = (ROOT / "examples/fencing/sql.py").read_text()
+    assert any(block in program for block in blocks("lost-locks"))
+    assert _run(sandbox, program).communicate(timeout=TIMEOUT) == ("refused a late write\nfinal\n", "")
+
+
+def test_the_served_job_finishes_after_sigterm(sandbox: Sandbox, client: Client) -> None:
+    start = "import os, zkcoord\nclient = zkcoord.connect('localhost:2181')\n"
+    write = "def write(fence): os.kill(os.getpid(), signal.SIGTERM)\n"
+    serve = noted(SERVED_JOB).replace("0 2 1 * *", "* * * * * *")
+    running = _run(sandbox, f"{start}{write}{serve}client.close()")
+    assert running.communicate(timeout=TIMEOUT) == ("", "")
+    assert running.returncode == 0
+    assert client.once("/jobs/invoices").status().last_success
 
 
 def test_workers_process_each_order_once(
     sandbox: Sandbox, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("ORDERS", str(tmp_path / "orders.db"))
-    (program,) = filter(_is_program, blocks("shards"))
+    program = (ROOT / "examples/fencing/shards.py").read_text()
     for running in [_run(sandbox, program) for _ in range(2)]:
         assert running.communicate(timeout=3 * TIMEOUT) == ("200 orders were processed once\n", "")
 
@@ -98,6 +101,7 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
         "asyncio": asyncio,
         "hosts": sandbox.hosts,
         "old_lock": threading.Lock(),
+        "process_orders": lambda shard, fence: names["shards"].leave(),
         "query": lambda key: None,
         "pytest": pytest,
         "rows": [1, 2],

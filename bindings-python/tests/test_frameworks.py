@@ -15,7 +15,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 from conftest import TIMEOUT, Proxied, Sandbox, eventually
-from documents import blocks, noted
+from documents import ROOT, blocks, noted
 from zkcoord import Client, connect
 
 # The folder of the programs that the recipes start.
@@ -23,8 +23,9 @@ PROGRAMS = "/usr/local/bin/"
 
 
 def recipe(language: str, mark: str) -> str:
-    """Returns the only block of the page in the language that contains the mark."""
-    (found,) = (block for block in blocks("frameworks", language) if mark in block)
+    """Returns the only block of the page in the language, or the only middleware, that contains the mark."""
+    middleware = [file.read_text() for file in ROOT.glob("examples/middleware/*.py")]
+    (found,) = (code for code in blocks("frameworks", language) + middleware if mark in code)
     return noted(found)
 
 

@@ -97,7 +97,7 @@ error_codes! {
     SequenceExhausted = 11, "SEQUENCE_EXHAUSTED", "SequenceExhausted",
         "the lock directory's 32-bit sequence is used up or ambiguous";
     Quota = 12, "QUOTA", "QuotaExceeded",
-        "the server refused for quota, or the client has as many locks as the servers can bear";
+        "the server refused for quota, or the client has reached its lock limit";
     WouldDeadlock = 13, "WOULD_DEADLOCK", "WouldDeadlock",
         "a waiting call from a callback, or from the owner that already holds the lock";
     Closed = 14, "CLOSED", "ClosedError",

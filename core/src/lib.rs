@@ -106,20 +106,3 @@ pub use work::{OnError, RunLoop, Verdict, Work, WorkOutcome, within};
 pub mod testing {
     pub use zkcoord_memory_server::{MemoryServer, MemoryServerBuilder};
 }
-
-/// The Rust code in the READMEs and in `docs/`, which is compiled together with the examples of this crate.
-#[cfg(doctest)]
-#[doc = include_str!("../../README.md")]
-#[doc = include_str!("../README.md")]
-#[doc = include_str!("../../docs/counters.md")]
-#[doc = include_str!("../../docs/election.md")]
-#[doc = include_str!("../../docs/groups.md")]
-#[doc = include_str!("../../docs/locks.md")]
-#[doc = include_str!("../../docs/miss-guard.md")]
-#[doc = include_str!("../../docs/once.md")]
-#[doc = include_str!("../../docs/rate-limits.md")]
-#[doc = include_str!("../../docs/rust.md")]
-#[doc = include_str!("../../docs/shards.md")]
-#[doc = include_str!("../../docs/tls-and-acls.md")]
-#[doc = include_str!("../../docs/values.md")]
-mod pages {}

@@ -114,7 +114,7 @@ class SequenceExhausted(ZkcoordError, code="SEQUENCE_EXHAUSTED"):
 
 
 class QuotaExceeded(ZkcoordError, code="QUOTA"):
-    """A quota of the servers is exceeded, or the client has as many locks as the servers can bear."""
+    """A quota of the servers is exceeded, or the client has reached its lock limit."""
 
 
 class WouldDeadlock(ZkcoordError, RuntimeError, code="WOULD_DEADLOCK"):

@@ -1,4 +1,4 @@
-//! Runs the real core under seeded faults on virtual time, and checks its promises. docs/reliability.md says what is checked.
+//! Runs the real core under seeded faults on virtual time, and checks its promises. ../../README.md says what is checked.
 //!
 //! | file | content |
 //! | --- | --- |

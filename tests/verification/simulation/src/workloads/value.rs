@@ -159,7 +159,7 @@ impl Handle<'_> {
     ) {
         let mut span = Span::begin();
         let Some(index) = self.record(call(what, action, span, None)) else { return };
-        // The table in docs/values.md: a lost write is resolved if the node stays, and holds nothing new but the bytes of a set.
+        // Step 6 of values/write.rs: a lost write is resolved if the node stays, and holds nothing new but the bytes of a set.
         let is_cause = || {
             let nodes = Period::since(self.caller, span.began.time).nodes(&path(self.number));
             let is_own =

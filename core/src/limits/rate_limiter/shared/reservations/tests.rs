@@ -73,7 +73,7 @@ fn a_new_limiter_grants_a_burst_and_the_rest_evenly_from_a_window_later_on() {
     assert_eq!(slots(&granted), [&[(10 * SECOND, 10 * SECOND + 20_000, 5)][..], &spread].concat());
 }
 
-/// The numbers of docs/rate-limits.md.
+/// The numbers of docs/limits.md.
 #[test]
 fn a_permit_counts_for_a_slot_and_a_200th_of_its_window_longer_than_it_was_used() {
     for (seconds, longest) in [(1, 25_000), (60, 1_300_000), (3600, 19 * SECOND), (86_400, 433 * SECOND)] {

@@ -1,0 +1,53 @@
+// The calls of the guides, in Node: node examples/recipes.mjs
+
+import { connect } from 'zkcoord'
+
+const client = await connect(process.env.ZKCOORD_HOSTS ?? 'localhost:2181', { sessionTimeout: 20_000 })
+const timeout = 5_000
+const work = async () => {}
+
+// Locks
+const mutex = client.mutex('/examples/report')
+const guard = await mutex.acquire({ timeout, maxWaiters: 10, maxHold: 60_000 })
+console.log(`held by ${(await mutex.inspect())[0].identity}`)
+await guard.release()
+await client.rwLock('/examples/catalogue').read.run(work, { timeout })
+await client.semaphore('/examples/gpus', { permits: 4 }).run(work, { permits: 2, timeout })
+await client.multiMutex(['/examples/accounts/12', '/examples/accounts/7']).run(work, { timeout })
+
+// Counters return a bigint, and also accept a number that is a safe integer.
+const left = await client.counter('/examples/stock', { default: 10 }).decrement()
+const invoice = await client.counter('/examples/invoices').block(1000).take()
+const failed = await client.windowCounter('/examples/failures', { window: 60_000 }).add()
+console.log(`${left} left, invoice ${invoice}, ${failed} failed`)
+client.stripedCounter('/examples/served').add(1)
+
+// A rate limit
+const decision = await client.rateLimiter('/examples/requests', { permits: 100, per: 1_000 }).check({ timeout })
+console.log(decision.allowed ? 'allowed' : `retry in ${decision.retryAfter} ms`)
+
+// A group
+const group = client.group('/examples/workers')
+const membership = await group.join('web-1', '10.0.0.7:8080')
+for (const member of await group.members()) console.log(`${member.name} is alive`)
+await membership.leave()
+
+// A value, whose data is a Buffer. Counters and groups have the same watch().
+const primary = client.value('/examples/primary')
+await primary.set('db-1')
+await primary.compareAndSet((await primary.get()).version, 'db-2')
+for await (const stored of primary.watch()) {
+  console.log(`primary: ${stored.data}`)
+  break
+}
+
+// A job. Unlike run(), begin() tells why it was skipped.
+const turn = await client.once('/examples/daily', { every: 86_400_000 }).begin()
+if (turn.guard) {
+  console.log(`report ${turn.guard.token}`)
+  await turn.succeed() // otherwise, the next client that asks runs the job again
+} else {
+  console.log(`${turn.why} by ${turn.by}`)
+}
+
+await client.close()
