@@ -13,6 +13,7 @@ use super::limits::{Limit, Limits};
 use super::permits::{Permits, Transfer};
 use super::span::{Clocks, Moment, Span, millis, value};
 use crate::caller::{Caller, Patience};
+use crate::faults::Kind;
 use crate::outages;
 use crate::plan::Plan;
 use crate::random::{chance, one_of};
@@ -211,10 +212,12 @@ impl RateLimiters {
         let is_behind =
             self.permits.lock().asks.iter().any(|ask| ask.host == caller.host && ask.span.is_open());
         if !is_behind && 16 * round_trip < window && outages::is_calm(&caller.plan, None, 0) {
+            // If a write reveals that the leader's clock was set, the client discards its permits, which stay counted, and asks again.
+            let discarded = if caller.plan.faults.contains(&Kind::OffsetClock) { permits } else { 0 };
             let others = self.permits.lock().asked_since(from) - permits;
             check!(
                 RefusedPermitsAreTaken,
-                2 * others + permits > limit.at_once(),
+                2 * others + discarded + permits > limit.at_once(),
                 "{permits} of {limit:?} beside {others}"
             );
         }
