@@ -48,7 +48,8 @@ check_toolchains() {
     return $missing
 }
 
-has_own_zookeeper() { [ -n "${ZOOKEEPER_HOME:-}${ZOOKEEPER_CLASSPATH:-}" ]; }
+# .ci/common.sh points ZOOKEEPER_HOME at the folder that this script fills.
+has_own_zookeeper() { [[ -n ${ZOOKEEPER_CLASSPATH:-} || ${ZOOKEEPER_HOME:-$PWD/.build/zookeeper} != "$PWD/.build/zookeeper" ]]; }
 
 install_nextest() {
     local version
