@@ -24,9 +24,17 @@ def test_one_of_several_holders_can_be_chosen(sandbox: Sandbox, client: Client) 
         assert [each.node for each in semaphore.inspect()] == [first.node]
 
 
-def test_a_holder_whose_identity_was_replaced_is_not_denied(sandbox: Sandbox, client: Client) -> None:
-    with client.mutex("/lock", identity="web-1").acquire() as guard:
+def test_a_holder_that_ignored_a_request_can_be_named(sandbox: Sandbox, client: Client) -> None:
+    mutex = client.mutex("/lock", identity="web-1")
+    with mutex.acquire():
         assert call(sandbox, "revoke", "--holder", "web-1", "/lock").code == 0
-        assert (
-            f"--holder {guard.node}" in call(sandbox, "revoke", "--force", "--holder", "web-1", "/lock").err
-        )
+        assert eventually(lambda: mutex.inspect()[0].identity == "web-1")
+        assert call(sandbox, "revoke", "--force", "--holder", "web-1", "/lock").code == 0
+
+
+def test_a_holder_whose_identity_was_replaced_is_not_denied(sandbox: Sandbox) -> None:
+    node = "/lock/_c_0b7c1f3e-52a4-4c1d-9a57-3f1e6d2c8b90-lock-0000000000"
+    sandbox.observer.create_all(sandbox.root + "/lock")
+    sandbox.observer.create(sandbox.root + node, b"web-1")
+    assert call(sandbox, "revoke", "--holder", "web-1", "/lock").code == 0
+    assert f"--holder {node}" in call(sandbox, "revoke", "--force", "--holder", "web-1", "/lock").err

@@ -1,10 +1,11 @@
-//! Requests for a lock that arrive while their target still waits.
+//! Requests to release a lock.
 
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use crate::support::{Sandbox, TIMEOUT, granted, is_waiting};
+use crate::support::{Sandbox, TIMEOUT, all_at_once, granted, is_waiting};
 use zkcoord::{Client, Guard, Op, Scheme};
+use zkcoord_testkit::eventually;
 
 /// The directory of a kind of lock, and how it is acquired.
 type Lock = (&'static str, fn(&Client) -> Op<Guard>);
@@ -41,6 +42,26 @@ fn a_waiter_that_was_asked_for_the_lock_learns_it_with_the_grant() {
         guard.on_revoke(move || sender.send(()).unwrap()).unwrap();
         assert!(asked.recv_timeout(TIMEOUT).is_ok(), "{directory}");
         assert!(guard.is_revoke_requested().unwrap() && guard.is_held(), "{directory}");
+    }
+}
+
+#[test]
+fn a_holder_that_keeps_its_lock_keeps_its_identity() {
+    let sandbox = Sandbox::new();
+    let (holder, other) = (sandbox.client(), sandbox.client());
+    let others = [
+        holder.semaphore("/permits", 2).acquire(1),
+        holder.election("/leader").identity("web-1:80").campaign(),
+    ];
+    let guards = all_at_once(LOCKS.iter().map(|(_, acquire)| acquire(&holder)).chain(others).collect());
+    for guard in guards {
+        let data = || sandbox.observer.data(&sandbox.path(guard.node())).unwrap().unwrap().0;
+        let identity = data();
+        for _ in 0..2 {
+            assert!(other.request_revoke(guard.node()).timeout(TIMEOUT).wait().unwrap());
+            assert!(eventually(TIMEOUT, || data() == identity), "{}", guard.node());
+            assert!(guard.is_revoke_requested().unwrap() && guard.is_held());
+        }
     }
 }
 

@@ -115,7 +115,7 @@ impl LocalQueue {
         let (Ok((data, mut own)), Ok((names, mut others))) = (own, others) else { return };
         let Ok(names) = without_lookalikes(&link, self.path.as_str(), names).await else { return };
         let contenders = names.iter().filter(|name| ContenderName::parse(name).is_some());
-        if contenders.count() > 1 || REVOCATIONS.contains(&&*data) {
+        if contenders.count() > 1 || REVOCATIONS.contains(&&*data) || held_node.is_revoke_requested() {
             return;
         }
         tokio::select! {

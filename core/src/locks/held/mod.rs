@@ -23,6 +23,7 @@ use tokio::sync::Notify;
 use crate::error::Result;
 use crate::locks::succession::OwnPosition;
 use crate::metrics::labels::Reason;
+use crate::runtime::spawn;
 use crate::session::{Loss, LossHandlers, Session, Tenant};
 use crate::util::few::Few;
 use crate::util::time::Instant;
@@ -41,6 +42,8 @@ pub(crate) enum HoldState {
 pub(crate) struct HeldNode {
     session: Arc<Session>,
     node: Arc<str>,
+    /// The data of the node.
+    identity: Arc<str>,
     token: u64,
     since: Instant,
     state: Mutex<HoldState>,
@@ -63,10 +66,11 @@ pub(crate) struct HeldNode {
 
 impl HeldNode {
     /// Registers a node with its session's lease keeper. Returns the first hold on it.
-    pub(crate) fn begin(session: &Arc<Session>, node: Arc<str>, token: u64) -> Arc<Hold> {
+    pub(crate) fn begin(session: &Arc<Session>, node: Arc<str>, identity: Arc<str>, token: u64) -> Arc<Hold> {
         let held_node = Arc::new(HeldNode {
             session: session.clone(),
             node,
+            identity,
             token,
             since: Instant::now(),
             state: Mutex::new(HoldState::Held),
@@ -323,6 +327,14 @@ impl Tenant for HeldNode {
     fn request_revoke(&self) {
         self.revoke_requested.store(true, Ordering::Release);
         self.holds().iter().for_each(|hold| hold.notify_revoke_requested());
+        // The request has overwritten the identity, which others need for as long as the lock is held. If this write is lost, the
+        // watch of the next connection finds the request again.
+        let (session, node, identity) = (self.session.clone(), self.node.clone(), self.identity.clone());
+        spawn(async move {
+            if let Ok(link) = session.link().await {
+                let _released_or_lost = link.set(&node, identity.as_bytes()).await;
+            }
+        });
     }
 }
 

@@ -81,7 +81,7 @@ impl Downgrade {
     fn grant(&mut self, write: &Arc<HeldNode>, node: String) -> Arc<Hold> {
         // From here on the guard is responsible for the node.
         self.created = None;
-        HeldNode::begin(write.session(), node.into(), write.token())
+        HeldNode::begin(write.session(), node.into(), self.identity.clone(), write.token())
     }
 
     /// Deletes the node, if it was created, and returns when it is gone.

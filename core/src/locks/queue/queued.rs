@@ -152,7 +152,7 @@ impl Queued<'_> {
         // From here on the guard is responsible for the node.
         let position = attempt.own_node.take().and_then(|node| node.position);
         attempt.blocker.clear();
-        let hold = HeldNode::begin(session, own.path, own.czxid as u64);
+        let hold = HeldNode::begin(session, own.path, attempt.identity.clone(), own.czxid as u64);
         if let Some(position) = position {
             hold.held_node().set_position(position);
         }

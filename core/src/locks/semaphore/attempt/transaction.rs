@@ -32,6 +32,7 @@ pub(super) struct Transaction {
     gate: Arc<HeldNode>,
     /// The number of permits for the holder of the gate.
     wanted: usize,
+    identity: Arc<str>,
     /// The unique part of the names of all the permits' nodes.
     marker: String,
     claimed: Option<Claimed>,
@@ -54,7 +55,15 @@ impl Transaction {
             rest.inspect(|rest| left = *rest).is_some()
         };
         let claimed = gate.position().map(|position| position.claim(fits));
-        Transaction { context: Arc::downgrade(context), leases, gate, wanted: own.wanted, marker, claimed }
+        Transaction {
+            context: Arc::downgrade(context),
+            leases,
+            gate,
+            wanted: own.wanted,
+            identity: own.identity.clone(),
+            marker,
+            claimed,
+        }
     }
 
     /// Returns the path of the permits' nodes without their numbers.
@@ -73,14 +82,15 @@ impl Transaction {
     pub(super) fn grant(self, nodes: impl IntoIterator<Item = String>) -> Option<Guard> {
         let context = self.context.upgrade()?;
         let mut nodes = nodes.into_iter();
-        let mut guard = |wanted: usize, token: u64| {
+        let mut guard = |wanted: usize, identity: &Arc<str>, token: u64| {
             let holds = nodes.by_ref().take(wanted);
-            let holds = holds.map(|node| HeldNode::begin(self.gate.session(), node.into(), token));
+            let holds =
+                holds.map(|node| HeldNode::begin(self.gate.session(), node.into(), identity.clone(), token));
             Guard::of_holds(context.clone(), holds.collect())
         };
-        let own = guard(self.wanted, self.gate.token());
+        let own = guard(self.wanted, &self.identity, self.gate.token());
         for (waiter, wish) in self.others() {
-            *wish.granted.lock() = Some(guard(wish.wanted, waiter.node.czxid as u64));
+            *wish.granted.lock() = Some(guard(wish.wanted, &wish.identity, waiter.node.czxid as u64));
         }
         if let Some((position, claimed)) = self.gate.position().zip(self.claimed) {
             position.complete(claimed);

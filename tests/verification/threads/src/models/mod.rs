@@ -48,7 +48,7 @@ fn session() -> Arc<Session> {
 }
 
 fn grant(session: &Arc<Session>) -> Arc<Hold> {
-    HeldNode::begin(session, "/lock/node".into(), 1)
+    HeldNode::begin(session, "/lock/node".into(), "holder".into(), 1)
 }
 
 /// Runs `work` on a new thread, with a clone of `value`.
