@@ -33,6 +33,7 @@ use crate::session::{Sasl, Tls};
 #[must_use = "a builder does nothing until connect() is called and awaited"]
 pub struct ClientBuilder {
     hosts: String,
+    creates_chroot: bool,
     session_timeout: Duration,
     connect_timeout: Duration,
     identity: Option<String>,
@@ -48,6 +49,7 @@ impl ClientBuilder {
     pub(crate) fn new(hosts: &str) -> ClientBuilder {
         ClientBuilder {
             hosts: hosts.to_owned(),
+            creates_chroot: true,
             session_timeout: defaults::SESSION_TIMEOUT,
             connect_timeout: defaults::CONNECT_TIMEOUT,
             identity: None,
@@ -198,6 +200,13 @@ impl ClientBuilder {
         self
     }
 
+    /// With `false`, connecting leaves a missing chroot missing. For the commands that only read.
+    #[doc(hidden)]
+    pub fn create_chroot(mut self, create: bool) -> ClientBuilder {
+        self.creates_chroot = create;
+        self
+    }
+
     /// Connects, and creates a missing chroot.
     ///
     /// # Errors
@@ -233,6 +242,7 @@ impl ClientBuilder {
         let credentials = hosts.tls.then(|| TlsCredentials::new(self.tls.unwrap_or_default())).transpose()?;
         let options = ClientOptions {
             hosts,
+            creates_chroot: self.creates_chroot,
             session_timeout: self.session_timeout,
             connect_timeout: self.connect_timeout,
             identity: self.identity.unwrap_or_else(ClientOptions::default_identity).into(),

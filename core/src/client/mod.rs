@@ -5,6 +5,7 @@ mod builder;
 mod close;
 #[cfg(test)]
 mod deletes;
+mod diagnostics;
 #[cfg(test)]
 mod late_losses;
 mod metrics;

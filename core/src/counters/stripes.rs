@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::text::holds_text;
 use crate::ledger::{KEEP, STRIPED, page_size, shuffled_children};
+use crate::session::containers::KEPT;
 use crate::session::{Entry, Fault, Found, Link, NodeMode, Read, Refusal, Write};
 
 /// The prefix of a stripe's name. A UUID follows.
@@ -107,15 +108,15 @@ pub(super) async fn merge_page(
     Ok(Vec::new())
 }
 
-/// Gives an empty node the child that marks a striped counter, before a number is written to it.
-///
-/// The node may be a container that was created as the parent of another node, and a client cannot see that
-/// (`DataNode.getClientEphemeralOwner`). Without a child that stays, the servers would delete it with the sum in it.
+/// Marks an empty node as a striped counter that may be in a container (`session/link/containers.rs`), before a number is written to it.
 pub(super) async fn mark(link: &Link, path: &str) -> Result<(), Fault> {
-    match link.create(&format!("{path}/{STRIPED}"), b"", NodeMode::Persistent).await {
-        Ok(_) | Err(Fault::Refused(Refusal::NodeExists | Refusal::NoNode)) => Ok(()),
-        Err(fault) => Err(fault),
+    for name in [KEPT, STRIPED] {
+        match link.create(&format!("{path}/{name}"), b"", NodeMode::Persistent).await {
+            Ok(_) | Err(Fault::Refused(Refusal::NodeExists | Refusal::NoNode)) => {}
+            Err(fault) => return Err(fault),
+        }
     }
+    Ok(())
 }
 
 /// Returns the number in a node, if a write can be conditional on its version. In a request, the version -1 means "any".

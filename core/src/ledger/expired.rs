@@ -21,8 +21,8 @@ use parking_lot::Mutex;
 
 use super::cleanup::delete_old_records;
 use super::pin::NodePin;
-use super::record::KEPT;
 use crate::context::Context;
+use crate::session::containers::KEPT;
 use crate::session::{Connection, Entry, Fault, Link, Moment, Refusal, Write, time_probe};
 use crate::util::time::{BootInstant, Instant};
 
@@ -209,7 +209,7 @@ async fn delete_unchanged(
     let mut writes = vec![pin.delete()];
     writes.extend(is_kept.then_some(Write::Delete { path: &kept, version: None }));
     writes.push(Write::Delete { path: &node.path, version: Some(entry.version) });
-    link.multi(&writes).await.map_err(|fault| fault.fault)?;
+    link.delete_stored(&node.path, is_kept, &writes).await.map_err(|fault| fault.fault)?;
     pin.forget();
     Ok(())
 }

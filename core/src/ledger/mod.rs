@@ -61,7 +61,7 @@ use expired::Expiring;
 use node::Node;
 use pending::{Pending, Writer};
 pub(crate) use pin::NodePin;
-pub(crate) use record::{IDLE_TIMEOUTS, KEEP, KEPT, STRIPED, is_record, record_expiry};
+pub(crate) use record::{IDLE_TIMEOUTS, KEEP, STRIPED, is_record, record_expiry};
 use record::{Owner, Records};
 
 /// The meaning of a node's bytes, and the changes that callers may request.

@@ -21,6 +21,8 @@ pub(super) enum Node<M: Model> {
         children: Option<Children>,
         /// The node was empty when it was read, so it may be a container, which the server deletes after its last child.
         may_be_container: bool,
+        /// It stands for a deleted node (`session/link/containers.rs`).
+        is_placeholder: bool,
     },
 }
 
@@ -104,11 +106,22 @@ impl<M: Model> Node<M> {
     pub(super) fn read(state: M::State, entry: &Entry) -> Node<M> {
         let Entry { version, czxid, children, .. } = *entry;
         let may_be_container = entry.data.is_empty();
-        Node::Present { state, version, czxid: Some(czxid), children: Some(children), may_be_container }
+        Node::Present {
+            state,
+            version,
+            czxid: Some(czxid),
+            children: Some(children),
+            may_be_container,
+            is_placeholder: entry.is_placeholder(),
+        }
     }
 
     pub(super) fn may_be_container(&self) -> bool {
         matches!(self, Node::Present { may_be_container: true, .. })
+    }
+
+    pub(super) fn is_placeholder(&self) -> bool {
+        matches!(self, Node::Present { is_placeholder: true, .. })
     }
 
     /// Returns the version of the node, unless the node is absent.
@@ -140,7 +153,7 @@ impl<M: Model> Node<M> {
             (None, Node::Present { version: -2, czxid, .. }) => (0, *czxid, None),
             (None, Node::Present { version, czxid, .. }) => (version.wrapping_add(1), *czxid, None),
         };
-        Node::Present { state, version, czxid, children, may_be_container: false }
+        Node::Present { state, version, czxid, children, may_be_container: false, is_placeholder: false }
     }
 
     /// Returns whether this node proves that none of its children was ever deleted.

@@ -50,10 +50,6 @@ const PREFIX: &str = "_zkcoord-";
 /// record, so that a plain counter deletes it with its node. As it is empty, it never expires.
 pub(crate) const STRIPED: &str = "_zkcoord-00000000000000000000000000000001-0";
 
-/// The name of a child that keeps the servers from deleting a counter in a container (`writer.rs`). It looks like a record for the same
-/// reasons.
-pub(crate) const KEPT: &str = "_zkcoord-00000000000000000000000000000002-0";
-
 /// The ledger that a record belongs to.
 pub(super) trait Owner: Debug + Send + Sync {
     /// Returns the number of the last write, or `None` while writes are under way.

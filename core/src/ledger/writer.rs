@@ -21,8 +21,7 @@
 //! 6. Step 2 creates the record only together with the node. Below an existing node the record is created before, and the node is read
 //!    behind that. The node cannot be deleted without the record. So a write applies to the node that was read, and never to one that was
 //!    created again and has the same version.
-//! 7. An empty node may be a container, which was created as the parent of another node. The servers delete it some time after its last
-//!    child is gone, whatever it holds. So it first gets a child that stays, and is deleted together with it.
+//! 7. An empty node may be a container, so it first gets a child that stays (`session/link/containers.rs`).
 //!
 //! Without a dedupe record, for a node that cannot have children, only steps 5 and 7 remain. `outcome.rs` does steps 4 and 5, and
 //! `record.rs` deletes the records.
@@ -42,12 +41,13 @@ use super::directory::Deletions;
 use super::fairness::{Ask, Fairness, Yield};
 use super::node::{Dedupe, Memory, Node, conditional_writes};
 use super::outcome::Sent;
-use super::record::{KEPT, Records};
+use super::record::Records;
 use super::{Ledger, Model};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Retry;
 use crate::path::ZnodePath;
+use crate::session::containers::KEPT;
 use crate::session::parents::{ParentsError, make_parents};
 use crate::session::{Entry, Fault, Link, Moment, MultiFault, NodeMode, Refusal, Session, Write};
 use crate::util::random;
@@ -306,7 +306,7 @@ impl<M: Model> Ledger<M> {
             return Ok(true);
         }
         let Ok(link) = session.link().await else { return Ok(false) };
-        if !link.has_containers() {
+        if !link.may_have_containers() {
             return Ok(true);
         }
         match link.create(&self.path.child(KEPT), b"", NodeMode::Persistent).await {

@@ -8,14 +8,15 @@ use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use futures_util::future::join;
+use futures_util::future::join3;
 
+use super::Node;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
-use crate::ledger::KEPT;
 use crate::op::{Deadline, Retry};
 use crate::path::ZnodePath;
-use crate::session::{Connection, Entry, Fault, Link, MultiFault, Refusal, Write};
+use crate::session::containers::KEPT;
+use crate::session::{Connection, Entry, Fault, Link, Refusal, Write};
 
 /// One call on the value at a path.
 pub(super) struct Call {
@@ -53,12 +54,20 @@ impl Call {
         self.read(|link| async move { link.get(self.path.as_str()).await }).await
     }
 
-    /// Returns the sorted names of the children as they are now, without the one that keeps a container.
+    /// Returns the sorted names of the children as they are now, without placeholders and the one that keeps a container.
     pub(super) async fn children(&self) -> Result<Vec<String>> {
         let list = |link: Arc<Connection>| async move {
             let fence = link.send_fence().await;
-            let (fenced, names) = join(fence.answer(), link.children(self.path.as_str())).await;
-            fenced.and(names)
+            let path = self.path.as_str();
+            let (fenced, names, created) =
+                join3(fence.answer(), link.children(path), link.next_number(path)).await;
+            let mut names = fenced.and(names)?;
+            // Otherwise no child was ever deleted.
+            if created? != u32::try_from(names.len()).ok() {
+                let mut are_placeholders = link.are_placeholders(path, &names).await?.into_iter();
+                names.retain(|_| are_placeholders.next() == Some(false));
+            }
+            Ok(names)
         };
         let mut names = self.read(list).await?.unwrap_or_default();
         names.retain(|name| name != KEPT);
@@ -81,13 +90,21 @@ impl Call {
         self.context.request(self.retry, || self.action("reading"), |attempt| send(attempt.link)).await
     }
 
-    /// Sends writes as one transaction.
-    pub(super) async fn write(&self, link: &Link, writes: &[Write<'_>]) -> Result<(), MultiFault> {
+    /// Reads the node for a write, until a server answers.
+    pub(super) async fn node<'a, F>(&self, read: impl Fn(Arc<Connection>) -> F) -> Result<Node<'a>>
+    where
+        F: Future<Output = Result<Node<'a>, Fault>>,
+    {
+        self.context.request(self.retry, || self.action("reading"), |attempt| read(attempt.link)).await
+    }
+
+    /// Does [`Node::apply`].
+    pub(super) async fn write(&self, link: &Link, node: &Node<'_>, write: &Write<'_>) -> Result<bool, Fault> {
         let was_in_doubt = self.is_in_doubt.swap(true, Ordering::Relaxed);
-        let outcome = link.multi(writes).await.map(drop);
+        let outcome = node.apply(link, &[], write).await.map_err(|refused| refused.fault);
         match &outcome {
             // The next request then waits for the next link.
-            Err(MultiFault { fault: Fault::Unknown, .. }) => link.cut(),
+            Err(Fault::Unknown) => link.cut(),
             _ => self.is_in_doubt.store(was_in_doubt, Ordering::Relaxed),
         }
         outcome

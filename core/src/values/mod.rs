@@ -4,11 +4,13 @@
 //! | --- | --- |
 //! | `watch.rs` | the values one after another |
 //! | `write.rs`, `delete.rs` | the changes, and what is known after a lost response |
+//! | `node.rs` | writes to a node that may be a container |
 //! | `call.rs` | the reads and writes of one call, and its deadline |
 //! | `watcher.rs` | follows the data of a node, also for counters |
 
 mod call;
 mod delete;
+mod node;
 mod watch;
 mod watcher;
 mod write;
@@ -24,6 +26,7 @@ use crate::runtime::Subscription;
 use crate::session::{Entry, check_data};
 
 use call::Call;
+pub(crate) use node::Node;
 pub use watch::ValueWatch;
 pub(crate) use watcher::{Watcher, stream_of};
 use write::Condition;
@@ -67,8 +70,8 @@ pub struct Stored {
 }
 
 impl Stored {
-    fn of(entry: Entry) -> Stored {
-        Stored { data: entry.data, version: entry.version }
+    fn of(entry: Entry) -> Option<Stored> {
+        (!entry.is_placeholder()).then_some(Stored { data: entry.data, version: entry.version })
     }
 }
 
@@ -108,7 +111,7 @@ impl Value {
     /// # Ok(()) }
     /// ```
     pub fn get(&self) -> Op<Option<Stored>> {
-        self.op(|call| async move { Ok(call.get().await?.map(Stored::of)) })
+        self.op(|call| async move { Ok(call.get().await?.and_then(Stored::of)) })
     }
 
     /// Returns the value as the connected server has it, which may lag behind changes that other servers have acknowledged. One round
@@ -121,7 +124,7 @@ impl Value {
     /// # Ok(()) }
     /// ```
     pub fn get_stale(&self) -> Op<Option<Stored>> {
-        self.op(|call| async move { Ok(call.get_stale().await?.map(Stored::of)) })
+        self.op(|call| async move { Ok(call.get_stale().await?.and_then(Stored::of)) })
     }
 
     /// Returns the sorted names of the node's children; none if the node is missing. Linearizability, errors and cancel safety are
@@ -190,7 +193,9 @@ impl Value {
     }
 
     /// Deletes the node, and returns whether it did: `false` if the node is missing or not at `version`. `None` and -1 stand for any
-    /// version. One round trip.
+    /// version. Two round trips.
+    ///
+    /// If the node has been a directory, other libraries see an empty node in its place until the servers remove that.
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if the node has children, `INDETERMINATE` if the response is lost; otherwise those of [`set`](Value::set).
@@ -207,8 +212,14 @@ impl Value {
     pub fn delete(&self, version: Option<i32>) -> Op<bool> {
         Op::attempt(|| {
             let version = checked_version(version)?;
-            Ok(self.op(move |call| async move { delete::run(&call, version).await }))
+            Ok(self.op(move |call| async move { delete::run(&call, version, true).await }))
         })
+    }
+
+    /// Deletes a node that the caller knows is no container, so that other libraries see it gone at once. For the tooz driver.
+    #[doc(hidden)]
+    pub fn delete_persistent(&self) -> Op<bool> {
+        self.op(move |call| async move { delete::run(&call, None, false).await })
     }
 
     /// Returns a [`ValueWatch`], which follows the value. It makes no request before the first [`next`](ValueWatch::next).

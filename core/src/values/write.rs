@@ -5,8 +5,7 @@
 //! 3. If another client was faster, go to 1. A set then leaves the condition out, so that many writers do not refuse each other.
 //! 4. If the parent is missing, create it and the nodes above it, and go to 1. They are persistent, because they may get values too. Each is
 //!    written once, which tells it from a container.
-//! 5. The servers delete a container some time after its last child is gone, whatever it holds, and they do not say whether a node is one. An
-//!    empty node that was never written and has had children may be one. So step 2 also gives it a child that stays, as in `ledger/writer.rs`.
+//! 5. If the node may be a container, step 2 also keeps the servers from deleting it (`node.rs`).
 //! 6. If the response is lost, read the node behind a fence:
 //!    - If it is unchanged, send the same write again. Both have the same condition, so the one that is applied excludes the other.
 //!    - If it has changed and holds the bytes, a set is done, even if another client wrote them. A compare-and-set is not: two callers may
@@ -14,11 +13,11 @@
 //!    - Otherwise fail with `INDETERMINATE`. That includes a node that is still missing: if a second create were applied, the next delete
 //!      would let the first one through, which a paused server may still have.
 
+use super::Node;
 use super::call::Call;
 use crate::error::Result;
-use crate::ledger::KEPT;
 use crate::session::parents::{ParentsError, make_persistent_parents};
-use crate::session::{Entry, Fault, NodeMode, Refusal, Write};
+use crate::session::{Fault, NodeMode, Refusal, Write};
 
 /// The condition that the caller puts on a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,33 +29,29 @@ pub(super) enum Condition {
 
 /// Writes `data` if the condition holds, and returns whether it did.
 pub(super) async fn run(call: &Call, condition: Condition, data: &[u8]) -> Result<bool> {
-    let (path, kept) = (call.path.as_str(), call.path.child(KEPT));
-    let (mut is_contended, mut may_keep) = (false, true);
+    let path = call.path.as_str();
+    let mut is_contended = false;
     loop {
-        let before = call.get().await?;
-        let version = before.as_ref().map(|before| before.version);
+        let before = call.node(|link| async move { Node::read(&link, path).await }).await?;
+        let version = before.entry.as_ref().map(|before| before.version);
         if ![Condition::Always, Condition::Version(version)].contains(&condition) {
             return Ok(false);
         }
         let link = call.link().await?;
-        let mut writes = vec![match version {
+        let write = match version {
             None => Write::Create { path, data, mode: NodeMode::Persistent },
             // After 2^32 - 1 writes the version is -1, which is no condition.
             Some(_) => Write::Set { path, data, version: version.filter(|it| !is_contended && *it != -1) },
-        }];
-        let is_directory = |node: &Entry| is_unwritten(node) && node.children.created() > 0;
-        if may_keep && link.has_containers() && before.as_ref().is_some_and(is_directory) {
-            writes.push(Write::Create { path: &kept, data: b"", mode: NodeMode::Persistent });
-        }
-        let Err(refused) = call.write(&link, &writes).await else { return Ok(true) };
-        match refused.fault {
-            Fault::Unknown => return resolve(call, condition, data, before, &writes).await.map(|()| true),
+        };
+        let fault = match call.write(&link, &before, &write).await {
+            Ok(true) => return Ok(true),
+            Ok(false) => continue,
+            Err(fault) => fault,
+        };
+        match fault {
+            Fault::Unknown => return resolve(call, condition, data, &before, &write).await.map(|()| true),
             Fault::Gone => call.leave(&link, &Fault::Gone)?,
-            // The child is there already, or the ACL forbids children.
-            Fault::Refused(Refusal::NodeExists | Refusal::NotAuthorized) if refused.member == Some(1) => {
-                may_keep = false;
-            }
-            Fault::Refused(Refusal::NoNode) if before.is_none() => {
+            Fault::Refused(Refusal::NoNode) if version.is_none() => {
                 match make_persistent_parents(&link, &call.path).await {
                     Ok(()) => {}
                     Err(ParentsError::Fault(fault)) => call.leave(&link, &fault)?,
@@ -71,40 +66,42 @@ pub(super) async fn run(call: &Call, condition: Condition, data: &[u8]) -> Resul
     }
 }
 
-/// Does step 6 for `writes`, which were sent for the node `before`. Returns when the value is set.
+/// Does step 6 for `write`, which was sent for the node `before`. Returns when the value is set.
 async fn resolve(
     call: &Call,
     condition: Condition,
     data: &[u8],
-    before: Option<Entry>,
-    writes: &[Write<'_>],
+    before: &Node<'_>,
+    write: &Write<'_>,
 ) -> Result<()> {
     let unknown =
         |why: &str| Err(call.indeterminate(&format!("the response to a write was lost, and {why}")));
-    if matches!(writes[0], Write::Set { version: None, .. }) {
+    if matches!(write, Write::Set { version: None, .. }) {
         return unknown("other clients write the node too");
     }
     loop {
-        let Some(now) = call.get().await? else { return unknown("the node is missing") };
-        if before.as_ref().is_none_or(|before| (before.czxid, before.version) != (now.czxid, now.version)) {
+        let Some(now) = call.get().await?.filter(|now| !now.is_placeholder()) else {
+            return unknown("the node is missing");
+        };
+        if before
+            .entry
+            .as_ref()
+            .is_none_or(|before| (before.czxid, before.version) != (now.czxid, now.version))
+        {
             return match condition {
                 _ if now.data != data => unknown("another client has written the node"),
                 // An unwritten node may be a container that another client has created.
-                Condition::Always if !is_unwritten(&now) => Ok(()),
+                Condition::Always if !now.is_unwritten() => Ok(()),
                 _ => unknown("the node holds its bytes, which another client may have written too"),
             };
         }
         let link = call.link().await?;
-        match call.write(&link, writes).await.map_err(|refused| refused.fault) {
-            Ok(()) => return Ok(()),
+        match call.write(&link, before, write).await {
+            Ok(true) => return Ok(()),
+            Ok(false) => return unknown("another client has changed the node"),
             Err(Fault::Refused(Refusal::BadVersion | Refusal::NoNode)) => {}
             Err(fault @ Fault::Refused(_)) => return Err(fault.into_error(&call.action("writing"))),
             Err(fault) => call.leave(&link, &fault)?,
         }
     }
-}
-
-/// Returns whether the node is as the recipes of all libraries create their parents.
-fn is_unwritten(node: &Entry) -> bool {
-    node.version == 0 && node.data.is_empty()
 }

@@ -38,7 +38,7 @@ fn a_counter_that_was_a_parent_keeps_its_value() {
     let hits = Client::connect(zookeeper.hosts()).wait().unwrap().counter("/hits");
     assert_eq!(hits.get().timeout(TIMEOUT).wait().unwrap(), 5);
     hits.delete().timeout(TIMEOUT).wait().unwrap();
-    assert!(observer.exists("/hits").unwrap().is_none());
+    assert!(eventually(TIMEOUT, || observer.exists("/hits").unwrap().is_none()));
 }
 
 #[test]
@@ -121,5 +121,5 @@ fn a_value_that_was_a_parent_keeps_its_bytes() {
         assert!(value.children().timeout(TIMEOUT).wait().unwrap().is_empty());
         assert!(value.delete(None).timeout(TIMEOUT).wait().unwrap());
     }
-    assert_eq!(observer.children("/").unwrap().unwrap(), ["zookeeper"]);
+    assert!(eventually(TIMEOUT, || observer.children("/").unwrap().unwrap() == ["zookeeper"]));
 }

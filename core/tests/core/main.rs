@@ -41,6 +41,7 @@ mod newer_formats;
 mod objects;
 mod once;
 mod once_schedule;
+mod placeholders;
 mod reentrant_mutex;
 mod retry;
 mod revocation;

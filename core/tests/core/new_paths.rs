@@ -1,11 +1,11 @@
-//! A lock for each order and a counter for each user: what new paths cost, and that their directories do not pile up.
+//! A lock for each order and a counter for each user: what new paths cost.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, all_at_once, outcomes_at_once, started, while_paused};
-use zkcoord::{Client, ErrorCode, Guard, Lookup, Scheme, Turn};
-use zkcoord_testkit::{Op, Proxy, ZooKeeper, eventually};
+use zkcoord::{Client, ErrorCode, Guard, Lookup, Turn};
+use zkcoord_testkit::{Op, Proxy, ZooKeeper};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -13,9 +13,6 @@ const HOUR: Duration = Duration::from_secs(3600);
 const ALL: i32 = 31;
 const WRITE: i32 = 2;
 const CREATE: i32 = 4;
-
-/// The most idle directories that a client keeps.
-const KEPT: usize = 1024 + 240;
 
 fn setup() -> (Sandbox, Proxy, Client) {
     let sandbox = Sandbox::new();
@@ -116,34 +113,12 @@ fn a_lost_response_on_a_new_path_leaves_one_node() {
 }
 
 #[test]
-fn a_client_deletes_the_idle_directories_that_only_it_has_used() {
+fn a_client_leaves_idle_directories_to_the_server() {
     let zookeeper =
         ZooKeeper::builder().java_option("-Dznode.container.checkIntervalMs=3600000").start().unwrap();
-    for suffix in ["", "/lock"] {
-        let sandbox = Sandbox::on(&zookeeper);
-        let (client, observer) = (sandbox.client_with(&zookeeper.hosts(), 2 * TIMEOUT), &sandbox.observer);
-        for name in ["shared", "written", "replaced", "guarded", "twice", "twice", "again"] {
-            cycle(&client, &format!("/locks/{name}"));
-        }
-        cycle(&sandbox.client(), "/locks/shared");
-        observer.set(&sandbox.path("/locks/written"), b"data").unwrap();
-        observer.delete(&sandbox.path("/locks/replaced")).unwrap();
-        observer.create(&sandbox.path("/locks/replaced"), b"").unwrap();
-        observer.set_permissions(&sandbox.path("/locks/guarded"), ALL & !WRITE).unwrap();
-        done(done(client.mutex("/locks/kazoo").scheme(Scheme::Kazoo).acquire()).release());
-        let held = done(client.mutex("/locks/held").acquire());
-        let left_after = |orders, expected: [&str; 6]| {
-            lock_orders(&client, orders, suffix);
-            assert!(eventually(TIMEOUT, || sandbox.children("/orders").len() <= KEPT));
-            let mut left = sandbox.children("/locks");
-            left.sort();
-            assert_eq!(left, expected);
-        };
-        left_after(0..2000, ["guarded", "held", "kazoo", "replaced", "shared", "written"]);
-        done(held.release());
-        cycle(&client, "/locks/again");
-        left_after(2000..4000, ["again", "guarded", "kazoo", "replaced", "shared", "written"]);
-    }
+    let sandbox = Sandbox::on(&zookeeper);
+    lock_orders(&sandbox.client_with(&zookeeper.hosts(), 2 * TIMEOUT), 0..2000, "/lock");
+    assert_eq!(sandbox.children("/orders").len(), 2000);
 }
 
 #[test]

@@ -86,7 +86,12 @@ fn what_has_expired_is_deleted_and_nothing_else_is_touched() {
     }
     assert!(counted.dry_run && !report.dry_run);
     assert!((1..=report.examined).contains(&progress.recv_timeout(TIMEOUT).unwrap().examined));
-    assert_eq!((sandbox.children("/old"), sandbox.children("/counter")), (vec![], vec![]));
+    // The window may have been a container, so it leaves a placeholder for the server to delete.
+    assert!(sandbox.children("/old").iter().all(|name| name == "window"));
+    assert_eq!(
+        (client.value("/old").children().wait().unwrap(), sandbox.children("/counter")),
+        (vec![], vec![])
+    );
     assert_eq!(client.counter("/counter").get().wait().unwrap(), 7);
     assert_eq!(tree(&sandbox, "/live"), before);
     guard.check().unwrap();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::protocol::{Data, Event, Millis, SessionId};
-use crate::tree::{Tree, Trigger};
+use crate::tree::{Action, Transaction, Tree, Trigger};
 
 /// A transaction, and the true time at which the first server applied it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,14 +24,20 @@ pub struct Incarnation {
 #[derive(Debug, Default)]
 pub struct Journal {
     pub nodes: BTreeMap<String, Vec<Incarnation>>,
+    /// The transactions in which the servers deleted what they took for an empty container.
+    pub container_deletes: Vec<Commit>,
     /// The time of each transaction in the log.
     pub(crate) times: Vec<Millis>,
 }
 
 impl Journal {
     /// Records a transaction that `tree` has just applied. A node that it both created and deleted leaves no trace.
-    pub(crate) fn record(&mut self, commit: Commit, events: &[Trigger], tree: &Tree) {
-        self.times.push(commit.time);
+    pub(crate) fn record(&mut self, txn: &Transaction, time: Millis, events: &[Trigger], tree: &Tree) {
+        let commit = Commit { zxid: txn.zxid, time };
+        self.times.push(time);
+        if matches!(txn.action, Action::DeleteContainer(_)) {
+            self.container_deletes.push(commit);
+        }
         for Trigger { path, event, .. } in events.iter().filter(|it| it.event != Event::ChildrenChanged) {
             let past = self.nodes.entry(path.clone()).or_default();
             match (past.last_mut().filter(|last| last.deleted.is_none()), tree.nodes().get(path)) {

@@ -12,6 +12,8 @@ pub(crate) struct Leader {
     /// The proposals that wait for a quorum, with the `sync` requests between them.
     pub(crate) outstanding: VecDeque<Outstanding>,
     pub(crate) last_zxid: i64,
+    /// The paths of the empty containers that it has found, and has yet to delete.
+    pub(crate) listed: VecDeque<String>,
 }
 
 #[derive(Debug)]
@@ -45,7 +47,13 @@ impl Leader {
         now: Millis,
     ) -> Leader {
         let last_zxid = i64::from(epoch) << 32;
-        let mut leader = Leader { tick, sessions: BTreeMap::new(), outstanding: VecDeque::new(), last_zxid };
+        let mut leader = Leader {
+            tick,
+            sessions: BTreeMap::new(),
+            outstanding: VecDeque::new(),
+            last_zxid,
+            listed: VecDeque::new(),
+        };
         sessions.iter().for_each(|(session, timeout)| leader.track(*session, *timeout, now));
         leader
     }

@@ -17,6 +17,7 @@
 //! | `server.rs` | connections, the order of responses, watches |
 //! | `leader.rs` | the expiry of sessions |
 //! | `replication.rs` | the way of a request through the leader |
+//! | `containers.rs` | the deletion of empty containers |
 //! | `membership.rs` | faults of servers, and elections |
 //! | `journal.rs` | the past of every node |
 //! | `standalone.rs` | the single server behind `zkcoord-memory-server` |
@@ -26,6 +27,7 @@
 #![forbid(unsafe_code)]
 
 mod acl;
+mod containers;
 mod journal;
 mod leader;
 mod membership;
@@ -67,6 +69,10 @@ pub struct Config {
     pub backlog_end: Millis,
     /// The time between two searches for empty containers.
     pub container_interval: Millis,
+    /// The time between two deletes of the containers that one search has found.
+    pub container_pause: Millis,
+    /// An enforced limit on the number of nodes whose paths start with a prefix.
+    pub quota: Option<(&'static str, usize)>,
     /// The servers behave as 3.8.0 instead of 3.9: `exists` needs no permission, and the creates of a multi, except those of
     /// containers, have the default instead of their stat (ZOOKEEPER-4026).
     pub is_old: bool,
@@ -86,6 +92,8 @@ impl Default for Config {
             log_delay: 0,
             backlog_end: 0,
             container_interval: 60_000,
+            container_pause: 0,
+            quota: None,
             is_old: false,
             seed: 0,
         }
@@ -194,7 +202,9 @@ impl Ensemble {
             journal: None,
             config,
         };
-        ensemble.peers.iter_mut().for_each(|peer| peer.server.tree.is_old = ensemble.config.is_old);
+        for tree in ensemble.peers.iter_mut().map(|peer| &mut peer.server.tree) {
+            (tree.is_old, tree.quota) = (ensemble.config.is_old, ensemble.config.quota);
+        }
         ensemble.change_roles();
         ensemble.set_timer(ensemble.config.tick / 2 + ensemble.config.report_phase, Timer::Reports);
         ensemble.set_timer(ensemble.config.tick / 2, Timer::Expiry);

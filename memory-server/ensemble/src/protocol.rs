@@ -165,6 +165,7 @@ pub enum Code {
     AuthFailed = -115,
     SessionMoved = -118,
     NoWatcher = -121,
+    QuotaExceeded = -125,
     Throttled = -127,
 }
 

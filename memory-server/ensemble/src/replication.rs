@@ -14,7 +14,7 @@ use crate::protocol::{
 };
 use crate::server::{Connection, WaitsFor};
 use crate::tree::{Action, Origin, Transaction};
-use crate::{Commit, Ensemble, Envelope, Peer, Role, START, Timer};
+use crate::{Ensemble, Envelope, Peer, Role, START, Timer};
 
 /// A message between a follower and its leader.
 #[derive(Debug)]
@@ -214,7 +214,14 @@ impl Ensemble {
     }
 
     /// Proposes a transaction (step 2).
-    fn propose(&mut self, at: usize, session: SessionId, users: Vec<User>, origin: Origin, action: Action) {
+    pub(crate) fn propose(
+        &mut self,
+        at: usize,
+        session: SessionId,
+        users: Vec<User>,
+        origin: Origin,
+        action: Action,
+    ) {
         let is_replicated = !self.followers_in_reach(at).is_empty();
         let acknowledgement = Millis::from(self.config.servers > 1);
         let logged =
@@ -270,7 +277,7 @@ impl Ensemble {
             if let Some(journal) =
                 self.journal.as_mut().filter(|journal| journal.times.len() < server.applied)
             {
-                journal.record(Commit { zxid: txn.zxid, time: self.now }, &events, &server.tree);
+                journal.record(txn, self.now, &events, &server.tree);
             }
         }
         let applied = self.peers.iter().map(|peer| peer.server.applied).min().unwrap_or(0);
@@ -306,14 +313,6 @@ impl Ensemble {
     pub(crate) fn expire(&mut self, at: usize, session: SessionId) {
         let action = Action::Request(Request::CloseSession);
         self.handle_now(at, at, Message::Forward { session, users: Vec::new(), origin: None, action });
-    }
-
-    pub(crate) fn delete_containers(&mut self) {
-        self.set_timer(self.now + self.config.container_interval, Timer::Containers);
-        let Some(at) = self.leader().filter(|at| !self.peers[*at].is_paused) else { return };
-        for path in self.peers[at].server.tree.empty_containers() {
-            self.propose(at, 0, Vec::new(), None, Action::DeleteContainer(path));
-        }
     }
 }
 

@@ -58,6 +58,8 @@ pub struct Tree {
     pub(crate) sessions: BTreeMap<SessionId, u64>,
     /// See [`Config::is_old`](crate::Config::is_old).
     pub(crate) is_old: bool,
+    /// See [`Config::quota`](crate::Config::quota).
+    pub(crate) quota: Option<(&'static str, usize)>,
 }
 
 /// An event for the watches of a path.
@@ -74,6 +76,8 @@ struct Effects {
     /// The nodes as they were, with which a multi that fails is undone.
     before: Vec<(String, Option<Node>)>,
     events: Vec<Trigger>,
+    /// The prefix whose quota was used up beforehand. Earlier members of a multi do not count (`ZooKeeperServer.checkQuota`).
+    full: Option<&'static str>,
 }
 
 impl Default for Tree {
@@ -83,6 +87,7 @@ impl Default for Tree {
             ephemerals: BTreeSet::new(),
             sessions: BTreeMap::new(),
             is_old: false,
+            quota: None,
         }
     }
 }
@@ -153,7 +158,9 @@ impl Tree {
 
     /// Applies a transaction. Returns its result, and the events for watches.
     pub(crate) fn apply(&mut self, txn: &Transaction) -> (Result<Response, Code>, Vec<Trigger>) {
-        let mut effects = Effects::default();
+        let count = |prefix| self.nodes.keys().filter(|path| path.starts_with(prefix)).count();
+        let full = self.quota.and_then(|(prefix, limit)| (count(prefix) >= limit).then_some(prefix));
+        let mut effects = Effects { full, ..Effects::default() };
         let mut result = Ok(Response::Done);
         match &txn.action {
             Action::OpenSession { timeout } => drop(self.sessions.insert(txn.session, *timeout)),
@@ -265,6 +272,8 @@ impl Tree {
             return Err(Code::NodeExists);
         } else if above.stat.owner != 0 {
             return Err(Code::NoChildrenForEphemerals);
+        } else if effects.full.is_some_and(|prefix| path.starts_with(prefix)) {
+            return Err(Code::QuotaExceeded);
         }
         let owner = if matches!(mode, Mode::Ephemeral | Mode::EphemeralSequential) { txn.session } else { 0 };
         let (zxid, time) = (txn.zxid, txn.time);

@@ -5,7 +5,7 @@
 //! 2. Pin the node (`ledger/pin.rs`), and list its children. If it can have none, its version takes the place of the pin.
 //! 3. One `multi` deletes the pin, the records, the stripes and the node. This is the moment at which the counter is deleted. If it is
 //!    refused because children have come or gone, or if the reply is lost, go to 1. If it arrives late, it deletes nothing, because
-//!    its pin is gone.
+//!    its pin is gone. A node that may be a container leaves a placeholder (`session/link/containers.rs`).
 //! 4. If the children are too many for one request, delete the records and merge the stripes before, in pages, and go to 1. Neither
 //!    changes the sum.
 //! 5. A node with other children is also a directory, and stays. Merge its stripes, and set the default as every other change does
@@ -19,11 +19,12 @@ use super::{Counter, CounterFormat, Encoding};
 use crate::context::Context;
 use crate::counters::stripes::{LIVE, is_stripe, live_of, merge_stripes};
 use crate::error::{Error, ErrorCode, Result};
-use crate::ledger::{KEPT, Ledger, NodePin, STRIPED, delete_each, is_record, page_size};
+use crate::ledger::{Ledger, NodePin, STRIPED, delete_each, is_record, page_size};
 use crate::metrics::Instruments;
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
-use crate::session::{Connection, Fault, Link, Refusal, Write};
+use crate::session::containers::KEPT;
+use crate::session::{Connection, Entry, Fault, Link, Refusal, Write};
 
 /// The number of times that step 4 may remove nothing.
 const MAX_STALLS: usize = 10;
@@ -155,7 +156,7 @@ impl Deletion {
             Err(Fault::Refused(Refusal::NoNode)) => return Ok(Attempt::Deleted),
             node => node?,
         };
-        if *self.czxid.get_or_insert(node.czxid) != node.czxid {
+        if *self.czxid.get_or_insert(node.czxid) != node.czxid || node.is_placeholder() {
             return Ok(Attempt::Deleted);
         }
         if let Err(error) = self.encoding.decode(path, &node) {
@@ -180,8 +181,7 @@ impl Deletion {
         if stays || names.len() > page_size(path) {
             return self.reduce(link, if stays { &[] } else { &names }, pin.as_ref()).await;
         }
-        let version = pin.is_none().then_some(node.version);
-        self.delete_all(link, &names, pin, version).await
+        self.delete_all(link, &names, pin, &node).await
     }
 
     /// Does step 3.
@@ -190,7 +190,7 @@ impl Deletion {
         link: &Link,
         names: &[String],
         pin: Option<NodePin>,
-        version: Option<i32>,
+        node: &Entry,
     ) -> Result<Attempt, Fault> {
         let stripes: Vec<_> =
             names.iter().filter(|name| is_stripe(name)).map(|name| self.path.child(name)).collect();
@@ -205,9 +205,11 @@ impl Deletion {
         paths.retain(|path| pin.as_ref().is_none_or(|pin| pin.path() != path));
         let mut writes = Vec::from_iter(pin.as_ref().map(NodePin::delete));
         writes.extend(paths.iter().map(|path| Write::Delete { path, version: None }));
+        let version = pin.is_none().then_some(node.version);
         writes.push(Write::Delete { path: self.path.as_str(), version });
+        let may_be_container = node.is_directory() || names.iter().any(|name| name == KEPT);
         let was_in_doubt = std::mem::replace(&mut self.is_in_doubt, true);
-        let Err(fault) = link.multi(&writes).await else {
+        let Err(fault) = link.delete_stored(self.path.as_str(), may_be_container, &writes).await else {
             pin.into_iter().for_each(NodePin::forget);
             return Ok(Attempt::Deleted);
         };

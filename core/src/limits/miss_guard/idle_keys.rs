@@ -5,7 +5,7 @@
 //!
 //! 1. A key is noted when its last lookup in this client ends, and when its tombstone is deleted.
 //! 2. When [`BATCH`] keys are noted, those without children or an operator's ACL are deleted. A server refuses that if a child
-//!    was created meanwhile. So nothing is deleted that the servers could not delete at the same moment.
+//!    was created meanwhile. Only another such container can take its place, so this is safe (`session/link/containers.rs`).
 //! 3. A key that has children is noted again by the client whose child goes last.
 //! 4. The rest is left to the servers: fewer keys than a batch, and those that were under way when the connection was lost.
 

@@ -5,6 +5,8 @@
 //! 2. If the lock's node is gone, the write fails with `LOCK_LOST`, and nothing was written. The same holds after a reported loss, when the
 //!    node may still exist for a moment. The exception is a planned hand-over: the next holder waits for the node, so step 1 alone decides.
 //! 3. If the connection is lost, the write may have been applied. It fails with `INDETERMINATE` and is not tried again.
+//!
+//! The node is read before step 1 if it may be a container (`values/node.rs`).
 
 use std::sync::Arc;
 
@@ -12,7 +14,8 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::locks::held::hold::Hold;
 use crate::op::Deadline;
 use crate::path::ZnodePath;
-use crate::session::{Fault, Loss, NodeMode, Refusal, Session, Tenant, Write, check_data};
+use crate::session::{Fault, Loss, MultiFault, NodeMode, Refusal, Session, Tenant, Write, check_data};
+use crate::values::Node;
 
 /// A write that takes effect only while a lock is held.
 #[derive(Debug)]
@@ -63,25 +66,49 @@ pub(crate) async fn run(
         let node = holds.get(node).map_or("", |hold| hold.held_node().node());
         Error::new(ErrorCode::LockLost, format!("lock {node} is gone; {path} was not written"))
     };
-    let timed_out = || Error::unanswered(format!("{path} was not written: not connected within the timeout"));
-    let link = match deadline.is_once() {
-        // A holder that has resigned is not told again when its session ends.
-        true if session.is_gone() => return Err(lost(0)),
-        true => session.linked_now().ok_or_else(|| {
-            Error::new(ErrorCode::ConnectionLost, format!("{path} was not written: not connected"))
-        })?,
-        false => deadline.run(session.link()).await.ok_or_else(timed_out)?.map_err(|_| lost(0))?,
-    };
-    // The loss may have been reported while there was no connection.
-    holds.iter().try_for_each(|hold| hold.check_writable())?;
-    let checks = holds.iter().map(|hold| Write::Check { path: hold.held_node().node() });
-    let writes: Vec<_> = checks.chain([write.request(path)]).collect();
-    let outcome = deadline.run(link.multi(&writes)).await;
+    let timed_out =
+        || Error::unanswered(format!("{path} was not written: no server responded within the timeout"));
+    let not_connected =
+        || Error::new(ErrorCode::ConnectionLost, format!("{path} was not written: not connected"));
     let unknown = |why: &str| {
         Err(Error::new(ErrorCode::Indeterminate, format!("{path} may or may not be written: {why}")))
     };
-    let Some(outcome) = outcome else { return unknown("the timeout passed before the server answered") };
-    let Err(fault) = outcome else { return Ok(()) };
+    let checks: Vec<_> = holds.iter().map(|hold| Write::Check { path: hold.held_node().node() }).collect();
+    // A create needs the read only if its path is taken, and a node that has been written is no directory.
+    let mut reads =
+        !matches!(write, FencedWrite::Create { .. } | FencedWrite::Set { version: Some(1..), .. });
+    let (link, fault) = loop {
+        let link = match deadline.is_once() {
+            // A holder that has resigned is not told again when its session ends.
+            true if session.is_gone() => return Err(lost(0)),
+            true => session.linked_now().ok_or_else(not_connected)?,
+            false => deadline.run(session.link()).await.ok_or_else(timed_out)?.map_err(|_| lost(0))?,
+        };
+        let read = match reads {
+            true => deadline.run(Node::read_if_allowed(&link, path)).await.ok_or_else(timed_out)?,
+            false => Ok(Node::plain(path)),
+        };
+        // The loss may have been reported while there was no connection.
+        holds.iter().try_for_each(|hold| hold.check_writable())?;
+        let node = match read {
+            Ok(node) => node,
+            Err(Fault::Unknown) if deadline.is_once() => return Err(not_connected()),
+            Err(Fault::Unknown) => {
+                deadline.run(session.wait_reconnect(&link)).await.ok_or_else(timed_out)?;
+                continue;
+            }
+            Err(fault) => break (link, MultiFault::whole(fault)),
+        };
+        match deadline.run(node.apply(&link, &checks, &write.request(path))).await {
+            None => return unknown("the timeout passed before the server answered"),
+            Some(Ok(true)) => return Ok(()),
+            Some(Ok(false)) => {}
+            Some(Err(MultiFault { fault: Fault::Refused(Refusal::NodeExists), .. })) if !reads => {
+                reads = true
+            }
+            Some(Err(fault)) => break (link, fault),
+        }
+    };
     match (fault.refusal(), &fault.fault) {
         (Some((Refusal::NoNode, member)), _) if member < holds.len() => {
             // The node may not be watched yet, and the guard must not say that it is held after this error.

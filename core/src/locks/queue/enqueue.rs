@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::{OptionFuture, join};
 
 use super::blocker::identity;
-use super::node_name::{ContenderName, Kind, Scheme, prefix};
+use super::node_name::{ContenderName, Kind, prefix};
 use super::order;
 use super::own_node::{NodeState, OwnNode};
 use super::position::is_used_up;
@@ -13,7 +13,7 @@ use super::{Interruption, LockAttempt, State, View};
 use crate::locks::succession::{GrantReceiver, OwnPositions, Successions};
 use crate::path::name_of;
 use crate::session::parents::{ParentsError, make_directory};
-use crate::session::{Created, DirectoryHint, Fault, Grouping, Link, Listing, Refusal, Session};
+use crate::session::{Created, Fault, Grouping, Link, Listing, Refusal, Session};
 
 impl LockAttempt {
     /// Creates the attempt's node. Returns it, and the state in which the attempt goes on.
@@ -86,13 +86,10 @@ impl LockAttempt {
             // Ahead of the create, so that this attempt does not wait for a lock that the client has lost.
             drop(session.delete_lost_in(&link, &self.directory));
             let _room = link.claim(&self.directory, &marker).map_err(|refusal| self.refused(refusal))?;
-            let hint = DirectoryHint {
-                is_missing: std::mem::take(&mut self.directory_is_missing),
-                // kazoo fails if a directory vanishes, and a miss guard deletes its own.
-                is_disposable: self.scheme != Scheme::Kazoo && self.kind != Kind::Load,
-            };
+            let is_missing = std::mem::take(&mut self.directory_is_missing);
             self.made_directory = false;
-            let create = link.create_grouped(self.directory.child(&marker), identity.clone(), grouping, hint);
+            let create =
+                link.create_grouped(self.directory.child(&marker), identity.clone(), grouping, is_missing);
             let lists = lists && !create.expects_new_directory();
             let state = NodeState::Pending { marker, create };
             let node = self.own_node.insert(OwnNode { session: session.clone(), state, position: None });

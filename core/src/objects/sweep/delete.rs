@@ -21,6 +21,7 @@ use crate::context::{Context, PerClient};
 use crate::locks::queue::inspect::GROUP;
 use crate::once;
 use crate::path::{SWEEP_PIN, name_of};
+use crate::session::containers::Placeholder;
 use crate::session::{Connection, Fault, Link, NodeMode, Refusal, Session, Write};
 
 /// Locked while a client may have pins. Two sweeps of one session could not tell theirs apart.
@@ -94,8 +95,14 @@ async fn pin_and_delete(
     }
 
     let unchanged: Vec<_> = (0..pins.len()).filter(|index| outcomes[*index].is_ok()).collect();
-    let deletes: Vec<_> =
-        unchanged.iter().map(|index| deletes(&garbage[*index], pins[*index].as_deref())).collect();
+    let placeholders: Vec<_> = garbage
+        .iter()
+        .map(|node| (node.is_kept() && link.may_have_containers()).then(|| Placeholder::at(&node.path)))
+        .collect();
+    let deletes: Vec<_> = unchanged
+        .iter()
+        .map(|&index| deletes(&garbage[index], pins[index].as_deref(), placeholders[index].as_ref()))
+        .collect();
     for (index, deleted) in unchanged.into_iter().zip(requests::write(link, &deletes).await?) {
         outcomes[index] = deleted;
     }
@@ -107,11 +114,19 @@ async fn pin_and_delete(
 }
 
 /// Returns the writes of step 3.
-fn deletes<'a>(node: &'a Garbage, pin: Option<&'a str>) -> Vec<Write<'a>> {
+fn deletes<'a>(
+    node: &'a Garbage,
+    pin: Option<&'a str>,
+    placeholder: Option<&'a Placeholder<'a>>,
+) -> Vec<Write<'a>> {
     let nodes =
         node.parts.iter().map(|(path, version, _)| (path, *version)).chain([(&node.path, node.version)]);
     let deletes = nodes.map(|(path, version)| Write::Delete { path, version: Some(version) });
-    pin.map(unpin).into_iter().chain(deletes).collect()
+    pin.map(unpin)
+        .into_iter()
+        .chain(deletes)
+        .chain(placeholder.into_iter().flat_map(Placeholder::create))
+        .collect()
 }
 
 fn unpin(path: &str) -> Write<'_> {

@@ -6,11 +6,12 @@
 use super::SweepOptions;
 use super::report::Kind;
 use crate::counters::window_counter;
-use crate::ledger::{self, KEPT};
+use crate::ledger;
 use crate::limits::{miss_guard, rate_limiter};
 use crate::once::{self, Record};
 use crate::path::name_of;
 use crate::session::Entry;
+use crate::session::containers::KEPT;
 use crate::shards;
 
 /// The path of a node, its version, and the transaction that created it.
@@ -53,6 +54,13 @@ pub(super) struct Garbage {
     pub(super) czxid: i64,
     pub(super) version: i32,
     pub(super) parts: Vec<Versioned>,
+}
+
+impl Garbage {
+    /// Returns whether its delete leaves a placeholder (`session/link/containers.rs`).
+    pub(super) fn is_kept(&self) -> bool {
+        self.parts.iter().any(|(path, ..)| name_of(path) == KEPT)
+    }
 }
 
 impl Content {

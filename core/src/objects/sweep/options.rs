@@ -61,7 +61,8 @@ impl SweepOptions {
     /// Also deletes the nodes below the path that have no data, and no children any more, such as the directories of free locks.
     ///
     /// The servers do not tell which program has created such a node, so set this only if no other needs one below the path. ZooKeeper
-    /// deletes those of zkcoord by itself, 10,000 a minute by default.
+    /// deletes those of zkcoord by itself, 10,000 a minute by default. It may have listed one already, and then deletes whatever takes its
+    /// place, so do not set this where values, counters or limiters are stored at the paths of former directories.
     ///
     /// # Examples
     /// ```

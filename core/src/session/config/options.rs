@@ -14,6 +14,7 @@ use crate::session::protocol::Acl;
 #[derive(Clone)]
 pub(crate) struct ClientOptions {
     pub(crate) hosts: ConnectString,
+    pub(crate) creates_chroot: bool,
     pub(crate) session_timeout: Duration,
     pub(crate) connect_timeout: Duration,
     pub(crate) identity: Arc<str>,

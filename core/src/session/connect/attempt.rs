@@ -114,7 +114,7 @@ impl<'a> Attempt<'a> {
         };
         let chroot = options.hosts.chroot.as_ref().map_or("/", |chroot| chroot.as_str());
         if resumed.is_none() {
-            match self.in_time(find_or_create_chroot(&opened.client, chroot)).await? {
+            match self.in_time(find_or_create_chroot(&opened.client, chroot, options.creates_chroot)).await? {
                 // So even a client that has done nothing yet recognizes an empty server.
                 Ok(last_change) => facts.seen.note("/", last_change),
                 Err(error) => {

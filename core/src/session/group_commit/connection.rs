@@ -8,7 +8,7 @@ use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::directories::{Directories, DirectoryHint};
+use super::new_directories::Directories;
 use super::pending_create::{PendingCreate, Progress};
 use super::tokens::Tokens;
 use super::transaction::Transaction;
@@ -67,26 +67,17 @@ impl Connection {
         prefix: String,
         data: Arc<str>,
         grouping: Grouping,
-        hint: DirectoryHint,
+        directory_is_missing: bool,
     ) -> PendingCreate {
         let guess = match grouping {
             Grouping::Deferred => 0,
-            _ if hint.is_missing => 1,
+            _ if directory_is_missing => 1,
             _ => self.directories.lock().predict(directory_of(&prefix)),
         };
-        let is_disposable = hint.is_disposable && self.has_containers();
         let (reply, answer) = oneshot::channel();
         let progress = Arc::<Progress>::default();
-        let create = Member::Create {
-            prefix,
-            data,
-            grouping,
-            lookups: 0,
-            guess,
-            is_disposable,
-            progress: progress.clone(),
-            reply,
-        };
+        let create =
+            Member::Create { prefix, data, grouping, lookups: 0, guess, progress: progress.clone(), reply };
         match grouping {
             Grouping::Deferred => self.group_commit.defer(create, Instant::now()),
             Grouping::Separate | Grouping::Shared => self.group_commit.create(create),

@@ -24,15 +24,13 @@
 //! 6. A create or a listing whose caller no longer waits is left out.
 //! 7. The create of an attempt that has to wait for its lock anyway may be deferred for [`MAX_DEFERRAL`], to go out with a release of that
 //!    lock to a successor (`succession.rs`), or with other creates of the same queue.
-//! 8. A directory that is probably missing is created together with its first node (`new_directories.rs`), and deleted when it has become
-//!    idle (`directories.rs`).
+//! 8. A directory that is probably missing is created together with its first node (`new_directories.rs`).
 //! 9. The reads and transactions of ledgers wait in the same way, and go out in requests of their own (`transaction.rs`).
 //!
 //! Requests that go out again do not count as being under way in step 2: nothing new waits for them. This file keeps the requests that wait;
 //! `connection.rs` adds them, and `sender.rs` sends them and has the limits of step 2.
 
 mod connection;
-mod directories;
 mod missing_directories;
 mod new_directories;
 mod pending_create;
@@ -55,7 +53,6 @@ use transaction::Transaction;
 use write::Member;
 
 pub(crate) use connection::Connection;
-pub(crate) use directories::DirectoryHint;
 pub(crate) use pending_create::PendingCreate;
 pub(crate) use write::Grouping;
 
@@ -222,16 +219,7 @@ mod tests {
             let (reply, answer) = oneshot::channel();
             self.0.push(answer);
             let (prefix, data, progress) = (prefix.to_owned(), "".into(), Default::default());
-            Member::Create {
-                prefix,
-                data,
-                grouping,
-                lookups: 0,
-                guess: 0,
-                is_disposable: false,
-                progress,
-                reply,
-            }
+            Member::Create { prefix, data, grouping, lookups: 0, guess: 0, progress, reply }
         }
     }
 

@@ -4,7 +4,8 @@
 //! node were new, the next one is created in the same `multi` as its contender. That also proves that the contender is first, so the queue
 //! is not listed. A wrong guess is refused as a whole, and the create is sent again the usual way.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 /// The most levels that are predicted to be missing. `/orders/8231/lock` has two.
 const MAX_LEVELS: usize = 3;
@@ -15,9 +16,46 @@ const LIKELY: u8 = 4;
 /// The number of nodes that have a score. Beyond it, all are learned again.
 const MAX_TRENDS: usize = 128;
 
+/// The number of directories whose use can be remembered.
+const MAX_USED: u16 = 1 << 14;
+
+/// What one connection knows about lock directories.
+#[derive(Debug, Default)]
+pub(super) struct Directories {
+    trends: Trends,
+    /// The exceptions to the trends, indexed by part of a path's hash and tagged with another. A collision costs a wrong guess.
+    used: HashMap<u16, u16>,
+}
+
+impl Directories {
+    /// Returns how many levels at the end of `directory` are probably missing.
+    pub(super) fn predict(&self, directory: &str) -> usize {
+        let levels = self.trends.predict(directory);
+        if levels > 0 && self.was_used(directory) { 0 } else { levels }
+    }
+
+    /// Notes that a contender was created in `directory`, of which so many levels were `missing`.
+    pub(super) fn note(&mut self, directory: &str, missing: usize) {
+        if missing > 0 || !self.was_used(directory) {
+            self.trends.learn(directory, missing);
+            self.used.extend([slot_and_tag(directory)]);
+        }
+    }
+
+    fn was_used(&self, directory: &str) -> bool {
+        let (slot, tag) = slot_and_tag(directory);
+        self.used.get(&slot) == Some(&tag)
+    }
+}
+
+fn slot_and_tag(directory: &str) -> (u16, u16) {
+    let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(directory);
+    (hash as u16 % MAX_USED, (hash >> 16) as u16)
+}
+
 /// The nodes below which directories were recently created.
 #[derive(Debug, Default)]
-pub(super) struct Trends(BTreeMap<Box<str>, Trend>);
+struct Trends(BTreeMap<Box<str>, Trend>);
 
 #[derive(Debug)]
 struct Trend {
@@ -29,7 +67,7 @@ struct Trend {
 
 impl Trends {
     /// Returns how many levels at the end of `directory` are probably missing.
-    pub(super) fn predict(&self, directory: &str) -> usize {
+    fn predict(&self, directory: &str) -> usize {
         let is_likely = |(levels, base): &(usize, &str)| {
             self.0.get(*base).is_some_and(|trend| trend.levels == *levels && trend.score >= LIKELY)
         };
@@ -37,7 +75,7 @@ impl Trends {
     }
 
     /// Learns how many levels of `directory` were in fact `missing`.
-    pub(super) fn learn(&mut self, directory: &str, missing: usize) {
+    fn learn(&mut self, directory: &str, missing: usize) {
         for (levels, base) in bases(directory) {
             match (self.0.get_mut(base).filter(|trend| trend.levels == levels), levels == missing) {
                 (Some(trend), true) => trend.score = (trend.score + 1).min(2 * LIKELY),

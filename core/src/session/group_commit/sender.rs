@@ -12,7 +12,6 @@ use futures_util::FutureExt;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
 use super::connection::Connection;
-use super::directories::delete_idle;
 use super::missing_directories::find_missing;
 use super::transaction::{Transaction, batches, commit};
 use super::write::{FollowUp, Group, Member, groups, write};
@@ -61,7 +60,6 @@ pub(super) async fn run(connection: Arc<Connection>) {
                     sender.settle(answered).await;
                 }
                 sender.find_directories().await;
-                sender.delete_directories().await;
                 sender.send_next().await;
             }
             _ = &mut ended => break,
@@ -232,14 +230,6 @@ impl<'a> Sender<'a> {
         let containers = group.containers.clone();
         self.containers.extend(containers.iter().cloned());
         self.send(counted, containers, write(self.connection.clone(), group)).await;
-    }
-
-    /// Deletes idle directories, if enough new ones were created (step 8).
-    async fn delete_directories(&mut self) {
-        loop {
-            let Some(due) = self.connection.directories.lock().take_due() else { return };
-            self.send(0, Vec::new(), delete_idle(self.connection.clone(), due)).await;
-        }
     }
 
     /// Looks for the directories of the creates that were refused for want of one.

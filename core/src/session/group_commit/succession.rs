@@ -5,7 +5,6 @@
 //! transaction instead of two. The same is done if the lock will soon return to another thread of the client.
 
 use super::connection::Connection;
-use super::directories::Along;
 use crate::path::directory_of;
 use crate::session::protocol::{MultiFault, Write, Written};
 
@@ -23,7 +22,7 @@ impl Connection {
             match self.multi(&writes[skipped..]).await {
                 Ok(mut written) => {
                     let witnessed = written.first().and_then(Written::mzxid);
-                    create.answer(self, written.pop().unwrap_or(Written::Other), witnessed, Along::default());
+                    create.answer(self, written.pop().unwrap_or(Written::Other), witnessed, 0);
                     return Ok(());
                 }
                 Err(fault) => {

@@ -8,11 +8,8 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use futures_util::future::{OptionFuture, join};
-
 use super::Reply;
 use super::connection::Connection;
-use super::directories::Along;
 use super::missing_directories::{without_container, without_guesses};
 use super::pending_create::Progress;
 use super::transaction::Transaction;
@@ -47,8 +44,6 @@ pub(super) enum Member {
         lookups: u8,
         /// The number of directories above it that are assumed to be missing without a lookup (`new_directories.rs`).
         guess: usize,
-        /// Whether directories that are created for it are deleted when they are idle (`directories.rs`).
-        is_disposable: bool,
         progress: Arc<Progress>,
         reply: Reply<Created>,
     },
@@ -133,14 +128,13 @@ pub(super) async fn write(connection: Arc<Connection>, mut group: Group) -> Foll
     }
     group.members.iter().for_each(Member::note_sent);
     let is_guess = group.is_guess();
-    if group.members.len() == 1 && !is_guess && !group.members[0].needs_probe(&connection) {
-        return write_alone(&connection, &mut group).await;
+    if group.len() == 1 && !group.members[0].needs_probe(&connection) {
+        return write_alone(&connection, group.members.remove(0)).await;
     }
-    let probe = ZxidProbe::for_group(&connection, &group.members);
+    let probe = ZxidProbe::for_group(&connection, &group);
     let outcome = connection.multi(&probe.writes(&group)).await;
     match outcome {
-        Ok(mut written) => {
-            written.drain(..group.containers.len().min(written.len()));
+        Ok(written) => {
             probe.answer(&connection, group, written);
             FollowUp::default()
         }
@@ -162,25 +156,13 @@ pub(super) async fn write(connection: Arc<Connection>, mut group: Group) -> Foll
     }
 }
 
-/// Sends the only member of a group. Its missing directories go out before it, in a request of their own: it needs no probe
-/// then, whose create and delete would count in the sequence numbers.
-async fn write_alone(connection: &Connection, group: &mut Group) -> FollowUp {
-    let Some(member) = group.members.pop() else { return FollowUp::default() };
-    let writes: Vec<_> = group.container_writes().collect();
-    let directories = (!writes.is_empty()).then(|| Box::pin(connection.multi(&writes)));
-    let (made, written) = join(OptionFuture::from(directories), member.send_alone(connection)).await;
-    if let Ok(Some(created)) = &written {
-        let levels =
-            if matches!(made, Some(Ok(_))) { member.take_levels(&mut set_of(&group.containers)) } else { 0 };
-        member.note_directory(connection, created.czxid, Along { levels, probe: false });
+/// Sends a member in a request of its own.
+async fn write_alone(connection: &Connection, member: Member) -> FollowUp {
+    let written = member.send_alone(connection).await;
+    if written.is_ok() {
+        member.note_directory(connection, 0);
     }
-    group.members.extend(member.answer_alone(written));
-    match made.and_then(Result::err).map(|fault| (fault.fault, fault.member)) {
-        Some((Fault::Refused(refusal), Some(index))) if !group.members.is_empty() => {
-            Box::pin(without_container(connection, std::mem::take(group), index, &refusal)).await
-        }
-        _ => FollowUp { parent_unknown: std::mem::take(&mut group.members), ..FollowUp::default() },
-    }
+    FollowUp { parent_unknown: Vec::from_iter(member.answer_alone(written)), ..FollowUp::default() }
 }
 
 /// Returns what remains of a refused group without the member that was refused.
@@ -234,10 +216,12 @@ impl ZxidProbe {
     /// The number of the probe's own writes.
     const WRITES: usize = 3;
 
-    fn for_group(connection: &Connection, members: &[Member]) -> ZxidProbe {
-        let mut creates = members.iter().enumerate();
+    fn for_group(connection: &Connection, group: &Group) -> ZxidProbe {
+        // Every server reports the `czxid` of a container.
+        let has_witness = !group.containers.is_empty() && connection.has_containers();
+        let mut creates = group.members.iter().enumerate();
         let first = creates.find_map(|(index, member)| Some((index, member.directory()?)));
-        match first.filter(|_| connection.tokens.need_witness()) {
+        match first.filter(|_| !has_witness && connection.tokens.need_witness()) {
             // It follows the first create, because a client that may create that node may create the probe beside it.
             Some((index, directory)) => ZxidProbe {
                 path: format!("{directory}/_zkcoord-{}", uuids::random().simple()),
@@ -272,13 +256,16 @@ impl ZxidProbe {
 
     /// Answers the members of a group that was applied.
     fn answer(&self, connection: &Connection, group: Group, mut written: Vec<Written>) {
+        let of_container = match written.drain(..group.containers.len().min(written.len())).next() {
+            Some(Written::Created { czxid: czxid @ 1.., .. }) => Some(czxid),
+            _ => None,
+        };
         let own = self.behind.map_or(0..0, |behind| behind + 1..behind + 1 + ZxidProbe::WRITES);
-        let zxid = written.drain(own).find_map(|written| written.mzxid());
+        let zxid = written.drain(own).find_map(|written| written.mzxid()).or(of_container);
         let mut containers = set_of(&group.containers);
-        for (index, (member, written)) in group.members.into_iter().zip(written).enumerate() {
-            let along =
-                Along { levels: member.take_levels(&mut containers), probe: self.behind == Some(index) };
-            member.answer(connection, written, zxid, along);
+        for (member, written) in group.members.into_iter().zip(written) {
+            let levels = member.take_levels(&mut containers);
+            member.answer(connection, written, zxid, levels);
         }
     }
 }
@@ -300,9 +287,8 @@ impl Group {
 
     /// Leaves out the creates that nobody waits for, and their directories: most servers never delete a container that has had no child.
     fn drop_unwanted(&mut self) {
-        let before = self.members.len();
         self.members.retain(|member| !member.is_unwanted());
-        if self.members.len() < before {
+        if !self.containers.is_empty() {
             let needed: HashSet<_> =
                 self.members.iter().filter_map(Member::directory).flat_map(chain_to).collect();
             self.containers.retain(|path| needed.contains(path.as_str()));
@@ -350,9 +336,9 @@ impl Member {
             .map_or(0, |directory| upwards_from(directory).take_while(|path| created.remove(*path)).count())
     }
 
-    fn note_directory(&self, connection: &Connection, czxid: i64, along: Along) {
-        if let Member::Create { prefix, is_disposable, .. } = self {
-            connection.directories.lock().note(directory_of(prefix), czxid, along, *is_disposable);
+    fn note_directory(&self, connection: &Connection, missing: usize) {
+        if let Some(directory) = self.directory() {
+            connection.directories.lock().note(directory, missing);
         }
     }
 
@@ -417,12 +403,13 @@ impl Member {
     }
 
     /// Answers a member of a `multi` that was applied. `witnessed` is the number of the transaction, if a write in it has reported that.
+    /// `levels` is the number of directories that were created for the member.
     pub(super) fn answer(
         self,
         connection: &Connection,
         written: Written,
         witnessed: Option<i64>,
-        along: Along,
+        levels: usize,
     ) {
         let created = match written {
             Written::Created { path, czxid } => {
@@ -430,10 +417,10 @@ impl Member {
             }
             _ => None,
         };
-        created.iter().for_each(|created| self.note_directory(connection, created.czxid, along));
+        self.note_directory(connection, levels);
         match (self, created) {
             (Member::Create { progress, reply, .. }, Some(created)) => {
-                if along.levels > 0 {
+                if levels > 0 {
                     progress.note_made_directory();
                 }
                 drop(reply.send(Ok(created)));
@@ -459,7 +446,7 @@ pub(super) fn chain_to(directory: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the path of a directory, and then those of its ancestors from the bottom up.
-pub(super) fn upwards_from(directory: &str) -> impl Iterator<Item = &str> {
+fn upwards_from(directory: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(directory), |path| Some(directory_of(path)))
         .take_while(|path| !path.is_empty())
 }

@@ -10,12 +10,14 @@
 //! | --- | --- |
 //! | `requests.rs`, `exchange.rs` | the requests, and the steps that all of them take |
 //! | `fences.rs`, `parents.rs` | fences that the reads of one moment share; missing parent nodes |
+//! | `containers.rs` | keeps the servers from deleting data along with empty directories |
 //! | `lease.rs`, `server_clock.rs` | until when the servers must honour the session; the leader's time |
 //! | `heartbeat.rs`, `high_water.rs` | the requests of an idle holder or waiter; the newest change that the client has seen |
 //! | `traffic.rs`, `throttling.rs` | overdue responses; requests that an overloaded server throttles |
 //! | `ephemerals.rs` | keeps the ephemeral paths of a session within the limit of the servers |
 //! | `multi_read.rs`, `unlistable.rs`, `server_facts.rs` | requests that some servers cannot answer |
 
+pub(crate) mod containers;
 mod ephemerals;
 mod exchange;
 mod fences;

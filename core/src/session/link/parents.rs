@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Link;
+use super::containers::Placeholder;
 use crate::error::Error;
 use crate::path::ZnodePath;
 use crate::session::protocol::{Fault, NodeMode, Refusal, Write};
@@ -31,9 +32,9 @@ impl ParentsError {
     }
 }
 
-/// Creates `path` and every missing node above it, as container nodes, as Curator does for its parents. The server deletes
-/// a container some time after its last child is gone. On a server without containers the nodes are persistent. Nodes that already
-/// exist are left as they are. A chroot that has been deleted is created again.
+/// Creates `path` and every missing node above it, as container nodes, as Curator does for its parents. Each is a [`Placeholder`], so
+/// the server deletes it even if the caller's own create is refused or never sent. On a server without containers the nodes are
+/// persistent. Nodes that already exist are left as they are. A chroot that has been deleted is created again.
 pub(crate) async fn make_directory(link: &Link, path: &ZnodePath) -> Result<(), ParentsError> {
     let chain: Vec<&str> = path.ancestors().chain([path.as_str()]).collect();
     make_chain(link, &chain, NodeMode::Container).await
@@ -53,15 +54,14 @@ async fn make_chain(link: &Link, chain: &[&str], mode: NodeMode) -> Result<(), P
     let mut depth = chain.len() - 1;
     while depth < chain.len() {
         let (path, data) = (chain[depth], &b""[..]);
-        let created = match mode {
-            NodeMode::Container => link.create(path, data, mode).await.map(drop),
-            _ => {
-                let writes = [Write::Create { path, data, mode }, Write::Set { path, data, version: None }];
-                Box::pin(link.multi(&writes)).await.map(drop).map_err(|refused| refused.fault)
-            }
+        let (placeholder, create) = (Placeholder::at(path), Write::Create { path, data, mode });
+        let writes = match mode {
+            NodeMode::Container if link.has_containers() => placeholder.create().to_vec(),
+            NodeMode::Container => vec![create],
+            _ => vec![create, Write::Set { path, data, version: None }],
         };
-        match created {
-            Ok(()) | Err(Fault::Refused(Refusal::NodeExists)) => depth += 1,
+        match Box::pin(link.multi(&writes)).await.map_err(|refused| refused.fault) {
+            Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => depth += 1,
             Err(Fault::Refused(Refusal::NoNode)) if depth > 0 => depth -= 1,
             Err(Fault::Refused(Refusal::NoNode)) => make_chroot(link).await?,
             Err(fault) => return Err(ParentsError::new(fault, &format!("creating {path}"))),
@@ -96,9 +96,17 @@ pub(crate) async fn make_chroot(link: &Link) -> Result<(), ParentsError> {
 /// refuses every request. Returns the zxid of its last change, or 0 if that is not known.
 ///
 /// It looks first, because a client may be allowed to use a node whose parent it may not change.
-pub(crate) async fn find_or_create_chroot(client: &Client, chroot: &str) -> Result<i64, wire::Error> {
+pub(crate) async fn find_or_create_chroot(
+    client: &Client,
+    chroot: &str,
+    may_create: bool,
+) -> Result<i64, wire::Error> {
     if let Some(zxid) = last_change(client, chroot).await? {
         return Ok(zxid);
+    }
+    if !may_create {
+        tracing::warn!(chroot, "the chroot does not exist");
+        return Ok(0);
     }
     create_chroot(client, chroot).await?;
     Ok(last_change(client, chroot).await?.unwrap_or(0))

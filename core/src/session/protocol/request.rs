@@ -8,6 +8,7 @@ use super::fault::Fault;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NodeMode {
     Persistent,
+    PersistentSequential,
     Ephemeral,
     EphemeralSequential,
     /// The server deletes it some time after its last child is gone (from ZooKeeper 3.5.3).
@@ -20,7 +21,7 @@ impl NodeMode {
     }
 
     pub(crate) fn is_sequential(self) -> bool {
-        self == NodeMode::EphemeralSequential
+        matches!(self, NodeMode::PersistentSequential | NodeMode::EphemeralSequential)
     }
 }
 

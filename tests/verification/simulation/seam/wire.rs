@@ -271,6 +271,7 @@ impl Client {
                 let mode = match mode {
                     NodeMode::Container if self.has_containers => model::Mode::Container,
                     NodeMode::Container | NodeMode::Persistent => model::Mode::Persistent,
+                    NodeMode::PersistentSequential => model::Mode::PersistentSequential,
                     NodeMode::Ephemeral => model::Mode::Ephemeral,
                     NodeMode::EphemeralSequential => model::Mode::EphemeralSequential,
                 };
@@ -407,6 +408,7 @@ impl From<Error> for Fault {
             Failure::Refused(Code::NotEmpty) => Refusal::NotEmpty,
             Failure::Refused(Code::BadVersion) => Refusal::BadVersion,
             Failure::Refused(Code::NoAuth | Code::InvalidAcl) => Refusal::NotAuthorized,
+            Failure::Refused(Code::QuotaExceeded) => Refusal::Quota,
             Failure::Refused(Code::Throttled) => Refusal::Throttled,
             Failure::Refused(code) => Refusal::Other(format!("{code:?}")),
         })

@@ -35,7 +35,7 @@ checks! {
     CallMeetsItsDeadline, TimeoutIsDue, ClosedFollowsClose, ConnectionWasLost, ResponseWasMissed,
     NoInternalError,
     // run.rs
-    NoTaskIsLeft, NoNodeIsLeft, NoWatchIsLeft, WriteGetsItsOwnResponse,
+    NoTaskIsLeft, NoNodeIsLeft, NoDirectoryIsLeft, NoWatchIsLeft, WriteGetsItsOwnResponse,
     // connections.rs
     WaitersDoNotWrite, SilentAddressLosesNothing, EmptyServerIsRefused, RestoreIsNoticed, RestoreRevivesNoLock,
     RestoreDropsReservations,
@@ -63,6 +63,8 @@ checks! {
     ReleaseDeletesTheNode, DeletionIsNoticed,
     // miss_guard.rs
     SharedValueIsCurrent, OneLoadAtATime, AbsenceFollowsAMiss, KeyIsAbsentAtItsThreshold,
+    // nested.rs
+    AcknowledgedWriteStays,
     // once.rs
     StatusShowsSuccess, StatusShowsTheRun, NextRunIsOnSchedule, OneRunAtATime, DoneJobHasRun,
     JobRunsOnlyWhenDue, RunningJobIsLocked,

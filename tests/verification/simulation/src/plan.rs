@@ -92,6 +92,8 @@ impl Plan {
                 log_delay: 0,
                 backlog_end: duration,
                 container_interval: one_of(&[60_000, 60_000, 1000]),
+                container_pause: 6,
+                quota: None,
                 is_old: chance(0.5),
                 seed: fastrand::u64(..),
             },

@@ -22,7 +22,7 @@ use zkcoord_world::{self as world, Detail, History, Host, Violation};
 use crate::caller::Caller;
 use crate::plan::Plan;
 use crate::random::{one_of, up_to};
-use crate::workloads::{Choice, Workload, year};
+use crate::workloads::{Choice, Workload, nested, year};
 use crate::{faults, program};
 
 /// The time after the work within which a run must end.
@@ -61,7 +61,11 @@ fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
     // Drawn apart from the rest, so that a seed keeps its run when workloads are added.
     let (name, make) = one_of(workloads);
     fastrand::seed(seed.rotate_left(32) ^ 0x5eed);
-    let plan = if name == year::NAME { year::plan() } else { Plan::random() };
+    let plan = match name {
+        year::NAME => year::plan(),
+        nested::NAME => nested::plan(),
+        _ => Plan::random(),
+    };
     let mut builder = Builder::new_current_thread();
     let runtime = builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
     runtime.build().expect("a runtime is made").block_on(async {
@@ -165,6 +169,12 @@ fn check_servers(plan: &Plan) {
         )
     });
     check!(NoNodeIsLeft, node.is_none(), "{node:?}");
+    // The servers never delete a container that has had no child.
+    let unused = world::observe(|ensemble| {
+        let mut nodes = ensemble.tree().nodes().iter();
+        nodes.find(|(_, node)| node.is_container && node.stat.cversion == 0).map(|(path, _)| path.clone())
+    });
+    check!(NoDirectoryIsLeft, unused.is_none(), "{unused:?}");
     // zookeeper-client does not repeat the removal of a watch that a server has throttled.
     if !plan.faults.contains(&faults::Kind::Throttle) {
         check!(NoWatchIsLeft, watch.is_none(), "{watch:?}");

@@ -167,6 +167,7 @@ fn error(number: i32) -> Code {
         -114 => Code::InvalidAcl,
         -118 => Code::SessionMoved,
         -121 => Code::NoWatcher,
+        -125 => Code::QuotaExceeded,
         _ => panic!("the model does not have the error {number}"),
     }
 }

@@ -25,6 +25,7 @@ use zkcoord_ensemble::{Acl, Config, Data, Mode, Request, Write};
 use zkcoord_memory_server::MemoryServer;
 use zkcoord_testkit::{Builder, Observer, ZooKeeper, eventually};
 
+const CONNECT: Step = Step::Connect { connection: 0, server: 0, session: None, user: None };
 const THREADS: usize = 4;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -66,9 +67,7 @@ fn the_same_containers_are_deleted() {
     let mut real = Clients::new(Real::new(&zookeeper));
     let mut model = Clients::new(Model::new(config(&zookeeper)));
     let (requests, paths) = forest(&mut Rng::with_seed(1));
-    for step in
-        [Step::Connect { connection: 0, server: 0, session: None, user: None }, Step::Send(0, requests)]
-    {
+    for step in [CONNECT, Step::Send(0, requests)] {
         assert_eq!(model.run(&step), real.run(&step));
     }
     let before = model.servers.tree().nodes().len();
@@ -85,6 +84,63 @@ fn the_same_containers_are_deleted() {
     real.run(&Step::Send(0, vec![Request::Multi([&nested[..], &[delete("/last/inner/leaf")]].concat())]));
     assert!(eventually(TIMEOUT, || observer.exists("/last").unwrap().is_none()));
     assert_eq!(left(), expected);
+}
+
+#[test]
+fn a_node_that_replaces_a_listed_container_is_deleted() {
+    // One delete a second.
+    let zookeeper = builder(1, 20).java_option("-Dznode.container.maxPerMinute=60").start().unwrap();
+    let observer = Observer::connect(&zookeeper.hosts()).unwrap();
+    let mut real = Clients::new(Real::new(&zookeeper));
+    let mut model = Clients::new(Model::new(Config { container_pause: 1000, ..config(&zookeeper) }));
+    let paths = || (0..30).map(|number| format!("/top/{number}"));
+    let emptied = paths().flat_map(|path| {
+        let child = format!("{path}/child");
+        [create(&path, Mode::Container), create(&child, Mode::Persistent), delete(&child)]
+    });
+    let writes = [create("/top", Mode::Persistent)].into_iter().chain(emptied).collect();
+    for step in [CONNECT, Step::Send(0, vec![Request::Multi(writes)])] {
+        assert_eq!(model.run(&step), real.run(&step));
+    }
+    let replacements = paths().flat_map(|path| [delete(&path), create(&path, Mode::Persistent)]);
+    let replace = Step::Send(0, replacements.map(Request::Write).collect());
+
+    let left = || observer.children("/top").unwrap().unwrap().len();
+    assert!(eventually(TIMEOUT, || left() < 30));
+    real.run(&replace);
+    assert!(eventually(TIMEOUT, || left() < 30));
+
+    let left = |model: &Model| model.tree().nodes()["/top"].stat.children;
+    while left(&model.servers) == 30 {
+        model.servers.wait(500);
+        model.run(&Step::Send(0, vec![Request::Sync]));
+    }
+    model.run(&replace);
+    model.servers.wait(2000);
+    assert!(left(&model.servers) < 30);
+}
+
+#[test]
+fn a_quota_refuses_the_same_creates() {
+    let zookeeper = builder(1, i32::MAX).java_option("-Dzookeeper.enforceQuota=true").start().unwrap();
+    let mut real = Clients::new(Real::new(&zookeeper));
+    let mut model = Clients::new(Model::new(Config { quota: Some(("/top", 3)), ..config(&zookeeper) }));
+    let mut is_refused = |step| {
+        let answers = real.run(&step);
+        assert_eq!(model.run(&step), answers);
+        format!("{answers:?}").contains("QuotaExceeded")
+    };
+    let multi = |writes: &[Write]| Step::Send(0, vec![Request::Multi(writes.to_vec())]);
+    let node = |path| create(path, Mode::Persistent);
+    assert!(!is_refused(CONNECT) && !is_refused(multi(&[node("/top")])));
+    let observer = Observer::connect(&zookeeper.hosts()).unwrap();
+    observer.create_all("/zookeeper/quota/top").unwrap();
+    observer.create("/zookeeper/quota/top/zookeeper_limits", b"count=-1,bytes=-1=;countHardLimit=3").unwrap();
+    observer.create("/zookeeper/quota/top/zookeeper_stats", b"count=0,bytes=0").unwrap();
+    assert!(!is_refused(multi(&["/top/a", "/top/b", "/top/c"].map(node))));
+    assert!(!is_refused(multi(&[delete("/top/c"), node("/other")])));
+    assert!(is_refused(multi(&[delete("/top/b"), node("/top/b")])));
+    assert!(!is_refused(multi(&[delete("/top/b")])) && !is_refused(multi(&[node("/top/b")])));
 }
 
 /// Returns requests that create random trees and then delete most of their leaves, and all paths.

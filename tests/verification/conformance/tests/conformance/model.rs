@@ -28,7 +28,7 @@ impl Model {
         self.wait(20 * self.ensemble.config().container_interval);
     }
 
-    fn wait(&mut self, time: Millis) {
+    pub(crate) fn wait(&mut self, time: Millis) {
         self.now += time;
         self.ensemble.advance(self.now);
         for (connection, message) in self.ensemble.take_output() {

@@ -13,6 +13,7 @@ mod limits;
 mod linearizability;
 mod locks;
 mod miss_guard;
+pub mod nested;
 mod once;
 mod permits;
 mod queues;
@@ -78,6 +79,7 @@ const ALL: &[Choice] = &[
     ("election", |plan| Arc::new(locks::Locks::new(locks::Recipe::Election, plan))),
     ("connections", |_| Arc::new(connections::Connections)),
     ("short-lived", |plan| Arc::new(short_lived::ShortLived::new(plan))),
+    (nested::NAME, |_| Arc::new(nested::Nested::default())),
     ("counter", |_| Arc::new(counter::Counters::new())),
     ("damaged-counter", |_| Arc::new(counter::Counters::damaged())),
     ("unique-numbers", |_| Arc::new(unique_numbers::UniqueNumbers::default())),

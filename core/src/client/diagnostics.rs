@@ -1,0 +1,83 @@
+//! Reads that only the command line needs.
+
+use futures_util::future::join_all;
+
+use super::Client;
+use crate::context::Attempt;
+use crate::op::Op;
+use crate::path::ZnodePath;
+use crate::session::{Fault, Link};
+
+/// The number of children that stand for all in an estimate.
+const SAMPLE: usize = 50;
+
+/// A node with more children is not listed, because the response could be too long.
+const MAX_LISTED: usize = 100_000;
+
+impl Client {
+    /// Returns the path of the client's chroot if there is no such node.
+    #[doc(hidden)]
+    pub fn missing_chroot(&self) -> Op<Option<String>> {
+        Op::attempt(|| {
+            let context = self.context.get()?.clone();
+            Ok(Op::new(&context.runtime().clone(), |deadline| async move {
+                let Some(chroot) = &context.options().hosts.chroot else { return Ok(None) };
+                let find = |Attempt { link, .. }| async move { link.next_number("/").await };
+                let request = context.request(deadline.retry(), || "reading the chroot".to_owned(), find);
+                let found = context.bounded(deadline).answer(request).await?;
+                Ok(found.is_none().then(|| chroot.as_str().to_owned()))
+            }))
+        })
+    }
+
+    /// Returns the node at or above `path` that has the most empty directories, and an estimate of their number. Only nodes with more
+    /// children than `above` are examined.
+    #[doc(hidden)]
+    pub fn empty_directories(&self, path: &str, above: usize) -> Op<(String, usize)> {
+        Op::attempt(|| {
+            let (context, path) = (self.context.get()?.clone(), ZnodePath::parse("path", path)?);
+            Ok(Op::new(&context.runtime().clone(), move |deadline| async move {
+                let nodes: &Vec<_> =
+                    &["/"].into_iter().chain(path.ancestors()).chain([path.as_str()]).collect();
+                let count = |Attempt { link, .. }| async move {
+                    let mut most = (0, "/");
+                    for node in nodes {
+                        match count_empty(&link, node, above).await {
+                            Err(Fault::Refused(_)) => {}
+                            count => most = most.max((count?, node)),
+                        }
+                    }
+                    Ok((most.1.to_owned(), most.0))
+                };
+                let request = context.request(deadline.retry(), || "counting directories".to_owned(), count);
+                context.bounded(deadline).answer(request).await
+            }))
+        })
+    }
+}
+
+async fn count_empty(link: &Link, parent: &str, above: usize) -> Result<usize, Fault> {
+    let count = link.get(parent).await?.children.count;
+    if count <= above {
+        return Ok(0);
+    } else if count > MAX_LISTED {
+        return Ok(count);
+    }
+    let (names, parent) = (link.children(parent).await?, parent.trim_end_matches('/'));
+    let sample = names.iter().step_by(count.div_ceil(SAMPLE));
+    let sample: Vec<_> = sample.map(|name| is_empty(link, format!("{parent}/{name}"))).collect();
+    let found = join_all(sample).await;
+    Ok(count * found.iter().filter(|is_empty| matches!(is_empty, Ok(true))).count() / found.len().max(1))
+}
+
+/// Returns whether a node is a directory with nothing but a chain of directories below it, such as `/orders/8231/lock`.
+async fn is_empty(link: &Link, mut path: String) -> Result<bool, Fault> {
+    loop {
+        let entry = link.get(&path).await?;
+        if !entry.is_directory() || entry.children.count != 1 {
+            return Ok(entry.is_directory() && entry.children.count == 0);
+        }
+        let Some(name) = link.children(&path).await?.pop() else { return Ok(true) };
+        path = format!("{path}/{name}");
+    }
+}

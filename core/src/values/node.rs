@@ -1,0 +1,155 @@
+//! Writes plain bytes by the rules of `session/link/containers.rs`, for values and for the writes of guards.
+
+use std::sync::Arc;
+
+use crate::session::containers::{KEPT, Placeholder};
+use crate::session::{Entry, Fault, Link, MultiFault, NodeMode, Refusal, Write, Written};
+
+/// What was found at a path that is about to be written.
+#[derive(Debug)]
+pub(crate) struct Node<'a> {
+    path: &'a str,
+    kind: Kind,
+    /// `None` if the node counts as missing, or was not read.
+    pub(super) entry: Option<Entry>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Missing,
+    Placeholder,
+    Directory,
+    /// It has the child [`KEPT`].
+    Kept,
+    Plain,
+}
+
+impl<'a> Node<'a> {
+    /// Returns a node that is written exactly as the caller says.
+    pub(crate) fn plain(path: &'a str) -> Node<'a> {
+        Node { path, kind: Kind::Plain, entry: None }
+    }
+
+    /// Reads the node behind a fence.
+    pub(super) async fn read(link: &Arc<Link>, path: &'a str) -> Result<Node<'a>, Fault> {
+        let entry = match link.get_fenced(path).await {
+            Err(Fault::Refused(Refusal::NoNode)) => {
+                return Ok(Node { path, kind: Kind::Missing, entry: None });
+            }
+            entry => entry?,
+        };
+        let kind = if entry.is_placeholder() {
+            return Ok(Node { path, kind: Kind::Placeholder, entry: None });
+        } else if entry.children.count > 0 && link.next_number(&format!("{path}/{KEPT}")).await?.is_some() {
+            Kind::Kept
+        } else if entry.is_directory() && link.may_have_containers() {
+            Kind::Directory
+        } else {
+            Kind::Plain
+        };
+        Ok(Node { path, kind, entry: Some(entry) })
+    }
+
+    /// Like [`read`](Node::read), for a write that needs no permission to read.
+    pub(crate) async fn read_if_allowed(link: &Arc<Link>, path: &'a str) -> Result<Node<'a>, Fault> {
+        match Node::read(link, path).await {
+            Err(Fault::Refused(Refusal::NotAuthorized)) => Ok(Node::plain(path)),
+            node => node,
+        }
+    }
+
+    /// Applies a write to the node, in one transaction behind `checks`. Returns `false` if the node has to be read again first.
+    pub(crate) async fn apply(
+        &self,
+        link: &Link,
+        checks: &[Write<'_>],
+        write: &Write<'_>,
+    ) -> Result<bool, MultiFault> {
+        let (kept, placeholder) = (format!("{}/{KEPT}", self.path), Placeholder::at(self.path));
+        let keep = Write::Create { path: &kept, data: b"", mode: NodeMode::Persistent };
+        let (before, after) = match (write, self.kind) {
+            (Write::Create { .. }, Kind::Placeholder) => (placeholder.delete().to_vec(), vec![keep]),
+            (Write::Set { .. }, Kind::Directory) => (vec![], vec![keep]),
+            (Write::Set { .. }, Kind::Kept) => (vec![], vec![Write::Check { path: &kept }]),
+            (Write::Delete { .. }, Kind::Kept) => {
+                (vec![Write::Delete { path: &kept, version: None }], vec![])
+            }
+            (Write::Set { .. } | Write::Delete { .. }, Kind::Missing | Kind::Placeholder) => {
+                link.multi(checks).await?;
+                return Err(MultiFault {
+                    fault: Fault::Refused(Refusal::NoNode),
+                    member: Some(checks.len()),
+                });
+            }
+            _ => (vec![], vec![]),
+        };
+        let writes = [checks, &before, std::slice::from_ref(write), &after].concat();
+        let own = checks.len() + before.len();
+        let outcome = match write {
+            Write::Delete { .. } => link.delete_stored(self.path, self.kind != Kind::Plain, &writes).await,
+            _ => match link.multi(&writes).await {
+                Ok(written) => return self.keep_replacement(link, &kept, written.last()).await,
+                Err(fault) => Err(fault),
+            },
+        };
+        let Err(fault) = outcome else { return Ok(true) };
+        let Some((refusal, member)) = fault.refusal().filter(|(_, member)| *member >= checks.len()) else {
+            return Err(fault);
+        };
+        match (refusal, write) {
+            (Refusal::NotEmpty, Write::Delete { .. })
+                if member == own && self.delete_placeholders(link).await? =>
+            {
+                Ok(false)
+            }
+            (Refusal::NotEmpty, Write::Delete { .. }) => Err(fault),
+            _ if member == own => Err(fault),
+            (Refusal::NoNode | Refusal::NodeExists | Refusal::BadVersion | Refusal::NotEmpty, _) => Ok(false),
+            // The ACL forbids children.
+            (Refusal::NotAuthorized, Write::Set { .. }) => link.multi(&writes[..=own]).await.map(|_| true),
+            _ => Err(fault),
+        }
+    }
+
+    /// Protects a directory that took the place of a plain node between the read and a set. Returns `false` if that came too late.
+    async fn keep_replacement(
+        &self,
+        link: &Link,
+        kept: &str,
+        last: Option<&Written>,
+    ) -> Result<bool, MultiFault> {
+        if let (Some(Written::Set { czxid, children, .. }), Some(read)) = (last, &self.entry)
+            && *czxid != read.czxid
+            && children.created() > 0
+        {
+            return match link.create(kept, b"", NodeMode::Persistent).await {
+                Err(Fault::Refused(Refusal::NoNode)) => Ok(false),
+                Ok(_) | Err(Fault::Refused(_)) => Ok(true),
+                Err(Fault::Unknown | Fault::Gone) => Err(MultiFault::whole(Fault::Unknown)),
+            };
+        }
+        Ok(true)
+    }
+
+    /// Clears the way for a delete if all children count as missing. Returns whether they do.
+    async fn delete_placeholders(&self, link: &Link) -> Result<bool, MultiFault> {
+        let mut names = match link.children(self.path).await {
+            Err(Fault::Refused(refusal)) => return Ok(refusal == Refusal::NoNode),
+            names => names.map_err(MultiFault::whole)?,
+        };
+        // Only a node that is read before each attempt can be deleted with this child.
+        names.retain(|name| name != KEPT || self.entry.is_none());
+        if link.are_placeholders(self.path, &names).await.map_err(MultiFault::whole)?.contains(&false) {
+            return Ok(false);
+        }
+        for name in names {
+            let path = format!("{}/{name}", self.path);
+            match link.multi(&Placeholder::at(&path).delete()).await.map_err(|refused| refused.fault) {
+                Ok(_) | Err(Fault::Refused(Refusal::NoNode)) => {}
+                Err(Fault::Refused(_)) => return Ok(false),
+                Err(fault) => return Err(MultiFault::whole(fault)),
+            }
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,116 @@
+//! Data at the paths of directories that the server is about to delete.
+
+use std::time::Duration;
+
+use crate::support::{Sandbox, TIMEOUT, all_at_once};
+use zkcoord::{Client, ErrorCode, Guard, Op};
+use zkcoord_testkit::{Observer, ZooKeeper, eventually};
+
+fn done<T: Send + 'static>(op: Op<T>) -> T {
+    op.timeout(TIMEOUT).wait().unwrap()
+}
+
+fn cycle(client: &Client, path: &str) {
+    done(done(client.mutex(path).acquire()).release());
+}
+
+/// Ways of storing data at the path of a directory.
+const WAYS: [fn(&Client, &Guard, &str); 6] = [
+    |client, _, path| {
+        done(client.value(path).delete(None));
+        done(client.value(path).set("paid"));
+    },
+    |client, _, path| {
+        done(client.value(path).set("open"));
+        assert!(done(client.value(path).delete(None)));
+        assert!(done(client.value(path).compare_and_set(None, "paid")));
+    },
+    |client, _, path| {
+        done(client.counter(path).delete());
+        done(client.counter(path).exactly_once(false).add(1));
+    },
+    |client, _, path| {
+        done(client.counter(path).add(1));
+        done(client.counter(path).delete());
+        done(client.value(path).set("paid"));
+    },
+    |client, guard, path| {
+        let _keeps_the_directory = done(client.mutex(path).acquire());
+        done(guard.set_data(path, "paid", None));
+    },
+    |client, guard, path| {
+        done(client.value(path).set("open"));
+        done(guard.delete(path, None));
+        done(guard.create(path, "paid"));
+    },
+];
+
+#[test]
+fn data_survives_the_deletion_of_the_directory_that_it_replaced() {
+    let builder = ZooKeeper::builder().java_option("-Dznode.container.checkIntervalMs=200");
+    let zookeeper = builder.java_option("-Dznode.container.maxPerMinute=1200").start().unwrap();
+    let sandbox = Sandbox::on(&zookeeper);
+    let (client, locker) = (sandbox.client(), sandbox.client());
+    let guard = done(client.mutex("/guard").acquire());
+    let paths = Vec::from_iter((0..60).map(|order| format!("/orders/{order}")));
+    // The end of the session empties all directories at once, so they get on one list.
+    let _locks = all_at_once(paths.iter().map(|path| locker.mutex(path).acquire()).collect());
+    done(locker.close());
+    assert!(eventually(TIMEOUT, || sandbox.children("/orders").len() < paths.len()));
+    paths.iter().zip(WAYS.iter().cycle()).for_each(|(path, store)| store(&client, &guard, path));
+    cycle(&client, "/later/lock");
+    assert!(eventually(TIMEOUT, || sandbox.observer.exists(&sandbox.path("/later")).unwrap().is_none()));
+    let is_lost = |path: &&String| done(client.value(path).get()).is_none_or(|stored| stored.data.is_empty());
+    assert_eq!(Vec::from_iter(paths.iter().filter(is_lost)), [""; 0]);
+}
+
+#[test]
+fn a_deleted_directory_counts_as_missing() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let guard = done(client.mutex("/guard").acquire());
+    let (parent, value) = (client.value("/orders"), client.value("/orders/1"));
+    done(parent.set("all"));
+    cycle(&client, "/orders/1");
+    done(value.set("open"));
+    let watch = value.watch();
+    assert!(done(watch.next()).is_some() && done(value.delete(None)));
+
+    assert_eq!([done(value.get()), done(value.get_stale()), done(watch.next())], [None, None, None]);
+    assert!(!done(value.delete(None)) && !done(value.compare_and_set(Some(0), "late")));
+    assert!(done(parent.children()).is_empty());
+    assert_eq!(done(client.counter("/orders/1").versioned()).version, -1);
+    for write in [guard.set_data("/orders/1", "late", None), guard.delete("/orders/1", None)] {
+        assert_eq!(write.timeout(TIMEOUT).wait().unwrap_err().code(), ErrorCode::InvalidArgument);
+    }
+
+    let rivals = all_at_once((0..8).map(|_| value.compare_and_set(None, "")).collect());
+    assert_eq!(rivals.into_iter().filter(|has_won| *has_won).count(), 1);
+    assert_eq!(done(watch.next()).unwrap().version, 0);
+    assert!(done(value.delete(Some(0))) && done(parent.delete(None)));
+    assert_eq!(sandbox.children(""), ["guard"]);
+}
+
+#[test]
+fn a_full_quota_leaves_no_directory_and_allows_deletes() {
+    let builder = ZooKeeper::builder().java_option("-Dznode.container.checkIntervalMs=200");
+    let zookeeper = builder.java_option("-Dzookeeper.enforceQuota=true").start().unwrap();
+    let observer = Observer::connect(&zookeeper.hosts()).unwrap();
+    observer.create("/top", b"").unwrap();
+    observer.create_all("/zookeeper/quota/top").unwrap();
+    // There is room for a directory, but not for a child.
+    observer.create("/zookeeper/quota/top/zookeeper_limits", b"count=-1,bytes=-1=;countHardLimit=2").unwrap();
+    observer.create("/zookeeper/quota/top/zookeeper_stats", b"count=0,bytes=0").unwrap();
+    let client = done(Client::builder(zookeeper.hosts()).session_timeout(Duration::from_secs(20)).connect());
+    let empties = || eventually(TIMEOUT, || observer.children("/top").unwrap().unwrap().is_empty());
+
+    drop(client.mutex("/top/lock").acquire().timeout(TIMEOUT).wait());
+    assert!(empties());
+    let refused = client.counter("/top/hits/ada").add(1).timeout(TIMEOUT).wait();
+    assert_eq!(refused.unwrap_err().code(), ErrorCode::Quota);
+    assert!(empties());
+
+    observer.create_many(&["/top/old", "/top/old/child"].map(String::from), b"").unwrap();
+    observer.delete("/top/old/child").unwrap();
+    assert!(done(client.value("/top/old").delete(None)) && empties());
+}
