@@ -41,6 +41,7 @@ pub(crate) struct Client {
 pub(crate) fn connect(
     py: Python<'_>,
     hosts: &str,
+    create_chroot: bool,
     session_timeout: f64,
     connect_timeout: f64,
     identity: Option<&str>,
@@ -52,6 +53,7 @@ pub(crate) fn connect(
     wait: bool,
 ) -> PyResult<Op> {
     let mut builder = zkcoord::Client::builder(hosts)
+        .create_chroot(create_chroot)
         .session_timeout(seconds(session_timeout))
         .connect_timeout(seconds(connect_timeout))
         .max_ephemeral_bytes(max_ephemeral_bytes)
@@ -155,6 +157,14 @@ impl Client {
 
     fn request_revoke(&self, node: &str, timeout: Option<f64>) -> Op {
         Op::new(self.core.request_revoke(node), timeout, |found| found)
+    }
+
+    fn missing_chroot(&self, timeout: Option<f64>) -> Op {
+        Op::new(self.core.missing_chroot(), timeout, |path| path)
+    }
+
+    fn empty_directories(&self, path: &str, above: usize, timeout: Option<f64>) -> Op {
+        Op::new(self.core.empty_directories(path, above), timeout, |found| found)
     }
 
     fn access(&self, path: &str, timeout: Option<f64>) -> Op {

@@ -32,13 +32,16 @@ def connect_operation(
     sasl: Sasl | None,
     tls: Tls | None,
     acl: str,
-    max_ephemeral_bytes: int,
-    wait: bool,
+    max_ephemeral_bytes: int = 2_000_000,
+    wait: bool = True,
+    *,
+    create_chroot: bool = True,
 ) -> _zkcoord.Op[_zkcoord.Client]:
     """Returns the operation that connects."""
     log.start()
     return _zkcoord.connect(
         _arguments.hosts(hosts),
+        create_chroot,
         _arguments.seconds("session_timeout", session_timeout),
         _arguments.seconds("connect_timeout", connect_timeout),
         _arguments.optional(_arguments.text, "identity", identity),

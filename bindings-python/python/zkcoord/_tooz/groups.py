@@ -49,8 +49,9 @@ class Groups:
             raise coordination.GroupNotEmpty(group_id)
         leader, group = self._value(group_id, LEADER), self._value(group_id)
         try:
-            leader.delete(timeout=self._timeout)
-            is_deleted = group.delete(timeout=self._timeout)
+            # Both drivers create persistent nodes here, and the other one would take a placeholder for a group.
+            leader._native.delete_persistent(self._timeout).wait()
+            is_deleted = group._native.delete_persistent(self._timeout).wait()
         except zkcoord.InvalidArgument as has_children:
             raise coordination.GroupNotEmpty(group_id) from has_children
         if not is_deleted:

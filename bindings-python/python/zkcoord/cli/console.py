@@ -47,6 +47,10 @@ class Console:
         """Prints an event on stderr."""
         self._print_stderr(json.dumps({"event": kind, **details}) if self.json else f"zkcoord: {text}")
 
+    def warning(self, message: str) -> None:
+        """Prints a warning on stderr."""
+        self.event("warning", f"warning: {printable(message)}", message=message)
+
     def error(self, code: str, message: str) -> None:
         """Prints an error on stderr."""
         as_json = json.dumps({"error": {"code": code, "message": message}})

@@ -67,7 +67,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
         )
     if given.action in ("get", "delete", "watch") and number is not None:
         given.parser.error(f"{given.action}: takes no number, but got {number}")
-    with options.connect(given) as client:
+    with options.session(given, out, creates=given.action in ("add", "set")) as client:
         counter = client.counter(given.path, format=given.format or "i64")
         kind = _checked_kind(client, given)
 
@@ -84,12 +84,16 @@ def run(given: argparse.Namespace, out: Console) -> int:
             show(counter.add(1 if number is None else number, timeout=given.timeout))
         elif given.action == "delete":
             counter.delete(timeout=given.timeout)
+            if kind is None:
+                out.warning(f"there is no counter at {given.path}")
             show(0)
         elif given.action == "set" and number is not None:
             counter.set(number, timeout=given.timeout)
             show(number)
         elif number is not None:
             repaired = counter.repair(number, timeout=given.timeout)
+            if not repaired:
+                out.warning(f"{given.path} needs no repair; nothing was changed")
             show(number if repaired else counter.get(timeout=given.timeout))
         else:
             show(counter.get(timeout=given.timeout))

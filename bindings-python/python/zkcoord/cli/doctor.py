@@ -4,6 +4,7 @@
 2. Connect as programs do, and measure round trips to the leader.
 3. Find out what the ACLs permit at PATH, by transactions that fail on purpose: nothing is changed.
 4. Inspect the queue for libraries that do not see each other and for sequence numbers that run out.
+5. Count the empty directories around PATH, which the servers may be too slow to delete.
 """
 
 from __future__ import annotations
@@ -47,6 +48,8 @@ _STOCK_SYNC_LIMIT = 10.0
 _ELECTION = 5.0
 _ROUND_TRIPS = 7
 _SLOW = 0.1
+# What the servers delete in a minute by default, which is also how often they look.
+_BACKLOG = 10_000
 _LAST_NUMBER = 2**31 - 1
 _STYLES = {"ok": "green", "warn": "yellow", "fail": "red"}
 
@@ -105,7 +108,7 @@ def _run_checks(given: argparse.Namespace) -> Iterator[Check]:
     yield from _check_servers(servers)
     try:
         started = time.monotonic()
-        client = options.connect(given)
+        client = options.connect(given, create_chroot=False)
     except InvalidArgument:
         raise  # invalid usage is not a finding
     except ZkcoordError as error:
@@ -117,7 +120,16 @@ def _run_checks(given: argparse.Namespace) -> Iterator[Check]:
         yield from _check_failover(servers, client.session_timeout)
         try:
             yield from _check_round_trips(given, client)
-            yield from _check_permissions(given, client)
+            if problem := options.chroot_problem(given, client):
+                yield Check(
+                    "chroot",
+                    "warn",
+                    problem,
+                    "if it is spelled correctly, the first program to connect creates it",
+                )
+            else:
+                yield from _check_permissions(given, client)
+                yield from _check_backlog(given, client)
         except InvalidArgument:
             raise
         except ZkcoordError as error:
@@ -222,6 +234,17 @@ def _check_permissions(given: argparse.Namespace, client: Client) -> Iterator[Ch
         yield Check("containers", "warn", container, advice)
     if exists and "list" not in access.refusals:
         yield from _check_queue(given, client, access.next_number)
+
+
+def _check_backlog(given: argparse.Namespace, client: Client) -> Iterator[Check]:
+    parent, count = client._native.empty_directories(given.path, _BACKLOG, given.timeout).wait()
+    if count > _BACKLOG:
+        message = f"about {count:,} nodes in {parent} may be empty directories"
+        advice = (
+            "servers delete 10,000 a minute by default; if the number keeps growing, "
+            "raise their Java property znode.container.maxPerMinute"
+        )
+        yield Check("backlog", "warn", message, advice)
 
 
 def _check_queue(given: argparse.Namespace, client: Client, next_number: int) -> Iterator[Check]:

@@ -48,7 +48,7 @@ def add_to(commands: options.Commands) -> None:
 
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
-    with options.connect(given) as client:
+    with options.session(given, out) as client:
         if not given.watch:
             queue = queues.read(client, given.path, given.timeout)
             out.result(_as_json(given.path, queue), _as_text(given.path, queue, out))

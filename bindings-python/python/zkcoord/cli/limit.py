@@ -59,7 +59,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
         given.parser.error("set: give --permits, --per or --burst")
     if action != "set" and has_values:
         given.parser.error(f"{action}: takes none of --permits, --per and --burst")
-    with options.connect(given) as client:
+    with options.session(given, out, creates=action == "set") as client:
         limiter = client.rate_limiter(given.path)
         detail = _detail(client, given)
         if action == "set" or (action == "unset" and detail):
@@ -67,6 +67,8 @@ def run(given: argparse.Namespace, out: Console) -> int:
             detail = _detail(client, given)
         elif action == "reset" and detail:
             limiter.reset(timeout=given.timeout)
+        elif action != "show":
+            out.warning(f"there is no rate limiter at {given.path}; nothing was changed")
         text = detail = detail or "not in use"
         numbers: dict[str, float | None] = dict.fromkeys(_NUMBERS)
         # A limiter that no program uses has no limit, and a peek would tell the defaults of this handle.

@@ -42,7 +42,7 @@ def add_to(commands: options.Commands) -> None:
 
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
-    with options.connect(given) as client:
+    with options.session(given, out) as client:
         found = client.inspect_all(given.path, recursive=given.recursive, timeout=given.timeout)
     out.result({"path": given.path, "objects": list(map(_as_json, found))}, _as_text(given.path, found, out))
     return exit_codes.OK

@@ -48,7 +48,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
         as_json = {"path": given.path, "members": list(map(_as_json, members))}
         out.result(as_json, out.clear_screen() + text if given.watch else text)
 
-    with options.connect(given) as client:
+    with options.session(given, out) as client:
         objects = kinds.at(client, given.path, given.timeout)
         # The node of a group may have data, and then it is just a value while the group is empty.
         found = kinds.expect(

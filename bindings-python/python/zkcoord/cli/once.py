@@ -14,7 +14,7 @@ from zkcoord.cli import command, exit_codes, kinds, options
 from zkcoord.cli.console import Console, printable, seconds
 from zkcoord.cli.program import CannotRun
 from zkcoord.client import Client
-from zkcoord.errors import AcquireTimeout, ConnectionLost, ZkcoordError
+from zkcoord.errors import AcquireTimeout, BadData, ConnectionLost, NotAuthorized, ZkcoordError
 from zkcoord.job_status import JobStatus
 from zkcoord.no_turn import NoTurn
 from zkcoord.once import Once, Turn
@@ -198,16 +198,27 @@ def _administer(given: argparse.Namespace, out: Console) -> int:
     if given.command is not None:
         given.parser.error(f"{'--status' if given.status else '--forget'} runs no command")
     timeout = given.timeout or _ANSWER_TIMEOUT
-    with options.connect(given) as client:
+    with options.session(given, out) as client:
         _check_kind(given, client, timeout)
         if given.forget:
-            _job(given, client).forget(timeout)
+            _forget(given, client, out, timeout)
             return exit_codes.OK
         status = _job(given, client).status(timeout)
     fields = dataclasses.asdict(status)
     times = {name: value.isoformat() for name, value in fields.items() if isinstance(value, datetime)}
     out.result({"path": given.path, **fields, **times}, _describe(status, out))
     return exit_codes.PROBLEMS_FOUND if status.overdue else exit_codes.OK
+
+
+def _forget(given: argparse.Namespace, client: Client, out: Console, timeout: float) -> None:
+    job = _job(given, client)
+    # Forgetting is also the remedy for a record that cannot be read.
+    with suppress(BadData, NotAuthorized):
+        status = job.status(timeout)
+        if not (status.by or status.last_success or status.last_failure):
+            key = "without a key" if given.key is None else f"with the key {given.key}"
+            out.warning(f"{given.path} has no run {key}; there is nothing to forget")
+    job.forget(timeout)
 
 
 def _describe(status: JobStatus, out: Console) -> str:

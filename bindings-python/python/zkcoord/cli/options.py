@@ -6,11 +6,13 @@ import argparse
 import math
 import os
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from itertools import takewhile
 from typing import NoReturn, TypeAlias
 
 import zkcoord
+from zkcoord._operations.client import connect_operation
 from zkcoord.cli import secret
 from zkcoord.cli.console import Console, flush_results
 from zkcoord.client import Client
@@ -305,7 +307,9 @@ def tls(options: argparse.Namespace) -> Tls | None:
     )
 
 
-def connect(options: argparse.Namespace, within: float | None = None, *, wait: bool = True) -> Client:
+def connect(
+    options: argparse.Namespace, within: float | None = None, *, wait: bool = True, create_chroot: bool = True
+) -> Client:
     """Connects according to the options, and within that many seconds if that is less than they allow.
 
     0 stands for a quarter of the session timeout, as for the answer to ``try_acquire``.
@@ -313,7 +317,7 @@ def connect(options: argparse.Namespace, within: float | None = None, *, wait: b
     given: float | None = options.connect_timeout
     default: float = options.session_timeout / 4 if within == 0 else _CONNECT_TIMEOUT
     limit = default if given is None else given
-    return zkcoord.connect(
+    operation = connect_operation(
         hosts(options),
         session_timeout=options.session_timeout,
         connect_timeout=min(limit, within) if within else limit,
@@ -323,7 +327,26 @@ def connect(options: argparse.Namespace, within: float | None = None, *, wait: b
         tls=tls(options),
         acl=options.acl,
         wait=wait,
+        create_chroot=create_chroot,
     )
+    return Client(operation.wait(), hosts(options))
+
+
+@contextmanager
+def session(
+    options: argparse.Namespace, out: Console, within: float | None = None, *, creates: bool = False
+) -> Iterator[Client]:
+    """Connects as :func:`connect` does. Unless the command ``creates`` nodes, a missing chroot is only reported."""
+    with connect(options, within, create_chroot=creates) as client:
+        if not creates and (problem := chroot_problem(options, client)):
+            out.warning(problem)
+        yield client
+
+
+def chroot_problem(options: argparse.Namespace, client: Client) -> str | None:
+    """Returns a message if the client's chroot does not exist."""
+    chroot = client._native.missing_chroot(options.timeout or _CONNECT_TIMEOUT).wait()
+    return chroot and f"the chroot {chroot} does not exist; check --hosts or ZKCOORD_HOSTS"
 
 
 # The messages about credentials omit the value, which may contain a password.

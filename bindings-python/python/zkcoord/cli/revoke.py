@@ -46,7 +46,7 @@ def add_to(commands: options.Commands) -> None:
 
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
-    with options.connect(given) as client:
+    with options.session(given, out) as client:
         everyone = [each for each in queues.read(client, given.path, given.timeout) if each.role == "holder"]
         holders = [
             each

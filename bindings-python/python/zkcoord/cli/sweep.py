@@ -15,6 +15,10 @@ _DESCRIPTION = """\
 Deletes expired nodes at and under PATH: idle rate limiters and window counters, expired miss
 guard keys, and the records and stripes left by departed clients. It never deletes live data,
 and is safe to run while clients use PATH.
+
+The exception is --empty-directories: the server may be about to delete such a directory
+itself, and then deletes whatever replaces it. Avoid that option where programs store values,
+counters or limiters at the paths of former directories.
 """
 _EPILOG = """\
 examples:
@@ -67,7 +71,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
     progress = _Progress(out)
     paths: list[str] = []
-    with options.connect(given) as client:
+    with options.session(given, out) as client:
         try:
             report = client.sweep(
                 given.path,

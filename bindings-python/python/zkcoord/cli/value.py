@@ -13,7 +13,7 @@ from zkcoord.errors import BadData, InvalidArgument
 
 _DESCRIPTION = """\
 Prints, sets or deletes the bytes stored at PATH. A pipe or a file receives them exactly,
-with no added newline. get exits with 1 if there is no value.
+with no added newline. get and delete exit with 1 if there is no value.
 """
 _EPILOG = """\
 examples:
@@ -53,7 +53,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
     if given.action != "set" and given.data is not None:
         given.parser.error(f"{given.action}: takes no data")
     data = _read_stdin() if given.data == "-" else os.fsencode(given.data or "")
-    with options.connect(given) as client:
+    with options.session(given, out, creates=given.action == "set") as client:
         value = client.value(given.path)
         if not given.force:
             _check_kind(client, given.path, given.timeout)
@@ -61,13 +61,20 @@ def run(given: argparse.Namespace, out: Console) -> int:
             value.set(data, timeout=given.timeout)
             out.data({"path": given.path, **data_fields(data)}, b"")
         elif given.action == "delete":
-            out.data({"path": given.path, "deleted": value.delete(timeout=given.timeout)}, b"")
+            deleted = value.delete(timeout=given.timeout)
+            out.data({"path": given.path, "deleted": deleted}, b"")
+            if not deleted:
+                return _not_found(given.path, out)
         elif (stored := value.get(timeout=given.timeout)) is not None:
             out.data({"path": given.path, **data_fields(stored.data), "version": stored.version}, stored.data)
         else:
-            out.error("NOT_FOUND", f"there is no value at {given.path}")
-            return exit_codes.PROBLEMS_FOUND
+            return _not_found(given.path, out)
     return exit_codes.OK
+
+
+def _not_found(path: str, out: Console) -> int:
+    out.error("NOT_FOUND", f"there is no value at {path}")
+    return exit_codes.PROBLEMS_FOUND
 
 
 def _read_stdin() -> bytes:

@@ -70,7 +70,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
     if given.address is not None:
         given.parser.error("--address needs --port")
     try:
-        with options.connect(given, given.timeout) as client:
+        with options.session(given, out, given.timeout) as client:
             scan = Scanner(client, given.path, given.max_objects, given.timeout).scan()
     except InvalidArgument:
         raise
@@ -93,7 +93,7 @@ def _serve(given: argparse.Namespace, out: Console) -> int:
 
     address = given.address or _LOOPBACK
     # An exporter that starts during an outage has to report it.
-    with options.connect(given, wait=False) as client:
+    with _warnings_shown(out), options.connect(given, wait=False, create_chroot=False) as client:
         scanner = Scanner(client, given.path, given.max_objects, given.timeout)
         try:
             server = Server(address, given.port, scanner, out)
@@ -101,7 +101,7 @@ def _serve(given: argparse.Namespace, out: Console) -> int:
             why = getattr(error, "strerror", None) or error
             out.error("CANNOT_LISTEN", f"port {given.port} of {address}: {why}; see --port and --address")
             return exit_codes.UNAVAILABLE
-        with server, _warnings_shown(out):
+        with server:
             out.result({"url": server.url}, f"serving {server.url}")
             server.serve_forever()
     return exit_codes.OK
