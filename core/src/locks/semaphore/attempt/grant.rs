@@ -11,7 +11,6 @@ use crate::locks::guard::Guard;
 use crate::locks::held::HeldNode;
 use crate::locks::semaphore::behind;
 use crate::locks::semaphore::count::{self, Stored, count_held};
-use crate::session::parents::{ParentsError, make_directory};
 use crate::session::{Connection, Fault, NodeMode, Refusal, Tenant, Watch, Write, Written};
 
 /// The outcome of counting the permits once.
@@ -70,14 +69,17 @@ impl PermitAttempt {
         let (stored, listed) =
             join(Stored::read(link, &self.path), link.watch_children(self.leases.as_str())).await;
         let stored = stored?;
+        stored.check(&self.path, self.wish.total)?;
         let (held, watch) = match listed {
             Ok((names, watch)) => (count_held(&names), watch),
-            Err(Fault::Refused(Refusal::NoNode)) => return self.make_leases(link).await,
+            Err(Fault::Refused(Refusal::NoNode)) => {
+                let left = self.wish.total.saturating_sub(self.wish.wanted);
+                return self.take(gate, link, stored, left, true).await;
+            }
             Err(fault) => return Err(fault.into()),
         };
-        stored.check(&self.path, self.wish.total)?;
         match self.wish.total.saturating_sub(held).checked_sub(self.wish.wanted) {
-            Some(left) => self.take(gate, link, stored, left).await,
+            Some(left) => self.take(gate, link, stored, left, false).await,
             None => {
                 self.counted = Some(held);
                 self.watch_number(link, stored).await?;
@@ -110,6 +112,7 @@ impl PermitAttempt {
         link: &Connection,
         stored: Stored,
         left: usize,
+        makes_directory: bool,
     ) -> Result<Round, Failure> {
         let transaction =
             Transaction::new(&self.context, self.leases.clone(), gate.clone(), &self.wish, left);
@@ -118,7 +121,11 @@ impl PermitAttempt {
         let (prefix, total) = (transaction.prefix(), count::bytes(self.wish.total));
         let create = |data| Write::Create { path: &prefix, data, mode: NodeMode::EphemeralSequential };
         let mut writes = vec![Write::Check { path: gate.node() }];
-        writes.resize(1 + self.wish.wanted, create(self.wish.identity.as_bytes()));
+        if makes_directory {
+            writes.push(Write::Create { path: self.leases.as_str(), data: b"", mode: NodeMode::Container });
+        }
+        let first_permit = writes.len();
+        writes.resize(first_permit + self.wish.wanted, create(self.wish.identity.as_bytes()));
         for (waiter, wish) in transaction.others() {
             writes.push(Write::Delete { path: &waiter.node.path, version: None });
             writes.resize(writes.len() + wish.wanted, create(wish.identity.as_bytes()));
@@ -131,7 +138,7 @@ impl PermitAttempt {
         }
         let fault = match link.multi(&writes).await {
             Ok(written) => {
-                let nodes = written.into_iter().filter_map(|written| match written {
+                let nodes = written.into_iter().skip(first_permit).filter_map(|written| match written {
                     Written::Created { path, .. } => Some(path),
                     _ => None,
                 });
@@ -143,6 +150,7 @@ impl PermitAttempt {
         match fault.refusal() {
             // The gate's node is gone.
             Some((Refusal::NoNode, 0)) => Ok(Round::GateLost),
+            Some((Refusal::NodeExists, 1)) if makes_directory => Ok(Round::Again),
             Some((refusal, member)) if member == others => {
                 // Otherwise another client has stored a number.
                 if *refusal != Refusal::BadVersion {
@@ -155,14 +163,6 @@ impl PermitAttempt {
             // It may be the permits of the others that were refused.
             Some(_) if !is_alone => Ok(Round::Again),
             _ => Err(fault.fault.into()),
-        }
-    }
-
-    async fn make_leases(&mut self, link: &Arc<Connection>) -> Result<Round, Failure> {
-        match make_directory(link, &self.leases).await {
-            Ok(()) => Ok(Round::Again),
-            Err(ParentsError::Refused(error)) => Err(error.into()),
-            Err(ParentsError::Fault(fault)) => Err(fault.into()),
         }
     }
 
