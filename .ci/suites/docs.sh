@@ -69,7 +69,7 @@ build_rust() {
 build_python() {
     build
     quietly .build/venv/bin/python -W "ignore:Error parsing type annotation" -m pdoc --docformat google --no-show-source \
-        --output-directory "$book/api/python" zkcoord zkcoord.aio zkcoord.testing zkcoord.prometheus zkcoord.opentelemetry
+        --output-directory "$book/api/python" zkcoord zkcoord.aio zkcoord.testing zkcoord.diagnostics zkcoord.prometheus zkcoord.opentelemetry
 }
 
 # Meter and Tracer only spell out what we use of OpenTelemetry's types.

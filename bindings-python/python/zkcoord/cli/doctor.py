@@ -22,6 +22,7 @@ from zkcoord.cli import exit_codes, options, queues
 from zkcoord.cli.console import Console, printable
 from zkcoord.cli.servers import Server, addresses, ask
 from zkcoord.client import Client
+from zkcoord.diagnostics import empty_directories
 from zkcoord.errors import BadData, InvalidArgument, ZkcoordError
 from zkcoord.tls import Tls
 
@@ -237,7 +238,7 @@ def _check_permissions(given: argparse.Namespace, client: Client) -> Iterator[Ch
 
 
 def _check_backlog(given: argparse.Namespace, client: Client) -> Iterator[Check]:
-    parent, count = client._native.empty_directories(given.path, _BACKLOG, given.timeout).wait()
+    parent, count = empty_directories(client, given.path, _BACKLOG, given.timeout)
     if count > _BACKLOG:
         message = f"about {count:,} nodes in {parent} may be empty directories"
         advice = (

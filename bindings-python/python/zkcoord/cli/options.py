@@ -12,7 +12,7 @@ from itertools import takewhile
 from typing import NoReturn, TypeAlias
 
 import zkcoord
-from zkcoord._operations.client import connect_operation
+from zkcoord import diagnostics
 from zkcoord.cli import secret
 from zkcoord.cli.console import Console, flush_results
 from zkcoord.client import Client
@@ -317,7 +317,8 @@ def connect(
     given: float | None = options.connect_timeout
     default: float = options.session_timeout / 4 if within == 0 else _CONNECT_TIMEOUT
     limit = default if given is None else given
-    operation = connect_operation(
+    open_client: Callable[..., Client] = zkcoord.connect if create_chroot else diagnostics.connect
+    return open_client(
         hosts(options),
         session_timeout=options.session_timeout,
         connect_timeout=min(limit, within) if within else limit,
@@ -327,9 +328,7 @@ def connect(
         tls=tls(options),
         acl=options.acl,
         wait=wait,
-        create_chroot=create_chroot,
     )
-    return Client(operation.wait(), hosts(options))
 
 
 @contextmanager
@@ -345,7 +344,7 @@ def session(
 
 def chroot_problem(options: argparse.Namespace, client: Client) -> str | None:
     """Returns a message if the client's chroot does not exist."""
-    chroot = client._native.missing_chroot(options.timeout or _CONNECT_TIMEOUT).wait()
+    chroot = diagnostics.missing_chroot(client, options.timeout or _CONNECT_TIMEOUT)
     return chroot and f"the chroot {chroot} does not exist; check --hosts or ZKCOORD_HOSTS"
 
 

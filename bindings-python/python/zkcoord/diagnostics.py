@@ -1,0 +1,35 @@
+"""For tools that examine an ensemble without changing it, as ``zkcoord doctor`` does."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import Any
+
+import zkcoord
+from zkcoord import _arguments
+from zkcoord._operations.client import connect_operation
+from zkcoord.client import Client
+
+__all__ = ["connect", "empty_directories", "missing_chroot"]
+
+
+def connect(hosts: str, **options: Any) -> Client:
+    """Connects as :func:`zkcoord.connect` does, with the same options, but does not create a missing chroot."""
+    options = {**(zkcoord.connect.__kwdefaults__ or {}), **options}
+    return Client(connect_operation(hosts, create_chroot=False, **options).wait(), hosts)
+
+
+def missing_chroot(client: Client, timeout: float | timedelta | None = None) -> str | None:
+    """Returns the path of the client's chroot if there is no such node."""
+    return client._native.missing_chroot(_arguments.timeout(timeout)).wait()
+
+
+def empty_directories(
+    client: Client, path: str, above: int, timeout: float | timedelta | None = None
+) -> tuple[str, int]:
+    """Returns the node at or above ``path`` that has the most empty directories, and an estimate of their number.
+
+    Only nodes with more children than ``above`` are examined. Beyond 100,000, all children count.
+    """
+    path, above = _arguments.text("path", path), _arguments.count("above", above)
+    return client._native.empty_directories(path, above, _arguments.timeout(timeout)).wait()
