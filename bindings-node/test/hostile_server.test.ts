@@ -33,7 +33,7 @@ const client = await connect(process.argv[1], { sessionTimeout: 4_000 })
 for (let number = 0; number < 4; number++) {
   const start = performance.now()
   try {
-    const guard = await client.mutex('/lock-' + number).acquire({ timeout })
+    const guard = await client.mutex('/lock-' + (number % 2)).acquire({ timeout })
     await client.counter('/count').add(1, { timeout })
     await client.counter('/count').get({ timeout })
     await guard.release()

@@ -37,7 +37,7 @@ with zkcoord.connect(sys.argv[1], session_timeout=4) as client:
     for number in range(4):
         start = time.monotonic()
         try:
-            with client.mutex(f"/lock-{number}").acquire(timeout=CALL):
+            with client.mutex(f"/lock-{number % 2}").acquire(timeout=CALL):
                 client.counter("/count").add(1, timeout=CALL)
                 client.counter("/count").get(timeout=CALL)
         except zkcoord.ZkcoordError as error:

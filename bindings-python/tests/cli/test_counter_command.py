@@ -18,7 +18,11 @@ def test_get_add_and_set(sandbox: Sandbox, client: Client) -> None:
 
 def test_delete_and_repair(sandbox: Sandbox) -> None:
     assert call(sandbox, "counter", "/n", "add", "3") == (0, "3\n", "")
-    assert call(sandbox, "counter", "/n", "repair", "5") == (0, "3\n", "")
+    assert call(sandbox, "counter", "/n", "repair", "5") == (
+        0,
+        "3\n",
+        "zkcoord: warning: /n needs no repair; nothing was changed\n",
+    )
     assert call(sandbox, "counter", "/n", "delete") == (0, "0\n", "")
     assert sandbox.observer.exists(sandbox.root + "/n") is None
     sandbox.observer.create(sandbox.root + "/n", b"seven")

@@ -150,7 +150,7 @@ fn nobody_writes_during_a_downgrade() {
             reading.is_held() && is_waiting(&mut ours) && is_waiting(&mut theirs) && is_waiting(&mut late)
         );
         assert_eq!(lock.write().acquire().wait().unwrap_err().code(), ErrorCode::WouldDeadlock);
-        reading.set_data("/lock", b"guarded", None).wait().unwrap();
+        reading.create("/data", b"guarded").wait().unwrap();
         reading.release().wait().unwrap();
         let next = ours.wait_for(TIMEOUT).unwrap().unwrap();
         assert!(next.token() > reading.token() && is_waiting(&mut theirs));

@@ -225,10 +225,8 @@ fn connections_that_are_lost_at_the_question_do_not_answer_it() {
     lock_many(&client);
     client.counter("/n/counter").increment().timeout(TIMEOUT).wait().unwrap();
     let is_question = |path: &str| path.ends_with("/zkcoord-fence/none");
-    let (questions, directories): (Vec<_>, Vec<_>) =
-        created_containers(&proxy).into_iter().partition(|path| is_question(path));
-    assert_eq!(questions.len(), 3);
-    assert!(directories.contains(&sandbox.path("/n")), "{directories:?}");
+    assert_eq!(created_containers(&proxy).iter().filter(|path| is_question(path)).count(), 3);
+    client.access("/n").timeout(TIMEOUT).wait().unwrap().container.unwrap();
 }
 
 #[test]
@@ -281,6 +279,8 @@ fn throttled_requests_are_made_again() {
 fn an_answer_that_no_request_expects_ends_the_connection_and_is_logged() {
     let _log = LOG.lock();
     let sandbox = Sandbox::new();
+    // The forged answer is that to a listing, which a lock in a new directory does not need.
+    sandbox.observer.create_all(&sandbox.path("/lock")).unwrap();
     let server = HostileServer::start(&shared().host(0), "answer to request 2^31-1").unwrap();
     let lines = Arc::new(Mutex::new(Vec::new()));
     let sink = lines.clone();

@@ -57,9 +57,14 @@ impl Case {
 
     /// Adds 1, and loses a message of it. The client is connected again when `meanwhile` has returned.
     fn add(&self, lost: Lost, meanwhile: impl FnOnce(&Case)) -> Result<i64, ErrorCode> {
+        self.add_losing(1, lost, meanwhile)
+    }
+
+    /// Does the same with the `nth` transaction.
+    fn add_losing(&self, nth: usize, lost: Lost, meanwhile: impl FnOnce(&Case)) -> Result<i64, ErrorCode> {
         let rule = match lost {
-            Lost::Request => self.proxy.swallow_request(Op::Multi, 1),
-            Lost::Reply => self.proxy.swallow_reply(Op::Multi, 1),
+            Lost::Request => self.proxy.swallow_request(Op::Multi, nth),
+            Lost::Reply => self.proxy.swallow_reply(Op::Multi, nth),
         };
         self.proxy.refuse_new();
         let mut adding = self.counter.add(1);
@@ -234,12 +239,18 @@ fn a_change_requested_without_a_connection_is_withdrawn_at_its_deadline() {
 
 #[test]
 fn a_first_add_below_missing_directories_counts_once() {
-    for exactly_once in [true, false] {
+    // Three transactions make the directories, and the fourth adds.
+    for (exactly_once, nth) in [(true, 2), (true, 4), (false, 2), (false, 4)] {
         for lost in [Lost::Request, Lost::Reply] {
             let mut case = Case::new();
             case.counter = case.client.counter("/deep/down/c").exactly_once(exactly_once);
-            let expected = if !exactly_once && matches!(lost, Lost::Reply) { UNKNOWN } else { Ok(1) };
-            assert_eq!(case.add(lost, |_| {}), expected, "{lost:?}, exactly once: {exactly_once}");
+            let expected =
+                if !exactly_once && nth == 4 && matches!(lost, Lost::Reply) { UNKNOWN } else { Ok(1) };
+            assert_eq!(
+                case.add_losing(nth, lost, |_| {}),
+                expected,
+                "{lost:?} {nth}, exactly once: {exactly_once}"
+            );
             assert_eq!(case.counter.get().timeout(TIMEOUT).wait().unwrap(), 1);
         }
     }

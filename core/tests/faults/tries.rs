@@ -135,7 +135,7 @@ fn a_try_keeps_its_bound_if_the_connection_dies_while_directories_are_made() {
         let sandbox = Sandbox::new();
         let proxy = sandbox.proxy();
         let client = sandbox.client_through(&proxy);
-        let rule = proxy.swallow_reply(Op::Create, 2);
+        let rule = proxy.swallow_reply(Op::Multi, 1);
         proxy.refuse_new();
         let start = Instant::now();
         let error = try_once(&client).unwrap_err();
