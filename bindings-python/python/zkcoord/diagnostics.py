@@ -10,10 +10,10 @@ from zkcoord import _arguments
 from zkcoord._operations.client import connect_operation
 from zkcoord.client import Client
 
-__all__ = ["connect", "empty_directories", "missing_chroot"]
+__all__ = ["connect_to_inspect", "empty_directories", "missing_chroot"]
 
 
-def connect(hosts: str, **options: Any) -> Client:
+def connect_to_inspect(hosts: str, **options: Any) -> Client:
     """Connects as :func:`zkcoord.connect` does, with the same options, but does not create a missing chroot."""
     options = {**(zkcoord.connect.__kwdefaults__ or {}), **options}
     return Client(connect_operation(hosts, create_chroot=False, **options).wait(), hosts)

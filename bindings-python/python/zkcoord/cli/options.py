@@ -317,7 +317,7 @@ def connect(
     given: float | None = options.connect_timeout
     default: float = options.session_timeout / 4 if within == 0 else _CONNECT_TIMEOUT
     limit = default if given is None else given
-    open_client: Callable[..., Client] = zkcoord.connect if create_chroot else diagnostics.connect
+    open_client: Callable[..., Client] = zkcoord.connect if create_chroot else diagnostics.connect_to_inspect
     return open_client(
         hosts(options),
         session_timeout=options.session_timeout,
