@@ -51,6 +51,9 @@ class ProcessGroup:
         """Collects the children that have ended, including the orphans that this process has adopted."""
         with suppress(ChildProcessError):
             while ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+                # macOS also reports a child that is only stopped. Waiting for it would end the supervision.
+                if ended.si_code == os.CLD_STOPPED:
+                    break
                 if ended.si_pid == self.id and self.code is None:
                     self._leader.wait()
                 else:
