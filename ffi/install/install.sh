@@ -13,6 +13,9 @@
 # Requires only Linux, cargo and a C compiler with its binutils.
 set -euo pipefail
 
+# Before anything needs the options of GNU realpath.
+[ "$(uname -s)" = Linux ] || { echo "libzkcoord: can be installed on Linux only" >&2 && exit 1; }
+
 absolute() { realpath --canonicalize-missing --no-symlinks -- "$1"; }
 relative() { realpath --canonicalize-missing --no-symlinks --relative-to="$1" -- "$2"; }
 
@@ -131,7 +134,6 @@ uninstall() {
     refresh_cache
 }
 
-[ "$(uname -s)" = Linux ] || fail "can be installed on Linux only"
 case ${1:-} in
 build)
     have cargo || fail "cargo not found; get it from https://rustup.rs"
