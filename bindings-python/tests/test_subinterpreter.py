@@ -12,11 +12,13 @@ with zkcoord.connect(sys.argv[1]) as client:
     print(client.counter("/n").add(1), flush=True)
 """
 IN_SUBINTERPRETER = """
+# CPython itself refuses the module in an isolated subinterpreter.
 try:
     import _interpreters as interpreters  # from Python 3.13 on
+    number = interpreters.create("legacy")
 except ImportError:
     import _xxsubinterpreters as interpreters
-number = interpreters.create()
+    number = interpreters.create(isolated=False)
 run = getattr(interpreters, "exec", None) or interpreters.run_string
 run(number, '''
 try:
@@ -24,6 +26,7 @@ try:
 except ImportError as error:
     print(error, flush=True)
 ''')
+interpreters.destroy(number)
 """
 
 

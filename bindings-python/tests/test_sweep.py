@@ -12,10 +12,10 @@ def test_the_options_arrive(client: Client) -> None:
     assert client.sweep("/").deleted == 0
     assert client.sweep("/", once_older_than=3600).deleted == 0
     seen: list[SweepReport] = []
-    eventually(lambda: client.sweep("/", dry_run=True, once_older_than=0).once_keys == 1)
+    assert eventually(lambda: client.sweep("/", dry_run=True, once_older_than=0).once_keys == 1)
     report = client.sweep("/jobs", once_older_than=0, on_progress=seen.append, timeout=TIMEOUT)
     assert report == SweepReport(False, report.examined, 1, 0, 0, 0, 1, 0, 0, 0, 0)
-    eventually(lambda: bool(seen))
+    assert eventually(lambda: bool(seen))
     assert 0 < seen[0].examined <= report.examined
 
 
