@@ -86,7 +86,7 @@ impl<'a> Node<'a> {
         let writes = [checks, &before, std::slice::from_ref(write), &after].concat();
         let own = checks.len() + before.len();
         let outcome = match write {
-            Write::Delete { .. } => link.delete_stored(self.path, self.kind != Kind::Plain, &writes).await,
+            Write::Delete { .. } => link.delete_stored(self.path, self.may_be_container(), &writes).await,
             _ => match link.multi(&writes).await {
                 Ok(written) => return self.keep_replacement(link, &kept, written.last()).await,
                 Err(fault) => Err(fault),
@@ -109,6 +109,14 @@ impl<'a> Node<'a> {
             (Refusal::NotAuthorized, Write::Set { .. }) => link.multi(&writes[..=own]).await.map(|_| true),
             _ => Err(fault),
         }
+    }
+
+    fn may_be_container(&self) -> bool {
+        // A semaphore writes its number of permits into its directory, once, and lets the servers delete both.
+        let is_semaphore = |node: &Entry| {
+            node.version == 1 && matches!(node.data[..], [0, _, _, _]) && node.children.created() > 0
+        };
+        self.kind != Kind::Plain || self.entry.as_ref().is_some_and(is_semaphore)
     }
 
     /// Protects a directory that took the place of a plain node between the read and a set. Returns `false` if that came too late.

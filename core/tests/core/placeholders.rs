@@ -15,7 +15,15 @@ fn cycle(client: &Client, path: &str) {
 }
 
 /// Ways of storing data at the path of a directory.
-const WAYS: [fn(&Client, &Guard, &str); 6] = [
+const WAYS: [fn(&Client, &Guard, &str); 7] = [
+    |client, _, path| {
+        done(done(client.semaphore(path, 2).acquire(1)).release());
+        for node in ["/locks", "/leases", ""].map(|name| client.value(format!("{path}{name}"))) {
+            // The holder leaves the semaphore's queue in the background.
+            assert!(eventually(TIMEOUT, || node.delete(None).timeout(TIMEOUT).wait().is_ok()));
+        }
+        done(client.value(path).set("paid"));
+    },
     |client, _, path| {
         done(client.value(path).delete(None));
         done(client.value(path).set("paid"));
