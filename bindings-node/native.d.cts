@@ -167,8 +167,10 @@ export declare class Guard {
   maxHold(limit: number): Outcome<void>
   /** Returns whether core's `Guard::loss` has a reason. */
   get isLost(): Outcome<boolean>
-  /** Core's `Guard::on_lost`, with the message of the error. */
+  /** Core's `Guard::relay_loss`, with the message of the error. */
   onLost(listener: number): Outcome<void>
+  /** Core's `Guard::start_function`. */
+  start(callers: Array<number>, owner: number): Outcome<void>
   /** Core's `Guard::loss_handler`. */
   lossHandler(): LossHandler
   /** Core's `Guard::is_revoke_requested`. */
@@ -541,6 +543,8 @@ export interface ConnectOptions {
   acl: string
   /** Core's `ClientBuilder::tls`; without it connections are not encrypted. */
   tls?: TlsOptions
+  /** Core's `ClientBuilder::grace_period`, if it is given. */
+  gracePeriod?: number
   /** Core's `ClientBuilder::max_ephemeral_bytes`, if it is given. */
   maxEphemeralBytes?: number
   /** Core's `ClientBuilder::wait`. */

@@ -21,8 +21,9 @@
  *            zkcoord_subscription_wait() or zkcoord_shutdown().
  * Text       UTF-8 that ends with NUL. A text that is returned belongs to the object that it was obtained from. Bytes
  *            are passed as a pointer and a length; the pointer may be NULL if the length is 0.
- * Time       In milliseconds. A negative timeout never expires. With 0 there is one attempt, which needs an existing
- *            connection. The timeout covers the whole call, including the time in which no server can be reached.
+ * Time       In milliseconds. A negative timeout never expires. With 0 there is one attempt, which waits for a
+ *            connection for a quarter of the session timeout at most.
+ *            The timeout covers the whole call, including the time in which no server can be reached.
  * Threads    Every function may be called from any thread at any time, with two exceptions: an object must not be freed
  *            while another call uses it, and options must be used by one thread at a time. Any thread may use and
  *            release a guard. Only for a zkcoord_reentrant_mutex and a zkcoord_rw_lock does it matter which thread

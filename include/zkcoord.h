@@ -24,8 +24,9 @@
  *            zkcoord_subscription_wait() or zkcoord_shutdown().
  * Text       UTF-8 that ends with NUL. A text that is returned belongs to the object that it was obtained from. Bytes
  *            are passed as a pointer and a length; the pointer may be NULL if the length is 0.
- * Time       In milliseconds. A negative timeout never expires. With 0 there is one attempt, which needs an existing
- *            connection. The timeout covers the whole call, including the time in which no server can be reached.
+ * Time       In milliseconds. A negative timeout never expires. With 0 there is one attempt, which waits for a
+ *            connection for a quarter of the session timeout at most.
+ *            The timeout covers the whole call, including the time in which no server can be reached.
  * Threads    Every function may be called from any thread at any time, with two exceptions: an object must not be freed
  *            while another call uses it, and options must be used by one thread at a time. Any thread may use and
  *            release a guard. Only for a zkcoord_reentrant_mutex and a zkcoord_rw_lock does it matter which thread
@@ -410,6 +411,17 @@ zkcoord_status zkcoord_options_set_connect_timeout(zkcoord_options *options,
                                                    zkcoord_error **err);
 
 /**
+ * Sets how many milliseconds a planned stop waits for running work: a leave, a resignation, the move of a shard, a close,
+ * or the exit of the process. It never extends a lease or a max_hold. Default: 3/8 of the session timeout.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `period_ms` is negative. zkcoord_client_connect() refuses more than 24 h.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_options_set_grace_period(zkcoord_options *options,
+                                                int64_t period_ms,
+                                                zkcoord_error **err);
+
+/**
  * Sets whether zkcoord_client_connect() waits for a server. Default: true. With false, a program can start during
  * an outage: the client is suspended until a server answers, and its calls wait for that within their own
  * timeouts, or follow their on_unreachable. It tries for ever, also if the servers refuse it, and logs why.
@@ -686,7 +698,7 @@ zkcoord_status zkcoord_client_request_revoke_async(const zkcoord_client *client,
  * The client must still be freed.
  *
  * First it ends the run loops, and waits for the functions that other threads have announced with zkcoord_work_start()
- * or zkcoord_turn_start(), for 3/8 of the session timeout at most.
+ * or zkcoord_turn_start(), for the grace period at most.
  *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
  */
@@ -2467,7 +2479,7 @@ ZKCOORD_API zkcoord_guard *zkcoord_work_guard(const zkcoord_work *work);
 
 /**
  * Announces that the function is about to run on the calling thread. If another thread closes the client or exits the
- * process, it waits for zkcoord_work_complete(), for 3/8 of the session timeout at most.
+ * process, it waits for zkcoord_work_complete(), for the grace period at most.
  *
  * Returns false if the function must not be called, because the lock is lost or the loop is ending; the work is then
  * complete. Also returns false for NULL and in a child of fork().
@@ -2631,7 +2643,7 @@ ZKCOORD_API int64_t zkcoord_turn_since(const zkcoord_turn *turn);
 
 /**
  * Announces that the job is about to run on the calling thread. If another thread closes the client or exits the
- * process, it waits for the end of the turn, for 3/8 of the session timeout at most. Set `can_stop` if the job watches
+ * process, it waits for the end of the turn, for the grace period at most. Set `can_stop` if the job watches
  * its guard, which is then lost after two thirds of that time.
  *
  * Fails with ZKCOORD_STATUS_CLOSED if the session is about to close; the turn is then withdrawn. Fails with
@@ -2981,7 +2993,7 @@ ZKCOORD_API bool zkcoord_election_is_leader(const zkcoord_election *election);
 
 /**
  * Stops leading: the guard is lost, which is reported as every loss, and the next candidate leads when the guard has been
- * released or freed, after 3/8 of the session timeout at the latest. Returns whether this client led by a campaign with
+ * released or freed, after the grace period at the latest. Returns whether this client led by a campaign with
  * this object; false for NULL and in a child of fork(). Does not block.
  *
  * It also ends the run loops of this object, but not a zkcoord_election_campaign() that is waiting.
@@ -3409,7 +3421,7 @@ ZKCOORD_API void zkcoord_group_watch_free(zkcoord_group_watch *watch);
  *
  * Each shard is a lock: it never has two owners, and its guard has a fencing token and reports a loss in time. When a worker
  * joins or leaves, as few shards move as possible. The guard of a shard that moves is lost. The next owner gets the shard
- * when that guard has been released or freed, and after 3/8 of the session timeout at the latest.
+ * when that guard has been released or freed, and after the grace period at the latest.
  */
 typedef struct zkcoord_shards zkcoord_shards;
 

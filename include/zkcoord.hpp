@@ -68,6 +68,12 @@ public:
     /** Sets how long the servers keep the session, and its locks, while they hear nothing from the client. Default 10 s. */
     Options &session_timeout(Timeout timeout) { return set(zkcoord_options_set_session_timeout, timeout); }
 
+    /**
+     * Sets how long a planned stop waits for running work: leave(), resign(), the move of a shard, close() or exit(). It never
+     * extends a lease or a max_hold. From 0 to 24 h. Default: 3/8 of the session timeout.
+     */
+    Options &grace_period(std::chrono::milliseconds period) { return set(zkcoord_options_set_grace_period, period); }
+
     /** Sets how long connecting may take. Default 10 s; Timeout() waits forever. */
     Options &connect_timeout(Timeout timeout) { return set(zkcoord_options_set_connect_timeout, timeout); }
 
@@ -403,7 +409,7 @@ public:
      * Ends the session, which releases all its locks. Operations that are running and later calls throw Status::closed. May
      * be called again. Throws Status::timeout if the server does not confirm it in time; the client is closed nevertheless.
      *
-     * First it ends every run() and waits for the functions on other threads, for 3/8 of the session timeout at most.
+     * First it ends every run() and waits for the functions on other threads, for the grace period at most.
      */
     void close(Timeout timeout = {}) { call(zkcoord_client_close, timeout); }
 

@@ -561,12 +561,11 @@ export class Client {
    * Closes the client: ends its session, which releases all its locks. Pending calls reject with {@link ClosedError}. Can
    * be called again.
    *
-   * First it waits for the functions of {@link Shards.run}, {@link Election.run} and {@link Once.run}, for 3/8 of the session timeout at
-   * most, but not for those that it is called from. The signals of shards and leaders abort at once, those of jobs after two thirds of
-   * that time.
+   * First it waits for the function of every `run`, `serve` and `locks.request`, for `gracePeriod` at most. Their signals abort at once,
+   * those of jobs after two thirds of that time. If such a function calls this, the session ends when the function does.
    *
-   * @param options - `timeout` in milliseconds, and `signal`: they end the wait only. The client is still closed, in the
-   *   background, even if the signal was aborted before the call
+   * @param options - `timeout` in milliseconds, of which running functions get three quarters at most, and `signal`. The client is
+   *   still closed, in the background, even if the signal was aborted before the call
    * @throws {@link AcquireTimeoutError} if it takes longer than the timeout; the signal's reason
    */
   async close(options?: CallOptions): Promise<void> {

@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 const scopes = new AsyncLocalStorage<number[]>()
-let active = 0
+const active = new Set<number>()
 
 /**
  * Calls `fn` as the function that was announced to the core with this owner.
@@ -11,12 +11,13 @@ let active = 0
  * @internal
  */
 export async function inFunctionScope<T>(owner: number, fn: () => T | PromiseLike<T>): Promise<T> {
-  active++
+  active.add(owner)
   try {
     return await scopes.run([...enclosingFunctions(), owner], fn)
   } finally {
+    active.delete(owner)
     // Before Node 24, an enabled storage slows down every promise of the thread.
-    if (--active === 0) scopes.disable()
+    if (active.size === 0) scopes.disable()
   }
 }
 
@@ -26,5 +27,6 @@ export async function inFunctionScope<T>(owner: number, fn: () => T | PromiseLik
  * @internal
  */
 export function enclosingFunctions(): number[] {
-  return scopes.getStore() ?? []
+  // A timer inherits the scope of a function that may have ended, so the list could grow forever.
+  return scopes.getStore()?.filter((owner) => active.has(owner)) ?? []
 }

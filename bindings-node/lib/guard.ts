@@ -47,7 +47,8 @@ export class Guard {
 
   /**
    * Aborts with a {@link LockLostError} when the lock is lost. Does not abort when it is released. A lock that is lost while its
-   * session lives goes to the next client when the signal's listeners have returned, or after 3/8 of the session timeout.
+   * session lives goes to the next client when the signal's listeners have returned, or after 3/8 of the session timeout. A planned
+   * stop waits for `gracePeriod` instead.
    *
    * @example
    * ```ts
@@ -260,6 +261,15 @@ export class Guard {
     const pending = this.#native.release(timeout)
     this.unwatch()
     await settle(() => pending, signal)
+  }
+
+  /**
+   * Announces a function, so that a close waits for the release of its guard.
+   *
+   * @internal
+   */
+  static start(guard: Guard, callers: number[], owner: number): void {
+    unwrap(guard.#native.start(callers, owner))
   }
 
   /**

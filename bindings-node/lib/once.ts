@@ -4,11 +4,10 @@ import type { Once as NativeOnce, OnceRun, OtherRun } from '../native.cjs'
 import { advise } from './advice.js'
 import * as check from './arguments.js'
 import { argumentError } from './error.js'
-import { enclosingFunctions, inFunctionScope } from './function_scope.js'
+import { enclosingFunctions } from './function_scope.js'
 import { Guard, UNDO_TIMEOUT } from './guard.js'
 import { call, settle, settleOrLeave, unwrap } from './op.js'
 import { type CallOptions, type CheckedCallOptions, callbackOptions, callOptions } from './options.js'
-import { newOwner } from './owner.js'
 import { runHolding } from './run.js'
 import { drive, loopOptions } from './run_loop.js'
 import { bindToThread } from './thread.js'
@@ -25,7 +24,7 @@ export interface OnceOptions {
   /**
    * Runs the job once for each time of a cron expression, like `'0 2 1 * *'`. It is due if it has never run, or if one of these
    * times has come since the last run began. {@link Once.serve} runs it at these times. Any other call up to a minute
-   * before one of them first waits for it.
+   * before one of them first waits for it, if its timeout allows that.
    */
   schedule?: string | undefined
   /** The IANA name of the schedule's time zone, like `'Europe/Berlin'`. Default `'UTC'`. */
@@ -104,13 +103,13 @@ export class Once {
       throw checked.signal.reason
     }
     if ('why' in run) return null
-    const [turn, owner] = [new Turn(run), newOwner()]
-    return await runHolding(turn.guard as Guard, async (guard) => {
-      unwrap(run.start(owner))
-      const result = check.finished('fn', await inFunctionScope(owner, () => fn(guard)))
+    const turn = new Turn(run)
+    const job = async (guard: Guard) => {
+      const result = check.finished('fn', await fn(guard))
       await turn.succeed()
       return result
-    })
+    }
+    return await runHolding(turn.guard as Guard, job, (owner) => unwrap(run.start(owner)))
   }
 
   /**
@@ -119,7 +118,8 @@ export class Once {
    *
    * @param fn - the job, as for {@link Once.run}. If it throws, the error is logged, and the run is retried after 1 to 30 seconds,
    *   except with `on: 'start'`
-   * @param options - `onError` gets each error of `fn`. `signal` ends the call once a run that is under way has finished
+   * @param options - `onError` gets each error of `fn`, which otherwise goes to stderr. `signal`
+   *   ends the call once a run that is under way has finished
    * @throws {@link InvalidArgumentError} without `schedule` or `every`; the exception of `onError`; the errors of
    *   {@link Once.begin}, but not because of an outage
    *
@@ -135,10 +135,10 @@ export class Once {
     options?: { signal?: AbortSignal | undefined; onError?: ((error: unknown) => unknown) | undefined },
   ): Promise<void> {
     check.callable('fn', fn)
-    const { signal, onError } = loopOptions(options)
+    const { signal, onError = printFailure } = loopOptions(options)
     await drive(unwrap(this.#native.runLoop(enclosingFunctions())), (_, guard) => fn(guard), {
       signal,
-      onError: (_, error) => onError?.(error),
+      onError: (_, error) => onError(error),
       isSequential: true,
     })
   }
@@ -288,6 +288,10 @@ export class Turn {
 
 advise(Once, { acquire: 'job.run((guard) => ...) calls a function if the job is due' })
 advise(Turn, { release: 'turn.guard.release() gives the turn up, and turn.succeed() reports a success' })
+
+function printFailure(error: unknown): void {
+  console.error('zkcoord: a job failed:', error)
+}
 
 function beginOptions(options: CallOptions | undefined): CheckedCallOptions {
   const { timeout, signal } = callOptions(options)

@@ -39,6 +39,11 @@ export interface ConnectOptions {
   sessionTimeout?: number | undefined
   /** The maximum duration of connecting, in milliseconds. Default 10 000. */
   connectTimeout?: number | undefined
+  /**
+   * The milliseconds for which a planned stop waits for running functions: `leave`, `resign`, the move of a shard, or `close`. From 0
+   * to 24 h; by default 3/8 of the session timeout. It never extends a lease or a `maxHold`.
+   */
+  gracePeriod?: number | undefined
   /** The text by which others recognize this client in a queue. Default `host:pid`. */
   identity?: string | undefined
   /**
@@ -135,6 +140,7 @@ export function permitCount({ permits = 1 }: PermitOptions = {}): number {
 const CONNECT_OPTIONS = [
   'sessionTimeout',
   'connectTimeout',
+  'gracePeriod',
   'identity',
   'auth',
   'sasl',
@@ -150,11 +156,12 @@ const CONNECT_OPTIONS = [
 export function connectOptions(given: ConnectOptions | undefined) {
   const options = check.options(given, CONNECT_OPTIONS)
   const { sessionTimeout = 10_000, connectTimeout = 10_000, identity, auth, acl = 'open', tls, signal } = options
-  const { locksPath = '/locks', maxEphemeralBytes, sasl, wait = true } = options
+  const { gracePeriod, locksPath = '/locks', maxEphemeralBytes, sasl, wait = true } = options
   return {
     native: {
       sessionTimeout: check.milliseconds('sessionTimeout', sessionTimeout) ?? Infinity,
       connectTimeout: check.milliseconds('connectTimeout', connectTimeout) ?? Infinity,
+      ...(gracePeriod !== undefined && { gracePeriod: check.duration('gracePeriod', gracePeriod) }),
       ...(identity !== undefined && { identity: check.text('identity', identity) }),
       auth: auth === undefined ? [] : allCredentials(auth),
       acl: check.word('acl', acl, ['open', 'creator', 'read']),

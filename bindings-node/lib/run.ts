@@ -1,21 +1,29 @@
 // Functions that run while a lock is held.
 
 import * as check from './arguments.js'
-import type { Guard } from './guard.js'
+import { enclosingFunctions, inFunctionScope } from './function_scope.js'
+import { Guard } from './guard.js'
+import { newOwner } from './owner.js'
 
 /** The guards of running functions. A function that never ends holds its lock, although nothing else refers to its guard. */
 const held = new Set<Guard>()
 
 /**
- * Calls `fn` with the guard, and releases the lock when the result of `fn` is settled.
+ * Calls `fn` with the guard, and releases the lock when the result of `fn` is settled. `start` announces the function to the core.
  *
  * @internal
  */
-export async function runHolding<T>(guard: Guard, fn: (guard: Guard) => T | PromiseLike<T>): Promise<T> {
+export async function runHolding<T>(
+  guard: Guard,
+  fn: (guard: Guard) => T | PromiseLike<T>,
+  start = (owner: number) => Guard.start(guard, enclosingFunctions(), owner),
+): Promise<T> {
   held.add(guard)
   let hasFailed = false
   try {
-    return check.finished('fn', await fn(guard))
+    const owner = newOwner()
+    start(owner)
+    return check.finished('fn', await inFunctionScope(owner, () => fn(guard)))
   } catch (error) {
     hasFailed = true
     throw error

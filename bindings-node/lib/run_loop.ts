@@ -3,7 +3,7 @@
 import type { Guard as NativeGuard, RunLoop, Work } from '../native.cjs'
 import { onAbort } from './abort.js'
 import * as check from './arguments.js'
-import { LockLostError } from './error.js'
+import { ClosedError, LockLostError } from './error.js'
 import { inFunctionScope } from './function_scope.js'
 import { Guard } from './guard.js'
 import { settle } from './op.js'
@@ -95,10 +95,11 @@ export async function drive<T>(
   return outcome.result
 }
 
-/** Returns the text of an error for the log, and whether it only reports a loss or an abort. */
+/** Returns the text of an error for the log, and whether it only reports a loss, a close or an abort. */
 function describe(thrown: unknown, signal: AbortSignal | undefined): [string, boolean] {
   const isInterruption = (error: unknown, wrappers: unknown[]): boolean => {
-    if (error instanceof LockLostError || (signal?.aborted && error === signal.reason)) return true
+    if (error instanceof LockLostError || error instanceof ClosedError) return true
+    if (signal?.aborted && error === signal.reason) return true
     if (typeof error !== 'object' || error === null || wrappers.includes(error)) return false
     // By shape, because Node's own errors belong to another realm under Jest.
     const { name, cause, errors } = error as Partial<AggregateError>

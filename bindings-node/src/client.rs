@@ -47,6 +47,8 @@ pub struct ConnectOptions {
     pub acl: String,
     /// Core's `ClientBuilder::tls`; without it connections are not encrypted.
     pub tls: Option<TlsOptions>,
+    /// Core's `ClientBuilder::grace_period`, if it is given.
+    pub grace_period: Option<f64>,
     /// Core's `ClientBuilder::max_ephemeral_bytes`, if it is given.
     pub max_ephemeral_bytes: Option<u32>,
     /// Core's `ClientBuilder::wait`.
@@ -113,6 +115,9 @@ fn connecting(hosts: &str, options: ConnectOptions) -> zkcoord::Result<Op<zkcoor
         .acl(Acl::from_name(&options.acl)?);
     if let Some(identity) = options.identity {
         builder = builder.identity(identity);
+    }
+    if let Some(period) = options.grace_period {
+        builder = builder.grace_period(milliseconds(period));
     }
     if let Some(bytes) = options.max_ephemeral_bytes {
         builder = builder.max_ephemeral_bytes(bytes as usize);

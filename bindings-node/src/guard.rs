@@ -9,6 +9,7 @@ use napi_derive::napi;
 use crate::error::{Outcome, with_js_option};
 use crate::event::Listener;
 use crate::promise::{Pending, milliseconds};
+use crate::run_loop::within;
 
 /// One of the core's `Guard::tokens`.
 #[napi(object, object_from_js = false)]
@@ -111,12 +112,18 @@ impl Guard {
         Outcome(self.0.loss().map(|loss| loss.is_some()))
     }
 
-    /// Core's `Guard::on_lost`, with the message of the error.
+    /// Core's `Guard::relay_loss`, with the message of the error.
     #[napi(catch_unwind, ts_return_type = "Outcome<void>")]
     pub fn on_lost(&self, env: &Env, listener: u32) -> napi::Result<Outcome<()>> {
         let (listener, node) = (Listener::new(env, listener)?, self.0.node().to_owned());
         let notify = move |loss| _ = listener.notify(with_js_option(&format!("lock {node}: {loss}")));
-        Ok(Outcome(self.0.on_lost(notify)))
+        Ok(Outcome(self.0.relay_loss(notify)))
+    }
+
+    /// Core's `Guard::start_function`.
+    #[napi(catch_unwind, ts_return_type = "Outcome<void>")]
+    pub fn start(&self, callers: Vec<f64>, owner: f64) -> Outcome<()> {
+        Outcome(within(callers, || self.0.start_function(owner as u64, true)))
     }
 
     /// Core's `Guard::loss_handler`.

@@ -51,6 +51,9 @@ test('invalid options of connect are refused', async () => {
   for (const time of [...badDurations, 0]) {
     await assert.rejects(connect(hosts, { connectTimeout: any(time) }), isInvalid('connectTimeout'))
   }
+  for (const time of [-1, 86_400_001, Infinity, '25', null]) {
+    await assert.rejects(connect(hosts, { gracePeriod: any(time) }), isInvalid('gracePeriod'))
+  }
   for (const bytes of [-1, 1023, 2 ** 31, 4096.5, '4096', null]) {
     await assert.rejects(connect(hosts, { maxEphemeralBytes: any(bytes) }), isInvalid('maxEphemeralBytes'))
   }

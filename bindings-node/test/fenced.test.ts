@@ -97,8 +97,8 @@ proxied('an aborted write rejects with the reason, a lost reply is indeterminate
   const write = guard.setData('/data', '2', { signal: controller.signal })
   controller.abort('enough')
   await assert.rejects(write, (error) => error === 'enough')
-  // The timeout leaves a loaded machine the time to send the write.
-  await assert.rejects(guard.setData('/data', '2', { timeout: 2_000 }), IndeterminateError)
+  // The timeout leaves a loaded machine the time to send the write. Unlike setData, a create reads nothing first.
+  await assert.rejects(guard.create('/new', '2', { timeout: 2_000 }), IndeterminateError)
   await proxy.stall(false)
   await own.close()
   await assert.rejects(guard.delete('/data'), (error) => error instanceof ClosedError || error instanceof LockLostError)

@@ -8,7 +8,7 @@ import { ClosedError, type Guard, type LogMessage } from 'zkcoord'
 
 import * as page from './page.js'
 import { endsWith, run } from './process.js'
-import { aborted, eventually, SHORT_SESSION, scenario, TIMEOUT, timed } from './support.js'
+import { aborted, eventually, scenario, TIMEOUT, timed } from './support.js'
 
 /** The grace period of the session of `run`, and of `LONG_SESSION`. A close that waits in vain takes this long. */
 const GRACE = 22_500
@@ -100,9 +100,9 @@ scenario('a close waits for other functions, but not for those around it', async
 })
 
 scenario('a function that outlasts a close is logged', async ({ client }) => {
-  const zk = await client(SHORT_SESSION)
+  const zk = await client({ ...LONG_SESSION, gracePeriod: 100 })
   await new Promise((started) => zk.election('/overrun').run(() => new Promise(started)))
-  await zk.close()
+  assert((await timed(zk.close)) < GRACE)
   await logged(/still running after its grace period.*\/overrun/)
 })
 

@@ -45,6 +45,7 @@ const same = <A, B>(_: Same<A, B>) => {}
 const client = await connect('zk1:2181,zk2:2181/app', {
   sessionTimeout: 5_000,
   connectTimeout: 5_000,
+  gracePeriod: 25_000,
   maxEphemeralBytes: 4_000_000,
   identity: 'me',
   acl: 'read',

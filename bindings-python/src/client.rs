@@ -44,6 +44,7 @@ pub(crate) fn connect(
     create_chroot: bool,
     session_timeout: f64,
     connect_timeout: f64,
+    grace_period: Option<f64>,
     identity: Option<&str>,
     auth: Vec<(String, Vec<u8>)>,
     sasl: Option<SaslOptions>,
@@ -59,6 +60,9 @@ pub(crate) fn connect(
         .max_ephemeral_bytes(max_ephemeral_bytes)
         .wait(wait)
         .acl(Acl::from_name(acl).or_raise(py)?);
+    if let Some(period) = grace_period {
+        builder = builder.grace_period(seconds(period));
+    }
     if let Some(identity) = identity {
         builder = builder.identity(identity);
     }

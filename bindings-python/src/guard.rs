@@ -118,6 +118,18 @@ impl Guard {
         self.core.grace().as_secs_f64()
     }
 
+    fn is_handing_over(&self) -> bool {
+        self.core.is_handing_over()
+    }
+
+    fn start_function(&self, py: Python<'_>, callers: Vec<u64>, owner: u64, can_stop: bool) -> PyResult<()> {
+        zkcoord::within(callers, || self.core.start_function(owner, can_stop)).or_raise(py)
+    }
+
+    fn start_block(&self, py: Python<'_>, callers: Vec<u64>, owner: u64, entered_by: u64) -> PyResult<()> {
+        zkcoord::within(callers, || self.core.start_block(owner, entered_by)).or_raise(py)
+    }
+
     fn loss_handler(&self, py: Python<'_>) -> PyResult<LossHandler> {
         Ok(LossHandler { _core: self.core.loss_handler().or_raise(py)? })
     }

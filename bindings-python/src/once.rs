@@ -32,6 +32,10 @@ impl Once {
         Ok(RunLoop { core: zkcoord::within(callers, || self.core.run_loop()).or_raise(py)? })
     }
 
+    fn asking_once(&self) -> Once {
+        Once { core: self.core.clone().asking_once() }
+    }
+
     fn leave(&self) {
         self.core.leave();
     }

@@ -73,7 +73,7 @@ def test_an_unreachable_client_is_closed_with_a_warning(sandbox: Sandbox) -> Non
 
     def forget() -> None:
         nonlocal guard
-        with pytest.warns(ResourceWarning, match="never released: lock /lock/"):
+        with pytest.warns(RuntimeWarning, match="the guard of lock /lock/"):
             del guard
             gc.collect()
 

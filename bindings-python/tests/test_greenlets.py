@@ -101,7 +101,8 @@ def test_a_loss_wakes_a_greenlet(sandbox: Sandbox, library: str) -> None:
         def wait():
             print(guard.lost.wait(timeout=20))
         guard = client.mutex("/lock").acquire()
-        run(wait, lambda: client.reentrant_mutex("/other").acquire().delete(guard.node))
+        other = client.reentrant_mutex("/other").acquire()
+        run(wait, lambda: other.delete(guard.node))
         try:
             guard.check()
         except zkcoord.LockLost:

@@ -160,7 +160,7 @@ def test_an_exception_in_the_block_releases_the_lock(sandbox: Sandbox, client: C
 def test_an_unreachable_guard_is_released_with_a_warning(sandbox: Sandbox, client: Client) -> None:
     guard = client.mutex("/lock").acquire()
     lost = guard.lost
-    with pytest.warns(ResourceWarning, match="never released: lock /lock/"):
+    with pytest.warns(RuntimeWarning, match="the guard of lock /lock/"):
         del guard
         gc.collect()
     sandbox.await_children("/lock", 0)

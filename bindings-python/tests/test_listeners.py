@@ -15,7 +15,7 @@ def test_a_guard_whose_listener_refers_to_it_is_released_when_nobody_uses_it(
 ) -> None:
     guard: Any = client.mutex("/lock").acquire()
     getattr(guard, register)(lambda guard=guard: guard.check())
-    with pytest.warns(ResourceWarning, match="never released: lock /lock/"):
+    with pytest.warns(RuntimeWarning, match="the guard of lock /lock/"):
         del guard
         gc.collect()
     sandbox.await_children("/lock", 0)

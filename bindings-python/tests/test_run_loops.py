@@ -1,5 +1,7 @@
 """What Python adds to the core's run loops: threads, contexts, exceptions, the log and the exit."""
 
+import contextlib
+import contextvars
 import logging
 import sys
 import threading
@@ -116,3 +118,45 @@ def test_a_close_ends_nested_runs_while_the_outer_function_still_has_its_grace(s
     with pytest.raises(zkcoord.ClosedError):
         leading.finish()
     assert "checkpoint" in sandbox.children("")
+
+
+@pytest.mark.parametrize(("grace_period", "timeout"), [(0, None), (3600, 0.4)])
+def test_the_grace_period_and_the_timeout_bound_a_close(sandbox, grace_period, timeout):
+    client = zkcoord.connect(sandbox.hosts, session_timeout=60, grace_period=grace_period)
+
+    def close():
+        with contextlib.suppress(zkcoord.AcquireTimeout):
+            client.close(timeout=timeout)
+
+    with client.mutex("/lock"):
+        closing = threading.Thread(target=contextvars.Context().run, args=[close])
+        closing.start()
+        sandbox.client().mutex("/lock").acquire(timeout=20).release()  # the default is 22.5 s
+    closing.join()
+
+
+def test_a_close_admits_nested_blocks_only_and_leaves_those_of_a_job_alone(sandbox):
+    client = zkcoord.connect(sandbox.hosts, session_timeout=60, grace_period=3600)
+    started, told = threading.Event(), threading.Event()
+
+    def job():
+        with client.mutex("/inner") as inner:
+            started.set()
+            told.wait(TIMEOUT)
+            return inner.is_held
+
+    def elsewhere(fn):
+        return Background(lambda: contextvars.Context().run(fn))
+
+    running = elsewhere(lambda: client.once("/job").run(job, TIMEOUT))
+    assert started.wait(TIMEOUT)
+    with client.mutex("/outer") as outer:
+        closing = elsewhere(client.close)
+        assert outer.lost.wait(TIMEOUT)
+        told.set()
+        assert running.finish()
+        with pytest.raises(zkcoord.ClosedError):
+            elsewhere(client.mutex("/new").locked(pytest.fail)).finish()
+        with client.mutex("/new").acquire(TIMEOUT) as nested:
+            nested.create("/checkpoint", b"")
+    closing.finish()

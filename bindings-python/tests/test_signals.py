@@ -262,7 +262,7 @@ def test_ctrl_c_in_a_block_releases_the_lock_and_ends_the_program(sandbox: Sandb
 def test_a_lock_granted_at_the_moment_of_an_interrupt_is_released(sandbox: Sandbox) -> None:
     program = sandbox.run_python("""
         import warnings
-        warnings.simplefilter("ignore", ResourceWarning)  # the lock may already be granted, but not yet returned
+        warnings.simplefilter("ignore", RuntimeWarning)  # the lock may already be granted, but not yet returned
         class Interrupted(Exception): pass
         def interrupt(*_): raise Interrupted
         signal.signal(signal.SIGALRM, interrupt)

@@ -244,6 +244,12 @@ impl Error {
         self.is_unreachable
     }
 
+    /// Returns whether the call failed because no server responded.
+    pub(crate) fn is_outage(&self) -> bool {
+        use ErrorCode::{ConnectionLost, Indeterminate, SessionExpired};
+        self.is_unreachable || matches!(self.code, ConnectionLost | SessionExpired | Indeterminate)
+    }
+
     /// Returns the `TIMEOUT` of a call that waited for a server's response.
     pub(crate) fn unanswered(message: impl Into<String>) -> Error {
         Error::new(ErrorCode::Timeout, message).unreachable_if(true)

@@ -77,7 +77,8 @@ mod values;
 mod work;
 
 pub use client::{
-    Access, Client, ClientBuilder, WeakClient, close_all, close_at_exit, drain_at_exit, shutdown,
+    Access, Client, ClientBuilder, WeakClient, close_all, close_at_exit, drain_at_exit, hold_back_at_exit,
+    shutdown,
 };
 pub use counters::{
     Counter, CounterFormat, CounterWatch, StripedCounter, UniqueNumbers, Versioned, WindowCounter,

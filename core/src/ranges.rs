@@ -57,6 +57,7 @@ ranges! {
     /// The server narrows the range further: by default to between 2 and 20 of its ticks of 2 s.
     SESSION_TIMEOUT: Duration = "session_timeout", Duration::from_millis(100), days(1), "from 100 ms to 24 h";
     CONNECT_TIMEOUT: Duration = "connect_timeout", NANOSECOND, Duration::MAX, "greater than 0";
+    GRACE_PERIOD: Duration = "grace_period", Duration::ZERO, days(1), "from 0 to 24 h";
     /// A smaller number was meant as a number of locks, or in another unit. No setting lets a server read a longer transaction.
     MAX_EPHEMERAL_BYTES: usize = "max_ephemeral_bytes", 1024, i32::MAX as usize, "from 1024 to 2147483647";
 

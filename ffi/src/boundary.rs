@@ -3,7 +3,7 @@
 //! These functions take raw pointers and are not `unsafe`: only exported functions call them, with the pointers of
 //! their own callers, which satisfy preamble.h.
 
-use zkcoord_core::Error;
+use zkcoord_core::{Error, hold_back_at_exit};
 
 use crate::error::zkcoord_error;
 use crate::into_c::Zeroable;
@@ -13,6 +13,7 @@ use crate::status::zkcoord_status;
 
 /// Runs the body of an exported function. Stores its error in `*err`; a panic becomes an `INTERNAL` error.
 pub(crate) fn run(err: *mut *mut zkcoord_error, body: impl FnOnce() -> Result<(), Error>) -> zkcoord_status {
+    let body = || body().inspect_err(|error| hold_back_at_exit(error.code()));
     let outcome = uninterrupted(body).unwrap_or_else(|panic| Err(internal_error(&*panic)));
     let status = outcome.as_ref().err().into();
     if !err.is_null() {

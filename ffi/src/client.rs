@@ -138,7 +138,7 @@ exported! {
     /// The client must still be freed.
     ///
     /// First it ends the run loops, and waits for the functions that other threads have announced with zkcoord_work_start()
-    /// or zkcoord_turn_start(), for 3/8 of the session timeout at most.
+    /// or zkcoord_turn_start(), for the grace period at most.
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
     fn zkcoord_client_close(client: *mut zkcoord_client, timeout_ms: i64) {

@@ -16,6 +16,7 @@ use crate::time::{duration, timeout};
 pub struct zkcoord_options {
     session_timeout: Option<Duration>,
     connect_timeout: Option<Duration>,
+    grace_period: Option<Duration>,
     identity: Option<String>,
     auth: Vec<(String, Vec<u8>)>,
     sasl: Option<Sasl>,
@@ -47,6 +48,16 @@ exported! {
     /// zkcoord_client_connect() refuses 0.
     fn zkcoord_options_set_connect_timeout(options: Option<&mut zkcoord_options>, timeout_ms: i64) {
         given("options", options)?.connect_timeout = Some(timeout(timeout_ms));
+    }
+}
+
+exported! {
+    /// Sets how many milliseconds a planned stop waits for running work: a leave, a resignation, the move of a shard, a close,
+    /// or the exit of the process. It never extends a lease or a max_hold. Default: 3/8 of the session timeout.
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `period_ms` is negative. zkcoord_client_connect() refuses more than 24 h.
+    fn zkcoord_options_set_grace_period(options: Option<&mut zkcoord_options>, period_ms: i64) {
+        given("options", options)?.grace_period = Some(duration("grace_period", period_ms)?);
     }
 }
 
@@ -281,6 +292,9 @@ impl zkcoord_options {
         }
         if let Some(timeout) = self.connect_timeout {
             builder = builder.connect_timeout(timeout);
+        }
+        if let Some(period) = self.grace_period {
+            builder = builder.grace_period(period);
         }
         if let Some(bytes) = self.max_ephemeral_bytes {
             builder = builder.max_ephemeral_bytes(bytes);

@@ -90,7 +90,7 @@ pub extern "C" fn zkcoord_election_is_leader(election: Option<&zkcoord_election>
 }
 
 /// Stops leading: the guard is lost, which is reported as every loss, and the next candidate leads when the guard has been
-/// released or freed, after 3/8 of the session timeout at the latest. Returns whether this client led by a campaign with
+/// released or freed, after the grace period at the latest. Returns whether this client led by a campaign with
 /// this object; false for NULL and in a child of fork(). Does not block.
 ///
 /// It also ends the run loops of this object, but not a zkcoord_election_campaign() that is waiting.

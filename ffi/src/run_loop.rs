@@ -110,7 +110,7 @@ pub extern "C" fn zkcoord_work_guard(work: Option<&zkcoord_work>) -> *mut zkcoor
 }
 
 /// Announces that the function is about to run on the calling thread. If another thread closes the client or exits the
-/// process, it waits for zkcoord_work_complete(), for 3/8 of the session timeout at most.
+/// process, it waits for zkcoord_work_complete(), for the grace period at most.
 ///
 /// Returns false if the function must not be called, because the lock is lost or the loop is ending; the work is then
 /// complete. Also returns false for NULL and in a child of fork().

@@ -112,8 +112,8 @@ public:
     bool is_leader() const noexcept { return zkcoord_election_is_leader(capi()); }
 
     /**
-     * Stops leading: the guard is lost, and the next candidate leads when it has been released or destroyed, after 3/8 of the
-     * session timeout at the latest. Returns whether this client led by a campaign with this object. Does not wait.
+     * Stops leading: the guard is lost, and the next candidate leads when it has been released or destroyed, after the
+     * grace period at the latest. Returns whether this client led by a campaign with this object. Does not wait.
      * It also ends run(), but not a campaign() that is waiting.
      */
     bool resign() const noexcept { return zkcoord_election_resign(capi()); }

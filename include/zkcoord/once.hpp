@@ -190,24 +190,27 @@ public:
      * has not finished, the run has failed, and this throws Status::invalid_argument.
      */
     template <class Job> bool run(Job job, Timeout timeout = std::chrono::milliseconds(0)) {
-        auto turn = begin(timeout);
-        if (!turn) return false;
-        turn.start();
-        detail::run_to_end([&]() -> decltype(auto) { return job(turn.guard()); });
-        turn.succeed();
-        return true;
+        try {
+            auto turn = begin(timeout);
+            if (!turn) return false;
+            turn.start();
+            detail::run_to_end([&]() -> decltype(auto) { return job(turn.guard()); });
+            turn.succeed();
+            return true;
+        } catch (...) {
+            // An uncaught exception need not unwind, and only freeing the turn holds it back while the process exits.
+            throw;
+        }
     }
 
     /**
      * Calls `job(guard)` on this thread for each scheduled time or period, until leave() is called or the client is closed. Call
      * it on every replica: one runs the job, and another takes over if that one fails or dies. A new schedule waits for its
-     * first time. An exception of `job` is logged, and the run is retried after 1 to 30 seconds, except with Counted::start.
+     * first time. An exception of `job` goes to stderr, and the run is retried after 1 to 30 seconds, except with Counted::start.
      *
      * Throws Status::invalid_argument without a schedule or a period, and what begin() throws, but not because of an outage.
      */
-    template <class Job> void serve(Job job) {
-        serve(std::move(job), [](const std::exception_ptr &) {});
-    }
+    template <class Job> void serve(Job job) { serve(std::move(job), detail::print_job_failure); }
 
     /** Like serve(job), and passes each exception to `on_error(std::exception_ptr)`. If the handler throws, so does this. */
     template <class Job, class OnError> void serve(Job job, OnError on_error) {

@@ -6,22 +6,25 @@
 #define ZKCOORD_RUN_LOOP_HPP
 
 #include <cstdint>
+#include <cstdio>
 #include <exception>
 #include <optional>
+#include <string>
 
 #include "base.hpp"
 #include "guard.hpp"
 
 namespace zkcoord::detail {
 
-/** Returns whether an exception reports a loss or a cancellation, itself or as a std::nested_exception. */
+/** Returns whether an exception reports a loss, a cancellation or a close, itself or as a std::nested_exception. */
 inline bool is_interruption(const std::exception_ptr &thrown) noexcept {
     if (!thrown) return false;
     try {
         try {
             std::rethrow_exception(thrown);
         } catch (const Error &error) {
-            if (error.status() == Status::lock_lost || error.status() == Status::cancelled) return true;
+            const auto status = error.status();
+            if (status == Status::lock_lost || status == Status::cancelled || status == Status::closed) return true;
             throw;
         }
     } catch (const std::nested_exception &wrapper) {
@@ -29,6 +32,22 @@ inline bool is_interruption(const std::exception_ptr &thrown) noexcept {
     } catch (...) {
         return false;
     }
+}
+
+/** Returns the message of an exception. */
+inline std::string message_of(const std::exception_ptr &thrown) {
+    try {
+        std::rethrow_exception(thrown);
+    } catch (const std::exception &error) {
+        return error.what();
+    } catch (...) {
+        return "an exception that is not a std::exception";
+    }
+}
+
+/** The error handler of a job that is served without one. */
+inline void print_job_failure(const std::exception_ptr &thrown) {
+    std::fprintf(stderr, "zkcoord: a job failed: %s\n", message_of(thrown).c_str());
 }
 
 /** One call of a function. */
@@ -65,13 +84,7 @@ private:
         // pthread_exit() and pthread_cancel() unwind without an exception object, and must not be stopped.
         if (!thrown) return complete(ZKCOORD_WORK_OUTCOME_ABORTED, nullptr);
         const auto outcome = is_interruption(thrown) ? ZKCOORD_WORK_OUTCOME_INTERRUPTED : ZKCOORD_WORK_OUTCOME_FAILED;
-        try {
-            std::rethrow_exception(thrown);
-        } catch (const std::exception &error) {
-            return complete(outcome, error.what());
-        } catch (...) {
-            return complete(outcome, "an exception that is not a std::exception");
-        }
+        return complete(outcome, message_of(thrown).c_str());
     }
 };
 

@@ -86,14 +86,14 @@ private:
 
 /**
  * Pieces of work, numbered from 0, that are spread evenly over the live workers of a path. Each shard is a lock, so it never has
- * two owners. The guard of a shard that moves is lost. The next owner gets the shard when the work has ended, and after 3/8 of
- * the session timeout at the latest.
+ * two owners. The guard of a shard that moves is lost. The next owner gets the shard when the work has ended, and after
+ * the grace period at the latest.
  */
 class Shards : public detail::AsyncHandle<zkcoord_shards, zkcoord_shards_free> {
 public:
     /**
      * Joins as a worker, and calls `work(shard, guard)` for each shard that it gets, each on a thread of its own. The work must
-     * end when the guard is lost; an exception is then only logged. Work that returns earlier is called again, at most once a
+     * end when the guard is lost; an exception then goes to stderr. Work that returns earlier is called again, at most once a
      * second. Returns after leave(), when all work has ended.
      *
      * If the work throws while it has its shard, the worker leaves, so that others take its shards. This throws that exception

@@ -94,6 +94,7 @@ static void null_for_options(void) {
     const uint8_t data[] = {1};
     REFUSED("options", zkcoord_options_set_session_timeout, NULL, 1000);
     REFUSED("options", zkcoord_options_set_connect_timeout, NULL, 1000);
+    REFUSED("options", zkcoord_options_set_grace_period, NULL, 1000);
     REFUSED("options", zkcoord_options_set_max_ephemeral_bytes, NULL, 4096);
     REFUSED("options", zkcoord_options_set_identity, NULL, "me");
     REFUSED("identity", zkcoord_options_set_identity, options, NULL);

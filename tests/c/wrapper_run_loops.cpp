@@ -43,7 +43,7 @@ static void a_nested_loss_is_no_failure() {
     const auto lead = [&](Guard &guard) {
         if (++terms == 2) throw 7;
         if (terms == 3) return terms;
-        guard.max_hold(1ms);
+        guard.remove(guard.node());
         try {
             for (;; pause_ms(5)) guard.check();
         } catch (...) {
@@ -66,7 +66,7 @@ static void a_shard_is_retried_until_its_handler_throws() {
         if (shard == 1) throw zkcoord::Error(Status::bad_data, "a bad row");
         healthy++;
         EVENTUALLY(!guard.is_held());
-        throw std::runtime_error("only logged");
+        throw std::runtime_error("only printed");
     };
     const auto on_error = [&](std::int64_t shard, std::exception_ptr error) {
         CHECK(shard == 1);
@@ -98,6 +98,18 @@ static void a_close_waits_for_a_job_but_not_for_its_caller() {
     CHECK(job.get() && connect().once("/job").begin(30s).why() == "done");
 }
 
+static void the_grace_period_bounds_a_hand_over() {
+    const auto connect_with = [](std::chrono::milliseconds period) {
+        return Client::connect(hosts, zkcoord::Options().session_timeout(60s).grace_period(period));
+    };
+    CHECK(throws(Status::invalid_argument, [&] { (void)connect_with(-1ms); }));
+    CHECK(throws(Status::invalid_argument, [&] { (void)connect_with(25h); }));
+    auto election = connect_with(0ms).election("/grace");
+    const auto guard = election.campaign(30s);
+    election.resign();
+    CHECK(connect().election("/grace").campaign(20s).is_held());  // the default is 22.5 s
+}
+
 #if defined(__cpp_lib_jthread)
 static void a_turn_that_arrives_after_a_stop_is_withdrawn() {
     auto client = connect();
@@ -124,6 +136,7 @@ int main() {
     set_up("wrapper_run_loops");
     RUN(a_leader_returns_its_value);
     RUN(a_served_job_reports_its_exceptions);
+    RUN(the_grace_period_bounds_a_hand_over);
     RUN(a_nested_loss_is_no_failure);
     RUN(a_shard_is_retried_until_its_handler_throws);
     RUN(a_close_waits_for_a_job_but_not_for_its_caller);

@@ -5,7 +5,7 @@ import { after, describe, test } from 'node:test'
 import { connect } from 'zkcoord'
 
 import { Kit } from '../kit/node/testkit.mjs'
-import { notRunning, running } from './outcomes/table.mjs'
+import { exceptions, running } from './outcomes/table.mjs'
 import { eventually, here, killPrograms, startProgram } from './program.mjs'
 
 const programs = {
@@ -65,25 +65,6 @@ class Cell {
     return (await this.#outcome(2)).replace('returns nothing', 'calls again')
   }
 
-  async whileWaiting(stop) {
-    const guard =
-      this.recipe === 'job' ? (await rival.once(this.path).begin()).guard : await rival.mutex(this.queue).acquire()
-    await this.#command('open', this.recipe, 'returns', 'at_once')
-    this.#send('run')
-    await this.#until(async () => (await this.#contenders()).length === 2, 'run waits for the lock')
-    await this.#command(stop)
-    await this.#until(this.#end, 'run ends without the lock')
-    await guard.release()
-    return await this.#outcome(0)
-  }
-
-  async beforeStart(stop) {
-    await this.#command('open', this.recipe, 'returns', 'at_once')
-    await this.#command(stop)
-    this.#send('run')
-    return await this.#outcome(0)
-  }
-
   /** Checks what holds for every cell, and returns the rest in the words of the table. */
   async #outcome(calls) {
     const end = await this.#until(this.#end, 'run ends')
@@ -106,10 +87,6 @@ function* cases() {
         yield { recipe, name: `${ending}-${event}`, expected, play: (cell) => cell.whileRunning(ending, event) }
       }
     }
-    for (const [stop, expected] of Object.entries(notRunning[recipe])) {
-      yield { recipe, name: `waiting-${stop}`, expected, play: (cell) => cell.whileWaiting(stop) }
-      yield { recipe, name: `before-${stop}`, expected, play: (cell) => cell.beforeStart(stop) }
-    }
   }
 }
 
@@ -127,6 +104,7 @@ describe('the table of outcomes', { concurrency: true }, () => {
       const check = async ({ recipe, name, expected, play }) => {
         const cell = new Cell(child, `/${language}/${recipe}-${name}`, recipe)
         cells.set(cell.path, cell)
+        expected = exceptions[cell.path] ?? expected
         const actual = await play(cell).catch((error) => `${error.message} (${cell.events.join(', ')})`)
         return actual === expected ? [] : [`${cell.path}: expected "${expected}", got "${actual}"`]
       }

@@ -1,8 +1,8 @@
 """The policy for the end of the interpreter: release everything that clients hold, and run no callback afterwards.
 
 1. Give the functions on other threads or greenlets their grace period, and close all clients. The core
-   does this in the same way for all languages (core/src/client/shutdown.rs). From then on, daemon threads that wait do
-   not print ``ClosedError``.
+   does this in the same way for all languages (core/src/client/shutdown.rs). From then on, daemon threads do not
+   print ``ClosedError`` or ``LockLost``.
 2. Refuse further callbacks, and wait for one that is running.
 
 A child of ``fork()`` does none of this to the clients of its parent.
@@ -10,16 +10,29 @@ A child of ``fork()`` does none of this to the clients of its parent.
 
 import atexit
 import os
+import threading
 
 from zkcoord import _zkcoord
 from zkcoord._operations import cooperative
 from zkcoord._operations.owner import enclosing_functions
+from zkcoord.errors import ClosedError, LockLost
+
+
+def _silence_stopped_threads() -> None:
+    report = threading.excepthook
+
+    def report_others(uncaught: threading.ExceptHookArgs) -> None:
+        if not isinstance(uncaught.exc_value, ClosedError | LockLost):
+            report(uncaught)
+
+    threading.excepthook = report_others
 
 
 def _at_exit() -> None:
+    _silence_stopped_threads()
     try:
         # Greenlets run only while this one waits through the hub, which shut_down() does not.
-        if cooperative.Dispatcher.main and (draining := _zkcoord.drain(enclosing_functions.get())):
+        if cooperative.Dispatcher.main and (draining := _zkcoord.drain(enclosing_functions())):
             draining.wait()
         _zkcoord.shut_down()
     finally:

@@ -39,7 +39,8 @@ class Locked(DecoratorAdvice):
 
         def call(*arguments: _P.args, **keywords: _P.kwargs) -> Any:  # noqa: ANN401 - the result of fn
             with ExitStack() as held:
-                guard = held.enter_context(self._acquire(**self._options))
+                # Only a generator can be stopped, between two items.
+                guard = held.enter_context(self._acquire(**self._options)._start_function(can_stop=generates))
                 result = fn(*arguments, **keywords)
                 if generates and not self._is_reentrant and _is_iterated_later(result):
                     items = _iterate(result, guard, held.pop_all())

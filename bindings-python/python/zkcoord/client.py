@@ -12,6 +12,7 @@ from zkcoord._operations.client import ClientOperations, connect_operation
 from zkcoord._operations.counters import CounterClasses, CounterFactory
 from zkcoord._operations.group import GroupFactory
 from zkcoord._operations.locks import LockClasses, LockFactory
+from zkcoord._operations.owner import current_thread
 from zkcoord._operations.shards import ShardsFactory
 from zkcoord._operations.singletons import SingletonClasses, SingletonFactory
 from zkcoord._operations.value import ValueFactory
@@ -43,6 +44,7 @@ def connect(
     *,
     session_timeout: float | timedelta = 10.0,
     connect_timeout: float | timedelta = 10.0,
+    grace_period: float | timedelta | None = None,
     identity: str | None = None,
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None = None,
     sasl: Sasl | None = None,
@@ -59,6 +61,9 @@ def connect(
         session_timeout: The seconds after which the servers end the session, and release its locks, if they receive
             nothing from this client. From 0.1 to 86400; the servers may grant less or more.
         connect_timeout: The seconds that connecting may take.
+        grace_period: The seconds for which a planned stop waits for code that runs under a lock: ``leave``,
+            ``resign``, the move of a shard, ``close``, or the exit. From 0 to 86400; ``None``: 3/8 of the session
+            timeout. It never extends a lease or a ``max_hold``.
         identity: The text by which others see this client in a queue. ``None``: ``host:pid``.
         auth: The scheme and the credentials, like ``("digest", "user:password")``, or a list of such pairs.
         sasl: The login by DIGEST-MD5 or Kerberos. Servers without SASL are not used then.
@@ -87,7 +92,17 @@ def connect(
             print(client.counter("/counters/runs").increment())
     """
     operation = connect_operation(
-        hosts, session_timeout, connect_timeout, identity, auth, sasl, tls, acl, max_ephemeral_bytes, wait
+        hosts,
+        session_timeout,
+        connect_timeout,
+        identity,
+        auth,
+        sasl,
+        tls,
+        acl,
+        max_ephemeral_bytes,
+        wait,
+        grace_period=grace_period,
     )
     return Client(operation.wait(), hosts)
 
@@ -253,23 +268,29 @@ class Client(
             path, dry_run, once_older_than, empty_directories, on_progress, on_path, timeout
         ).wait()
 
-    def close(self) -> None:
+    def close(self, timeout: float | timedelta | None = None) -> None:
         """Writes the pending additions of striped counters, and ends the session, which releases all its locks.
 
-        Running functions of elections, shards and jobs first get up to 3/8 of the session timeout to end. A function
-        that calls this method itself is not waited for.
+        Functions that run under its locks, and ``with`` blocks of other threads or tasks, first get the grace period
+        to end. If such a function calls this method, even from a signal handler, the session ends when the function
+        does.
 
         Operations in progress raise :class:`~zkcoord.ClosedError`. If no server answers, it waits for a second, or for
         a session timeout if there is something to write; the servers then end the session by its timeout. May be called
         again.
 
+        Args:
+            timeout: The seconds that it may take, of which running code gets three quarters at most. ``None``: no
+                limit but those above.
+
         Raises:
+            AcquireTimeout: The timeout has passed. The client is closed nevertheless.
             ZkcoordError: The pending additions could not be written within a session timeout, with the errors of
                 :meth:`StripedCounter.flush() <zkcoord.StripedCounter.flush>`. The client is closed nevertheless.
             WouldDeadlock: It was called from a callback of zkcoord.
             ForkedError: This process is a child of the one that connected.
         """
-        self._close().wait()
+        self._close(timeout, current_thread()).wait()
 
     def __enter__(self) -> Self:
         return self

@@ -11,6 +11,7 @@ from zkcoord._operations import cooperative
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.client import ClientOperations
 from zkcoord._operations.guard import GuardOperations, LostOperations
+from zkcoord._operations.owner import current_thread
 from zkcoord.errors import AcquireTimeout, WouldDeadlock
 
 
@@ -25,9 +26,8 @@ class Guard(GuardOperations):
     the servers can grant the lock to another client; a deletion is reported when the client learns of it. Work that
     continues nevertheless is fenced off by the :attr:`token`.
 
-    A guard that becomes unreachable releases its lock in the background, with a :class:`ResourceWarning`. If the
-    statement that acquires the lock does not keep the guard at all, that is a :class:`RuntimeWarning`, which Python
-    shows by default: the code that follows would run without the lock.
+    A guard that becomes unreachable releases its lock in the background, with a :class:`RuntimeWarning`: the code
+    that follows runs without the lock.
     """
 
     @property
@@ -128,7 +128,8 @@ class Guard(GuardOperations):
     def release(self, timeout: float | timedelta | None = None) -> None:
         """Releases the lock and waits until the servers confirm it. May be called again.
 
-        Returns at once if the lock is lost: its node is deleted without a release.
+        Returns at once if the lock is lost: its node is deleted without a release. Likewise, it stops waiting when
+        the lease ends.
 
         Args:
             timeout: The seconds to wait for the servers. ``None``: no limit.
@@ -145,7 +146,7 @@ class Guard(GuardOperations):
             raise
 
     def __enter__(self) -> Self:
-        self.check()
+        self._start_block(current_thread())
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:

@@ -74,29 +74,34 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         Args:
             fn: The job, which runs on this thread and should stop when ``guard.lost`` is set. If it raises, the
                 error is logged, and the run is retried after 1 to 30 seconds, except with ``on="start"``.
-            on_error: Gets each exception of ``fn``. If the handler raises, so does this method.
+            on_error: Gets each exception of ``fn``, which otherwise goes to stderr. If the handler raises, so does
+                this method.
 
         Raises:
             InvalidArgument: The job has neither ``schedule`` nor ``every``, or ``fn`` is not a plain function.
             ZkcoordError: Otherwise as :meth:`begin`, but not because of an outage.
         """
         _work.function(fn)
-        handler = None if on_error is None else _work.callback("on_error", on_error)
+        handler = self._print_failure if on_error is None else _work.callback("on_error", on_error)
         run = self._serving()
         with run:
             while offer := run.native.next().wait():
                 if call := run.start(offer, Guard):
                     with call:
                         _work.finished(fn, fn(call.guard))
-                    if handler and call.error is not None:
+                    if call.error is not None:
                         handler(call.error)
         run.result()
 
-    def begin(self, timeout: float | timedelta | None = 0) -> Turn | NoTurn:
+    def begin(
+        self, timeout: float | timedelta | None = 0, *, wait_for_schedule: bool = False
+    ) -> Turn | NoTurn:
         """Asks for the turn to run the job. One round trip if it is done, and about five otherwise.
 
         Args:
             timeout: As for :meth:`run`.
+            wait_for_schedule: ``True`` waits for a scheduled time that is up to a minute away, even beyond the
+                timeout, as ``zkcoord once`` does. For programs that cron starts by a clock that may be ahead.
 
         Returns:
             A :class:`Turn` if this client is to run the job, to be entered by ``with``. Otherwise a
@@ -115,7 +120,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
                 if turn:  # at once, or because the host that ran the job has died
                     write_report(fence=turn.guard.token)
         """
-        answer = self._begin(timeout).wait()
+        answer = self._begin(timeout, wait_for_schedule).wait()
         return (
             NoTurn(*answer)
             if isinstance(answer, tuple)

@@ -37,8 +37,8 @@ class Shards(ShardsOperations):
     ) -> None:
         """Joins as a worker, and calls ``fn(shard, guard)`` for each shard that it gets, each on a thread of its own.
 
-        - If the shard moves or is lost, ``guard.lost`` is set. ``fn`` must end, and an exception is then only logged.
-          The next owner waits for that, for 3/8 of the session timeout at most. During a move, guarded writes
+        - If the shard moves or is lost, ``guard.lost`` is set. ``fn`` must end, and an exception then goes to stderr.
+          The next owner waits for that, for the grace period at most. During a move, guarded writes
           still succeed.
         - If ``fn`` returns earlier, it is called again with a new guard, at most once a second.
         - If ``fn`` raises earlier, this worker leaves, so that others take its shards, and this method raises it.

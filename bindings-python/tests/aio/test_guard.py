@@ -142,7 +142,7 @@ async def test_an_error_in_a_callback_goes_to_the_loops_handler(sandbox: Sandbox
 async def test_an_unreachable_guard_is_released_with_a_warning(sandbox: Sandbox, client: aio.Client) -> None:
     guard: Any = await client.mutex("/lock").acquire()
     guard.on_lost(print)
-    with pytest.warns(ResourceWarning, match="never released: lock /lock/"):
+    with pytest.warns(RuntimeWarning, match="the guard of lock /lock/"):
         del guard
         gc.collect()
     await await_children(sandbox, "/lock", 0)
@@ -203,7 +203,7 @@ async def test_a_guard_whose_listener_refers_to_it_is_released_when_nobody_uses_
 ) -> None:
     guard: Any = await client.mutex("/lock").acquire()
     getattr(guard, register)(lambda guard=guard: guard.check())
-    with pytest.warns(ResourceWarning, match="never released: lock /lock/"):
+    with pytest.warns(RuntimeWarning, match="the guard of lock /lock/"):
         del guard
         gc.collect()
     await await_children(sandbox, "/lock", 0)

@@ -17,7 +17,7 @@ async def test_readers_share_and_a_writer_does_not(sandbox: Sandbox, client: aio
                 assert second.token > first.token
                 assert await client.rw_lock("/lock").read.try_acquire() is not None
 
-        with pytest.warns(ResourceWarning):
+        with pytest.warns(RuntimeWarning):
             await asyncio.create_task(other())
         assert await asyncio.create_task(lock.write.try_acquire()) is None
         with pytest.raises(zkcoord.WouldDeadlock, match="/lock"):

@@ -76,14 +76,48 @@ async def test_a_cancelled_close_still_gives_the_grace_period(sandbox, client):
 
 
 async def test_a_close_in_a_child_task_does_not_wait_for_its_job(client):
-    async def job():
-        async with client.once("/job") as turn:
-            await asyncio.create_task(client.close())
-            turn.guard.check()
+    async with client.once("/job") as turn:
+        await asyncio.create_task(client.close())
+        turn.guard.check()
 
-    # A job that the close had waited for would have resigned.
-    with pytest.raises(zkcoord.LockLost, match="the session is over"):
-        await job()
+
+@pytest.mark.parametrize("is_planned", [True, False])
+async def test_a_failed_task_group_does_not_pass_for_a_cleanup(client, make, is_planned):
+    recipe, calls = make(client), []
+
+    async def fail():
+        raise ConnectionError
+
+    async def work(*arguments):
+        if calls:
+            recipe.leave()
+            return
+        with contextlib.suppress(ExceptionGroup):
+            async with asyncio.TaskGroup() as batch:
+                batch.create_task(fail())
+        calls.append("stopped")
+        recipe.leave() if is_planned else arguments[-1].max_hold(0.001)
+        await asyncio.sleep(conftest.LATENESS)  # less than the grace period
+        calls.append("not cancelled")
+
+    await asyncio.create_task(recipe.run(work))
+    assert calls == ["stopped"]
+
+
+async def test_a_real_loss_ends_a_cleanup_however_long_the_grace_period_is(proxied, make):
+    hosts = proxied.hosts
+    async with aio.connect(hosts, session_timeout=SHORT_SESSION_TIMEOUT, grace_period=3600) as client:
+        recipe, outlasted = make(client), []
+
+        async def work(*_):
+            recipe.leave()
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.Future()
+            proxied.proxy.stall()
+            outlasted.append(await asyncio.sleep(TIMEOUT))
+
+        await recipe.run(work)
+    assert not outlasted
 
 
 async def test_on_error_may_be_async(client, make):

@@ -2,6 +2,7 @@ import json
 import os
 import re
 import signal
+import time
 from pathlib import Path
 
 import pytest
@@ -101,6 +102,12 @@ def test_the_status_of_a_job_with_a_schedule_is_shown_until_it_is_forgotten(sand
     assert call(sandbox, "once", "--forget", "/job") == (0, "", "")
     shown = call(sandbox, "once", "--status", "/job")
     assert (shown.code, shown.out.splitlines()[-1]) == (1, "overdue       yes")
+
+
+def test_a_command_that_starts_early_waits_for_its_time(sandbox: Sandbox) -> None:
+    due = int(time.time()) + 4
+    schedule = time.strftime("%S %M %H * * *", time.gmtime(due))
+    assert int(run(sandbox, "once", "--schedule", schedule, "/job", "--", "date", "+%s").out) >= due
 
 
 def test_the_next_times_need_no_server_and_no_path(sandbox: Sandbox) -> None:

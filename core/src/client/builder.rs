@@ -36,6 +36,7 @@ pub struct ClientBuilder {
     creates_chroot: bool,
     session_timeout: Duration,
     connect_timeout: Duration,
+    grace_period: Option<Duration>,
     identity: Option<String>,
     auth: Vec<(String, Vec<u8>)>,
     sasl: Option<Sasl>,
@@ -52,6 +53,7 @@ impl ClientBuilder {
             creates_chroot: true,
             session_timeout: defaults::SESSION_TIMEOUT,
             connect_timeout: defaults::CONNECT_TIMEOUT,
+            grace_period: None,
             identity: None,
             auth: Vec::new(),
             sasl: None,
@@ -88,6 +90,20 @@ impl ClientBuilder {
     /// ```
     pub fn connect_timeout(mut self, timeout: Duration) -> ClientBuilder {
         self.connect_timeout = timeout;
+        self
+    }
+
+    /// Sets how long a planned stop waits for code that runs under a lock: a leave, a resignation, the move of a shard, a close, or the
+    /// exit of the process. From 0 to 24 h; by default 3/8 of the session timeout. It never extends a lease or a
+    /// [`max_hold`](crate::Guard::max_hold).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// let builder = zkcoord::Client::builder("localhost:2181").grace_period(Duration::from_secs(25));
+    /// ```
+    pub fn grace_period(mut self, period: Duration) -> ClientBuilder {
+        self.grace_period = Some(period);
         self
     }
 
@@ -245,6 +261,7 @@ impl ClientBuilder {
             creates_chroot: self.creates_chroot,
             session_timeout: self.session_timeout,
             connect_timeout: self.connect_timeout,
+            grace_period: self.grace_period,
             identity: self.identity.unwrap_or_else(ClientOptions::default_identity).into(),
             auth: self.auth,
             sasl: self.sasl,
@@ -264,6 +281,7 @@ impl fmt::Debug for ClientBuilder {
             .field("hosts", &without_credentials(&self.hosts))
             .field("session_timeout", &self.session_timeout)
             .field("connect_timeout", &self.connect_timeout)
+            .field("grace_period", &self.grace_period)
             .field("identity", &self.identity)
             .field("sasl", &self.sasl)
             .field("tls", &self.tls)

@@ -1,11 +1,10 @@
 //! Closing clients: one that is in use, and several at the same time that may be out of use already.
 
 use std::future::Future;
-use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 
 use super::Client;
 use crate::context::Context;
@@ -15,7 +14,7 @@ use crate::op::{Deadline, Op};
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::Supervisor;
 use crate::work::current_owners;
-use crate::work::running::Running;
+use crate::work::running::{Kind, Running};
 
 /// A reference to a client that does not keep it open. Returned by [`Client::downgrade`].
 ///
@@ -72,13 +71,9 @@ impl WeakClient {
     }
 
     /// Returns the work of closing the client. One that is out of use closes by itself, and is only waited for.
-    fn closing(
-        &self,
-        callers: &[u64],
-        deadline: Deadline,
-    ) -> Pin<Box<dyn Future<Output = Result<()>> + Send>> {
+    fn closing(&self, callers: &[u64], deadline: Deadline) -> BoxFuture<'static, Result<()>> {
         if let Some(context) = self.context() {
-            return Box::pin(closing(context, callers, deadline));
+            return closing(context, callers, deadline);
         }
         let supervisor = self.supervisor();
         Box::pin(async move {
@@ -117,16 +112,39 @@ pub fn close_all(clients: impl IntoIterator<Item = WeakClient>) -> Op<()> {
     })
 }
 
-/// Waits for the running functions of a client other than `callers`, flushes its striped counters, and ends its session. The close
-/// begins at the latest when the future is dropped.
+/// Closes a client. If `callers` run under its locks, this waits only for other code, and the close finishes when they have ended.
 pub(super) fn closing(
     context: Arc<Context>,
     callers: &[u64],
     deadline: Deadline,
-) -> impl Future<Output = Result<()>> + Send + use<> {
+) -> BoxFuture<'static, Result<()>> {
+    let running = context.shared::<Running>();
+    running.begin_drain(&context, |code| matches!(code.kind, Kind::Block(by) if callers.contains(&by)));
+    let finish = finishing(context.clone(), deadline);
+    if !running.includes(callers) {
+        return Box::pin(finish);
+    }
+    context.spawn(async move {
+        if let Err(error) = finish.await {
+            tracing::warn!(%error, "a close failed after it had returned to the function that called it");
+        }
+    });
+    let callers = callers.to_vec();
+    Box::pin(async move {
+        tokio::select! {
+            biased;
+            () = running.others_ended(&callers) => {}
+            () = context.closing() => {}
+        }
+        Ok(())
+    })
+}
+
+/// Waits for the running code of a client, flushes its striped counters, and ends its session. The close begins at the latest when the
+/// future is dropped.
+fn finishing(context: Arc<Context>, deadline: Deadline) -> impl Future<Output = Result<()>> + Send {
     // Made before the future, which may be dropped before it runs: a cancelled close still closes.
     let begun = (!context.supervisor().is_closing()).then(|| BeginOnDrop(context.clone()));
-    context.shared::<Running>().begin_drain(|function| callers.contains(&function.owner));
     async move {
         let deadline = deadline.once_within(ONE_ANSWER);
         // The rest of the time is for the flush and for the end of the session.

@@ -49,7 +49,7 @@ pub use access::Access;
 pub use builder::ClientBuilder;
 use close::closing;
 pub use close::{WeakClient, close_all};
-pub use shutdown::{close_at_exit, drain_at_exit, shutdown};
+pub use shutdown::{close_at_exit, drain_at_exit, hold_back_at_exit, shutdown};
 
 /// A connection to a ZooKeeper ensemble, with a session of its own.
 ///
@@ -605,9 +605,9 @@ impl Client {
 
     /// Closes the client: writes what was added to its striped counters, and ends its session, which releases all its locks.
     ///
-    /// Functions that `run` has started for an election, shards or a job first get the grace period to end: 3/8 of the session timeout,
-    /// and at most 3/4 of the operation's timeout. A function that calls `close` itself is not waited for. Then pending operations fail
-    /// with `CLOSED`. May be called again.
+    /// Functions that `run` has started for an election, shards or a job first get the [grace period](ClientBuilder::grace_period) to
+    /// end, and at most 3/4 of the operation's timeout. Then pending operations fail with `CLOSED`. If such a function calls `close`
+    /// itself, the call returns, and the session ends when the function does. May be called again.
     ///
     /// # Errors
     /// `TIMEOUT` if the close takes longer than the operation's timeout (with 0: a quarter of a second), or the

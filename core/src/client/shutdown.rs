@@ -6,6 +6,7 @@
 //! 4. All clients are closed at the same time. That includes those that are out of use, whose close is under way.
 //! 5. The process waits for that, but no longer than half a second. Half of this time is left for the release of the locks if the
 //!    flush of striped counters takes longer.
+//! 6. Other threads still run meanwhile. The errors that all this causes are held back, because an exception would abort the process.
 //!
 //! Python and Node close their clients earlier, while their own exit handlers run; then nothing is left to do here. A child of
 //! fork() closes its own clients only.
@@ -18,10 +19,12 @@ use futures_util::future::join_all;
 use zkcoord_at_exit::at_exit;
 
 use super::close::{WeakClient, close_all, drain, grace};
+use crate::error::ErrorCode;
 use crate::locks::thread_owner;
 use crate::op::Op;
-use crate::runtime::callback;
-use crate::work::running::{Function, Running};
+use crate::runtime::{Runtime, callback};
+use crate::util::time::Instant;
+use crate::work::running::{EXIT_DELAY, Function, Running};
 
 /// The time that the end of a process waits until the servers have released its locks.
 const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -29,6 +32,16 @@ const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The clients of this process, and perhaps some of its parent. Lock-free, so that a fork by one thread cannot leave the child
 /// with a lock that another thread held.
 static CLIENTS: ArcSwapOption<Vec<WeakClient>> = ArcSwapOption::const_empty();
+
+static EXIT: ArcSwapOption<Exit> = ArcSwapOption::const_empty();
+
+/// The end of the process, once it has begun.
+struct Exit {
+    thread: u64,
+    running: Vec<Arc<Running>>,
+    /// When errors are no longer held back.
+    until: Instant,
+}
 
 /// Has the client closed at the end of the process.
 pub(super) fn register(client: WeakClient) {
@@ -72,7 +85,9 @@ pub fn shutdown() -> Op<()> {
 /// ```
 pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
     let clients = clients.unwrap_or_else(take_open);
-    if let Some((mut draining, grace)) = draining(&clients, |function| function.thread == thread_owner()) {
+    if let Some((mut draining, grace)) =
+        draining(&clients, |function| function.thread == Some(thread_owner()))
+    {
         let _bounded = draining.wait_anywhere(grace + EXIT_TIMEOUT);
     }
     let half = EXIT_TIMEOUT / 2;
@@ -103,7 +118,7 @@ pub fn drain_at_exit(owners: &[u64]) -> Option<Op<()>> {
 /// Begins step 3. Returns the wait and its longest time, unless there is nothing to wait for.
 fn draining(clients: &[WeakClient], is_blocked: impl Fn(&Function) -> bool) -> Option<(Op<()>, Duration)> {
     let mut busy: Vec<_> = clients.iter().filter_map(WeakClient::context).collect();
-    busy.retain(|context| context.shared::<Running>().begin_drain(&is_blocked));
+    busy.retain(|context| context.shared::<Running>().begin_drain(context, &is_blocked));
     let slowest = busy.iter().max_by_key(|context| grace(context))?.clone();
     let draining = Op::new(slowest.runtime(), |_| async move {
         join_all(busy.iter().map(|context| drain(context, grace(context)))).await;
@@ -117,7 +132,37 @@ fn take_open() -> Vec<WeakClient> {
     clients.iter().flat_map(|clients| clients.iter()).filter(|client| client.is_open()).cloned().collect()
 }
 
+/// Does step 6 for a call that is about to fail with `code`: blocks if another thread is ending the process. Code that the exit waits
+/// for, which may use further threads, still learns of its loss.
+#[doc(hidden)]
+pub fn hold_back_at_exit(code: ErrorCode) {
+    let Some(exit) = EXIT.load_full().filter(|exit| exit.thread != thread_owner()) else { return };
+    let is_awaited = |running: &Arc<Running>| match code {
+        ErrorCode::Closed => running.includes(&[thread_owner()]),
+        _ => !running.is_idle(),
+    };
+    if !exit.running.iter().any(is_awaited)
+        && let Ok(runtime) = Runtime::get()
+    {
+        let never = &mut Op::<()>::new(&runtime, |_| std::future::pending());
+        never.wait_for(exit.until.saturating_duration_since(Instant::now()));
+    }
+}
+
 fn end_process() {
     callback::stop();
-    close_at_exit(None);
+    let (clients, mut running, mut longest) = (take_open(), Vec::new(), Duration::ZERO);
+    for context in clients.iter().filter_map(WeakClient::context) {
+        let code = context.shared::<Running>();
+        code.note_exit();
+        if !code.is_idle() {
+            longest = longest.max(grace(&context));
+        }
+        running.push(code);
+    }
+    if !running.is_empty() {
+        let until = Instant::now() + longest + EXIT_DELAY;
+        EXIT.store(Some(Arc::new(Exit { thread: thread_owner(), running, until })));
+    }
+    close_at_exit(Some(clients));
 }

@@ -19,10 +19,12 @@ impl Election {
     /// this client leads again. If it has dropped its guard, it cannot learn of a loss, and is dropped then.
     ///
     /// # Errors
-    /// Any other error of `lead`, and those of [`campaign`](Election::campaign).
+    /// Any other error of `lead`, and those of [`campaign`](Election::campaign). An error in an outage or after an unplanned loss goes to
+    /// stderr instead, and the candidate stands again.
     ///
     /// # Cancel safety
-    /// Dropping the future drops `lead`, and withdraws the candidate.
+    /// Dropping the future drops `lead`, and withdraws the candidate. A guard that `lead` has moved elsewhere is lost, as after
+    /// [`leave`](Election::leave).
     ///
     /// # Examples
     /// ```no_run
@@ -106,6 +108,7 @@ impl Election {
         loop {
             let guard = self.campaign().await?;
             sleep_until(dispatcher.offer(None, guard, Box::new(()), &mut backoff).await?).await;
+            dispatcher.ready().await;
         }
     }
 }

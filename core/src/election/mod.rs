@@ -185,7 +185,7 @@ impl Election {
     }
 
     /// Stops leading. The guard is lost with [`Loss::Resigned`], which is reported as every loss. The next candidate leads when the
-    /// guard has been released or dropped, and after 3/8 of the session timeout at the latest.
+    /// guard has been released or dropped, and after the [grace period](crate::ClientBuilder::grace_period) at the latest.
     ///
     /// It also ends every [`run`](Election::run) of this handle and its clones, but not a [`campaign`](Election::campaign) that waits.
     ///

@@ -4,8 +4,8 @@
 //! The job's directory has the directory of a mutex, and a persistent record that says who ran last, when, and for which period. The
 //! record survives the reaping of containers, and so does the directory above it.
 //!
-//! 1. Read the record, and the time on the leader's clock; no host's clock counts. If a time of the schedule is about to come, wait
-//!    for it. If no run is due (`policy.rs`), the job is done. So a crowd that asks for a finished job does not queue.
+//! 1. Read the record, and the time on the leader's clock; no host's clock counts. If a time of the schedule comes soon and within the
+//!    timeout, wait for it. If no run is due (`policy.rs`), the job is done. So a crowd that asks for a finished job does not queue.
 //! 2. Acquire the mutex. If another client has it, the job is running there, or that client is at step 3 and will soon have decided.
 //! 3. Read the record, and write it again, unchanged. The `mtime` of that write is the leader's time. If no run was due when the caller
 //!    asked, release the mutex. A record of a run whose mutex is free belongs to a client that died or failed, so the run is due again.
@@ -43,6 +43,10 @@ const DECIDING_PAUSE: Duration = Duration::from_millis(10);
 
 /// The longest time for which a holder is taken to be deciding. It takes three round trips.
 const DECIDING_LIMIT: Duration = Duration::from_secs(1);
+
+/// How long a call that tries once waits for a scheduled time. A scheduler that fires on the second would otherwise miss the run whenever
+/// its clock is a millisecond ahead.
+const CLOCK_ERROR: Duration = Duration::from_secs(1);
 
 /// One call of [`Once::begin`](super::Once::begin).
 pub(super) struct Call {
@@ -172,19 +176,32 @@ impl Call {
         }
     }
 
-    /// Does step 1. A deadline that would pass during the wait for a scheduled time is moved to leave one attempt after it: a cron that
-    /// is turned away may not ask again for a month.
+    /// Returns whether the call may wait so long for a scheduled time.
+    fn has_time_for(&self, wait: Duration) -> bool {
+        match self.deadline {
+            _ if self.policy.asks_once => true,
+            Deadline::Never => true,
+            Deadline::Once => wait <= CLOCK_ERROR,
+            Deadline::At(end) => self.asked + wait + ONE_ANSWER <= end,
+        }
+    }
+
+    /// Does step 1.
     async fn read_on_time(&mut self) -> Result<Reading> {
         let limit = bounded(self.deadline, &self.nodes.context);
         let snapshot = limit.answer(self.snapshot()).await?;
         let now = snapshot.now;
         // The call is taken to be made now, if it had to wait for a connection.
         (self.asked, self.asked_at) = (Instant::now(), now);
-        let Some(early_by) = now.and_then(|now| self.policy.rule.early_by(now)) else {
+        let early_by = now.and_then(|now| self.policy.rule.early_by(now));
+        let Some(early_by) = early_by.filter(|ms| self.has_time_for(Duration::from_millis(*ms as u64)))
+        else {
             return limit.answer(self.interpret(snapshot)).await;
         };
         let wait = Duration::from_millis(early_by as u64);
-        if let Deadline::At(end) = &mut self.deadline {
+        if self.policy.asks_once
+            && let Deadline::At(end) = &mut self.deadline
+        {
             let attempt = self.nodes.context.options().session_timeout / TRIES_PER_SESSION_TIMEOUT;
             *end = (self.asked + wait + attempt).clamp(*end, *end + wait);
         }

@@ -94,6 +94,7 @@ pub struct Once {
     zone: Option<Zone>,
     max_delay: Option<Duration>,
     keyed: bool,
+    asks_once: bool,
     counted: Counted,
     instruments: Arc<Instruments>,
     loops: Arc<ProcessBound<Loops>>,
@@ -133,6 +134,7 @@ impl Once {
             max_delay: None,
             loops: Arc::new(ProcessBound::new(Loops::default())),
             keyed: false,
+            asks_once: false,
             counted: Counted::default(),
         }
     }
@@ -161,8 +163,8 @@ impl Once {
     /// [timeout](Op::timeout) it then returns [`Turn::Running`]; with a timeout of 0 it does so at once.
     ///
     /// A call shortly before a time of the [schedule](Once::schedule) waits for that time, because the clock of its host may be ahead:
-    /// for at most a minute, or a sixtieth of the time between two runs if that is less. A timeout that is too short for this wait and
-    /// one attempt is extended.
+    /// for at most a minute, or a sixtieth of the time between two runs if that is less. It does so only if the time comes within its
+    /// timeout, or with a timeout of 0 within a second.
     ///
     /// # Errors
     /// `TIMEOUT` if the servers do not answer in time; with a timeout of 0 `CONNECTION_LOST` if there is no connection, and `LOCK_LOST`

@@ -45,6 +45,15 @@ impl Counted {
 }
 
 impl Once {
+    /// Lets a call shortly before a scheduled time wait for it, however short its timeout is. For the command, which cron may not start
+    /// again for a month.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn asking_once(mut self) -> Once {
+        self.asks_once = true;
+        self
+    }
+
     /// Runs the job once in each period of this length, from a millisecond to a century.
     ///
     /// The first run sets the job's hour. Each period begins a quarter of its length before that hour, because hosts do not start a job at
@@ -213,6 +222,6 @@ impl Once {
             return Err(Error::invalid_argument("max_delay", max_delay, "needs a schedule"));
         }
         let max_delay = self.max_delay.map(|max_delay| max_delay.as_millis() as i64);
-        Ok((path, Policy { rule, max_delay, serving_since: None }))
+        Ok((path, Policy { rule, max_delay, serving_since: None, asks_once: self.asks_once }))
     }
 }

@@ -17,6 +17,8 @@ pub(super) struct Policy {
     pub(super) max_delay: Option<i64>,
     /// The start of the `serve` that asks.
     pub(super) serving_since: Option<Instant>,
+    /// The caller will not ask again, so its timeout is extended to reach a scheduled time.
+    pub(super) asks_once: bool,
 }
 
 impl Policy {

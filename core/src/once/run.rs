@@ -15,7 +15,7 @@ use crate::op::{Deadline, Op};
 use crate::runtime::ProcessBound;
 use crate::stats::Held;
 use crate::util::time::BootInstant;
-use crate::work::running::Registration;
+use crate::work::running::{Kind, Registration};
 
 /// The turn to run a job. While it lasts, no other client runs the job.
 ///
@@ -109,7 +109,7 @@ impl OnceRun {
     /// [`Once::run`](crate::Once::run) does that by itself. `owner` is as for [`Work::start`](crate::Work::start).
     ///
     /// A close lets a job finish undisturbed for two thirds of the grace period. If the job `can_stop`, because it watches its guard, the
-    /// guard is then lost. Otherwise the job has the whole period.
+    /// guard is then lost, and a job that has noticed no longer counts. Otherwise the job has the whole period.
     ///
     /// # Errors
     /// `CLOSED` if the client is being closed and waits for no other function; the turn is then withdrawn. `LOCK_LOST` if the turn is
@@ -125,11 +125,8 @@ impl OnceRun {
     /// ```
     pub fn start(&self, owner: u64, can_stop: bool) -> Result<()> {
         self.guard.check()?;
-        let context = self.report.get()?.lock().as_ref().ok_or_else(ended)?.node.nodes.context.clone();
-        let hold = self.guard.hold()?;
-        let registration = Registration::function(&context, hold, owner, can_stop);
-        hold.attach(Box::new(registration.inspect_err(|_| drop(self.withdraw()))?));
-        Ok(())
+        self.report.get()?.lock().as_ref().ok_or_else(ended)?;
+        self.guard.start(Kind::Work, owner, can_stop).inspect_err(|_| drop(self.withdraw()))
     }
 
     /// Returns the guard of the job's mutex, with the fencing token. The job must stop when it is lost.
@@ -194,9 +191,8 @@ impl OnceRun {
             let session = guard.session().ok_or_else(Error::forked)?;
             let registration = Registration::write(&nodes.context);
             // A caller that is cancelled releases its guard, so the report needs one of its own.
-            let own = guard.check().ok().and_then(|()| guard.share());
-            // A job that was told to stop may not have finished, although the server would still accept its record.
-            let held = guard.check();
+            let own = share_for_report(&guard);
+            let held = if own.is_some() { Ok(()) } else { guard.check() };
             if let Some(own) = &own {
                 report.node.lock = own.hold()?.clone();
             }
@@ -234,6 +230,13 @@ impl Drop for OnceRun {
             drop(self.withdraw());
         }
     }
+}
+
+/// Returns a second guard, unless the job may have returned early because it was told to stop.
+fn share_for_report(guard: &Guard) -> Option<Guard> {
+    let node = guard.hold().ok().filter(|hold| !hold.has_ended())?.held_node();
+    node.lose_if_uncertain();
+    Some(Guard::new(guard.context().ok()?.clone(), node.join().or_else(|| node.join_unheeded())?))
 }
 
 fn ended() -> Error {

@@ -19,7 +19,6 @@ use crate::locks::Guard;
 use crate::metrics::labels::Run;
 use crate::op::{Deadline, Op};
 use crate::util::time::Instant;
-use crate::work::running::Running;
 use crate::work::{Backoff, Dispatcher, JobTurn, OnError, Recipe, RunLoop, future};
 
 /// The longest sleep. This host's timers drift from the leader's clock, and stop while the host is suspended.
@@ -64,7 +63,7 @@ impl Once {
     /// Starts the loop behind [`serve`](Once::serve). [`RunLoop`] has an example.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if the job has neither a schedule nor a period; `CLOSED`; those of [`path`](Once::path).
+    /// `INVALID_ARGUMENT` if the job has neither a schedule nor a period; those of [`path`](Once::path).
     pub fn run_loop(&self) -> Result<RunLoop> {
         let (nodes, policy) = self.nodes()?;
         if !policy.rule.is_timed() {
@@ -72,7 +71,6 @@ impl Once {
                 "serve: the job needs a schedule or a period (every); use run for a job that runs only once";
             return Err(Error::new(ErrorCode::InvalidArgument, message));
         }
-        nodes.context.shared::<Running>().check_open()?;
         let job = self.clone();
         Ok(self.loops.get()?.start(&nodes.context, Recipe::Job, OnError::Retry, |dispatcher| {
             async move { dispatcher.run(job.keep_schedule(&dispatcher)).await }.in_current_span()
@@ -96,7 +94,6 @@ impl Once {
     }
 
     async fn keep_schedule(&self, dispatcher: &Dispatcher) -> Result<Infallible> {
-        use ErrorCode::{ConnectionLost, Indeterminate, SessionExpired};
         let ((nodes, mut policy), mut backoff) = (self.nodes()?, Backoff::default());
         policy.serving_since = Some(Instant::now());
         loop {
@@ -114,13 +111,14 @@ impl Once {
                     next
                 }
                 Ok(Turn::Running { .. }) => soon,
-                Err(error) if matches!(error.code(), ConnectionLost | SessionExpired | Indeterminate) => soon,
+                Err(error) if error.is_outage() => soon,
                 Err(error) => {
                     self.instruments.count_run(Run::Error);
                     return Err(error);
                 }
             };
             sleep_until(wake.min(next)).await;
+            dispatcher.ready().await;
         }
     }
 }

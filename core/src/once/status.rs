@@ -132,7 +132,8 @@ mod tests {
             {
                 let last = Record { progress, ..rule.run(None, began, began, "a") };
                 for (now, overdue) in [(began, false), (next + GRACE, false), (next + GRACE + 1, true)] {
-                    let policy = Policy { rule: rule.clone(), max_delay: None, serving_since: None };
+                    let policy =
+                        Policy { rule: rule.clone(), max_delay: None, serving_since: None, asks_once: false };
                     let status =
                         JobStatus::of(Some(last.clone()), History::default(), running, &policy, None, now);
                     assert_eq!((status.next_due, status.overdue), (Some(system_time(next)), overdue));

@@ -16,7 +16,7 @@ pub(super) fn report<T: Send + 'static>(
     canceller: &Canceller,
     done: impl FnOnce(Outcome<T>) + Send + 'static,
 ) {
-    let Some(runtime) = op.runtime.take().filter(|runtime| runtime.process().is_current()) else {
+    let Some(runtime) = op.runtime.clone().filter(|runtime| runtime.process().is_current()) else {
         let error = if let Stage::Failed(error) = &op.stage { error.clone() } else { Error::forked() };
         callback::dispatch(move || {
             drop(op);

@@ -58,6 +58,8 @@ struct Shared {
     clients: AtomicU64,
     /// The clients without a connection, by their numbers. Kept here, so that an operation needs no counted reference to its client.
     outages: Mutex<BTreeMap<u64, String>>,
+    /// When a call of each client last failed for lack of a response.
+    unanswered: Mutex<BTreeMap<u64, Instant>>,
 }
 
 impl Shared {
@@ -105,6 +107,7 @@ impl Runtime {
             handle: OnceLock::new(),
             clients: AtomicU64::new(0),
             outages: Mutex::default(),
+            unanswered: Mutex::default(),
         });
         // The thread is started before others can see the runtime, so that nobody waits for a thread that does not exist.
         let (start, started) = mpsc::channel::<Arc<Shared>>();
@@ -149,6 +152,20 @@ impl Runtime {
             Some(cause) => self.0.outages.lock().insert(self.1, cause),
             None => self.0.outages.lock().remove(&self.1),
         };
+    }
+
+    /// Notes that a call of the handle's client has failed for lack of a response. That is remembered for at least a minute.
+    pub(crate) fn note_unanswered(&self) {
+        if self.0.process.is_current() {
+            let mut unanswered = self.0.unanswered.lock();
+            if unanswered.insert(self.1, Instant::now()).is_none() {
+                unanswered.retain(|_, time| time.elapsed().as_secs() < 60);
+            }
+        }
+    }
+
+    pub(crate) fn last_unanswered(&self) -> Option<Instant> {
+        self.0.unanswered.lock().get(&self.1).copied()
     }
 
     /// Returns the process that the runtime belongs to.

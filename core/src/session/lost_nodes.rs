@@ -2,8 +2,8 @@
 //!
 //! No client holds such a lock, but all of them would wait for its node for as long as the session lives, its own client included. So:
 //!
-//! 1. The loss is reported. The node stays until the handlers of the loss have returned, but not for longer than 3/8 of the
-//!    session timeout: after the end of a lease, the servers could have given the lock away themselves by then (`lease.rs`).
+//! 1. The loss is reported. The node stays until the handlers of the loss have returned, but not beyond its grace period
+//!    (`locks/held/grace.rs`).
 //! 2. Then the node is deleted, as soon as there is a connection. The token fences off the work that the former
 //!    holder still does.
 //! 3. An attempt of the same client waits for the handlers like any other contender, but not for step 2. It sends the delete
@@ -91,13 +91,21 @@ impl Session {
     }
 
     /// Deletes the node of a lost lock, in the background (steps 1 and 2).
-    pub(crate) fn delete_lost(&self, lost: Arc<dyn Tenant>) {
+    pub(crate) fn delete_lost(
+        &self,
+        lost: Arc<dyn Tenant>,
+        grace: impl Future<Output = ()> + Send + 'static,
+    ) {
         // Not on the current runtime, because losses are reported on threads of callers too.
         let Some(runtime) = Runtime::get().ok().filter(|_| !self.is_gone()) else { return };
         self.lost_nodes.0.lock().insert(lost.node().clone(), lost.clone());
         runtime.spawn(async move {
             let (session, node) = (lost.session(), &**lost.node());
-            let _in_time = tokio::time::timeout(session.grace(), lost.loss_handlers().done()).await;
+            tokio::select! {
+                biased;
+                () = lost.loss_handlers().done() => {}
+                () = grace => {}
+            }
             if let Err(fault) = session.delete(lost.node().clone()).await {
                 tracing::warn!(node, ?fault, "could not delete the node of a lost lock");
             }

@@ -99,6 +99,7 @@ pub(crate) struct Session {
     is_closed: AtomicBool,
     lease_keeper: LeaseKeeper,
     lost_nodes: LostNodes,
+    grace_period: Option<Duration>,
     late_creates: LateCreates,
     /// The number of its first link.
     first_link: u64,
@@ -110,7 +111,7 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    fn new(link: &Arc<Connection>) -> Arc<Session> {
+    fn new(link: &Arc<Connection>, grace_period: Option<Duration>) -> Arc<Session> {
         let session = Arc::new(Session {
             id: link.session_id(),
             lease: link.lease().clone(),
@@ -119,6 +120,7 @@ impl Session {
             is_closed: AtomicBool::new(false),
             lease_keeper: LeaseKeeper::default(),
             lost_nodes: LostNodes::default(),
+            grace_period,
             late_creates: LateCreates::default(),
             first_link: link.number(),
             listings: WeakMap::default(),
@@ -140,9 +142,21 @@ impl Session {
         self.lease.session_timeout()
     }
 
-    /// Returns the grace period: how long the node of a lost lock stays while its holder winds down (`lost_nodes.rs`).
+    /// Returns how long a planned stop waits for running code.
     pub(crate) fn grace(&self) -> Duration {
+        self.grace_period.unwrap_or_else(|| self.reserve())
+    }
+
+    /// Returns the part of the session timeout that is left when a lease ends (`lease.rs`).
+    pub(crate) fn reserve(&self) -> Duration {
         self.timeout() * 3 / 8
+    }
+
+    /// Waits until the lease or the session has ended.
+    pub(crate) async fn lease_ended(&self) {
+        while self.is_alive() {
+            let _gone = tokio::time::timeout(self.lease_remaining(), self.gone()).await;
+        }
     }
 
     /// Returns whether the client itself has ended the session.
@@ -200,6 +214,15 @@ impl Session {
         match link_state.wait_for(is_usable).await.as_deref() {
             Ok(LinkState::Linked(link)) => Ok(link.clone()),
             _ => Err(SessionGone),
+        }
+    }
+
+    /// Waits until the session is connected. Returns `None` if its lease ends first.
+    pub(crate) async fn link_within_lease(&self) -> Option<Arc<Connection>> {
+        tokio::select! {
+            biased;
+            link = self.link() => link.ok(),
+            () = self.lease_ended() => None,
         }
     }
 

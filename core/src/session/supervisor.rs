@@ -264,7 +264,7 @@ impl Supervisor {
 
     /// Makes the session of this link the current one.
     fn publish_session(&self, link: &Arc<Link>) -> Arc<Session> {
-        let session = Session::new(&Connection::start(link.clone()));
+        let session = Session::new(&Connection::start(link.clone()), self.options().grace_period);
         tracing::info!(session = %hexadecimal(session.id()), "connected, with a new session");
         self.generation.store(self.expirations.load(Ordering::Relaxed), Ordering::Release);
         self.slot.send_replace(Slot::Open(session.clone()));

@@ -1,4 +1,4 @@
-//! Holds the locks of a worker's shards: steps 5 and 6 of the [recipe](super).
+//! Holds the locks of a worker's shards: steps 5, 6 and 8 of the [recipe](super).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -7,12 +7,13 @@ use std::time::Duration;
 use futures_util::future::{AbortHandle, abortable};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::{Mutex, watch};
-use tokio::time::sleep_until;
+use tokio::time::{sleep, sleep_until};
 
-use super::{LOCKS, Shards};
+use super::{LOCKS, Shards, WORKERS, stalled};
 use crate::context::{Context, PerClient};
 use crate::error::Result;
 use crate::path::ZnodePath;
+use crate::session::Session;
 use crate::util::time::Instant;
 use crate::util::weak_map::WeakMap;
 use crate::work::{Backoff, Dispatcher};
@@ -40,7 +41,12 @@ pub(super) struct Claims {
 
 impl Claims {
     /// Holds the shards that `own` names. Ends only with an error. Dropping it gives up all of them.
-    pub(super) async fn hold_all(&self, mut own: watch::Receiver<BTreeSet<u32>>) -> Result<Infallible> {
+    pub(super) async fn hold_all(
+        &self,
+        session: &Session,
+        worker: &str,
+        mut own: watch::Receiver<BTreeSet<u32>>,
+    ) -> Result<Infallible> {
         let (mut claims, mut claimed) = (FuturesUnordered::new(), BTreeMap::<u32, AbortHandle>::new());
         loop {
             tokio::select! {
@@ -51,7 +57,7 @@ impl Claims {
                     claimed.retain(|_, claim| !claim.is_aborted());
                     for shard in shards {
                         claimed.entry(shard).or_insert_with(|| {
-                            let (claim, handle) = abortable(self.hold(shard));
+                            let (claim, handle) = abortable(self.hold(session, worker, shard));
                             claims.push(claim);
                             handle
                         });
@@ -65,19 +71,38 @@ impl Claims {
     }
 
     /// Step 5 for one shard. Dropping it is step 6.
-    async fn hold(&self, shard: u32) -> Result<Infallible> {
+    async fn hold(&self, session: &Session, worker: &str, shard: u32) -> Result<Infallible> {
         let path = self.shards.path.clone()?.join(&format!("{LOCKS}/{shard}"));
         let turn = self.shards.context.get()?.shared::<Turns>().0.get(path.clone(), |_| Mutex::new(()));
         let (mutex, mut backoff) = (self.shards.mutex.at(path), Backoff::default());
         loop {
-            let turn = turn.clone().lock_owned().await;
+            let turn = tokio::select! {
+                biased;
+                turn = turn.clone().lock_owned() => turn,
+                never = self.stall_after(sleep(session.grace()), worker, shard) => match never {},
+            };
             let guard = mutex.acquire().await?;
             // After any loss, the next owner waits for the end of the work.
             guard.hold()?.keep_after_loss();
             guard.hold()?.attach(Box::new(self.in_use.subscribe()));
             let (kept, again) = (Box::new((turn, self.in_use.subscribe())), Instant::now() + PAUSE);
-            let retry = self.dispatcher.offer(Some(shard), guard, kept, &mut backoff).await?;
+            let grace = guard.hold()?.held_node().clone().grace_ended();
+            let retry = tokio::select! {
+                biased;
+                retry = self.dispatcher.offer(Some(shard), guard, kept, &mut backoff) => retry?,
+                never = self.stall_after(grace, worker, shard) => match never {},
+            };
             sleep_until(retry.max(again)).await;
         }
+    }
+
+    /// Step 8, from the end of `grace` until this is dropped.
+    async fn stall_after(&self, grace: impl Future<Output = ()>, worker: &str, shard: u32) -> Infallible {
+        grace.await;
+        let notice = Box::pin(self.shards.join(WORKERS, &stalled::notice(worker, shard))).await;
+        if let Err(error) = &notice {
+            tracing::warn!(shard, %error, "could not ask other workers to serve a shard whose function hangs");
+        }
+        std::future::pending().await
     }
 }

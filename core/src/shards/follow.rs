@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::plan::Plan;
-use super::{DRAINING, LOCKS, WORKERS, roll_call};
+use super::{DRAINING, LOCKS, WORKERS, roll_call, stalled};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::locks::queue::inspect::inspect_queues;
@@ -101,7 +101,8 @@ impl<'a> Follower<'a> {
             }
             _ => Plan::empty(self.count),
         };
-        own.send_replace(plan.workers.get(&self.name).cloned().unwrap_or_default());
+        let assigned = plan.workers.get(&self.name).into_iter().flatten().copied();
+        own.send_replace(assigned.chain(stalled::shards(&plan, &members)).collect());
         let workers: BTreeSet<_> = members.into_iter().filter(|name| self.is_colleague(name)).collect();
         let rank = workers.iter().position(|name| *name == self.name);
         if let Some(rank) = rank

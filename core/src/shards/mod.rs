@@ -11,8 +11,10 @@
 //! 5. Acquire the mutex `<path>/locks/<shard>` of each own shard, and offer it to the caller. Acquire it again when it is lost
 //!    or released, but only after this client's last function for that shard has ended (`claims.rs`).
 //! 6. Give up each shard that the plan has taken away: leave its queue, or report the loss of its guard. The node is deleted when the
-//!    guard is released, or after 3/8 of the session timeout.
+//!    guard is released, or after the grace period.
 //! 7. A worker that leaves while functions still run joins the group `<path>/draining` first, and stays there until they have ended.
+//! 8. A worker whose function outlasts its grace period says so, and all others queue for that shard until the function has ended
+//!    (`stalled.rs`).
 //!
 //! Only the mutexes keep a shard from having two owners, so a worker with an old plan does no harm. Workers never wait for each other
 //! in a circle: all come to read the last plan, and step 6 waits for no other worker.
@@ -23,6 +25,7 @@ mod plan;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
 mod roll_call;
+mod stalled;
 mod worker;
 
 use std::collections::BTreeMap;
@@ -31,6 +34,7 @@ use std::sync::Arc;
 
 use crate::context::SharedContext;
 use crate::error::{Error, Result};
+use crate::groups::{Group, Membership};
 use crate::locks::labels::keep_error;
 use crate::locks::owner::role::Role;
 use crate::locks::queue::inspect::{self, Contender};
@@ -59,7 +63,7 @@ const LOCKS: &str = "locks";
 ///
 /// Each shard is a lock: it never has two owners, and its [`Guard`] has a fencing token and reports a loss in time. When a worker joins or
 /// leaves, as few shards move as possible. The guard of a shard that moves is lost with [`Loss::Resigned`](crate::Loss::Resigned). The next
-/// owner gets the shard when that guard has been released or dropped, and after 3/8 of the session timeout at the latest.
+/// owner gets the shard when that guard has been released or dropped, and after the grace period at the latest.
 ///
 /// # Examples
 /// ```no_run
@@ -91,6 +95,11 @@ impl Shards {
         let mutex =
             Mutex::counted_in(context.instruments(Kind::Shard), context.clone(), path.clone(), Role::Mutex);
         Shards { context, path, count, mutex, loops }
+    }
+
+    async fn join(&self, group: &str, name: &str) -> Result<Membership> {
+        let group = Group::new(self.context.clone(), Ok(self.path.clone()?.join(group)));
+        group.join(name, &*self.mutex.labels().identity(self.context.get()?)).await
     }
 
     /// Sets the text by which [`owners`](Shards::owners) names its workers, such as an address. Otherwise as

@@ -11,7 +11,7 @@ use super::claims::Claims;
 use super::follow::Follower;
 use super::{DRAINING, Shards, WORKERS};
 use crate::error::Result;
-use crate::groups::{Group, Membership};
+use crate::groups::Membership;
 use crate::locks::Guard;
 use crate::op::{Op, Retry};
 use crate::runtime::spawn;
@@ -117,18 +117,13 @@ async fn work_in(
     let shards = &claims.shards;
     let path = shards.path.clone()?;
     let mut follower = Follower::new(shards.context.get()?, &path, shards.count);
-    *membership = Some(join(shards, WORKERS, &follower.name).await?);
-    let own = watch::Sender::new(BTreeSet::new());
+    *membership = Some(shards.join(WORKERS, &follower.name).await?);
+    let (own, name) = (watch::Sender::new(BTreeSet::new()), follower.name.clone());
     tokio::select! {
         biased;
         failed = follower.follow(session, &own) => failed,
-        failed = claims.hold_all(own.subscribe()) => failed,
+        failed = claims.hold_all(session, &name, own.subscribe()) => failed,
     }
-}
-
-async fn join(shards: &Shards, group: &str, name: &str) -> Result<Membership> {
-    let group = Group::new(shards.context.clone(), Ok(shards.path.clone()?.join(group)));
-    group.join(name, &*shards.mutex.labels().identity(shards.context.get()?)).await
 }
 
 /// Does step 7. Drops `left` when the worker is out of the group of workers.
@@ -136,7 +131,7 @@ async fn leave(shards: Shards, membership: Membership, in_use: watch::Sender<()>
     let _draining = tokio::select! {
         biased;
         () = in_use.closed() => None,
-        joined = join(&shards, DRAINING, membership.name()) => joined.ok(),
+        joined = shards.join(DRAINING, membership.name()) => joined.ok(),
     };
     let _in_time = membership.leave().timeout(LEAVE_LIMIT).await;
     drop(left);

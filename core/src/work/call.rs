@@ -6,17 +6,22 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
-use super::running::{Registration, Running};
-use super::verdict::{OnError, Recipe, Verdict, WorkOutcome};
+use super::running::{Function, Kind, Registration, Running};
+use super::stderr;
+use super::verdict::{Circumstances, OnError, Recipe, Ruling, Verdict, WorkOutcome};
 use crate::context::Context;
 use crate::locks::Guard;
 use crate::locks::held::hold::{Attachment, Hold};
 use crate::op::Op;
-use crate::runtime::ProcessBound;
-use crate::session::Tenant;
+use crate::runtime::{ProcessBound, callback};
+use crate::session::{Loss, Tenant};
+use crate::util::time::Instant;
 
 /// How long the end of a function waits for the servers to confirm the release, which then goes on in the background.
 pub(crate) const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a function may take to clean up and fail after a call that no server answered.
+const UNWIND_TIME: Duration = Duration::from_secs(10);
 
 /// The most characters of an error that go into the log.
 const MAX_LOGGED_CHARS: usize = 1000;
@@ -64,12 +69,24 @@ pub(super) struct Call {
     /// What the recipe keeps for as long as the call lasts.
     pub(super) _kept: Attachment,
     pub(super) turn: Option<Box<dyn JobTurn>>,
-    pub(super) verdict: oneshot::Sender<Verdict>,
+    pub(super) offered: Instant,
+    pub(super) has_failed: oneshot::Sender<bool>,
 }
 
 impl Call {
     fn is_stopped(&self) -> bool {
         self.hold.loss().is_some() || *self.control.is_leaving.borrow()
+    }
+
+    /// Errors are wrapped in too many ways to recognize an outage by them, so this asks the lock and the client.
+    fn circumstances(&self) -> Circumstances {
+        let (loss, unanswered) = (self.hold.loss(), self.context.runtime().last_unanswered());
+        Circumstances {
+            was_stopped: self.is_stopped(),
+            was_overdue: loss == Some(Loss::HeldTooLong),
+            was_cut_off: matches!(loss, Some(Loss::LeaseEnded | Loss::SessionGone))
+                || unanswered.is_some_and(|time| time >= self.offered && time.elapsed() < UNWIND_TIME),
+        }
     }
 
     fn release(&self, active: Option<watch::Receiver<()>>) {
@@ -81,28 +98,40 @@ impl Call {
         if let (Some(turn), Some((_, active)), WorkOutcome::Returned) =
             (self.turn.take(), &self.started, outcome)
         {
-            let active = active.clone();
+            let (active, node) = (active.clone(), self.hold.held_node().node().clone());
+            let is_expected = matches!(self.hold.loss(), Some(Loss::Resigned | Loss::HeldTooLong));
             turn.succeed().on_done(move |recorded| {
                 if let Err(error) = recorded {
-                    tracing::warn!(%error, "a job has returned, but may be run again");
+                    let message = "a job has returned, but may be run again";
+                    tracing::warn!(%error, "{message}");
+                    if !is_expected {
+                        callback::dispatch(move || stderr::print(&node, &format!("{message}: {error}")));
+                    }
                 }
                 drop(active);
             });
         }
     }
 
-    fn log(&self, outcome: &WorkOutcome, verdict: Verdict) {
-        let (WorkOutcome::Failed(error) | WorkOutcome::Interrupted(error)) = outcome else { return };
-        let error: String = error.chars().take(MAX_LOGGED_CHARS).collect();
-        let node = &**self.hold.held_node().node();
-        match (verdict, outcome) {
-            (Verdict::Continue, WorkOutcome::Interrupted(_)) => {}
-            (Verdict::Continue, _) => {
-                tracing::warn!(node, ?error, "a function failed after it was told to stop");
+    fn report_failure(&self, outcome: &WorkOutcome, verdict: Verdict, at_end: Circumstances) {
+        let error: String = match outcome {
+            WorkOutcome::Failed(error) | WorkOutcome::Interrupted(error) => {
+                error.chars().take(MAX_LOGGED_CHARS).collect()
             }
-            (Verdict::Report, _) if self.turn.is_some() => tracing::warn!(node, ?error, "a job failed"),
-            (Verdict::Report, _) => tracing::warn!(node, ?error, "a function failed and will be retried"),
-            _ => tracing::warn!(node, ?error, "a function failed, which ends its run"),
+            WorkOutcome::Returned | WorkOutcome::Aborted => Loss::HeldTooLong.to_string(),
+        };
+        let message = match verdict {
+            Verdict::Raise => "a function failed, which ends its run",
+            _ if self.turn.is_some() => "a job failed",
+            Verdict::Continue if at_end.was_stopped && !at_end.was_overdue => {
+                "a function failed after it was told to stop"
+            }
+            _ => "a function failed and will be retried",
+        };
+        let node = &**self.hold.held_node().node();
+        tracing::warn!(node, ?error, "{message}");
+        if verdict == Verdict::Continue {
+            stderr::print(node, &format!("{message}: {error:?}"));
         }
     }
 }
@@ -128,7 +157,7 @@ impl Work {
         let Some(mut call) = slot.lock().take() else { return false };
         // Taken before the check, so that a loop that ends either waits for the function or refuses it.
         let active = call.control.active.subscribe();
-        match Registration::function(&call.context, &call.hold, owner, true) {
+        match Function::new(Kind::Work, &call.hold, owner, true).register(&call.context) {
             Ok(registration)
                 if !call.is_stopped() && call.context.shared::<Running>().check_open().is_ok() =>
             {
@@ -147,12 +176,22 @@ impl Work {
     /// Reports how the function ended, releases the lock in the background, and returns what follows. Only the first call has an
     /// effect; later ones return [`Verdict::Continue`]. In a child of fork() the loop is over, and the verdict ends it.
     pub fn complete(&self, outcome: WorkOutcome) -> Verdict {
+        self.complete_with(outcome, false)
+    }
+
+    /// An error that `may_be_loss` is treated like one in an outage: it is reported, but does not end the loop.
+    pub(super) fn complete_with(&self, outcome: WorkOutcome, may_be_loss: bool) -> Verdict {
         let Ok(slot) = self.call.get() else {
             return if outcome == WorkOutcome::Returned { Verdict::Return } else { Verdict::Raise };
         };
         let Some(mut call) = slot.lock().take() else { return Verdict::Continue };
-        let verdict = Verdict::of(call.control.recipe, call.control.on_error, &outcome, call.is_stopped());
-        call.log(&outcome, verdict);
+        let mut at_end = call.circumstances();
+        at_end.was_cut_off |= may_be_loss;
+        let Ruling { verdict, has_failed } =
+            Ruling::of(call.control.recipe, call.control.on_error, &outcome, at_end);
+        if has_failed {
+            call.report_failure(&outcome, verdict, at_end);
+        }
         call.end_turn(&outcome);
         let (_registration, active) = call.started.take().unzip();
         // Before the loop leaves, which would report the lock as lost.
@@ -160,7 +199,7 @@ impl Work {
         if matches!(verdict, Verdict::Return | Verdict::Raise) {
             call.control.leave();
         }
-        let _recipe_may_have_ended = call.verdict.send(verdict);
+        let _recipe_may_have_ended = call.has_failed.send(has_failed);
         verdict
     }
 }

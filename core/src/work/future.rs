@@ -2,46 +2,81 @@
 
 use std::fmt::Debug;
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
+use super::running::{Function, Kind};
 use super::{RunLoop, Verdict, WorkOutcome, within};
+use crate::context::Context;
 use crate::error::Error;
 use crate::locks::held::HoldState;
 use crate::locks::held::hold::Hold;
 use crate::locks::{Guard, unique_owner};
 use crate::path::name_of;
+use crate::session::Loss;
 
 /// The future of a function, which has a guard of its own: dropping that guard does not release the lock.
 pub(crate) struct Called<F> {
     owner: u64,
+    // Dropped first, and with it a guard that the function has kept to itself.
+    future: Pin<Box<F>>,
+    lent: Lent,
+}
+
+/// The guard that a function was given. If the function is dropped, the guard may live on in a thread or task that must stop too.
+struct Lent {
+    context: Arc<Context>,
     hold: Arc<Hold>,
-    future: F,
+    has_returned: bool,
+}
+
+impl Drop for Lent {
+    fn drop(&mut self) {
+        if self.has_returned || self.hold.has_ended() || self.context.runtime().process().check().is_err() {
+            return;
+        }
+        self.hold.held_node().resign();
+        let mut orphan = Function::new(Kind::Work, &self.hold, unique_owner(), true);
+        orphan.thread = None;
+        self.hold.attach(Box::new(orphan.register(&self.context)));
+    }
 }
 
 impl<F: Future> Called<F> {
     /// Calls `function`, unless the lock is lost.
     pub(crate) fn new(guard: &Guard, owner: u64, function: impl FnOnce(Guard) -> F) -> Option<Called<F>> {
         let guard = guard.share()?;
-        Some(Called { owner, hold: guard.hold().ok()?.clone(), future: within([owner], || function(guard)) })
+        let (context, hold) = (guard.context().ok()?.clone(), guard.hold().ok()?.clone());
+        let lent = Lent { context, hold, has_returned: false };
+        Some(Called { owner, future: Box::pin(within([owner], || function(guard))), lent })
     }
 
     /// Awaits the function. One that has dropped its guard cannot learn of a loss, and is dropped then.
-    pub(crate) async fn finish(self) -> Option<F::Output> {
-        let (mut future, node) = (pin!(self.future), self.hold.held_node());
+    pub(crate) async fn finish(mut self) -> Option<F::Output> {
+        let output = self.output().await;
+        match output {
+            Some(_) => self.lent.has_returned = true,
+            None => self.lent.hold.held_node().note_heeded(),
+        }
+        output
+    }
+
+    async fn output(&mut self) -> Option<F::Output> {
+        let Called { owner, future, lent: Lent { hold, .. } } = self;
+        let node = hold.held_node();
         // The lock may have been lost before the first poll.
         if node.lose_if_uncertain().is_some() || node.state() != HoldState::Held {
             return None;
         }
         let is_lost_unheard = async {
             node.ended().await;
-            self.hold.state() == HoldState::Released
+            hold.state() == HoldState::Released
         };
         tokio::select! {
             biased;
-            output = poll_fn(|cx| within([self.owner], || future.as_mut().poll(cx))) => Some(output),
+            output = poll_fn(|cx| within([*owner], || future.as_mut().poll(cx))) => Some(output),
             true = is_lost_unheard => None,
         }
     }
@@ -50,7 +85,8 @@ impl<F: Future> Called<F> {
 /// Returns the outcome of a function that failed with `error`.
 ///
 /// No trait leads from every error type to its source: `anyhow::Error` and `Box<dyn Error>` do not implement `Error`. But wrappers
-/// print their source, and each `LOCK_LOST` names its node, which is unique.
+/// print their source, and each `LOCK_LOST` names its node, which is unique. The guard alone could not tell that error from a
+/// failed cleanup. It does keep an opaque wrapper from ending the loop, in [`run`].
 pub(crate) fn classify<E: Debug>(error: &E, guard: &Guard) -> WorkOutcome {
     let text = format!("{error:?}");
     if text.contains(name_of(guard.node())) {
@@ -80,7 +116,7 @@ where
                 (_, Verdict::Return | Verdict::Raise, result) => end = end.or(result),
                 _ => {}
             },
-            offer = &mut next => {
+            offer = &mut next, if running.is_empty() || run_loop.is_concurrent() => {
                 let (work, guard) = match offer {
                     Ok(Some(offer)) => offer,
                     Err(error) if end.is_none() => return Err(error.into()),
@@ -97,7 +133,9 @@ where
                             Some(Err(error)) => classify(error, &guard),
                             _ => WorkOutcome::Returned,
                         };
-                        (shard, work.complete(outcome), result)
+                        let loss = guard.hold().ok().and_then(|hold| hold.loss());
+                        let may_be_loss = loss.is_some_and(|loss| loss != Loss::Resigned);
+                        (shard, work.complete_with(outcome, may_be_loss), result)
                     });
                 }
             }

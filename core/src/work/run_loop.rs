@@ -5,11 +5,11 @@ use std::fmt;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio::sync::{Mutex, mpsc, oneshot, watch};
 
 use super::call::{Call, Control, JobTurn, Work};
 use super::running::{ClosedDelay, Running};
-use super::verdict::{Backoff, OnError, Recipe, Verdict};
+use super::verdict::{Backoff, OnError, Recipe};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Guard;
@@ -50,6 +50,8 @@ struct State {
     control: Arc<Control>,
     /// Closed when the task has ended.
     offers: Mutex<mpsc::UnboundedReceiver<(Work, Guard)>>,
+    /// `false` from when the caller takes a piece of work until it asks for the next.
+    is_ready: watch::Sender<bool>,
     /// Set before the task ends, unless it panics.
     end: OnceLock<Result<()>>,
 }
@@ -60,7 +62,7 @@ impl RunLoop {
     ///
     /// # Errors
     /// `TIMEOUT` if nothing comes before the deadline. Any other error takes the place of `None`: `CLOSED` if closing the client
-    /// ended a loop other than that of a job, and the errors of [`Election::campaign`](crate::Election::campaign) or
+    /// ended an election or shards that had not left, and the errors of [`Election::campaign`](crate::Election::campaign) or
     /// [`ShardWorker::next`](crate::ShardWorker::next).
     ///
     /// # Cancel safety
@@ -82,6 +84,11 @@ impl RunLoop {
                 Ok(next.ok_or_else(|| Error::new(ErrorCode::Timeout, message))??.map(convert))
             }))
         })
+    }
+
+    /// Returns whether the loop offers further work while a function runs.
+    pub(super) fn is_concurrent(&self) -> bool {
+        self.state.get().is_ok_and(|state| state.control.recipe == Recipe::Shards)
     }
 
     /// Returns the next piece of work if one is ready. Does not wait.
@@ -113,18 +120,28 @@ impl fmt::Debug for RunLoop {
 impl State {
     async fn next(&self) -> Result<Option<(Work, Guard)>> {
         let mut offers = self.offers.lock().await;
+        self.is_ready.send_replace(true);
         while let Some((work, guard)) = offers.recv().await {
             if guard.is_held() {
+                self.is_ready.send_replace(false);
                 return Ok(Some((work, guard)));
             }
         }
         self.control.active.closed().await;
         let panicked = || Err(Error::internal("the task of a run loop panicked"));
-        self.end.get().cloned().unwrap_or_else(panicked).map(|()| None)
+        // A job has no result that a close could deprive its caller of, and neither has a loop that was told to leave.
+        let expects_end = self.control.recipe == Recipe::Job || *self.control.is_leaving.borrow();
+        match self.end.get().cloned().unwrap_or_else(panicked) {
+            Err(error) if error.code() == ErrorCode::Closed && expects_end => Ok(None),
+            end => end.map(|()| None),
+        }
     }
 
     fn try_next(&self) -> Option<(Work, Guard)> {
-        self.offers.try_lock().ok()?.try_recv().ok()
+        let mut offers = self.offers.try_lock().ok()?;
+        let offer = offers.try_recv().ok();
+        self.is_ready.send_replace(offer.is_none());
+        offer
     }
 }
 
@@ -155,15 +172,14 @@ impl Loops {
         let control = Arc::new(Control { recipe, on_error, is_leaving, active });
         self.add(&control);
         let (offers, receiver) = mpsc::unbounded_channel();
-        let state = Arc::new(State { control, offers: receiver.into(), end: OnceLock::new() });
+        let is_ready = watch::Sender::new(true);
+        let state = Arc::new(State { control, offers: receiver.into(), is_ready, end: OnceLock::new() });
         let dispatcher = Dispatcher { context: context.clone(), state: state.clone(), offers };
         let (task, delay) = (task(dispatcher.clone()), ClosedDelay::new(context));
         let task = async move {
             let end = task.await;
             delay.wait(end.as_ref().err()).await;
-            // A job has no result that a close could deprive its caller of.
-            let is_normal = |error: &Error| recipe == Recipe::Job && error.code() == ErrorCode::Closed;
-            drop(dispatcher.state.end.set(if end.as_ref().is_err_and(is_normal) { Ok(()) } else { end }));
+            drop(dispatcher.state.end.set(end));
             // Closes the channel, now that the caller can find the end.
             drop(dispatcher);
         };
@@ -217,6 +233,11 @@ impl Dispatcher {
         end
     }
 
+    /// Waits until the caller asks for more work. A lock that was granted while its error handler runs would keep others from working.
+    pub(crate) async fn ready(&self) {
+        drop(self.state.is_ready.subscribe().wait_for(|is_ready| *is_ready).await);
+    }
+
     /// Offers a lock, and waits until its work is complete and the lock is no longer held. Returns the time before which the work
     /// must not be retried. `kept` lives as long as the work. Dropping the future gives the lock up.
     pub(crate) async fn offer(
@@ -248,14 +269,15 @@ impl Dispatcher {
         turn: Option<Box<dyn JobTurn>>,
         backoff: &mut Backoff,
     ) -> Result<Instant> {
-        let (hold, (verdict, completed), since) = (guard.hold()?.clone(), oneshot::channel(), Instant::now());
+        let (hold, (has_failed, completed), offered) =
+            (guard.hold()?.clone(), oneshot::channel(), Instant::now());
         let (context, control, node) =
             (self.context.clone(), self.state.control.clone(), hold.held_node().clone());
-        let call = Call { context, control, hold, started: None, _kept: kept, turn, verdict };
+        let call = Call { context, control, hold, started: None, _kept: kept, turn, offered, has_failed };
         drop(self.offers.send((Work::new(shard, call), guard)));
-        let verdict = completed.await.unwrap_or(Verdict::Continue);
+        let has_failed = completed.await.unwrap_or(false);
         node.ended().await;
-        Ok(Instant::now() + backoff.after(verdict, since.elapsed()))
+        Ok(Instant::now() + backoff.after(has_failed, offered.elapsed()))
     }
 }
 

@@ -1,15 +1,16 @@
-//! The running functions of a client, and the grace that they get when it is closed.
+//! The code that runs under a client's locks, and the grace that it gets when the client is closed.
 //!
-//! 1. The close begins with a drain: no further work is handed out, and the run loops give up their locks, which tells their functions
-//!    to stop. The client still serves all other calls, so a function can store its last checkpoint.
-//! 2. A job counts only if it finishes, so it keeps its lock for two thirds of the grace period. Then it is told to stop too.
-//! 3. The drain ends when no function runs, or with the grace period. It does not wait for a function that called `close` itself, or
-//!    that has overrun the grace period of an earlier loss.
-//! 4. A loop or a job that step 1 has ended fails with `CLOSED` only now, because that error may well end the process. One that is nested
-//!    in a running function fails at once, since the drain waits for it.
+//! 1. The close begins with a drain: no further work starts, and running code loses its guards, which tells it to stop. The client still
+//!    serves all other calls, so a function can store its last checkpoint. Locks inside a loop's function or a job are left to it.
+//! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too.
+//! 3. The drain ends when no code runs, or with the grace period. It does not wait for code that has overrun the grace period of an
+//!    earlier loss.
+//! 4. A loop or a job that step 1 has ended fails with `CLOSED` only after the close, because that error may well end the process. One
+//!    that is nested in running code fails at once, since the drain waits for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -17,30 +18,54 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::scope::current_owners;
+use super::stderr;
 use crate::context::{Context, PerClient};
 use crate::error::{Error, ErrorCode, Result};
-use crate::locks::held::HoldState;
+use crate::locks::held::HeldNode;
 use crate::locks::held::hold::Hold;
 use crate::locks::{thread_owner, unique_owner};
-use crate::session::{Loss, Tenant};
+use crate::runtime::callback;
+use crate::session::Tenant;
 
-/// The functions of one client that a close waits for.
+/// How long the errors that an exit causes are held back. The process has ended by then, unless it waits for the failing thread.
+pub(crate) const EXIT_DELAY: Duration = Duration::from_secs(3);
+
+/// `None` stands for a write that records the start or the end of a job.
+type Entries = BTreeMap<u64, Option<Function>>;
+
+/// The code of one client that a close waits for.
 #[derive(Debug, Default)]
 pub(crate) struct Running {
-    /// `None` stands for a write that records the start or the end of a job.
-    entries: watch::Sender<BTreeMap<u64, Option<Function>>>,
+    entries: watch::Sender<Entries>,
     is_draining: watch::Sender<bool>,
+    is_exiting: AtomicBool,
 }
 
-/// A function that runs under a lock.
-#[derive(Clone, Debug)]
+/// What runs under a lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// The function of a loop or a job, whose recipe decides when it stops.
+    Work,
+    /// A function under a plain lock.
+    Locked,
+    /// A block that the thread or task with this number has entered.
+    Block(u64),
+}
+
+/// A function or a block that runs under a lock.
+#[derive(Debug)]
 pub(crate) struct Function {
-    /// Identifies the function to a close that it calls itself.
+    pub(crate) kind: Kind,
+    /// Identifies it to the calls that it makes.
     pub(crate) owner: u64,
-    /// The thread that started it.
-    pub(crate) thread: u64,
+    /// The thread that runs it, if that is known.
+    pub(crate) thread: Option<u64>,
+    /// The owners of the code that it is nested in.
+    callers: Vec<u64>,
     hold: Arc<Hold>,
     can_stop: bool,
+    has_called_close: bool,
+    watchdog: Option<JoinHandle<()>>,
 }
 
 /// Keeps an entry in [`Running`] until it is dropped.
@@ -48,7 +73,6 @@ pub(crate) struct Function {
 pub(crate) struct Registration {
     running: Arc<Running>,
     key: u64,
-    watchdog: Option<JoinHandle<()>>,
 }
 
 impl PerClient for Running {
@@ -57,49 +81,80 @@ impl PerClient for Running {
     }
 }
 
-impl Registration {
-    /// Registers a function that is about to start on this thread. It `can_stop` if it would notice the loss of its lock.
+impl Function {
+    /// Describes code that is about to start on this thread. It `can_stop` if it would notice the loss of its lock.
+    pub(crate) fn new(kind: Kind, hold: &Arc<Hold>, owner: u64, can_stop: bool) -> Function {
+        let (thread, callers, hold) = (Some(thread_owner()), current_owners(), hold.clone());
+        Function { kind, owner, thread, callers, hold, can_stop, has_called_close: false, watchdog: None }
+    }
+
+    /// Lets a close wait for it.
     ///
     /// # Errors
-    /// `CLOSED` if the drain has begun and waits for no other function. Otherwise a job that has its turn joins the others, because this
-    /// call cannot hold its error back (step 4).
-    pub(crate) fn function(
-        context: &Context,
-        hold: &Arc<Hold>,
-        owner: u64,
-        can_stop: bool,
-    ) -> Result<Registration> {
-        let function = Function { owner, thread: thread_owner(), hold: hold.clone(), can_stop };
-        let mut registration = Registration::new(context, Some(function));
-        // Checked after the insertion, so that a drain either sees the function or refuses it.
-        if registration.running.entries.borrow().values().flatten().nth(1).is_none() {
-            registration.running.check_open()?;
-        }
-        let (running, key, node) = (registration.running.clone(), registration.key, hold.held_node().clone());
-        registration.watchdog = context.spawn(async move {
-            if let HoldState::Lost(_) = node.ended().await {
-                sleep(node.session().grace()).await;
-                running.remove(key).iter().for_each(Function::log_overrun);
+    /// `CLOSED` if the drain has begun, unless it [may join](Function::may_join) code that the drain waits for.
+    pub(crate) fn register(self, context: &Context) -> Result<Registration> {
+        let (running, key, mut admitted) = (context.shared::<Running>(), unique_owner(), Ok(()));
+        // Checked under the lock, so that a drain either sees the function or refuses it.
+        running.entries.send_modify(|entries| {
+            admitted = running.check_open().or_else(|closed| {
+                entries.values().flatten().any(|other| self.may_join(other)).then_some(()).ok_or(closed)
+            });
+            if admitted.is_ok() {
+                let function = entries.entry(key).or_default().insert(self);
+                // A plain lock may be held for microseconds, so it gets its task only in a drain.
+                if function.kind == Kind::Work {
+                    function.watch(context, key);
+                }
             }
         });
-        Ok(registration)
+        admitted.map(|()| Registration { running, key })
     }
 
+    /// Running code may need a further lock to finish, and a loop's function or a job may take it on any thread. A job that has its turn
+    /// joins too, because its start cannot hold an error back (step 4).
+    fn may_join(&self, other: &Function) -> bool {
+        self.callers.contains(&other.owner) || other.kind == Kind::Work || self.kind == Kind::Work
+    }
+
+    /// Removes the entry when its grace period is over.
+    fn watch(&mut self, context: &Context, key: u64) {
+        let (running, grace) = (context.shared::<Running>(), self.node().clone().grace_ended());
+        self.watchdog = context.spawn(async move {
+            grace.await;
+            running.remove(key).iter().for_each(Function::report_overrun);
+        });
+    }
+
+    fn node(&self) -> &Arc<HeldNode> {
+        self.hold.held_node()
+    }
+
+    fn report_overrun(&self) {
+        let message =
+            "a function is still running after its grace period; another client may now take its lock";
+        let node = self.node().node().clone();
+        tracing::warn!(node = &*node, "{message}");
+        callback::dispatch(move || stderr::print(&node, message));
+    }
+}
+
+impl Drop for Function {
+    fn drop(&mut self) {
+        self.watchdog.iter().for_each(JoinHandle::abort);
+    }
+}
+
+impl Registration {
     /// Registers a write that records the start or the end of a job.
     pub(crate) fn write(context: &Context) -> Registration {
-        Registration::new(context, None)
-    }
-
-    fn new(context: &Context, entry: Option<Function>) -> Registration {
         let (running, key) = (context.shared::<Running>(), unique_owner());
-        running.entries.send_modify(|entries| drop(entries.insert(key, entry)));
-        Registration { running, key, watchdog: None }
+        running.entries.send_modify(|entries| drop(entries.insert(key, None)));
+        Registration { running, key }
     }
 }
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        self.watchdog.iter().for_each(JoinHandle::abort);
         self.running.remove(self.key);
     }
 }
@@ -110,27 +165,17 @@ pub(crate) struct ClosedDelay(Option<Arc<Context>>);
 impl ClosedDelay {
     /// To be called on the caller's thread.
     pub(crate) fn new(context: &Arc<Context>) -> ClosedDelay {
-        let (running, callers) = (context.shared::<Running>(), current_owners());
-        let is_nested =
-            running.entries.borrow().values().flatten().any(|function| callers.contains(&function.owner));
-        ClosedDelay((!is_nested).then(|| context.clone()))
+        ClosedDelay((!context.shared::<Running>().includes(&current_owners())).then(|| context.clone()))
     }
 
     pub(crate) async fn wait(self, error: Option<&Error>) {
         if let Some(context) = self.0.filter(|_| error.is_some_and(|error| error.code() == ErrorCode::Closed))
         {
-            context.closing().await;
+            context.supervisor().closed().await;
+            if context.shared::<Running>().is_exiting.load(Ordering::Acquire) {
+                sleep(EXIT_DELAY).await;
+            }
         }
-    }
-}
-
-impl Function {
-    fn log_overrun(&self) {
-        let node = &**self.hold.held_node().node();
-        tracing::warn!(
-            node,
-            "a function is still running after its grace period; another client may now take its lock"
-        );
     }
 }
 
@@ -146,16 +191,60 @@ impl Running {
         drop(self.is_draining.subscribe().wait_for(|is_draining| *is_draining).await);
     }
 
-    /// Does step 1. Forgets the functions that are blocked until the close returns. Returns whether anything is left to wait for.
-    pub(crate) fn begin_drain(&self, is_blocked: impl Fn(&Function) -> bool) -> bool {
-        self.is_draining.send_replace(true);
-        self.entries
-            .send_modify(|entries| entries.retain(|_, entry| !entry.as_ref().is_some_and(&is_blocked)));
+    /// Notes that it is the end of the process that closes the client.
+    pub(crate) fn note_exit(&self) {
+        self.is_exiting.store(true, Ordering::Release);
+    }
+
+    /// Does step 1, and forgets the code that `is_exempt`. Returns whether anything is left to wait for.
+    pub(crate) fn begin_drain(&self, context: &Context, is_exempt: impl Fn(&Function) -> bool) -> bool {
+        let is_first = !self.is_draining.send_replace(true);
+        self.entries.send_modify(|entries| {
+            entries.retain(|key, entry| match entry {
+                Some(function) if is_exempt(function) => false,
+                Some(function) if function.watchdog.is_none() => {
+                    function.watch(context, *key);
+                    function.node().is_current() || function.node().is_handing_over()
+                }
+                _ => true,
+            });
+        });
+        if is_first {
+            self.stop(|function| function.kind != Kind::Work);
+        }
         !self.is_idle()
+    }
+
+    /// Tells the chosen code to stop, except for plain locks inside work.
+    fn stop(&self, is_chosen: fn(&Function) -> bool) {
+        let entries = self.entries.borrow();
+        let functions = || entries.values().flatten();
+        let work: BTreeSet<_> = functions().filter(|it| it.kind == Kind::Work).map(|it| it.owner).collect();
+        let is_inside_work =
+            |it: &Function| it.kind != Kind::Work && it.callers.iter().any(|caller| work.contains(caller));
+        let chosen = functions().filter(|it| it.can_stop && is_chosen(it) && !is_inside_work(it));
+        let holds: Vec<_> = chosen.map(|function| function.hold.clone()).collect();
+        drop(entries);
+        holds.iter().filter(|hold| !hold.has_ended()).for_each(|hold| hold.held_node().resign());
     }
 
     pub(crate) fn is_idle(&self) -> bool {
         self.entries.borrow().is_empty()
+    }
+
+    /// Returns whether code with one of these owners is running.
+    pub(crate) fn includes(&self, owners: &[u64]) -> bool {
+        self.entries.borrow().values().flatten().any(|function| owners.contains(&function.owner))
+    }
+
+    /// Waits until all code that still runs has called `close`, as that of `callers` does now.
+    pub(crate) async fn others_ended(&self, callers: &[u64]) {
+        self.entries.send_modify(|entries| {
+            entries.values_mut().flatten().for_each(|it| it.has_called_close |= callers.contains(&it.owner));
+        });
+        let has_called_close =
+            |entry: &Option<Function>| entry.as_ref().is_some_and(|it| it.has_called_close);
+        drop(self.entries.subscribe().wait_for(|entries| entries.values().all(has_called_close)).await);
     }
 
     /// Does steps 2 and 3.
@@ -163,12 +252,9 @@ impl Running {
         if self.is_idle_within(grace * 2 / 3).await {
             return;
         }
-        let functions: Vec<_> = self.entries.borrow().values().flatten().cloned().collect();
-        for function in functions.iter().filter(|function| function.can_stop) {
-            function.hold.give_up_at_end(Loss::Resigned);
-        }
+        self.stop(|_| true);
         if !self.is_idle_within(grace / 3).await {
-            self.entries.send_replace(BTreeMap::new()).values().flatten().for_each(Function::log_overrun);
+            self.entries.send_replace(BTreeMap::new()).values().flatten().for_each(Function::report_overrun);
         }
     }
 

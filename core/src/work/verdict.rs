@@ -8,7 +8,7 @@ pub enum WorkOutcome {
     /// It returned.
     Returned,
     /// It failed with `LOCK_LOST` or a cancellation, possibly wrapped in another error. That is a failure only if its own lock is
-    /// still held.
+    /// still held, or has exceeded its `max_hold`.
     Interrupted(String),
     /// It failed with any other error.
     Failed(String),
@@ -32,7 +32,7 @@ pub enum Verdict {
 /// What a [`RunLoop`](crate::RunLoop) does when a function fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnError {
-    /// The loop ends.
+    /// The loop ends, unless the function failed in an outage. That error goes to stderr, and the work is retried.
     #[default]
     Stop,
     /// The loop goes on, and retries the work after 1 s. The pause doubles with each failure in a row, up to 30 s.
@@ -47,21 +47,46 @@ pub(crate) enum Recipe {
     Job,
 }
 
-impl Verdict {
-    /// `was_stopped` means that the lock was lost or the loop was ending.
-    pub(super) fn of(recipe: Recipe, on_error: OnError, outcome: &WorkOutcome, was_stopped: bool) -> Verdict {
+/// What had happened by the time a function ended.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Circumstances {
+    /// Its lock was lost, or its loop was ending.
+    pub(super) was_stopped: bool,
+    /// It exceeded its `max_hold`.
+    pub(super) was_overdue: bool,
+    /// Its error may come from an outage.
+    pub(super) was_cut_off: bool,
+}
+
+/// A verdict, and whether the function has failed. A failure with [`Verdict::Continue`] goes to stderr.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Ruling {
+    pub(super) verdict: Verdict,
+    pub(super) has_failed: bool,
+}
+
+impl Ruling {
+    pub(super) fn of(
+        recipe: Recipe,
+        on_error: OnError,
+        outcome: &WorkOutcome,
+        at_end: Circumstances,
+    ) -> Ruling {
         use WorkOutcome::{Aborted, Failed, Interrupted, Returned};
-        match (outcome, recipe, was_stopped) {
-            (Aborted, ..) => Verdict::Raise,
-            (Returned, Recipe::Election, false) => Verdict::Return,
-            (Returned, ..) | (Interrupted(_), _, true) => Verdict::Continue,
+        let Circumstances { was_stopped, was_overdue, was_cut_off } = at_end;
+        let (verdict, has_failed) = match (outcome, recipe, was_stopped) {
+            (Aborted, ..) => (Verdict::Raise, false),
+            (Returned, Recipe::Election, false) => (Verdict::Return, false),
+            (Returned, ..) => (Verdict::Continue, was_overdue),
+            _ if was_overdue && on_error == OnError::Retry => (Verdict::Report, true),
+            (Interrupted(_), _, true) => (Verdict::Continue, was_overdue),
             // Shards move in every deploy, and libraries replace a cancellation in too many ways to recognize it.
-            (Failed(_), Recipe::Shards, true) => Verdict::Continue,
-            (Failed(_) | Interrupted(_), ..) => match on_error {
-                OnError::Stop => Verdict::Raise,
-                OnError::Retry => Verdict::Report,
-            },
-        }
+            (Failed(_), Recipe::Shards, true) => (Verdict::Continue, true),
+            _ if on_error == OnError::Retry => (Verdict::Report, true),
+            _ if was_cut_off => (Verdict::Continue, true),
+            _ => (Verdict::Raise, true),
+        };
+        Ruling { verdict, has_failed }
     }
 }
 
@@ -74,11 +99,11 @@ impl Backoff {
     const MAX: Duration = Duration::from_secs(30);
 
     /// Returns the pause after a function that ran for this long.
-    pub(super) fn after(&mut self, verdict: Verdict, ran_for: Duration) -> Duration {
-        self.0 = match verdict {
-            Verdict::Report if ran_for > Self::MAX => Self::MIN,
-            Verdict::Report => (self.0 * 2).clamp(Self::MIN, Self::MAX),
-            _ => Duration::ZERO,
+    pub(super) fn after(&mut self, has_failed: bool, ran_for: Duration) -> Duration {
+        self.0 = match has_failed {
+            true if ran_for > Self::MAX => Self::MIN,
+            true => (self.0 * 2).clamp(Self::MIN, Self::MAX),
+            false => Duration::ZERO,
         };
         self.0
     }
@@ -91,9 +116,10 @@ mod tests {
     #[test]
     fn the_pause_doubles_until_the_work_succeeds_or_lasts() {
         let mut backoff = Backoff::default();
-        let mut after = |verdict, seconds| backoff.after(verdict, Duration::from_secs(seconds)).as_secs();
-        assert_eq!([0; 7].map(|ran| after(Verdict::Report, ran)), [1, 2, 4, 8, 16, 30, 30]);
-        assert_eq!([31, 0].map(|ran| after(Verdict::Report, ran)), [1, 2]);
-        assert_eq!([Verdict::Continue, Verdict::Report].map(|verdict| after(verdict, 0)), [0, 1]);
+        let mut after =
+            |has_failed, seconds| backoff.after(has_failed, Duration::from_secs(seconds)).as_secs();
+        assert_eq!([0; 7].map(|ran| after(true, ran)), [1, 2, 4, 8, 16, 30, 30]);
+        assert_eq!([31, 0].map(|ran| after(true, ran)), [1, 2]);
+        assert_eq!([false, true].map(|has_failed| after(has_failed, 0)), [0, 1]);
     }
 }

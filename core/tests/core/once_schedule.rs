@@ -59,21 +59,35 @@ fn a_call_shortly_before_a_time_waits_for_it() {
     let time = since_1970(SystemTime::now()).as_secs() + 4;
     let job =
         client.once("/job").schedule(format!("{} {} {} * * *", time % 60, time / 60 % 60, time / 3600 % 24));
-    let Turn::Run(run) = ask(&job) else { panic!("skipped") };
+    let Turn::Run(run) = job.begin().timeout(TIMEOUT).wait().unwrap() else { panic!("skipped") };
     run.succeed().timeout(TIMEOUT).wait().unwrap();
     assert!(matches!(ask(&job), Turn::Done { since, .. } if since_1970(since).as_secs() >= time));
 }
 
 #[test]
-fn the_wait_for_a_time_counts_towards_a_long_timeout_and_extends_a_short_one() {
+fn a_call_does_not_wait_for_a_time_beyond_its_timeout() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    write_record(&sandbox, "done", DAY / 24, Duration::ZERO);
+    let time = since_1970(SystemTime::now()).as_secs() + 55;
+    let job =
+        client.once("/job").schedule(format!("{} {} {} * * *", time % 60, time / 60 % 60, time / 3600 % 24));
+    for timeout in [0, 20].map(Duration::from_secs) {
+        assert!(matches!(job.begin().timeout(timeout).wait().unwrap(), Turn::Done { .. }));
+    }
+}
+
+#[test]
+fn for_the_command_the_wait_counts_towards_a_long_timeout_and_extends_a_short_one() {
     let sandbox = Sandbox::new();
     let (holder, client) = (sandbox.client(), sandbox.client());
     let _run = run(&holder.once("/running"));
     let (early_by, timeout) = (Duration::from_secs(8), Duration::from_secs(13));
     let time = since_1970(SystemTime::now() + early_by).as_secs();
     let schedule = format!("{} {} {} * * *", time % 60, time / 60 % 60, time / 3600 % 24);
-    let begin =
-        |path, timeout| client.once(path).schedule(&schedule).begin().timeout(timeout).wait().unwrap();
+    let begin = |path, timeout| {
+        client.once(path).schedule(&schedule).asking_once().begin().timeout(timeout).wait().unwrap()
+    };
     std::thread::scope(|scope| {
         scope.spawn(|| assert!(matches!(begin("/free", early_by * 3 / 4), Turn::Run(_))));
         let asked = Instant::now();

@@ -76,31 +76,24 @@ fn a_close_gives_up_on_a_function_after_the_grace_period() {
 }
 
 #[tokio::test]
-async fn a_close_does_not_wait_for_the_function_that_calls_it() {
-    // A job that a close waits for is told to stop before its session ends.
+async fn a_job_that_closes_its_client_keeps_its_lock_and_counts() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let job = |guard: Guard| async {
         client.close().await?;
-        assert_eq!({ guard }.loss()?, Some(Loss::SessionGone));
-        Ok::<_, zkcoord::Error>(())
+        { guard }.create("/checkpoint", "").await
     };
-    assert_eq!(client.once("/job").run(job, TIMEOUT).await.unwrap_err().code(), ErrorCode::LockLost);
-
-    let client = sandbox.client();
-    let run = turn(&client.once("/job")).unwrap();
-    run.start(thread_owner(), true).unwrap();
-    client.close().await.unwrap();
-    assert_eq!(loss(run.guard()), Loss::SessionGone);
+    assert_eq!(client.once("/job").run(job, TIMEOUT).await.unwrap(), Some(()));
+    assert!(eventually(TIMEOUT, || client.state().unwrap() == zkcoord::State::Closed));
 }
 
 #[test]
 fn a_job_that_finishes_during_a_close_counts_and_one_that_was_told_to_stop_does_not() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    let [short, long, deaf, late] =
-        ["/short", "/long", "/deaf", "/late"].map(|path| turn(&client.once(path)).unwrap());
-    for (run, can_stop) in [(&short, true), (&long, true), (&deaf, false)] {
+    let paths = ["/short", "/long", "/deaf", "/late", "/unaware"];
+    let [short, long, deaf, late, unaware] = paths.map(|path| turn(&client.once(path)).unwrap());
+    for (run, can_stop) in [(&unaware, true), (&short, true), (&long, true), (&deaf, false)] {
         run.start(unique_owner(), can_stop).unwrap();
     }
     let mut closing = client.close();
@@ -109,12 +102,14 @@ fn a_job_that_finishes_during_a_close_counts_and_one_that_was_told_to_stop_does_
     late.succeed().wait().unwrap();
     short.succeed().wait().unwrap();
     assert_eq!(loss(long.guard()), Loss::Resigned);
-    deaf.succeed().wait().unwrap();
+    for report in [deaf.succeed(), unaware.succeed()] {
+        report.wait().unwrap();
+    }
     assert_eq!(long.succeed().wait().unwrap_err().code(), ErrorCode::LockLost);
     closing.wait().unwrap();
     let other = sandbox.client();
-    let is_due = ["/short", "/long", "/deaf", "/late"].map(|path| turn(&other.once(path)).is_some());
-    assert_eq!(is_due, [false, true, false, false]);
+    let is_due = paths.map(|path| turn(&other.once(path)).is_some());
+    assert_eq!(is_due, [false, true, false, false, false]);
 }
 
 #[test]
@@ -248,4 +243,35 @@ fn work_does_not_start_after_a_leave_and_only_a_leave_is_remembered() {
     let election = client.election("/leader");
     election.leave();
     assert!(election.run_loop(OnError::Stop).unwrap().next().timeout(TIMEOUT).wait().unwrap().is_none());
+}
+
+#[test]
+fn another_worker_serves_a_shard_until_its_hung_call_ends() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client_with(&shared().hosts(), SHORT_SESSION);
+    let worker = client.shards("/shards", 1).run_loop(OnError::Stop).unwrap();
+    let (hung, guard) = start(&worker);
+    let other = sandbox.client().shards("/shards", 1).run_loop(OnError::Stop).unwrap();
+    guard.max_hold(Duration::from_millis(1)).unwrap();
+    let stand_in = start(&other);
+    assert!(stand_in.1.token() > guard.token());
+    hung.complete(WorkOutcome::Returned);
+    sandbox.await_children("/shards/workers", 2);
+}
+
+#[test]
+fn no_call_of_a_guard_waits_beyond_its_lease() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), SHORT_SESSION);
+    let [released, writer] = ["/a", "/b"].map(|path| client.mutex(path).acquire().wait().unwrap());
+    proxy.refuse(true);
+    assert!(eventually(TIMEOUT, || client.state().unwrap() != zkcoord::State::Connected));
+    std::thread::scope(|scope| {
+        scope.spawn(|| released.release().timeout(TIMEOUT).wait().unwrap());
+        assert_eq!(
+            writer.create("/late", "").timeout(TIMEOUT).wait().unwrap_err().code(),
+            ErrorCode::LockLost
+        );
+    });
 }

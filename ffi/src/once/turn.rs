@@ -82,7 +82,7 @@ pub extern "C" fn zkcoord_turn_since(turn: Option<&zkcoord_turn>) -> i64 {
 
 exported! {
     /// Announces that the job is about to run on the calling thread. If another thread closes the client or exits the
-    /// process, it waits for the end of the turn, for 3/8 of the session timeout at most. Set `can_stop` if the job watches
+    /// process, it waits for the end of the turn, for the grace period at most. Set `can_stop` if the job watches
     /// its guard, which is then lost after two thirds of that time.
     ///
     /// Fails with ZKCOORD_STATUS_CLOSED if the session is about to close; the turn is then withdrawn. Fails with
@@ -145,7 +145,13 @@ exported! {
 /// Takes ownership of the turn and frees it. NULL is allowed.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_turn_free(turn: Option<Box<zkcoord_turn>>) {
+    let is_lost = |run: &OnceRun| matches!(run.guard().loss(), Ok(Some(_)));
+    let was_stopped = matches!(turn.as_deref(), Some(zkcoord_turn(Answer::Run(run))) if is_lost(run));
     free(turn);
+    if was_stopped {
+        // If the exit has stopped the job, an exception may be on its way out of the thread.
+        run_infallible((), || zkcoord_core::hold_back_at_exit(zkcoord_core::ErrorCode::Closed));
+    }
 }
 
 fn end(

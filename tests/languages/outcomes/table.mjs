@@ -45,11 +45,5 @@ export const running = {
   },
 }
 
-/** By recipe and by what stops it, either before `run` or while it waits for the lock. The function is never called. */
-export const notRunning = {
-  election: { leave: nothing, close: closed },
-  election_on_error: { leave: nothing, close: closed },
-  shards: { leave: nothing, close: closed },
-  shards_on_error: { leave: nothing, close: closed },
-  job: { close: closed },
-}
+/** Rust cannot look into every error, so one that follows an unplanned loss may be that loss. It goes to stderr. */
+export const exceptions = { '/rust/election-fails-lost': again }

@@ -36,6 +36,7 @@ def connect_operation(
     wait: bool = True,
     *,
     create_chroot: bool = True,
+    grace_period: float | timedelta | None = None,
 ) -> _zkcoord.Op[_zkcoord.Client]:
     """Returns the operation that connects."""
     log.start()
@@ -44,6 +45,7 @@ def connect_operation(
         create_chroot,
         _arguments.seconds("session_timeout", session_timeout),
         _arguments.seconds("connect_timeout", connect_timeout),
+        _arguments.optional(_arguments.seconds, "grace_period", grace_period),
         _arguments.optional(_arguments.text, "identity", identity),
         _identities(auth),
         native_sasl(sasl),
@@ -183,8 +185,9 @@ class ClientOperations(PublicObject):
         operation = self._native.sweep(_arguments.text("path", path), checked, _arguments.timeout(timeout))
         return operation.then(lambda report: SweepReport(**report))
 
-    def _close(self, timeout: float | None = None) -> _zkcoord.Op[None]:
-        operation = self._native.close(timeout, enclosing_functions.get())
+    def _close(self, timeout: float | timedelta | None, caller: int) -> _zkcoord.Op[None]:
+        """``caller`` is the number of the thread or task, whose own blocks are not waited for."""
+        operation = self._native.close(_arguments.timeout(timeout), [*enclosing_functions(), caller])
         self._closed = True  # even if waiting for the operation fails
         return operation
 

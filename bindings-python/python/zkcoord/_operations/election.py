@@ -35,7 +35,7 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
         """Ends every :meth:`run` of this object. Makes no request, and may be called by any thread.
 
         If one of them leads, its guard is lost at once, and the next candidate leads when its function has
-        returned, after 3/8 of the session timeout at the latest.
+        returned, after the grace period at the latest.
 
         Returns:
             ``True`` if this object led.
@@ -51,7 +51,7 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
 
     def _run_loop(self, on_error: object, owner: int | None) -> _zkcoord.RunLoop:
         """``owner`` is the number of the task or greenlet that campaigns, or ``None`` for the calling thread."""
-        return self._native.run_loop(on_error is not None, owner, enclosing_functions.get())
+        return self._native.run_loop(on_error is not None, owner, enclosing_functions())
 
     def _leader(self, timeout: float | timedelta | None) -> _zkcoord.Op[Contender | None]:
         return self._native.leader(_arguments.timeout(timeout)).then(_contender)

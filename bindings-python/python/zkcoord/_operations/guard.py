@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import sys
 import warnings
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import timedelta
+from typing import Self, TypeVar
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations import PublicObject, public_name
-from zkcoord._operations.discarded import is_discarded
 from zkcoord._operations.listeners import Listeners
+from zkcoord._operations.owner import FunctionScope, enclosing_functions
 from zkcoord.errors import ForkedError
+
+_T = TypeVar("_T")
 
 
 class GuardOperations(PublicObject):
@@ -20,6 +24,7 @@ class GuardOperations(PublicObject):
     def __init__(self, native: _zkcoord.Guard, client: object) -> None:
         self._native = native
         self._client = client
+        self._scope: FunctionScope | None = None
         self._released = False
         self._listeners = Listeners()
 
@@ -129,6 +134,29 @@ class GuardOperations(PublicObject):
         """
         return self._native.is_revoke_requested()
 
+    def _start_function(self, *, can_stop: bool) -> Self:
+        """Announces that the block that follows surrounds a function that zkcoord calls."""
+        self._start(self._native.start_function, can_stop)
+        return self
+
+    def _start_block(self, entered_by: int) -> None:
+        if self._scope is None:
+            self._start(self._native.start_block, entered_by)
+        else:
+            self.check()
+
+    def _start(self, announce: Callable[[list[int], int, _T], None], argument: _T) -> None:
+        self.check()
+        callers, self._scope = enclosing_functions(), FunctionScope()
+        try:
+            self._scope.enter()
+            announce(callers, self._scope.owner, argument)
+        except BaseException:
+            # No block will release it.
+            self._native.abandon()
+            self._note_released()
+            raise
+
     def _set_data(
         self, path: str, data: bytes | bytearray | memoryview, version: int, timeout: float | timedelta | None
     ) -> _zkcoord.Op[None]:
@@ -147,12 +175,14 @@ class GuardOperations(PublicObject):
 
     def _release(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         operation = self._native.release(_arguments.timeout(timeout))
-        self._released = True  # even if waiting for the operation fails
+        GuardOperations._note_released(self)  # even if waiting for the operation fails
         return operation
 
     def _note_released(self) -> None:
-        """Notes that the core has released the lock at the end of a function."""
+        """Notes that the release has begun."""
         self._released = True
+        if self._scope is not None:
+            self._scope.exit()
 
     def __del__(self) -> None:
         self._finalize()
@@ -170,17 +200,13 @@ class GuardOperations(PublicObject):
             return
         was_held = self.is_held
         self._native.abandon()
-        if not was_held:
-            return
-        if is_discarded(depth=2):
+        # Without a frame below __del__, the program has ended, and no code follows.
+        if was_held and sys._getframe(1).f_back is not None:
             message = (
-                f"the guard of lock {self.node} is not kept, so the lock is released again at once and the code that "
-                "follows runs without it; use the guard in a `with` statement"
+                f"the guard of lock {self.node} is not kept, so the lock is released and the code that follows "
+                "runs without it; use the guard in a `with` statement"
             )
-            warnings.warn(message, RuntimeWarning, stacklevel=3)
-        else:
-            message = f"never released: lock {self.node} (token {self.token})"
-            warnings.warn(message, ResourceWarning, stacklevel=3, source=self)
+            warnings.warn(message, RuntimeWarning, stacklevel=3, source=self)
 
     def __repr__(self) -> str:
         try:

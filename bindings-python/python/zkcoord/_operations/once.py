@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import sys
+import traceback
+from contextlib import suppress
 from datetime import timedelta
 
 from zkcoord import _arguments, _zkcoord
@@ -21,11 +24,21 @@ class OnceOperations(Recipe[_zkcoord.Once]):
         """
         self._native.leave()
 
-    def _serving(self) -> Run[None]:
-        return Run(self._native.run_loop(enclosing_functions.get()), self._client, is_job=True)
+    def _print_failure(self, error: Exception) -> None:
+        """The error handler of a job that is served without one."""
+        trace = "".join(traceback.format_exception(error))
+        with suppress(OSError, ValueError):  # a closed stream must not end the loop
+            print(f"zkcoord: the job {self._name} failed\n{trace}", end="", file=sys.stderr)
 
-    def _begin(self, timeout: float | timedelta | None) -> _zkcoord.Op[_zkcoord.OnceRun | _zkcoord._NoTurn]:
-        return self._native.begin(_arguments.timeout(timeout), enclosing_functions.get())
+    def _serving(self) -> Run[None]:
+        return Run(self._native.run_loop(enclosing_functions()), self._client, is_job=True)
+
+    def _begin(
+        self, timeout: float | timedelta | None, wait_for_schedule: bool
+    ) -> _zkcoord.Op[_zkcoord.OnceRun | _zkcoord._NoTurn]:
+        waits = _arguments.boolean("wait_for_schedule", wait_for_schedule)
+        job = self._native.asking_once() if waits else self._native
+        return job.begin(_arguments.timeout(timeout), enclosing_functions())
 
     def _status(self, timeout: float | timedelta | None) -> _zkcoord.Op[JobStatus]:
         return self._native.status(_arguments.timeout(timeout)).then(lambda fields: JobStatus(*fields))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import sys
+import threading
 import weakref
 from contextvars import ContextVar
 
@@ -29,20 +30,38 @@ def current_greenlet() -> int | None:
     return None if greenlet.parent is None else number_of(greenlet)
 
 
-# The functions that the current code is a part of, even from a child task. Its ``close()`` must not wait for them.
-enclosing_functions: ContextVar[tuple[int, ...]] = ContextVar("zkcoord functions", default=())
+class _Thread(threading.local):
+    def __init__(self) -> None:
+        self.number = next(_numbers)
+
+
+_thread = _Thread()
+
+
+def current_thread() -> int:
+    """Returns the number of the greenlet that runs this code, or else one for its thread."""
+    return current_greenlet() or _thread.number
+
+
+_scopes: ContextVar[tuple[FunctionScope, ...]] = ContextVar("zkcoord functions", default=())
+
+
+def enclosing_functions() -> list[int]:
+    """Returns the functions and blocks that the current code is a part of, even from a child task."""
+    return [scope.owner for scope in _scopes.get()]
 
 
 class FunctionScope:
-    """Marks the code of one call of a function in ``enclosing_functions``."""
+    """Marks the code of one call of a function, or of one block, for :func:`enclosing_functions`."""
 
     def __init__(self) -> None:
         self.owner = next(_numbers)
+        self._has_ended = False
 
     def enter(self) -> None:
         """Begins the scope in the current context."""
-        enclosing_functions.set((*enclosing_functions.get(), self.owner))
+        _scopes.set((*[scope for scope in _scopes.get() if not scope._has_ended], self))
 
     def exit(self) -> None:
-        """Ends the scope. Unlike ``ContextVar.reset``, it works in another context, as at the end of a fixture."""
-        enclosing_functions.set(tuple(owner for owner in enclosing_functions.get() if owner != self.owner))
+        """Ends the scope, in every context that has inherited it."""
+        self._has_ended = True

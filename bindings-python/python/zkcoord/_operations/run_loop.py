@@ -12,7 +12,7 @@ from zkcoord import _zkcoord
 from zkcoord._operations.guard import GuardOperations
 from zkcoord._operations.owner import FunctionScope
 from zkcoord._operations.success import is_success
-from zkcoord.errors import LockLost, ZkcoordError
+from zkcoord.errors import ClosedError, LockLost, ZkcoordError
 
 _T = TypeVar("_T")
 _Guard = TypeVar("_Guard", bound=GuardOperations)
@@ -35,7 +35,12 @@ class Run(Generic[_T]):
     ) -> Call[_T, _Guard] | None:
         """Starts a piece of work. Returns ``None`` if its function must not be called."""
         (work, guard), scope = offer, FunctionScope()
-        return Call(self, work, guard_class(guard, self._client), scope) if work.start(scope.owner) else None
+        # Entered first, because a signal handler may call close() as soon as the work has started.
+        scope.enter()
+        if work.start(scope.owner):
+            return Call(self, work, guard_class(guard, self._client), scope)
+        scope.exit()
+        return None
 
     @contextmanager
     def catching(self) -> Iterator[None]:
@@ -77,7 +82,7 @@ class Call(Generic[_T, _Guard]):
         self.error: Exception | None = None
 
     def __enter__(self) -> None:
-        self._scope.enter()
+        pass
 
     def __exit__(self, kind: object, error: BaseException | None, *_: object) -> bool:
         if self._run._is_job and error is not None and is_success(kind, error):
@@ -106,14 +111,16 @@ def _outcome(error: BaseException | None) -> _zkcoord._WorkOutcome:
 
 
 def _is_interruption(error: BaseException | None, depth: int = 16) -> bool:
-    """Returns ``True`` for a loss or a cancellation, even a wrapped one. ``depth`` ends a cycle of causes."""
+    """Returns ``True`` for a loss, a close or a cancellation, even if wrapped. ``depth`` ends a cycle of causes."""
     if error is None or depth == 0:
         return False
     if isinstance(error, BaseExceptionGroup):
         return all(_is_interruption(member, depth - 1) for member in error.exceptions)
     # asyncio is slow to import, and cannot have cancelled anything unless the program has imported it.
     cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", LockLost)
-    return isinstance(error, LockLost | cancelled) or _is_interruption(error.__cause__, depth - 1)
+    return isinstance(error, LockLost | ClosedError | cancelled) or _is_interruption(
+        error.__cause__, depth - 1
+    )
 
 
 def _describe(error: BaseException) -> str:

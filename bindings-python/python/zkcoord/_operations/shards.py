@@ -52,13 +52,13 @@ class ShardsOperations(Recipe[_zkcoord.Shards]):
     def leave(self) -> None:
         """Ends every :meth:`run` of this object. Does not wait, and may be called by any thread or a signal handler.
 
-        The guards of its shards are lost. Another worker gets each shard when its function has returned, after 3/8 of
-        the session timeout at the latest.
+        The guards of its shards are lost. Another worker gets each shard when its function has returned, after
+        the grace period at the latest.
         """
         self._native.leave()
 
     def _run_loop(self, on_error: object) -> _zkcoord.RunLoop:
-        return self._native.run_loop(on_error is not None, enclosing_functions.get())
+        return self._native.run_loop(on_error is not None, enclosing_functions())
 
     def _owners(self, timeout: float | timedelta | None) -> _zkcoord.Op[dict[int, Contender]]:
         owners = self._native.owners(_arguments.timeout(timeout))

@@ -55,7 +55,7 @@ class SingletonFactory(Generic[_Once, _Election]):
                 period early or late, and a late run does not cost the next one.
             schedule: A cron expression, like ``"0 2 1 * *"``. The job is due if it has never run, or if one of these
                 times has come since the last run began. ``serve`` runs it at these times. Any other call up to
-                a minute before one of them first waits for it.
+                a minute before one of them first waits for it, if its timeout allows that.
             tz: The IANA name of the schedule's time zone, like ``"Europe/Berlin"``. Default: UTC.
             max_delay: Skips a scheduled time once it is older than this many seconds, even if the job has never
                 run or its run has failed. Default: no limit.

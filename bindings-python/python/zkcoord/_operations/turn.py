@@ -27,8 +27,8 @@ class TurnOperations(PublicObject, Generic[_Guard]):
         self.since: None = None
 
     def _start(self) -> None:
-        self._native.start(self._scope.owner, self._can_stop)
         self._scope.enter()
+        self._native.start(self._scope.owner, self._can_stop)
 
     def _withdraw(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         operation = self._native.withdraw(_arguments.timeout(timeout))

@@ -40,17 +40,20 @@ class Locked(DecoratorAdvice):
 
         @functools.wraps(fn)
         async def call(*arguments: object, **keywords: object) -> object:
-            async with self._acquire(**self._options) as guard, guard.cancel_on_loss():
+            async with await self._hold() as guard, guard.cancel_on_loss():
                 return await finished(fn, fn(*arguments, **keywords))
 
         return call
+
+    async def _hold(self) -> Guard:
+        return (await self._acquire(**self._options))._start_function(can_stop=True)
 
     def _generator(
         self, fn: Callable[..., AsyncGenerator[_T, Any]]
     ) -> Callable[..., AsyncGenerator[_T, Any]]:
         @functools.wraps(fn)
         async def generate(*arguments: object, **keywords: object) -> AsyncGenerator[_T, Any]:
-            async with self._acquire(**self._options) as guard, aclosing(fn(*arguments, **keywords)) as items:
+            async with await self._hold() as guard, aclosing(fn(*arguments, **keywords)) as items:
                 resume: Callable[[], Awaitable[_T]] = functools.partial(items.asend, None)
                 while True:
                     # Not around the yield, where a loss would cancel the code of the caller.

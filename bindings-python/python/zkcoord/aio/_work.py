@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from typing import Any, TypeVar, cast
 
 from zkcoord import _work
+from zkcoord.aio._owner import current_task
 
 _T = TypeVar("_T")
 
@@ -29,10 +30,12 @@ async def finished(fn: object, result: Awaitable[_T] | _T) -> _T:
 @contextmanager
 def failing_if_cancelled_elsewhere() -> Iterator[None]:
     """Surrounds a function. If it ends because something that it awaited was cancelled, it has failed."""
+    task = current_task()
+    before = task.cancelling()
     try:
         yield
     except asyncio.CancelledError as cancelled:
-        if (task := asyncio.current_task()) and task.cancelling():
+        if task.cancelling() > before:
             raise
         raise RuntimeError("the function awaited something that was cancelled") from cancelled
 

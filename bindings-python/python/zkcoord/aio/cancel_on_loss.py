@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from functools import partial
 from types import TracebackType
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 from zkcoord import _zkcoord
 from zkcoord.aio._bridge import LossListener
 from zkcoord.aio._owner import current_task
+from zkcoord.aio._task_groups import correct_cancellations
 from zkcoord.errors import ZkcoordError
 
 # The seconds between two looks at a task that still runs after the loss.
@@ -20,7 +22,8 @@ class CancelOnLoss:
     """Cancels the task of the block if a lock is lost. Made by ``guard.cancel_on_loss()``, for one block.
 
     1. On entering, record how many others have cancelled the task.
-    2. On the loss, cancel the task, unless it is being cancelled already: that would cut its cleanup short.
+    2. On the loss, cancel the task. Only a planned stop spares a task that is cleaning up after a cancellation, and
+       only until the lock is really lost.
     3. After the grace period, cancel it until it ends. ``asyncio.wait_for`` and others can swallow a cancellation.
     4. On leaving, take these cancellations back. If nobody else has cancelled the task in the meantime, its
        ``CancelledError`` comes from here, and becomes a ``LockLost``.
@@ -32,6 +35,8 @@ class CancelOnLoss:
         self._listener: LossListener | None = None
         self._cancelled_before = 0
         self._cancellations = 0
+        self._is_planned = True
+        self._grace_end = math.inf
         self._timer: asyncio.TimerHandle | None = None
 
     async def __aenter__(self) -> None:
@@ -40,22 +45,21 @@ class CancelOnLoss:
         self._native.check()
         self._task = current_task()
         self._cancelled_before = self._task.cancelling()
-        self._listener = LossListener(self._native, partial(self._on_loss, self._task))
+        self._listener = LossListener(self._native, partial(self._cancel, self._task))
+        self._stop_correcting = correct_cancellations(self._task)
 
-    def _on_loss(self, task: asyncio.Task[Any]) -> None:
-        self._cancel(task, task.get_loop().time() + self._native.grace())
-
-    def _cancel(self, task: asyncio.Task[Any], grace_end: float) -> None:
+    def _cancel(self, task: asyncio.Task[Any]) -> None:
         loop = task.get_loop()
+        was_planned = self._is_planned
+        self._is_planned &= self._native.is_handing_over()
+        self._grace_end = min(self._grace_end, loop.time() + self._native.grace())
+        left = self._grace_end - loop.time()
         is_cleaning_up = self._cancellations > 0 or task.cancelling() > self._cancelled_before
-        if not is_cleaning_up or loop.time() >= grace_end:
+        if not is_cleaning_up or self._is_planned != was_planned or left <= 0:
             self._cancellations += 1
             task.cancel()
         if not task.done():
-            left = grace_end - loop.time()
-            self._timer = loop.call_later(
-                left if 0 < left < _INTERVAL else _INTERVAL, self._cancel, task, grace_end
-            )
+            self._timer = loop.call_later(left if 0 < left < _INTERVAL else _INTERVAL, self._cancel, task)
 
     async def __aexit__(
         self,
@@ -66,6 +70,7 @@ class CancelOnLoss:
         if self._listener is None or self._task is None:
             return
         self._listener.stop()
+        self._stop_correcting()
         if self._timer is not None:
             self._timer.cancel()
         for _ in range(self._cancellations):

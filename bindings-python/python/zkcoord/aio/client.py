@@ -17,6 +17,7 @@ from zkcoord._operations.value import ValueFactory
 from zkcoord.access import Access
 from zkcoord.aio._awaiting import Awaiting
 from zkcoord.aio._bridge import in_loop, result_of
+from zkcoord.aio._owner import owner
 from zkcoord.aio.counter import Counter
 from zkcoord.aio.election import Election
 from zkcoord.aio.group import Group
@@ -44,6 +45,7 @@ def connect(
     *,
     session_timeout: float | timedelta = 10.0,
     connect_timeout: float | timedelta = 10.0,
+    grace_period: float | timedelta | None = None,
     identity: str | None = None,
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None = None,
     sasl: Sasl | None = None,
@@ -62,7 +64,17 @@ def connect(
             print(await client.counter("/counters/runs").increment())
     """
     operation = connect_operation(
-        hosts, session_timeout, connect_timeout, identity, auth, sasl, tls, acl, max_ephemeral_bytes, wait
+        hosts,
+        session_timeout,
+        connect_timeout,
+        identity,
+        auth,
+        sasl,
+        tls,
+        acl,
+        max_ephemeral_bytes,
+        wait,
+        grace_period=grace_period,
     )
 
     async def connect() -> Client:
@@ -141,13 +153,13 @@ class Client(
         )
         return await result_of(sweep)
 
-    async def close(self) -> None:
+    async def close(self, timeout: float | timedelta | None = None) -> None:
         """Writes the pending additions of striped counters, and ends the session, which releases all its locks.
 
         As :meth:`zkcoord.Client.close`. If it is cancelled, the client is closed nevertheless, and additions that were
         not written until then are lost.
         """
-        await result_of(self._close())
+        await result_of(self._close(timeout, owner()))
 
     async def __aenter__(self) -> Self:
         return self

@@ -11,6 +11,7 @@ from zkcoord import _work, _zkcoord
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.guard import GuardOperations, LostOperations
 from zkcoord.aio._bridge import LossListener, in_loop, result_of
+from zkcoord.aio._owner import owner
 from zkcoord.aio.cancel_on_loss import CancelOnLoss
 from zkcoord.errors import AcquireTimeout, ForkedError
 
@@ -20,8 +21,7 @@ class Guard(GuardOperations):
 
     Made by ``lock.acquire()``. It is released at the end of its ``async with`` block. Entering the block raises
     :class:`~zkcoord.LockLost` if the lock is no longer held. A guard that becomes unreachable
-    releases its lock in the background, with a :class:`ResourceWarning`. If the statement that acquires the lock does
-    not keep the guard at all, that is a :class:`RuntimeWarning`, which Python shows by default.
+    releases its lock in the background, with a :class:`RuntimeWarning`.
     """
 
     def __init__(self, native: _zkcoord.Guard, client: object) -> None:
@@ -46,7 +46,7 @@ class Guard(GuardOperations):
         It works like ``asyncio.timeout()``: the body gets a ``CancelledError`` where it awaits, and may clean up. If
         the body ends normally although the lock is lost, the statement raises ``LockLost`` too, so that a loss is never
         mistaken for a success. Other exceptions, and cancellations by others, pass through. A body that still runs
-        3/8 of the session timeout after the loss is cancelled again, until it ends.
+        after the grace period is cancelled again, until it ends.
 
         Raises:
             LockLost: From the block: the lock was lost. On entering: it is not held.
@@ -137,7 +137,7 @@ class Guard(GuardOperations):
         self._finalize()
 
     async def __aenter__(self) -> Self:
-        self.check()
+        self._start_block(owner())
         return self
 
     async def __aexit__(self, kind: object = None, *_: object) -> None:

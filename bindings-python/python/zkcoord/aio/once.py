@@ -71,7 +71,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         may be async.
         """
         _work.async_function(fn)
-        handler = None if on_error is None else _arguments.function("on_error", on_error)
+        handler = self._print_failure if on_error is None else _arguments.function("on_error", on_error)
         run = self._serving()
         with run:
             while offer := await result_of(run.native.next()):
@@ -80,11 +80,13 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
                         async with call.guard.cancel_on_loss():
                             with failing_if_cancelled_elsewhere():
                                 await finished(fn, fn(call.guard))
-                    if handler is not None and call.error is not None:
+                    if call.error is not None:
                         await finished(handler, handler(call.error))
         run.result()
 
-    def begin(self, timeout: float | timedelta | None = 0) -> Awaiting[Turn | NoTurn]:
+    def begin(
+        self, timeout: float | timedelta | None = 0, *, wait_for_schedule: bool = False
+    ) -> Awaiting[Turn | NoTurn]:
         """Asks for the turn to run the job. Await it, or use it in ``async with``. As :meth:`zkcoord.Once.begin`.
 
         Example::
@@ -93,7 +95,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
                 if turn:  # at once, or because the host that ran the job has died
                     await write_report(fence=turn.guard.token)
         """
-        operation = self._begin(timeout)
+        operation = self._begin(timeout, wait_for_schedule)
 
         async def begin() -> Turn | NoTurn:
             answer = await result_of(operation)

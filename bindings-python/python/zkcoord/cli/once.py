@@ -127,7 +127,9 @@ def run(given: argparse.Namespace, out: Console) -> int:
         locked = command.LockedCommand(given, out, client)
         try:
             _check_kind(given, client, max(given.timeout, client.session_timeout / 4))
-            asked = _job(given, client).begin(timeout=max(0.0, deadline - time.monotonic()))
+            asked = _job(given, client).begin(
+                timeout=max(0.0, deadline - time.monotonic()), wait_for_schedule=True
+            )
         except AcquireTimeout as error:
             # Exit code 75 would claim that another host runs the job.
             raise ConnectionLost(str(error)) from error

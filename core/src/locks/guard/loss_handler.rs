@@ -6,11 +6,12 @@ use std::time::Duration;
 use super::Guard;
 use crate::error::Result;
 use crate::locks::held::HeldNode;
+use crate::locks::held::hold::Hold;
 use crate::runtime::ProcessBound;
-use crate::session::Tenant;
+use crate::session::{Loss, Tenant};
 
-/// Stands for a callback of a guard's loss that has not returned. Until it is dropped, the nodes of the lost lock stay, for 3/8
-/// of the session timeout at most. For bindings that run such callbacks in an event loop.
+/// Stands for a callback of a guard's loss that has not returned. Until it is dropped, the nodes of the lost lock stay, for the
+/// grace period at most. For bindings that run such callbacks in an event loop.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct LossHandler {
@@ -24,7 +25,27 @@ impl Guard {
     /// Returns the grace period, for which a [`LossHandler`] keeps the nodes at most. Zero in a child of fork().
     #[doc(hidden)]
     pub fn grace(&self) -> Duration {
-        self.session().map_or(Duration::ZERO, |session| session.grace())
+        self.hold().map_or(Duration::ZERO, |hold| hold.held_node().grace())
+    }
+
+    /// Returns whether the guard is lost only because of a planned stop, so that a cleanup may finish.
+    #[doc(hidden)]
+    pub fn is_handing_over(&self) -> bool {
+        self.hold().is_ok_and(|hold| hold.held_node().is_handing_over())
+    }
+
+    /// Like [`on_lost`](Guard::on_lost), for a binding that listens whether or not the program does.
+    ///
+    /// # Errors
+    /// `FORKED` in a child of fork().
+    #[doc(hidden)]
+    pub fn relay_loss(&self, callback: impl FnOnce(Loss) + Send + 'static) -> Result<()> {
+        let handler = self.keep_nodes()?;
+        let handle = move |loss| {
+            callback(loss);
+            drop(handler);
+        };
+        self.on_first(handle, Hold::on_lost)
     }
 
     /// Registers a [`LossHandler`].
@@ -33,6 +54,15 @@ impl Guard {
     /// `FORKED` in a child of fork().
     #[doc(hidden)]
     pub fn loss_handler(&self) -> Result<LossHandler> {
+        self.note_heeded();
+        self.keep_nodes()
+    }
+
+    pub(super) fn note_heeded(&self) {
+        self.holds().iter().for_each(|hold| hold.held_node().note_heeded());
+    }
+
+    fn keep_nodes(&self) -> Result<LossHandler> {
         let nodes: Vec<_> = self.state.get()?.holds.iter().map(|hold| hold.held_node().clone()).collect();
         nodes.iter().for_each(|node| node.loss_handlers().add());
         Ok(LossHandler { _nodes: ProcessBound::new(HandledNodes(nodes)) })

@@ -74,6 +74,10 @@ impl Guard {
         Some(self.holds().first()?.held_node().session().clone())
     }
 
+    pub(crate) fn context(&self) -> Result<&Arc<Context>> {
+        Ok(&self.state.get()?.context)
+    }
+
     /// Returns the guard's holds; none in a child of fork().
     pub(crate) fn holds(&self) -> &[Arc<Hold>] {
         self.state.get().map_or(&[], |state| &state.holds)
@@ -229,7 +233,7 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn check(&self) -> Result<()> {
-        self.state.get()?.holds.iter().try_for_each(|hold| hold.check())
+        self.state.get()?.holds.iter().try_for_each(|hold| hold.check()).inspect_err(|_| self.note_heeded())
     }
 
     /// Returns how much longer the lock is certainly held if no server answers from now on; zero if it is not held any more.
@@ -254,7 +258,11 @@ impl Guard {
     /// ```
     pub fn lease_remaining(&self) -> Result<Duration> {
         let remaining = self.state.get()?.holds.iter().map(|hold| hold.lease_remaining());
-        Ok(remaining.min().unwrap_or_default())
+        let remaining = remaining.min().unwrap_or_default();
+        if remaining.is_zero() {
+            self.note_heeded();
+        }
+        Ok(remaining)
     }
 
     /// Gives the lock up when it has been held for `limit` from now on, even if the program hangs. The guard is then lost with
@@ -297,7 +305,7 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn loss(&self) -> Result<Option<Loss>> {
-        Ok(self.state.get()?.holds.iter().find_map(|hold| hold.loss()))
+        Ok(self.state.get()?.holds.iter().find_map(|hold| hold.loss()).inspect(|_| self.note_heeded()))
     }
 
     /// Waits until the lock is lost, and returns the reason. Never finishes if the lock is released.
@@ -329,14 +337,17 @@ impl Guard {
                 let timed_out = || Error::new(ErrorCode::Timeout, "the lock was not lost within the timeout");
                 let any = select_all(holds.iter().map(|hold| Box::pin(hold.lost())));
                 let lost = deadline.once_within(Duration::ZERO).run(any).await;
-                lost.map(|(loss, ..)| loss).ok_or_else(timed_out)
+                let (loss, index, _) = lost.ok_or_else(timed_out)?;
+                holds[index].held_node().note_heeded();
+                Ok(loss)
             }))
         })
     }
 
     /// Calls `callback` once when the lock is lost: at once if it is lost already, never if it is released. It runs on a thread
     /// that no other callback keeps busy, also while other callbacks run. It must not make waiting calls. While the session
-    /// lives, the lock's node stays until the callback has returned, for 3/8 of the session timeout at most.
+    /// lives, the lock's node stays until the callback has returned, for 3/8 of the session timeout at most, or in a planned stop
+    /// for the [grace period](crate::ClientBuilder::grace_period).
     ///
     /// # Errors
     /// `FORKED` in a child of fork().
@@ -353,12 +364,8 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn on_lost(&self, callback: impl FnOnce(Loss) + Send + 'static) -> Result<()> {
-        let handler = self.loss_handler()?;
-        let handle = move |loss| {
-            callback(loss);
-            drop(handler);
-        };
-        self.on_first(handle, Hold::on_lost)
+        self.note_heeded();
+        self.relay_loss(callback)
     }
 
     /// Returns whether another client has asked for the lock, with

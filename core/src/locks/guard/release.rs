@@ -1,9 +1,11 @@
 //! Releasing a guard's locks, by request or by drop.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 use super::{Guard, GuardState};
 use crate::context::Context;
@@ -20,6 +22,7 @@ impl Guard {
     /// Releases the lock and waits until the server has confirmed it. May be called again. Returns at once while another guard
     /// still shares the lock, or if the lock is [handed over](crate::Mutex::handoff) or [stays](crate::Mutex::linger) with this
     /// client. Returns at once after a loss too: a lost lock needs no release, because its node is deleted without it.
+    /// Likewise, it stops waiting when the lease ends.
     ///
     /// # Errors
     /// `TIMEOUT` if the server has not confirmed the release within the operation's timeout (with a timeout of 0: within a
@@ -87,12 +90,22 @@ pub(crate) fn delete(context: &Context, held_nodes: Few<Arc<HeldNode>>) -> Optio
     }
     let (sender, answer) = oneshot::channel();
     context.spawn(async move {
-        let outcome = match &held_nodes[..] {
-            // Most guards have one node. To join its deletion with no others would take four allocations.
-            [only] => only.delete().await,
-            all => join_all(all.iter().map(|held_node| held_node.delete())).await.into_iter().collect(),
-        };
-        drop(sender.send(outcome));
+        let mut deleting = pin!(async {
+            match &held_nodes[..] {
+                // Most guards have one node. To join its deletion with no others would take four allocations.
+                [only] => only.delete().await,
+                all => join_all(all.iter().map(|held_node| held_node.delete())).await.into_iter().collect(),
+            }
+        });
+        let session = held_nodes[0].session();
+        while session.is_alive() {
+            if let Ok(outcome) = timeout(session.lease_remaining(), &mut deleting).await {
+                return drop(sender.send(outcome));
+            }
+        }
+        // The lock would be lost by now, so nobody needs to wait for the end of the outage.
+        drop(sender.send(Ok(())));
+        let _logged = deleting.await;
     });
     Some(answer)
 }

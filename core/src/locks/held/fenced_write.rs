@@ -82,7 +82,11 @@ pub(crate) async fn run(
             // A holder that has resigned is not told again when its session ends.
             true if session.is_gone() => return Err(lost(0)),
             true => session.linked_now().ok_or_else(not_connected)?,
-            false => deadline.run(session.link()).await.ok_or_else(timed_out)?.map_err(|_| lost(0))?,
+            false => deadline
+                .run(session.link_within_lease())
+                .await
+                .ok_or_else(timed_out)?
+                .ok_or_else(|| lost(0))?,
         };
         let read = match reads {
             true => deadline.run(Node::read_if_allowed(&link, path)).await.ok_or_else(timed_out)?,

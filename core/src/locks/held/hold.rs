@@ -56,7 +56,7 @@ pub(crate) struct Hold {
     successor: OnceLock<(Arc<dyn Successor>, HandoffOptions)>,
     /// `true` while the hold counts as a handler of its node's loss.
     handles_loss: AtomicBool,
-    attachment: Mutex<Option<Attachment>>,
+    attachments: Mutex<Vec<Attachment>>,
 }
 
 #[derive(Default)]
@@ -79,7 +79,7 @@ impl Hold {
             limit: Mutex::default(),
             successor: OnceLock::new(),
             handles_loss: AtomicBool::new(false),
-            attachment: Mutex::default(),
+            attachments: Mutex::default(),
         }
     }
 
@@ -92,11 +92,11 @@ impl Hold {
         drop(self.owner.set(owner));
     }
 
-    /// Keeps a value until the guard ends the hold, even after a loss. Replaces an earlier one.
+    /// Keeps a value until the guard ends the hold, even after a loss.
     pub(crate) fn attach(&self, value: Attachment) {
-        let mut attachment = self.attachment.lock();
+        let mut attachments = self.attachments.lock();
         if !self.has_ended() {
-            *attachment = Some(value);
+            attachments.push(value);
         }
     }
 
@@ -123,6 +123,7 @@ impl Hold {
             // `end` takes this lock too, so the node cannot be handed over to a guard without this limit in between.
             let callbacks = hold.callbacks.lock();
             if !hold.has_ended() {
+                hold.held_node.note_overdue();
                 hold.held_node.give_up_under(callbacks, Loss::HeldTooLong);
             }
         });
@@ -263,7 +264,7 @@ impl Hold {
             self.held_node.loss_handlers().remove();
         }
         self.held_node.leave(self);
-        drop(self.attachment.lock().take());
+        self.attachments.lock().clear();
         true
     }
 

@@ -10,6 +10,7 @@
 //!    handlers of the loss have returned (`session/lost_nodes.rs`).
 
 pub(crate) mod fenced_write;
+mod grace;
 pub(crate) mod hold;
 
 use std::fmt;
@@ -28,6 +29,7 @@ use crate::session::{Loss, LossHandlers, Session, Tenant};
 use crate::util::few::Few;
 use crate::util::time::Instant;
 
+use grace::Grace;
 use hold::Hold;
 
 /// The state of a held node, or of one hold on it.
@@ -56,6 +58,7 @@ pub(crate) struct HeldNode {
     is_loss_logged: AtomicBool,
     revoke_requested: AtomicBool,
     loss_handlers: LossHandlers,
+    grace: Grace,
     /// The other nodes of the same guard, if it has several: the loss of one is the loss of all.
     companions: OnceLock<Arc<Mutex<Vec<Weak<HeldNode>>>>>,
     /// The companion that was lost first, if this node was given up for it.
@@ -81,6 +84,7 @@ impl HeldNode {
             is_loss_logged: AtomicBool::new(false),
             revoke_requested: AtomicBool::new(false),
             loss_handlers: LossHandlers::default(),
+            grace: Grace::default(),
             companions: OnceLock::new(),
             lost_companion: OnceLock::new(),
             position: OnceLock::new(),
@@ -237,7 +241,7 @@ impl HeldNode {
     /// Does step 3 for a node that was lost.
     fn report_loss(self: &Arc<HeldNode>, loss: Loss, may_exist: bool) {
         if may_exist {
-            self.session.delete_lost(self.clone());
+            self.session.delete_lost(self.clone(), self.clone().grace_ended());
         } else {
             self.session.ephemerals().note_gone(&self.node);
         }

@@ -17,6 +17,7 @@ pub(crate) struct ClientOptions {
     pub(crate) creates_chroot: bool,
     pub(crate) session_timeout: Duration,
     pub(crate) connect_timeout: Duration,
+    pub(crate) grace_period: Option<Duration>,
     pub(crate) identity: Arc<str>,
     pub(crate) auth: Vec<(String, Vec<u8>)>,
     pub(crate) sasl: Option<Sasl>,
@@ -49,6 +50,7 @@ impl ClientOptions {
     pub(crate) fn check(&self) -> Result<()> {
         ranges::SESSION_TIMEOUT.check(self.session_timeout)?;
         ranges::CONNECT_TIMEOUT.check(self.connect_timeout)?;
+        self.grace_period.map_or(Ok(()), |period| ranges::GRACE_PERIOD.check(period))?;
         ranges::MAX_EPHEMERAL_BYTES.check(self.max_ephemeral_bytes)?;
         Self::check_identity(&self.identity)?;
         // Servers treat a client with a certificate as authenticated by it (the scheme "x509").

@@ -29,11 +29,11 @@ pub(crate) use process::{Process, ProcessBound};
 pub use subscription::Subscription;
 
 #[derive(Clone)]
-pub(crate) struct Runtime(Host, Process, Arc<Mutex<Option<String>>>);
+pub(crate) struct Runtime(Host, Process, Arc<Mutex<Option<String>>>, Arc<Mutex<Option<Instant>>>);
 
 impl Runtime {
     pub(crate) fn get() -> Result<Runtime> {
-        Ok(Runtime(Host::current(), Process::current(), Arc::default()))
+        Ok(Runtime(Host::current(), Process::current(), Arc::default(), Arc::default()))
     }
 
     pub(crate) fn for_losses() -> Result<Runtime> {
@@ -41,7 +41,7 @@ impl Runtime {
     }
 
     pub(crate) fn for_client(&self) -> Runtime {
-        Runtime(self.0, Process::current(), Arc::default())
+        Runtime(self.0, Process::current(), Arc::default(), Arc::default())
     }
 
     pub(crate) fn outage(&self) -> Option<String> {
@@ -50,6 +50,14 @@ impl Runtime {
 
     pub(crate) fn set_outage(&self, cause: Option<String>) {
         *self.2.lock() = cause;
+    }
+
+    pub(crate) fn note_unanswered(&self) {
+        *self.3.lock() = Some(Instant::now());
+    }
+
+    pub(crate) fn last_unanswered(&self) -> Option<Instant> {
+        *self.3.lock()
     }
 
     pub(crate) fn process(&self) -> &Process {

@@ -1,0 +1,32 @@
+//! Code that a binding runs under a plain lock.
+
+use super::running::{Function, Kind};
+use crate::error::Result;
+use crate::locks::Guard;
+
+impl Guard {
+    /// Announces a function, so that a close waits until this guard is released. The arguments are those of
+    /// [`OnceRun::start`](crate::OnceRun::start).
+    ///
+    /// # Errors
+    /// `CLOSED` if the client is being closed, and the function must not start; `FORKED`.
+    #[doc(hidden)]
+    pub fn start_function(&self, owner: u64, can_stop: bool) -> Result<()> {
+        self.start(Kind::Locked, owner, can_stop)
+    }
+
+    /// Announces a block. A close [`within`](crate::within) `entered_by`, its thread or task, does not wait for it.
+    ///
+    /// # Errors
+    /// As for [`start_function`](Guard::start_function).
+    #[doc(hidden)]
+    pub fn start_block(&self, owner: u64, entered_by: u64) -> Result<()> {
+        self.start(Kind::Block(entered_by), owner, true)
+    }
+
+    pub(crate) fn start(&self, kind: Kind, owner: u64, can_stop: bool) -> Result<()> {
+        let hold = self.hold()?;
+        hold.attach(Box::new(Function::new(kind, hold, owner, can_stop).register(self.context()?)?));
+        Ok(())
+    }
+}
