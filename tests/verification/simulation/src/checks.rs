@@ -85,6 +85,9 @@ checks! {
     SurvivorsShareEvenly, NewWorkersShareEvenly, FewestShardsMove, ShardWaitsForItsWork,
     // span.rs
     ErrorIsDocumented, IndeterminateHasACause,
+    // stops.rs
+    DroppedRunTellsItsGuard, LockOutlivesItsCode, StoppedLockIsHandedOver, BusyLoopClaimsNothing, OverdueFunctionFails,
+    StalledShardIsServed,
     // striped_counter.rs
     StripedSumIsExact,
     // unique_numbers.rs

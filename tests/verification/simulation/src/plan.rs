@@ -42,9 +42,14 @@ impl Plan {
         2 * self.setup.latency + 3 * self.servers.latency + self.servers.backlog + self.servers.log_delay + 2
     }
 
-    /// Returns the time that a function has to end after it was told to stop.
+    /// Returns the clients' option `grace_period`.
+    pub fn chosen_grace_period(&self) -> Option<Millis> {
+        self.servers.seed.is_multiple_of(4).then_some(self.session_timeout * 3 / 2)
+    }
+
+    /// Returns the time that a function has to end in a planned stop.
     pub fn grace_period(&self) -> Millis {
-        self.session_timeout * 3 / 8
+        self.chosen_grace_period().unwrap_or(self.session_timeout * 3 / 8)
     }
 
     pub fn random() -> Plan {

@@ -24,6 +24,8 @@ pub async fn connect(plan: &Plan, grace: Millis) -> Caller {
     let hosts = servers.join(",") + plan.root();
     let builder = Client::builder(hosts).identity(host.to_string());
     let builder = builder.session_timeout(Duration::from_millis(plan.session_timeout));
+    let grace_period = plan.chosen_grace_period().map(Duration::from_millis);
+    let builder = grace_period.into_iter().fold(builder, zkcoord::ClientBuilder::grace_period);
     let builder = if plan.has_acl { builder.auth("digest", "app:secret").acl(Acl::Creator) } else { builder };
     loop {
         match builder.clone().connect().await {

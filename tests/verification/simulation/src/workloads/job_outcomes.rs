@@ -93,6 +93,11 @@ async fn work(caller: &Caller, guard: Guard) -> Progress {
     {
         check!(CloseLetsAJobFinish, guard.is_held(), "{}", guard.node());
     }
+    // A job that never looks at its guard counts for as long as it has its node.
+    let has_node = |closed: &Millis| world::now() + 2 * plan.round_trip() < closed + plan.grace_period();
+    if caller.is_calm_since(started) && caller.closed.get().is_some_and(has_node) && chance(0.5) {
+        return Progress::Finished;
+    }
     match guard.is_held() {
         _ if chance(0.25) => Progress::Failed,
         true => Progress::Finished,

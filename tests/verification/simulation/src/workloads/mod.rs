@@ -24,6 +24,7 @@ mod served_jobs;
 mod shards;
 mod short_lived;
 pub mod span;
+mod stops;
 mod striped_counter;
 mod unique_numbers;
 mod value;

@@ -19,7 +19,7 @@ use super::guarded_writes::GuardedWrites;
 use super::holders::{Claim, Holders};
 use super::shards::{SHARDS, is_even};
 use super::span::millis;
-use super::{Workload, crash_loop};
+use super::{Workload, crash_loop, stops};
 use crate::caller::{Caller, Patience};
 use crate::plan::Plan;
 use crate::random::{chance, one_of, up_to};
@@ -80,6 +80,8 @@ struct Run<'a> {
 #[derive(Debug, Default)]
 struct State {
     has_left: bool,
+    /// A call with a short timeout may have gone unanswered, which looks like an outage.
+    was_impatient: bool,
     unfinished: usize,
     /// The number of the function whose result or error must end the run.
     end: Option<Result<u64, u64>>,
@@ -164,6 +166,7 @@ impl Workload for RunLoops {
             if self.recipe == Recipe::Shards && chance(0.25) {
                 crash_loop::check(caller).await;
             }
+            stops::check(caller, self.recipe).await;
         })
     }
 }
@@ -230,7 +233,7 @@ impl Run<'_> {
         self.state.lock().unfinished += 1;
         self.check_backoff(number);
         if workload.has_bad_shard && number == 0 {
-            return self.end(number, &guard, Err(Failure::Own(id)));
+            return self.end(number, &guard, Err(Failure::Own(id)), false);
         }
         let time = up_to(workload.longest_stay.min(MAX_BACKOFF / 2));
         let ends_early = chance(workload.ends_early) && started + time < caller.plan.duration;
@@ -247,14 +250,28 @@ impl Run<'_> {
             // The close must not wait for this function.
             drop(running);
             workload.functions.close(caller).await;
+        } else if chance(0.3) && self.write_in_outage(&guard).await {
+            return self.end(number, &guard, Err(Failure::Own(id)), true);
         }
+        let is_lost = guard.loss().is_ok_and(|loss| loss.is_some_and(|loss| loss != Loss::Resigned));
+        let is_quiet =
+            caller.is_calm_since(started) && !caller.plan.has_sweeps && !self.state.lock().was_impatient;
         let result = match fastrand::u8(..3) {
             0 => Ok(id),
             1 if loss.is_some() => guard.check().map(|()| id).map_err(Failure::Core),
-            _ => Err(Failure::Own(id)),
+            _ if workload.retries || is_lost || is_quiet => Err(Failure::Own(id)),
+            // It is not known whether an error would be put down to an outage.
+            _ => Ok(id),
         };
         world::note(format_args!("[{id}] ends with {result:?}"));
-        self.end(number, &guard, result)
+        self.end(number, &guard, result, is_lost)
+    }
+
+    /// Returns whether a guarded write has failed because no server responded.
+    async fn write_in_outage(&self, guard: &Guard) -> bool {
+        let write = guard.create(format!("/checkpoint-{}", world::order()), "so far");
+        let written = self.caller.call_with("checkpoint", write, Patience::Unlimited).await;
+        matches!(written, Some(Err(error)) if error.code() == ErrorCode::Indeterminate)
     }
 
     /// Stores a checkpoint, and goes on for a while.
@@ -275,12 +292,19 @@ impl Run<'_> {
         sleep(if chance(0.5) { up_to(workload.longest_end) } else { fastrand::u64(..workload.longest_end) })
             .await;
         if chance(0.3) {
+            self.state.lock().was_impatient = true;
             workload.writes.write(caller, guard).await;
         }
     }
 
     /// The specification of what must follow the result of a function.
-    fn end(&self, number: u32, guard: &Guard, result: Result<u64, Failure>) -> Result<u64, Failure> {
+    fn end(
+        &self,
+        number: u32,
+        guard: &Guard,
+        result: Result<u64, Failure>,
+        is_cut_off: bool,
+    ) -> Result<u64, Failure> {
         let (mut state, leads) = (self.state.lock(), self.workload.recipe == Recipe::Election);
         let is_stopped = matches!(guard.loss(), Ok(Some(_))) || state.has_left || state.end.is_some();
         state.unfinished -= 1;
@@ -293,6 +317,7 @@ impl Run<'_> {
                 failures.push(world::now());
                 state.failures.insert(number, failures);
             }
+            Err(Failure::Own(_)) if is_cut_off => {}
             Err(Failure::Own(id)) => state.end = Some(Err(id)),
             Ok(_) | Err(Failure::Core(_)) => {}
         }
