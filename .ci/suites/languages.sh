@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
 # Programs in all languages share locks, leaders, shards and jobs, and must behave alike. See tests/languages/README.md.
+#
+#     .ci/suites/languages.sh [TEST]...    TEST is kill, election, shards, outcomes, stopping or service; the default is all of them
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 build
@@ -7,7 +9,7 @@ for program in contender candidate worker; do
     "${c11[@]}" "${warnings[@]}" -Iinclude "tests/languages/$program.c" -o "$target/debug/$program-c" \
         -pthread -L"$target/debug" -lzkcoord -Wl,-rpath,"$target/debug"
 done
-for program in outcomes service; do
+for program in outcomes stopping service; do
     "${cpp17[@]}" "${warnings[@]}" -Iinclude "tests/languages/$program/main.cpp" -o "$target/debug/$program-cpp" \
         -pthread -L"$target/debug" -lzkcoord -Wl,-rpath,"$target/debug"
 done
@@ -15,7 +17,12 @@ done
 export CONTENDER_C=$target/debug/contender-c CONTENDER_PYTHON=$PWD/.build/venv/bin/python
 export CANDIDATE_C=$target/debug/candidate-c CANDIDATE_RUST=$target/debug/candidate-rust WORKER_C=$target/debug/worker-c
 export OUTCOMES_RUST=$target/debug/outcomes-rust OUTCOMES_CPP=$target/debug/outcomes-cpp SERVICE_CPP=$target/debug/service-cpp
-for test in kill election shards outcomes service; do
+export STOPPING_RUST=$target/debug/stopping-rust STOPPING_CPP=$target/debug/stopping-cpp
+[ $# -gt 0 ] || set -- kill election shards outcomes stopping service
+for test in "$@"; do
     count "$test" node --test --test-reporter=spec "tests/languages/$test.test.mjs"
 done
+if is_full && [[ $* = *service* ]]; then
+    ZKCOORD_TEST_LONG_STEPS=1 ZKCOORD_FULL=0 count "service with long steps" node --test --test-reporter=spec tests/languages/service.test.mjs
+fi
 finish languages

@@ -19,8 +19,9 @@ const programs = {
 const LANGUAGES = Object.keys(programs)
 const SHARDS = Array.from({ length: 64 }, (_, shard) => String(shard))
 const CHECKPOINTS = [...SHARDS, 'leader']
-/** So long that no lease ends on a busy machine, and a hand-over that waits out the grace period fails the test. */
-const SESSION_MS = 180_000
+const HAS_LONG_STEPS = process.env.ZKCOORD_TEST_LONG_STEPS === '1'
+/** With short steps, no lease ends on a busy machine, and a hand-over that waits out the grace period fails the test. */
+const [SESSION_MS, STEP_MS, GRACE_MS] = HAS_LONG_STEPS ? [10_000, 10_000, 25_000] : [180_000, 500, 70_000]
 
 const kit = new Kit()
 const folder = mkdtempSync(join(tmpdir(), 'zkcoord-service-'))
@@ -85,7 +86,10 @@ async function coverage(action) {
 }
 
 async function start(language, sessionMs = SESSION_MS) {
-  const program = await startProgram([...programs[language], zookeeper.hosts, folder, String(sessionMs)], 'ready')
+  const program = await startProgram(
+    [...programs[language], zookeeper.hosts, folder, sessionMs, STEP_MS, GRACE_MS],
+    'ready',
+  )
   const { pid } = program.child
   const session = BigInt(log.all('session').findLast((event) => event.pid === pid).subject)
   workers.push({ ...program, language, pid, session })
@@ -118,7 +122,17 @@ async function launch() {
   await evenShares()
 }
 
+/** Returns the milliseconds from the end of each function of a shard or the leader to the start of the next. */
+function handOvers(since) {
+  const ended = new Map()
+  return log.events.slice(since).flatMap(({ kind, subject, readAt }) => {
+    if (kind === 'end') ended.set(subject, readAt)
+    return kind === 'begin' && ended.has(subject) ? [Math.round(readAt - ended.get(subject))] : []
+  })
+}
+
 async function rollingDeploys() {
+  const firstEvent = log.read().events.length
   const deploys = FULL ? 20 : 1
   const hit = { leaders: 0, jobs: 0 }
   const exitMs = []
@@ -141,6 +155,9 @@ async function rollingDeploys() {
   console.log(`${deploys} deploys: ${log.all('batch').length - jobs} batches, ${jobs} jobs; ${summary}`)
   console.log(`${exitMs.length} SIGTERMs hit ${hit.leaders} leaders and ${hit.jobs} running jobs`)
   console.log(`time to exit: ${exitMs[exitMs.length / 2]} ms in the median, ${exitMs.at(-1)} ms at most`)
+  const gaps = handOvers(firstEvent)
+  console.log(`${gaps.length} hand-overs took ${Math.max(...gaps)} ms at most`)
+  if (HAS_LONG_STEPS) assert(Math.max(...gaps) < 1000, 'a hand-over waited for more than the end of the step')
 }
 
 async function crashLoop() {
@@ -161,7 +178,7 @@ async function crashLoop() {
   })
   console.log(`${crashes} crashes of a fifth worker; ${summary}`)
   assert(least >= bound, `the crash loop cost more than one share: ${least} shards were left`)
-  if (!FULL) for (const session of sessions) await zookeeper.expire(session)
+  if (!FULL && !HAS_LONG_STEPS) for (const session of sessions) await zookeeper.expire(session)
   await until(async () => (await observer.children('/shards/workers')).length === workers.length, 'the sessions end')
   await evenShares()
   await progress(CHECKPOINTS)

@@ -33,7 +33,7 @@ export class Log {
     this.#rest = lines.pop()
     for (const line of lines) {
       const [kind, pid, subject, number] = line.split(' ')
-      const event = { kind, pid: Number(pid), subject, number: Number(number) }
+      const event = { kind, pid: Number(pid), subject, number: Number(number), readAt: performance.now() }
       this.#apply(event, line)
       this.events.push(event)
       this.onEvent()

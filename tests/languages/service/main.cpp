@@ -11,6 +11,7 @@
 using namespace std::chrono_literals;
 
 static std::string folder;
+static std::chrono::milliseconds step;
 
 static void record(const char *event, const std::string &subject, int number = 0) {
     static const int log = open((folder + "/log").c_str(), O_WRONLY | O_APPEND);
@@ -26,7 +27,7 @@ struct WorkingOn {
 static void process_batch(const std::string &subject, int number) {
     if (access((folder + "/bad-" + subject).c_str(), F_OK) == 0) throw std::runtime_error("a bad row");
     record("batch", subject, number);
-    std::this_thread::sleep_for(500ms);
+    std::this_thread::sleep_for(step);
 }
 
 static void consume(zkcoord::Client &client, const std::string &subject, zkcoord::Guard &guard) {
@@ -69,8 +70,9 @@ int main(int, char **argv) {
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
 
     folder = argv[2];
-    const std::chrono::milliseconds timeout(std::stoi(argv[3]));
-    auto client = zkcoord::Client::connect(argv[1], zkcoord::Options().session_timeout(timeout));
+    const std::chrono::milliseconds timeout(std::stoi(argv[3])), grace(std::stoi(argv[5]));
+    step = std::chrono::milliseconds(std::stoi(argv[4]));
+    auto client = zkcoord::Client::connect(argv[1], zkcoord::Options().session_timeout(timeout).grace_period(grace));
     record("session", std::to_string(client.session_id()));
     dprintf(STDOUT_FILENO, "ready\n");
     std::vector<std::thread> threads;

@@ -4,7 +4,7 @@ import { existsSync, openSync, writeSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ClosedError, connect } from 'zkcoord'
 
-const [hosts, folder, sessionMs] = process.argv.slice(2)
+const [hosts, folder, sessionMs, stepMs, graceMs] = process.argv.slice(2)
 const log = openSync(`${folder}/log`, 'a')
 const record = (event, subject, number = 0) => writeSync(log, `${event} ${process.pid} ${subject} ${number}\n`)
 
@@ -16,7 +16,7 @@ function workingOn(subject, work) {
 async function processBatch(subject, number) {
   if (existsSync(`${folder}/bad-${subject}`)) throw new Error('a bad row')
   record('batch', subject, number)
-  await sleep(500)
+  await sleep(Number(stepMs))
 }
 
 const consume = (subject, guard) =>
@@ -41,7 +41,7 @@ function ignoreClosed(error) {
   if (!(error instanceof ClosedError)) throw error
 }
 
-const client = await connect(hosts, { sessionTimeout: Number(sessionMs) })
+const client = await connect(hosts, { sessionTimeout: Number(sessionMs), gracePeriod: Number(graceMs) })
 process.once('SIGTERM', () => client.close())
 record('session', client.sessionId)
 console.log('ready')

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import zkcoord
 
-HOSTS, FOLDER, SESSION_MS = sys.argv[1:]
+HOSTS, FOLDER = sys.argv[1:3]
+SESSION, STEP, GRACE = (int(milliseconds) / 1000 for milliseconds in sys.argv[3:])
 LOG = os.open(f"{FOLDER}/log", os.O_WRONLY | os.O_APPEND)
 
 
@@ -41,14 +42,14 @@ def main():
             while guard.is_held:
                 number += 1
                 process_batch(subject, number)
-                time.sleep(0.5)
+                time.sleep(STEP)
                 guard.set_data(checkpoint, str(number).encode())
 
     def run_jobs():
         def job():
             with working_on(key):
                 process_batch(key, 1)
-                time.sleep(0.5)
+                time.sleep(STEP)
 
         while True:
             key = f"job-{int(time.time())}"
@@ -58,7 +59,7 @@ def main():
     # The client is closed first, which ends the threads of the pool.
     with (
         ThreadPoolExecutor(3) as pool,
-        zkcoord.connect(HOSTS, session_timeout=int(SESSION_MS) / 1000) as client,
+        zkcoord.connect(HOSTS, session_timeout=SESSION, grace_period=GRACE) as client,
     ):
         signal.signal(signal.SIGTERM, lambda *_: client.close())
         record("session", client.session_id)

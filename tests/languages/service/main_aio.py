@@ -6,7 +6,7 @@ import time
 from contextlib import suppress
 
 import zkcoord
-from main import HOSTS, SESSION_MS, process_batch, record, working_on
+from main import GRACE, HOSTS, SESSION, STEP, process_batch, record, working_on
 from zkcoord import aio
 
 
@@ -28,7 +28,7 @@ async def main():
     async def consume(subject, guard):
         async def step():
             process_batch(subject, number)
-            await asyncio.sleep(0.5)
+            await asyncio.sleep(STEP)
             await guard.set_data(checkpoint, str(number).encode())
 
         with working_on(subject):
@@ -42,7 +42,7 @@ async def main():
         async def job():
             with working_on(key):
                 process_batch(key, 1)
-                await asyncio.sleep(0.5)
+                await asyncio.sleep(STEP)
 
         while True:
             key = f"job-{int(time.time())}"
@@ -54,7 +54,7 @@ async def main():
     # The client is closed first, which ends the tasks of the group.
     async with (
         asyncio.TaskGroup() as tasks,
-        aio.connect(HOSTS, session_timeout=int(SESSION_MS) / 1000) as client,
+        aio.connect(HOSTS, session_timeout=SESSION, grace_period=GRACE) as client,
     ):
         record("session", client.session_id)
         print("ready", flush=True)
