@@ -2,7 +2,7 @@
 # Checks that programs of every release (tests/distribution/releases/releases.txt) keep working with this build. tests/distribution/releases/README.md describes
 # the checks. The tests of a release in Rust, C and C++ are compiled only in the full tier.
 #
-#     .ci/suites/releases.sh [PART]...     PART is rust, c, python, node or formats; the default is all of them
+#     .ci/suites/releases.sh [PART]...     PART is rust, c, python, node, formats or tests; by default all, but tests only in the full tier
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 PATH=$PWD/bindings-node/node_modules/.bin:$PATH
@@ -156,6 +156,31 @@ check_node() {
     side_by_side node_example "$sources"/examples/*.mjs
 }
 
+# The last release's tests ---------------------------------------------------------------------------------------------
+
+# They run in a copy of the release, in which the two packages are those of this build.
+check_tests() {
+    [ "$release" = "${releases[-1]}" ] || return 0
+    local copy=$sources-tests list=tests/distribution/releases/differences/$release.txt shared python_tests node_tests
+    rm -rf "$copy"
+    mkdir -p "$copy/node_modules" "$copy/.build"
+    git archive "$release" | tar -x -C "$copy"
+    rm -r "$copy"/bindings-{node/lib,python/python}
+    cp -r bindings-node/{lib,dist,package.json,*.c?s,*.node} "$copy/bindings-node"
+    cp package.json Cargo.toml "$copy"
+    for shared in bindings-node/node_modules bindings-python/python .build/{venv,zookeeper}; do ln -s "$PWD/$shared" "$copy/$shared"; done
+    ln -s ../bindings-node "$copy/node_modules/zkcoord"
+    tsc --project "$copy/bindings-node/test"
+    mapfile -t python_tests < <(grep -s '^[^#]*::' "$list")
+    node_tests=$(grep -sEv '^#|::|^$' "$list" | paste -sd '|' || true)
+    # Timed tests need a quiet machine.
+    count_report "$copy/python.xml" env --chdir "$copy" --unset ZKCOORD_FULL pytest --quiet --numprocesses 3 --dist loadfile \
+        -m 'not timed' --junit-xml python.xml "${python_tests[@]/#/--deselect=bindings-python/tests/}"
+    count_report "$copy/node.xml" env --chdir "$copy/bindings-node" --unset ZKCOORD_FULL node --test --test-concurrency=3 \
+        --test-reporter=spec --test-reporter-destination=stdout --test-reporter=junit --test-reporter-destination=../node.xml \
+        --test-name-pattern="^(?!($node_tests)$)" "$copy"/bindings-node/dist-test/*.test.js
+}
+
 # Stored formats -------------------------------------------------------------------------------------------------------
 
 prepare_formats() {
@@ -171,7 +196,8 @@ check_formats() {
 
 # The script calls itself within the test kit, which provides a server.
 if [ "${1:-}" != --with-server ]; then
-    [ $# -gt 0 ] || set -- rust c python node formats
+    ! is_full || long=(tests)
+    [ $# -gt 0 ] || set -- rust c python node formats "${long[@]}"
     build
     exec "$kit" run -- bash .ci/suites/releases.sh --with-server "$@"
 fi
