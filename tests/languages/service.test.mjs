@@ -155,9 +155,9 @@ async function rollingDeploys() {
   console.log(`${deploys} deploys: ${log.all('batch').length - jobs} batches, ${jobs} jobs; ${summary}`)
   console.log(`${exitMs.length} SIGTERMs hit ${hit.leaders} leaders and ${hit.jobs} running jobs`)
   console.log(`time to exit: ${exitMs[exitMs.length / 2]} ms in the median, ${exitMs.at(-1)} ms at most`)
-  const gaps = handOvers(firstEvent)
-  console.log(`${gaps.length} hand-overs took ${Math.max(...gaps)} ms at most`)
-  if (HAS_LONG_STEPS) assert(Math.max(...gaps) < 1000, 'a hand-over waited for more than the end of the step')
+  const gaps = handOvers(firstEvent).sort((a, b) => a - b)
+  console.log(`${gaps.length} hand-overs took ${gaps[gaps.length >> 1]} ms in the median, ${gaps.at(-1)} ms at most`)
+  if (HAS_LONG_STEPS) assert(gaps.at(-1) < 1000, 'a hand-over waited for more than the end of the step')
 }
 
 async function crashLoop() {
