@@ -108,7 +108,7 @@ pub(crate) async fn run(
             Some(Ok(true)) => return Ok(()),
             Some(Ok(false)) => {}
             Some(Err(MultiFault { fault: Fault::Refused(Refusal::NodeExists), .. })) if !reads => {
-                reads = true
+                reads = true;
             }
             Some(Err(fault)) => break (link, fault),
         }
