@@ -3,7 +3,7 @@
 # needs no root. The Makefile runs it before everything else; it is fast when nothing is missing.
 #
 #     .ci/setup.sh            what `make test` needs
-#     .ci/setup.sh PART...    only these: demo, zookeeper, abidiff, doxygen, other-targets, prometheus
+#     .ci/setup.sh PART...    only these: demo, zookeeper, abidiff, doxygen, haproxy, other-targets, prometheus
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source .ci/tools/debian.sh
@@ -135,6 +135,7 @@ for part in "${@:-tests}"; do
     zookeeper) unpack_jars ;;
     abidiff) provide "abidiff abidw" abigail-tools ;;
     doxygen) provide doxygen doxygen ;;
+    haproxy) provide haproxy haproxy ;;
     other-targets)
         provide qemu-aarch64-static qemu-user-static
         unpack musl download musl

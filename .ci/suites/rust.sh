@@ -17,7 +17,7 @@ case ${1:-} in
 test) nextest . --run-ignored all "${@:2}" ;;
 check) nextest . --test-threads 3 -E "$searches | $scale" "${long[@]}" ;;
 timed)
-    is_full || short=(-- --skip timed_long_)
+    if is_full; then .ci/setup.sh haproxy; else short=(-- --skip timed_long_); fi
     nextest . --run-ignored all --test-threads 2 -E 'test(::timed_)' "${short[@]}"
     ;;
 *)

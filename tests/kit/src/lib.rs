@@ -2,6 +2,7 @@
 //!
 //! * [`ZooKeeper`] starts real servers, one or several, and kills, pauses, restarts and partitions them.
 //! * [`Proxy`] is placed between a client and a server and loses, delays or holds chosen messages.
+//! * [`HaProxy`] is a real load balancer in front of several servers.
 //! * [`HostileServer`] is placed like a proxy and forges one answer.
 //! * [`Observer`] reads the server's data through its own small client, so that a test does not depend on the code under
 //!   test.
@@ -11,6 +12,7 @@
 mod builder;
 mod certificates;
 mod error;
+mod haproxy;
 mod hostile;
 mod install;
 mod keeper;
@@ -26,6 +28,7 @@ mod zookeeper;
 pub use builder::Builder;
 pub use certificates::Certificates;
 pub use error::Error;
+pub use haproxy::HaProxy;
 pub use hostile::{HostileServer, TlsFront};
 pub use network::Partition;
 pub use observer::Observer;

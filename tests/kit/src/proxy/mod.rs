@@ -49,6 +49,8 @@ pub struct Frame {
     pub error: i32,
     /// `true` if the frame was or will be forwarded, `false` if a rule swallowed it.
     pub passed: bool,
+    /// `true` for a client's handshake that continues a session.
+    pub resumes: bool,
     /// The time at which the frame arrived, since the start of the proxy.
     pub at: Duration,
 }
@@ -94,6 +96,11 @@ impl Proxy {
     #[must_use]
     pub fn address(&self) -> String {
         self.address.to_string()
+    }
+
+    /// Sends new connections to these servers in turn, starting with the first, as a load balancer does.
+    pub fn rotate(&self, servers: &[String]) {
+        self.shared.change(|state| state.rotation = servers.iter().cloned().collect());
     }
 
     /// Forwards the `nth` such request from now (1 is the next) to the server, but swallows its reply.

@@ -28,8 +28,11 @@ pub(super) fn accept(shared: &Arc<Shared>, listener: &TcpListener, upstream: &st
         }
         // A connection that is not served is dropped, which closes it.
         let Ok(client) = client else { continue };
-        if !shared.lock().refusing {
-            let (shared, upstream) = (shared.clone(), upstream.to_owned());
+        let mut state = shared.lock();
+        if !state.refusing {
+            let next = state.rotation.pop_front();
+            state.rotation.extend(next.clone());
+            let (shared, upstream) = (shared.clone(), next.unwrap_or_else(|| upstream.to_owned()));
             thread::spawn(move || serve(&shared, client, &upstream));
         }
     }

@@ -1,6 +1,6 @@
 //! The state that the proxy's threads share: rules, switches, open connections and the log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::{Shutdown, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -37,6 +37,8 @@ pub(super) struct State {
     pub(super) hold_replies: bool,
     pub(super) stalled: bool,
     pub(super) refusing: bool,
+    /// The servers for the next connections, if not the proxy's own.
+    pub(super) rotation: VecDeque<String>,
     pub(super) ended: bool,
     pub(super) delay: Duration,
     pub(super) frames: Vec<Frame>,
@@ -124,16 +126,18 @@ impl Shared {
             };
             let Summary { code, xid, path, error } = summary;
             let closes = direction == Direction::ToServer && code != code::CONNECT && state.closes_at(frame);
+            let is_handshake = direction == Direction::ToServer && code == code::CONNECT;
+            let resumes = is_handshake && frame.get(16..24).is_some_and(|session| session != [0; 8]);
             let passed = passed && !closes;
             if direction == Direction::ToServer && state.hidden.contains(&code) {
                 frame[4..8].copy_from_slice(&UNKNOWN_CODE.to_be_bytes());
             }
-            if direction == Direction::ToServer && code == code::CONNECT && state.renews_sessions {
+            if is_handshake && state.renews_sessions {
                 // The id of the session to be continued, behind the version, the last transaction and the timeout.
                 frame[16..24].fill(0);
             }
             state.imitate_keeper(connection, direction, code, xid, frame);
-            state.frames.push(Frame { connection, direction, code, xid, path, error, passed, at });
+            state.frames.push(Frame { connection, direction, code, xid, path, error, passed, resumes, at });
             passed.then(|| Instant::now() + state.delay)
         })
     }
