@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use crate::support::{DEADLINE, SESSION, TIMEOUT, all_at_once, fresh_root};
+use crate::support::{DEADLINE, SESSION, TIMEOUT, all_at_once, fresh_root, in_own_process};
 use zkcoord::{Acl, Client, ClientBuilder, Error, ErrorCode, State, Tls};
 use zkcoord_testkit::{Certificates, Observer, ZooKeeper, eventually, refusing_address, shared_tls};
 
@@ -244,6 +244,20 @@ fn a_reconnect_reads_the_files_again() {
     assert_eq!(client.session_id().unwrap(), session);
     guard.check().unwrap();
     assert_eq!(client.counter("/counter").add(1).timeout(TIMEOUT).wait().unwrap(), 2);
+}
+
+#[test]
+fn a_relative_path_is_read_again_after_a_change_of_directory() {
+    in_own_process("tls::a_relative_path_is_read_again_after_a_change_of_directory", || {
+        let (folder, made) = (Folder::new(), certificates());
+        folder.file("ca.pem", fs::read(made.stranger()).unwrap());
+        std::env::set_current_dir(&folder.0).unwrap();
+        let builder = builder(&server().secure_hosts()).tls(accepted(made).ca("ca.pem"));
+        let client = builder.wait(false).connect().wait().unwrap();
+        std::env::set_current_dir("/").unwrap();
+        folder.file("ca.pem", fs::read(made.ca()).unwrap());
+        assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Connected));
+    });
 }
 
 #[test]

@@ -41,12 +41,19 @@ impl TlsCredentials {
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` for a text that is not a path, a certificate without its key, or a key without its certificate.
-    pub(crate) fn new(tls: Tls) -> Result<TlsCredentials> {
+    pub(crate) fn new(mut tls: Tls) -> Result<TlsCredentials> {
         for (argument, file) in [(CA, tls.ca_file()), (CERT, tls.cert_file()), (KEY, tls.key_file())] {
             if file.is_some_and(is_contents) {
                 let message =
                     format!("{argument}: must be the path of a PEM file, not the contents of the file");
                 return Err(Error::new(ErrorCode::InvalidArgument, message));
+            }
+        }
+        // The files are read again for each connection, perhaps after a change of directory. Symbolic links stay unresolved, because
+        // Kubernetes rotates a secret by replacing one. What names no file may be a secret, and must not look like a path to `shown`.
+        for file in [&mut tls.ca, &mut tls.cert, &mut tls.key].into_iter().flatten() {
+            if let Some(absolute) = std::path::absolute(&*file).ok().filter(|absolute| absolute.exists()) {
+                *file = absolute;
             }
         }
         match (tls.cert_file(), tls.key_file()) {
