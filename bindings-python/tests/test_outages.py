@@ -60,9 +60,10 @@ def test_a_paused_process_keeps_its_connection(proxied):
     assert child.stdout.readline() == "ready\n"
     child.send_signal(signal.SIGSTOP)
     time.sleep(6)
+    before = {frame.connection for frame in proxied.proxy.frames()}
     child.send_signal(signal.SIGCONT)
     assert child.stdout.readline() == "True\n"
-    assert len({frame.connection for frame in proxied.proxy.frames()}) == 1
+    assert {frame.connection for frame in proxied.proxy.frames()} == before
 
 
 def test_a_new_session_drops_reserved_numbers_because_its_servers_may_be_new(zookeeper, client):

@@ -40,8 +40,8 @@ def test_a_server_runs_until_ctrl_c() -> None:
 
 
 @contextmanager
-def serving(*arguments, **environment):
-    command = words(*arguments, "--port", str(free_port()))
+def serving(*arguments, port=None, **environment):
+    command = words(*arguments, "--port", str(port or free_port()))
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=os.environ | environment) as dev:
         try:
             yield dev.stdout
@@ -64,6 +64,16 @@ def test_it_takes_the_option_for_json_before_and_after_its_name() -> None:
     for arguments in (("--json", "dev"), ("dev", "--json")):
         with serving(*arguments, "--memory") as output:
             assert json.loads(output.readline())["server"] == "memory"
+
+
+def test_a_running_client_does_not_wait_for_the_data_of_a_restarted_server() -> None:
+    port = free_port()
+    # After a real restore, it would wait for two minutes.
+    with zkcoord.connect(f"localhost:{port}", session_timeout=40, wait=False) as client:
+        for kind in ["--memory"], [], ["--memory"]:
+            with serving("dev", "--json", *kind, port=port) as output:
+                output.readline()
+                assert client.counter("/runs").add(1, timeout=TIMEOUT) == 1
 
 
 def test_tokens_keep_growing_across_restarts_of_either_kind() -> None:

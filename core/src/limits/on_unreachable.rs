@@ -62,9 +62,14 @@ impl OnUnreachable {
         }
     }
 
-    /// Fails with `CONNECTION_LOST` if a try should not wait for a connection. With an answer of its own, it never does.
+    /// Fails with `CONNECTION_LOST` if a try should not wait for a connection. With an answer of its own, it waits only through
+    /// a short gap.
     pub(super) fn check_reachable(self, context: &Context) -> Result<()> {
-        match self == OnUnreachable::Raise && context.supervisor().expects_connection() {
+        let waits = match self {
+            OnUnreachable::Raise => context.supervisor().expects_connection(),
+            OnUnreachable::Allow | OnUnreachable::Deny => !context.supervisor().has_outage(),
+        };
+        match waits {
             true => Ok(()),
             false => context.connected_now().map(drop),
         }

@@ -194,14 +194,17 @@ pub(crate) async fn try_once<T>(
     }
 }
 
-/// As [`try_once`], but waits only for a client's first connection. For calls that have an answer of their own in an outage.
+/// As [`try_once`], but waits only through a short gap, and with a timeout of 0 only for a client's first connection. For
+/// calls that have an answer of their own in an outage.
 pub(crate) async fn try_while_connected<T>(
     context: &Context,
     deadline: Deadline,
     future: impl Future<Output = Result<T>>,
 ) -> Result<Option<T>> {
     let disconnected = async {
-        if let Some(link) = context.session(Retry::Never).await?.linked_now() {
+        if !deadline.is_once() {
+            context.supervisor().outage().await;
+        } else if let Some(link) = context.session(Retry::Never).await?.linked_now() {
             link.ended().await;
         }
         context.check_open()?;

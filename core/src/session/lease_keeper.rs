@@ -277,6 +277,7 @@ pub(super) async fn keep(session: Arc<Session>) {
     let mut link_state = session.link_state.subscribe();
     // The number of the link over which the last heartbeat went, and when.
     let mut last_heartbeat: Option<(u64, BootInstant)> = None;
+    let mut last_ping = None;
     loop {
         // Read every time, because a server may grant another session timeout on a reconnect.
         let period = session.lease.shortest_timeout() / 8;
@@ -296,7 +297,9 @@ pub(super) async fn keep(session: Arc<Session>) {
             // A heartbeat goes out even if the last one is unanswered, so that the client is never silent for longer (`lease.rs`).
             let last = last_heartbeat.filter(|(number, _)| *number == link.number()).map(|(_, sent)| sent);
             if !lease_keeper.needs_lease() {
-                if session.lease.idle_time() >= 2 * period {
+                // Reads do not count, because a server answers them without its leader.
+                if session.lease.needs_heartbeat(last_ping, 2 * period) {
+                    last_ping = Some(BootInstant::now());
                     spawn(Arc::<Link>::clone(&link).ping_leader());
                 }
             } else if session.lease.needs_heartbeat(last, period.saturating_sub(interval)) {

@@ -24,6 +24,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Calls that do not wait for a connection do wait for the first one, until the session timeout divided by this has passed.
 const START_PATIENCE: u32 = 4;
 
+/// A gap between two connections is an outage after the session timeout divided by this, even if no attempt has failed yet.
+const GAP_PATIENCE: u32 = 8;
+
 /// The place where recipes find the current session.
 #[derive(Clone, Debug)]
 enum Slot {
@@ -158,6 +161,21 @@ impl Supervisor {
     /// closed.
     pub(crate) async fn disconnected_for(&self, time: Duration) {
         self.outage.lasted(time).await;
+    }
+
+    /// Returns whether the client lacks a connection for more than a short gap: all addresses have failed, or reconnecting takes long.
+    pub(crate) fn has_outage(&self) -> bool {
+        let is_long = |since: Instant| since.elapsed() >= self.session_timeout() / GAP_PATIENCE;
+        *self.connector.has_failed().borrow() || self.outage.since().is_some_and(is_long)
+    }
+
+    /// Waits until the client [has an outage](Supervisor::has_outage).
+    pub(crate) async fn outage(&self) {
+        let mut has_failed = self.connector.has_failed();
+        tokio::select! {
+            _ = has_failed.wait_for(|has_failed| *has_failed) => {}
+            () = self.disconnected_for(self.session_timeout() / GAP_PATIENCE) => {}
+        }
     }
 
     /// Returns whether the client is connected, or has been without a connection so briefly that a try should wait for one: for less

@@ -1,7 +1,7 @@
 //! Logins by SASL. What Kerberos does without tickets or without its KDC is in `bindings-python/tests/test_sasl.py`, because the
 //! library reads its settings from the environment.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::process::Command;
 use std::sync::LazyLock;
 use std::{env, fs, thread};
@@ -185,20 +185,27 @@ fn arguments_are_checked_and_not_shown() {
 fn refusal_of_challenges(challenges: &[&[u8]]) -> String {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let address = listener.local_addr().unwrap().to_string();
+    let serve = |mut client: TcpStream| {
+        read_frame(&mut client).ok()??;
+        let session = Encoder::default().int(0).int(20_000).long(1).bytes(&[7; 16]).flag(false);
+        write_frame(&mut client, &session.0).ok()?;
+        for challenge in challenges {
+            let xid = Decoder(&read_frame(&mut client).ok()??).int()?;
+            write_frame(&mut client, &Encoder::default().int(xid).long(0).int(0).bytes(challenge).0).ok()?;
+        }
+        while let Ok(Some(_)) = read_frame(&mut client) {}
+        Some(())
+    };
     thread::scope(|scope| {
-        scope.spawn(|| {
-            let mut client = listener.accept().unwrap().0;
-            read_frame(&mut client).unwrap();
-            let session = Encoder::default().int(0).int(20_000).long(1).bytes(&[7; 16]).flag(false);
-            write_frame(&mut client, &session.0).unwrap();
-            for challenge in challenges {
-                let xid = Decoder(&read_frame(&mut client).unwrap().unwrap()).int().unwrap();
-                write_frame(&mut client, &Encoder::default().int(xid).long(0).int(0).bytes(challenge).0)
-                    .unwrap();
+        let refused = scope.spawn(|| refusal(builder(&address).sasl(alice()), ErrorCode::NotAuthorized));
+        listener.set_nonblocking(true).unwrap();
+        assert!(eventually(2 * TIMEOUT, || {
+            if let Ok((client, _)) = listener.accept() {
+                scope.spawn(move || serve(client));
             }
-            while let Ok(Some(_)) = read_frame(&mut client) {}
-        });
-        refusal(builder(&address).sasl(alice()), ErrorCode::NotAuthorized)
+            refused.is_finished()
+        }));
+        refused.join().unwrap()
     })
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, started};
-use zkcoord_testkit::{Frame, Op, Proxy, ZooKeeper};
+use zkcoord_testkit::{Frame, Op, Proxy, ZooKeeper, eventually};
 
 fn heartbeats(frames: &[Frame]) -> usize {
     frames.iter().filter(|frame| frame.is_reply(Op::Heartbeat)).count()
@@ -52,4 +52,24 @@ fn the_audit_log_has_no_heartbeats_unless_the_root_is_unreadable() {
     await_heartbeats(&proxy, 10);
     assert!(guard.is_held());
     assert!(server.log(0).contains("zkcoord-fence/none/heartbeat"));
+}
+
+#[test]
+fn stale_reads_do_not_keep_a_waiter_from_checking_for_the_leader() {
+    let sandbox = Sandbox::new();
+    let (proxy, mutex) = (sandbox.proxy(), sandbox.client().mutex("/lock"));
+    let _held = mutex.acquire().wait().unwrap();
+    let _next = started([sandbox.client().mutex("/lock").acquire()]);
+    sandbox.await_children("/lock", 2);
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let _waiter = started([client.mutex("/lock").acquire()]);
+    sandbox.await_children("/lock", 3);
+    proxy.clear_frames();
+    assert!(eventually(TIMEOUT, || {
+        client.counter("/counter").get_stale().wait().unwrap();
+        proxy
+            .frames()
+            .iter()
+            .any(|frame| frame.path.as_ref().is_some_and(|path| path.ends_with("/heartbeat")))
+    }));
 }

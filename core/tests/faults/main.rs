@@ -5,6 +5,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod balancer;
 mod counter;
 mod counter_outcomes;
 mod counter_records;
@@ -18,6 +19,7 @@ mod exactly_once;
 mod follower;
 mod groups;
 mod handoff;
+mod haproxy;
 mod heartbeats;
 mod hostile_server;
 mod late_creates;
@@ -30,6 +32,7 @@ mod places;
 mod quorum;
 mod reconnect;
 mod restores;
+mod short_gaps;
 mod striped_counter;
 mod striped_counter_flush;
 mod striped_counter_idle;

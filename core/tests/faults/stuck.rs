@@ -10,12 +10,12 @@ use crate::support::{OUTLASTING_SESSION, SHORT_SESSION, Sandbox, TIMEOUT};
 use zkcoord::Loss;
 use zkcoord_testkit::{eventually, shared};
 
-/// A proxy that can swallow all answers on one connection, except those to pings.
+/// A proxy that can swallow all answers on its connections, except those to pings.
 #[derive(Default)]
 struct PingsOnly {
     /// The number of connections so far.
     connections: AtomicUsize,
-    /// The number of the connection whose answers are swallowed.
+    /// The answers on the connections up to this number are swallowed.
     stuck: AtomicUsize,
 }
 
@@ -36,7 +36,7 @@ impl PingsOnly {
                 let proxy = threads.clone();
                 let passes = move |frame: &[u8]| {
                     // Answers to pings have the number -2.
-                    frame.starts_with(&(-2_i32).to_be_bytes()) || proxy.stuck.load(Ordering::SeqCst) != number
+                    frame.starts_with(&(-2_i32).to_be_bytes()) || proxy.stuck.load(Ordering::SeqCst) < number
                 };
                 std::thread::spawn(move || forward(server, client, passes));
             }
@@ -44,7 +44,7 @@ impl PingsOnly {
         (proxy, address)
     }
 
-    /// Swallows the answers on the connection that was opened last.
+    /// Swallows the answers on all connections so far.
     fn get_stuck(&self) -> usize {
         let connections = self.connections.load(Ordering::SeqCst);
         self.stuck.store(connections, Ordering::SeqCst);
@@ -113,6 +113,5 @@ fn requests_that_time_out_before_their_answers_arrive_do_not_end_the_connection(
     }
     assert!(timed_out > 0);
     proxy.delay(Duration::ZERO);
-    let connects = proxy.frames().iter().filter(|it| it.is_request(zkcoord_testkit::Op::Connect)).count();
-    assert_eq!(connects, 1);
+    assert!(!proxy.frames().iter().any(|frame| frame.resumes));
 }

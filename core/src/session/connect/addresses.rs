@@ -6,16 +6,17 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::ConnectFault;
+use super::catch_up::Behind;
 use crate::util::time::Instant;
 
-/// The time for which a client keeps trying if no server knows its session: one address may be a load balancer for several.
-const BALANCER_PATIENCE: Duration = Duration::from_secs(1);
+/// The number of connections from which a client draws a conclusion. One says nothing about the next, even at the same address.
+pub(super) const SAMPLES: usize = 5;
 
-/// The session timeouts for which a client waits for the other servers, if at least half are behind.
-const MAJORITY_PATIENCE: u32 = 3;
+/// The session timeouts for which a client looks for its history among servers that seem to have been restored.
+const RESTORE_PATIENCE: u32 = 3;
 
-/// The same if fewer are behind. That is far more often a stray server than a rebuilt ensemble.
-const MINORITY_PATIENCE: u32 = 30;
+/// The same if there are signs of other servers than those that are behind.
+const STRAY_PATIENCE: u32 = 30;
 
 /// One address of the server at this index of the connect string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +30,9 @@ pub(super) struct Addresses {
     servers: Vec<Resolved>,
     /// The address of the latest link.
     pub(super) last_used: Option<Candidate>,
-    behind_since: Option<Instant>,
+    failures: usize,
+    /// The first and the latest time at which a server was behind, with no server in between that was not.
+    behind: Option<(Instant, Instant)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -41,15 +44,15 @@ struct Resolved {
 
 impl Addresses {
     pub(super) fn new(servers: usize) -> Addresses {
-        Addresses { servers: vec![Resolved::default(); servers], last_used: None, behind_since: None }
+        Addresses { servers: vec![Resolved::default(); servers], last_used: None, failures: 0, behind: None }
     }
 
     pub(super) fn of(&self, server: usize) -> Vec<Candidate> {
         self.servers[server].faults.keys().map(|&address| Candidate { server, address }).collect()
     }
 
-    pub(super) fn has_several(&self) -> bool {
-        self.faults().count() > 1
+    pub(super) fn count(&self) -> usize {
+        self.faults().count()
     }
 
     pub(super) fn note_lookup(&mut self, server: usize, found: io::Result<Vec<SocketAddr>>) {
@@ -61,29 +64,41 @@ impl Addresses {
         }
     }
 
-    /// Returns whether the address has only now turned out to be behind.
-    pub(super) fn note_fault(&mut self, candidate: Candidate, fault: ConnectFault, now: Instant) -> bool {
+    /// Returns whether the address has led to a server that is behind for the first time.
+    pub(super) fn note_fault(&mut self, candidate: Candidate, fault: ConnectFault) -> bool {
         let Some(latest) = self.servers[candidate.server].faults.get_mut(&candidate.address) else {
             return false;
         };
-        let is_new = !is_behind(&latest.replace(fault)) && is_behind(latest);
-        let any_is_behind = self.faults().any(is_behind);
-        self.behind_since = any_is_behind.then(|| self.behind_since.unwrap_or(now));
-        is_new
+        self.failures += 1;
+        // A dead server at the same address must not hide the one that is behind.
+        if is_behind(latest) && matches!(fault, ConnectFault::Unreachable(_)) {
+            return false;
+        }
+        !is_behind(&latest.replace(fault)) && is_behind(latest)
+    }
+
+    /// Notes that a server has the client's history.
+    pub(super) fn note_caught_up(&mut self) {
+        self.behind = None;
     }
 
     pub(super) fn clear_faults(&mut self) {
         self.servers.iter_mut().flat_map(|server| server.faults.values_mut()).for_each(|fault| *fault = None);
-        self.behind_since = None;
+        (self.failures, self.behind) = (0, None);
+    }
+
+    /// Returns whether every address has failed, in enough attempts that it is unlikely to be bad luck.
+    pub(super) fn have_all_failed(&self) -> bool {
+        let is_resolving = |server: &Resolved| server.faults.is_empty() && server.lookup_error.is_none();
+        self.failures >= SAMPLES
+            && !self.servers.iter().any(is_resolving)
+            && self.faults().all(Option::is_some)
     }
 
     /// Returns a refused login once every address has failed. Each server has a JAAS file and a principal of its own.
     pub(super) fn refusal(&self) -> Option<ConnectFault> {
-        let is_resolving = |server: &Resolved| server.faults.is_empty() && server.lookup_error.is_none();
-        if self.servers.iter().any(is_resolving) || self.faults().any(Option::is_none) {
-            return None;
-        }
-        self.faults().flatten().find(|fault| matches!(fault, ConnectFault::NotAuthorized(_))).cloned()
+        let refusal = self.faults().flatten().find(|fault| matches!(fault, ConnectFault::NotAuthorized(_)));
+        refusal.filter(|_| self.have_all_failed()).cloned()
     }
 
     /// Returns whether all other servers have refused the login.
@@ -93,25 +108,32 @@ impl Addresses {
         servers.all(|(index, server)| index == candidate.server || server.faults.values().any(is_refusal))
     }
 
-    /// Returns whether to give up the hope that some server still has the client's history.
-    pub(super) fn is_rolled_back(&self, session_timeout: Duration, now: Instant) -> bool {
+    /// Notes that a server is behind, and returns whether to give up the hope that another still has the client's history.
+    pub(super) fn gives_up(&mut self, why: Behind, session_timeout: Duration, now: Instant) -> bool {
+        // A time in which no server responded, or this process was frozen, is no evidence.
+        let recent = self.behind.filter(|(_, latest)| now <= *latest + session_timeout);
+        let since = recent.map_or(now, |(since, _)| since);
+        self.behind = Some((since, now));
         let behind = self.faults().filter(|fault| is_behind(fault)).count();
-        let knows_session = |fault| matches!(fault, &ConnectFault::Behind { knows_session: true });
-        let patience = match self.servers.iter().map(Resolved::undecided).sum() {
-            0 if self.faults().flatten().any(knows_session) => Duration::ZERO,
-            0 => BALANCER_PATIENCE,
-            others if behind >= others => session_timeout * MAJORITY_PATIENCE,
-            _ => session_timeout * MINORITY_PATIENCE,
+        let patience = match why {
+            _ if behind < self.servers.iter().map(Resolved::undecided).sum() => STRAY_PATIENCE,
+            Behind::Stray => STRAY_PATIENCE,
+            Behind::Restored => RESTORE_PATIENCE,
+            Behind::Throwaway => 0,
         };
-        self.behind_since.is_some_and(|since| since + patience <= now)
+        since + session_timeout * patience <= now
     }
 
     /// Returns what the attempts have shown about a server that asking it would not, as a text that continues its name.
     pub(super) fn problem(&self, server: usize) -> Option<String> {
         let Resolved { faults, lookup_error } = &self.servers[server];
         let refused = faults.values().flatten().find_map(|fault| match fault {
-            ConnectFault::Behind { .. } => Some("lacks changes that this client has seen".to_owned()),
-            ConnectFault::NotAuthorized(why) => Some(format!("accepts no login: {why}")),
+            ConnectFault::Behind(_) => {
+                Some("leads to a server that lacks changes that this client has seen".to_owned())
+            }
+            ConnectFault::NotAuthorized(why) => {
+                Some(format!("leads to a server that accepts no login: {why}"))
+            }
             _ => None,
         });
         refused.or_else(|| match lookup_error {
@@ -126,7 +148,7 @@ impl Addresses {
 }
 
 impl Resolved {
-    /// Returns the number of machines of this name that are not known to be behind. Its IPv4 and IPv6 addresses lead to the same ones.
+    /// Returns the number of this name's addresses that have led to no server that is behind. IPv4 and IPv6 lead to the same servers.
     fn undecided(&self) -> usize {
         let in_family = |is_ipv4: bool| {
             let family: Vec<_> =
@@ -138,7 +160,7 @@ impl Resolved {
 }
 
 fn is_behind(fault: &Option<ConnectFault>) -> bool {
-    matches!(fault, Some(ConnectFault::Behind { .. }))
+    matches!(fault, Some(ConnectFault::Behind(_)))
 }
 
 #[cfg(test)]
@@ -153,24 +175,51 @@ mod tests {
         addresses
     }
 
+    const TIMEOUT: Duration = Duration::from_secs(10);
+    const ONE: &[&[&str]] = &[&["127.0.0.1:1"]];
+    const THREE: &[&[&str]] = &[&["127.0.0.1:1"], &["127.0.0.2:1"], &["127.0.0.3:1"]];
+
+    fn seconds_until_given_up(names: &[&[&str]], behind: usize, why: Behind) -> u64 {
+        let (mut addresses, start) = (resolved(names), Instant::now());
+        for server in 0..behind {
+            addresses.note_fault(addresses.of(server)[0], ConnectFault::Behind(why));
+            addresses.note_fault(addresses.of(server)[0], ConnectFault::Unreachable(String::new()));
+        }
+        (0..1000).find(|it| addresses.gives_up(why, TIMEOUT, start + Duration::from_secs(*it))).unwrap()
+    }
+
     #[test]
-    fn the_fewer_servers_are_behind_the_longer_a_client_waits_for_the_others() {
-        let seconds = |names: &[&[&str]], behind, knows_session| {
-            let (mut addresses, start) = (resolved(names), Instant::now());
-            for server in 0..behind {
-                addresses.note_fault(addresses.of(server)[0], ConnectFault::Behind { knows_session }, start);
-            }
-            (0..1000).find(|it| {
-                addresses.is_rolled_back(Duration::from_secs(10), start + Duration::from_secs(*it))
-            })
-        };
-        let three: &[&[&str]] = &[&["127.0.0.1:1"], &["127.0.0.2:1"], &["127.0.0.3:1"]];
-        assert_eq!(
-            [0, 1, 2, 3].map(|behind| seconds(three, behind, true)),
-            [None, Some(300), Some(30), Some(0)]
-        );
-        assert_eq!(seconds(&[&["127.0.0.1:1", "[::1]:1"]], 1, false), Some(1));
-        assert_eq!(seconds(&[&["127.0.0.1:1", "127.0.0.2:1", "127.0.0.3:1"]], 1, false), Some(300));
+    fn one_address_gets_as_much_patience_as_a_list() {
+        for (why, seconds) in [(Behind::Stray, 300), (Behind::Restored, 30), (Behind::Throwaway, 0)] {
+            assert_eq!(
+                [1, 2, 3].map(|behind| seconds_until_given_up(THREE, behind, why)),
+                [300, seconds, seconds]
+            );
+            assert_eq!(seconds_until_given_up(ONE, 1, why), seconds);
+            assert_eq!(seconds_until_given_up(&[&["127.0.0.1:1", "[::1]:1"]], 1, why), seconds);
+            assert_eq!(seconds_until_given_up(&[&THREE.concat()], 1, why), 300);
+        }
+    }
+
+    #[test]
+    fn the_wait_starts_again_after_a_silence_or_a_server_that_has_caught_up() {
+        let (mut addresses, start) = (resolved(ONE), Instant::now());
+        addresses.note_fault(addresses.of(0)[0], ConnectFault::Behind(Behind::Restored));
+        for timeouts in [0, 5, 6, 7] {
+            assert!(!addresses.gives_up(Behind::Restored, TIMEOUT, start + timeouts * TIMEOUT));
+        }
+        addresses.note_caught_up();
+        assert!(!addresses.gives_up(Behind::Restored, TIMEOUT, start + 8 * TIMEOUT));
+    }
+
+    #[test]
+    fn one_refused_login_does_not_speak_for_an_address() {
+        let mut addresses = resolved(ONE);
+        for _ in 0..SAMPLES {
+            assert!(addresses.refusal().is_none());
+            addresses.note_fault(addresses.of(0)[0], ConnectFault::NotAuthorized(String::new()));
+        }
+        assert!(addresses.refusal().is_some());
     }
 
     #[test]

@@ -12,17 +12,17 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, FutureExt, OptionFuture};
+use futures_util::future::{BoxFuture, FutureExt, OptionFuture, join_all};
 use tokio::time::timeout;
 
-use super::addresses::Candidate;
+use super::addresses::{Candidate, SAMPLES};
 use super::catch_up::CatchUp;
 use super::support::Unanswered;
 use super::{ConnectFault, Connector, logins};
 use crate::runtime::{OwnedTask, spawn};
 use crate::session::config::ClientOptions;
 use crate::session::link::parents::find_or_create_chroot;
-use crate::session::link::{Ephemerals, Lease, Link};
+use crate::session::link::{Ephemerals, KnownNode, Lease, Link};
 use crate::session::protocol::Fault;
 use crate::session::wire::{self, Client, ErrorKind, SessionKey, Settings};
 use crate::util::time::BootInstant;
@@ -39,12 +39,12 @@ type Result<T> = std::result::Result<T, ConnectFault>;
 
 pub(super) struct Attempt<'a> {
     connector: &'a Connector,
-    candidate: Candidate,
+    pub(super) candidate: Candidate,
     /// The address in the form that zookeeper-client accepts.
     endpoint: String,
     /// The longest time for which the server may say nothing, in each step as on a live connection. Without a limit, a dead
     /// connection could go unnoticed until after the lease has ended.
-    longest_silence: Duration,
+    pub(super) longest_silence: Duration,
 }
 
 impl<'a> Attempt<'a> {
@@ -73,12 +73,25 @@ impl<'a> Attempt<'a> {
         self.catch_panic(self.make_link(resumed).boxed()).await
     }
 
-    /// Does steps 1 to 3 with a throwaway session.
-    pub(super) async fn probe(&self) -> Result<()> {
-        match self.catch_panic(self.open(None).boxed()).await {
+    /// Does steps 1 to 3 with a throwaway session. Returns whether the session of `lost` still owns one of the first few `nodes`.
+    pub(super) async fn probe(&self, lost: &Link, nodes: &[KnownNode]) -> Result<bool> {
+        let chroot = self.connector.options.hosts.chroot.as_ref().map_or("", |chroot| chroot.as_str());
+        let nodes = nodes.iter().filter(|node| !node.lacks_number).take(SAMPLES);
+        let paths: Vec<_> = nodes.map(|node| format!("{chroot}{}", node.path)).collect();
+        let probing = async {
+            let opened = self.open(None).await?;
+            let entries = self.in_time(join_all(paths.iter().map(|path| opened.client.get(path)))).await?;
+            spawn(opened.close());
+            entries.into_iter().try_fold(false, |owns, entry| match entry.map_err(Fault::from) {
+                Ok(entry) => Ok(owns || entry.owner == lost.session_id()),
+                Err(Fault::Refused(_)) => Ok(owns),
+                Err(_) => Err(self.silent()),
+            })
+        };
+        match self.catch_panic(probing.boxed()).await {
             // That says nothing about the session to be resumed.
             Err(ConnectFault::Expired) => Err(self.silent()),
-            opened => opened.map(|opened| drop(spawn(opened.close()))),
+            probed => probed,
         }
     }
 
@@ -93,7 +106,7 @@ impl<'a> Attempt<'a> {
     }
 
     /// A server that answers only pings would otherwise keep the client waiting forever.
-    async fn in_time<T>(&self, step: impl Future<Output = T>) -> Result<T> {
+    pub(super) async fn in_time<T>(&self, step: impl Future<Output = T>) -> Result<T> {
         timeout(self.longest_silence, step).await.map_err(|_| self.silent())
     }
 
@@ -129,10 +142,9 @@ impl<'a> Attempt<'a> {
         // A server may open a new session in place of an expired one.
         let (lease, ephemerals) = match resumed.filter(|link| link.session_id() == client.session().id()) {
             Some(link) => (link.lease().clone(), link.ephemerals().clone()),
-            None => (
-                Arc::new(Lease::new(client.session_timeout(), sent)),
-                Arc::new(Ephemerals::new(options, !features.resumes_sessions)),
-            ),
+            None => {
+                (Arc::new(Lease::new(client.session_timeout(), sent)), Arc::new(Ephemerals::new(options)))
+            }
         };
         lease.grant(client.session_timeout(), sent);
         facts.seen.follow(last_zxid);
@@ -156,13 +168,15 @@ impl<'a> Attempt<'a> {
             is_keeper: support.is_keeper(),
         };
         if self.in_time(catch_up.wait()).await?.map_err(failed)? {
+            self.connector.addresses.lock().note_caught_up();
             return Ok(opened);
         }
+        let why = self.in_time(catch_up.explain()).await?.map_err(failed)?;
         // A resumed session is left to expire, which gives the holders of its locks time to stop.
         if session.is_none() {
             spawn(opened.close());
         }
-        Err(ConnectFault::Behind { knows_session: session.is_some() })
+        Err(ConnectFault::Behind(why))
     }
 
     /// Opens a connection, and makes the handshake for this session or a new one.

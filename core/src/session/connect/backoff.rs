@@ -21,6 +21,11 @@ impl Backoff {
         Backoff { failures: 0, max: (session_timeout / 10).min(Duration::from_millis(500)) }
     }
 
+    /// Returns a back-off without the first pause, for attempts that are spread out already.
+    pub(super) fn after_failure(session_timeout: Duration) -> Backoff {
+        Backoff { failures: 1, ..Backoff::new(session_timeout) }
+    }
+
     /// Counts a link that ended at this age.
     pub(crate) fn after_link(&mut self, age: Duration) {
         if age >= Backoff::HEALTHY_LINK {

@@ -7,6 +7,7 @@
 //! The handshake has a field for the last zxid seen, but zookeeper-client always sends 0. And a server refuses a higher one by closing
 //! the connection, which a client cannot tell from an election.
 
+use std::ops::Range;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use futures_util::future::{join, join_all};
@@ -15,6 +16,24 @@ use crate::session::link::HighWater;
 use crate::session::protocol::Fault;
 use crate::session::protocol::limits::FENCE_PATH;
 use crate::session::wire::{Client, Error, ErrorKind};
+
+/// The node that lists the members of an ensemble. Everyone may read it, and it is empty on a standalone server.
+const MEMBERS: &str = "/zookeeper/config";
+
+/// The zxids of `zkcoord dev` and the in-memory server, which start at the time in microseconds. An ensemble would need 400,000
+/// elections to get there.
+const THROWAWAY_ZXIDS: Range<i64> = 1_700_000_000_000_000..4_000_000_000_000_000;
+
+/// The likely reason why a server is behind.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::session) enum Behind {
+    /// The server is alone, and the client's history comes from an ensemble.
+    Stray,
+    /// A server for development was restarted, and keeps no data.
+    Throwaway,
+    /// The server or its ensemble was restored or emptied.
+    Restored,
+}
 
 /// The comparison of a new connection's server with what the client has seen.
 pub(super) struct CatchUp<'a> {
@@ -39,6 +58,24 @@ impl CatchUp<'_> {
             (Err(error), _) if error.kind() != ErrorKind::NoNode => Err(error),
             (_, has_witness) => Ok(has_witness? && last_zxid() >= self.seen.last_zxid()),
         }
+    }
+
+    /// Finds out why a server lacks the client's history.
+    pub(super) async fn explain(&self) -> Result<Behind, Error> {
+        let is_alone = match self.client.get(MEMBERS).await {
+            Ok(members) => String::from_utf8_lossy(&members.data).matches("server.").count() < 2,
+            Err(error) if matches!(Fault::from(error.clone()), Fault::Refused(_)) => false,
+            Err(error) => return Err(error),
+        };
+        let seen = self.seen.last_zxid().max(self.seen.witness().zxid);
+        // Without our transport, the server's zxid stays 0.
+        let is_older = (1..seen).contains(&self.last_zxid.load(Ordering::Relaxed));
+        // The upper half of a zxid counts elections.
+        Ok(match is_alone && seen >> 32 > 0 {
+            true if THROWAWAY_ZXIDS.contains(&seen) && !is_older => Behind::Throwaway,
+            true => Behind::Stray,
+            false => Behind::Restored,
+        })
     }
 
     async fn has_witness(&self) -> Result<bool, Error> {

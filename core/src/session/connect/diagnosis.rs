@@ -126,9 +126,12 @@ impl<'a> Diagnosis<'a> {
     }
 }
 
-/// Returns what is wrong with one server, as a text that continues its name.
+/// Returns what one connection shows about an address, as a text that continues its name.
 async fn probe(server: &Server, options: &ClientOptions) -> String {
-    status(server, options).await.map_or_else(|finding| finding, |status| explain_status(&status))
+    status(server, options).await.map_or_else(
+        |finding| finding,
+        |status| format!("leads to a server that {}", explain_status(&status)),
+    )
 }
 
 /// Returns the answer of one server to `srvr`, or what is wrong with it, as a text that continues its name.

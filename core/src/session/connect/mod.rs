@@ -3,6 +3,7 @@
 //! | file | content |
 //! | --- | --- |
 //! | `race.rs`, `backoff.rs` | tries all addresses until one yields a link |
+//! | `resumption.rs` | the attempts to resume a session, which must not take it from each other |
 //! | `addresses.rs` | the addresses, their faults, and what follows from those |
 //! | `attempt.rs` | one attempt at one address; its steps are in `logins.rs`, `barrier.rs`, `catch_up.rs` and `support.rs` |
 //! | `diagnosis.rs` | why no server accepts a connection |
@@ -15,11 +16,12 @@ mod catch_up;
 mod diagnosis;
 mod logins;
 mod race;
+mod resumption;
 mod support;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -29,6 +31,7 @@ use super::link::{Link, ServerFacts};
 use super::wire;
 use addresses::Addresses;
 use barrier::Barrier;
+use catch_up::Behind;
 use logins::Logins;
 use race::Race;
 use support::Support;
@@ -36,13 +39,15 @@ use support::Support;
 pub(super) use backoff::Backoff;
 pub(super) use diagnosis::Diagnosis;
 
+type Outcome = Result<Arc<Link>, ConnectFault>;
+
 /// The reason why no link was made.
 #[derive(Clone, Debug)]
 pub(super) enum ConnectFault {
     /// The server did not accept the connection. The text says why.
     Unreachable(String),
     /// The server has another history than the client has seen.
-    Behind { knows_session: bool },
+    Behind(Behind),
     /// The session to be resumed has ended.
     Expired,
     /// The servers refused the authentication, or the creation of the chroot. The text says which, and what to do.
@@ -57,7 +62,7 @@ impl fmt::Display for ConnectFault {
             ConnectFault::Unreachable(why)
             | ConnectFault::NotAuthorized(why)
             | ConnectFault::Unsupported(why) => why,
-            ConnectFault::Behind { .. } => "the server is behind",
+            ConnectFault::Behind(_) => "the server is behind",
             ConnectFault::Expired => "the session has expired",
         })
     }
@@ -72,8 +77,10 @@ pub(super) struct Connector {
     support: Support,
     pub(super) facts: ServerFacts,
     logins: Logins,
-    /// Changes whenever an attempt fails.
-    failures: watch::Sender<()>,
+    /// Changes whenever an attempt fails. True if all addresses have failed since the last link.
+    failures: watch::Sender<bool>,
+    /// The number of reconnects in succession that have abandoned a handshake (`resumption.rs`).
+    unsettled_reconnects: AtomicU32,
     rollbacks: AtomicU64,
 }
 
@@ -86,17 +93,23 @@ impl Connector {
             support: Support::default(),
             facts: ServerFacts::default(),
             logins: Logins::default(),
-            failures: watch::Sender::new(()),
+            failures: watch::Sender::new(false),
+            unsettled_reconnects: AtomicU32::new(0),
             rollbacks: AtomicU64::new(0),
         }
     }
 
     /// Connects to any of the servers, for a new session or to continue the session of `resumed`. Keeps trying while they are
     /// unreachable.
-    pub(super) async fn connect(&self, resumed: Option<&Link>) -> Result<Arc<Link>, ConnectFault> {
+    pub(super) async fn connect(&self, resumed: Option<&Link>) -> Outcome {
         wire::check_transport(self.options.tls.is_some()).map_err(ConnectFault::Unsupported)?;
         self.addresses.lock().clear_faults();
-        Race::new(self, resumed).run().await
+        Race::new(self, resumed).run().await.inspect(|_| _ = self.failures.send_replace(false))
+    }
+
+    /// Returns whether all addresses have failed since the last link, as a value that can be awaited.
+    pub(super) fn has_failed(&self) -> watch::Receiver<bool> {
+        self.failures.subscribe()
     }
 
     pub(super) fn rollbacks(&self) -> u64 {
@@ -104,7 +117,7 @@ impl Connector {
     }
 
     fn accept_rollback(&self) {
-        tracing::warn!(
+        tracing::error!(
             last_zxid = self.facts.seen.last_zxid().max(self.facts.seen.witness().zxid),
             "the servers went back in time, as after a restore; all locks are lost, and tokens and counters may repeat"
         );

@@ -1,26 +1,23 @@
-//! Tries all addresses until one yields a link. Nothing that is slow delays the others by more than the stagger.
+//! Tries all addresses until one yields a link. Any address may lead to several servers, so no attempt waits for a slow one to end.
 //!
 //! 1. Each name is resolved on its own, again and again. While that is slow or fails, its last addresses are used.
-//! 2. Each address is tried on its own, with back-off. An attempt starts when the previous one has failed, or after the stagger.
-//! 3. For a new session, the first link wins.
-//! 4. Only one attempt at a time may resume a session, because each handshake takes it away from the other servers. Meanwhile the
-//!    others *probe* their servers with a throwaway session. So does an address that was silent, before it gets another turn.
-//! 5. A probe that succeeds has measured how long connecting takes. If the resuming attempt takes clearly longer, it is abandoned.
-//! 6. A server's "expired" is believed only after a probe has shown that the server is not behind, or if no server permits one.
-//! 7. If the servers stay behind (`addresses.rs`), the client accepts that they have lost its history, and gives up its session.
+//! 2. The first attempt at an address starts when that at the previous address has failed, or after the stagger.
+//! 3. The next attempt at an address follows a failed one with back-off, and starts beside a slow one.
+//! 4. The first link wins. Attempts that resume a session take turns (`resumption.rs`).
+//! 5. If the servers stay behind (`addresses.rs`), the client accepts that they have lost its history, and gives up its session.
 
 use std::pin::pin;
-use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{FutureExt, OptionFuture, select_all};
+use futures_util::future::{FutureExt, select_all};
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
-use tokio::sync::{Mutex, Notify};
-use tokio::time::{sleep, timeout};
+use tokio::sync::Mutex;
+use tokio::time::{sleep, sleep_until, timeout};
 
 use super::addresses::Candidate;
 use super::attempt::Attempt;
-use super::{Backoff, ConnectFault, Connector};
+use super::resumption::Resumption;
+use super::{Backoff, ConnectFault, Connector, Outcome};
 use crate::session::link::Link;
 use crate::session::wire;
 use crate::util::random;
@@ -29,7 +26,8 @@ use crate::util::time::Instant;
 /// The longest head start of an attempt, as RFC 8305 recommends it.
 const STAGGER: Duration = Duration::from_millis(250);
 
-type Outcome = Result<Arc<Link>, ConnectFault>;
+/// An attempt to resume is slow after the session timeout divided by this. About ten then fit into what a silent server leaves of a lease.
+const ATTEMPTS_PER_TIMEOUT: u32 = 40;
 
 /// One search for a connection.
 pub(super) struct Race<'a> {
@@ -39,16 +37,15 @@ pub(super) struct Race<'a> {
     stagger: Duration,
     /// Held by the latest attempt during its head start.
     head_start: Mutex<()>,
-    resuming: Mutex<()>,
-    overtaken: Notify,
+    resumption: Option<Resumption<'a>>,
 }
 
 impl<'a> Race<'a> {
     pub(super) fn new(connector: &'a Connector, resumed: Option<&'a Link>) -> Race<'a> {
         let session_timeout = resumed.map_or(connector.options.session_timeout, Link::session_timeout);
-        let stagger = STAGGER.min(session_timeout / 16);
-        let (head_start, resuming, overtaken) = Default::default();
-        Race { connector, resumed, session_timeout, stagger, head_start, resuming, overtaken }
+        let stagger = STAGGER.min(session_timeout / ATTEMPTS_PER_TIMEOUT);
+        let resumption = resumed.map(|lost| Resumption::new(connector, lost, stagger));
+        Race { connector, resumed, session_timeout, stagger, head_start: Mutex::default(), resumption }
     }
 
     pub(super) async fn run(&self) -> Outcome {
@@ -84,82 +81,84 @@ impl<'a> Race<'a> {
         }
     }
 
-    /// Step 2.
+    /// Steps 2 and 3.
     async fn try_address(&self, candidate: Candidate) -> Outcome {
         let addresses = &self.connector.addresses;
-        // The server whose connection has just ended is the least promising one.
-        let goes_last = addresses.lock().last_used == Some(candidate);
-        if goes_last && addresses.lock().has_several() {
+        // The address whose connection has just ended is the least promising one.
+        if addresses.lock().last_used == Some(candidate) {
             sleep(self.stagger / 10).await;
         }
-        let (mut backoff, mut was_silent) = (Backoff::new(self.session_timeout), false);
+        let mut head_start = Some(self.head_start.lock().await);
+        let mut attempts = FuturesUnordered::from_iter([self.attempt(candidate)]);
+        let (started, mut backoff) = (Instant::now(), Backoff::after_failure(self.session_timeout));
+        let mut next = started + self.pace(1);
         loop {
-            if addresses.lock().of(candidate.server).contains(&candidate) {
-                let head_start = OptionFuture::from((!was_silent).then(|| self.head_start.lock())).await;
-                let (started, mut attempt) = (Instant::now(), self.attempt(candidate, was_silent).boxed());
-                let early = timeout(self.stagger, &mut attempt).await;
-                drop(head_start);
-                let outcome = if let Ok(outcome) = early { outcome } else { attempt.await };
-                was_silent = started.elapsed() >= self.session_timeout / 4 && addresses.lock().has_several();
-                match outcome {
+            tokio::select! {
+                biased;
+                Some(outcome) = attempts.next() => match outcome {
                     Ok(link) => {
                         addresses.lock().last_used = Some(candidate);
                         return Ok(link);
                     }
-                    Err(fault) => self.note_fault(candidate, fault)?,
+                    Err(fault) => {
+                        self.note_fault(candidate, fault)?;
+                        head_start = None;
+                        if attempts.is_empty() {
+                            next = Instant::now() + backoff.next();
+                        }
+                    }
+                },
+                () = sleep_until(started + self.stagger), if head_start.is_some() => head_start = None,
+                () = sleep_until(next) => {
+                    // A late timer shows that this process is what is slow. More attempts would only add to its load.
+                    let is_overloaded = !attempts.is_empty() && next.elapsed() > self.stagger / 2;
+                    let is_waiting = self.resumption.as_ref().is_some_and(|it| it.is_waiting(candidate));
+                    if !is_waiting && !is_overloaded && addresses.lock().of(candidate.server).contains(&candidate) {
+                        attempts.push(self.attempt(candidate));
+                    }
+                    next = Instant::now() + self.pace(attempts.len());
                 }
             }
-            sleep(backoff.next()).await;
         }
     }
 
-    /// Steps 3 to 6.
-    async fn attempt(&self, candidate: Candidate, was_silent: bool) -> Outcome {
-        let attempt = Attempt::new(self.connector, candidate, self.session_timeout);
-        if self.resumed.is_none() {
-            return attempt.link(None).await;
-        }
-        let outcome = if !was_silent && let Ok(_resuming) = self.resuming.try_lock() {
-            tokio::select! {
-                biased;
-                outcome = attempt.link(self.resumed) => outcome,
-                () = self.overtaken.notified() => Err(attempt.silent()),
+    /// Returns the time after which another attempt starts beside so many. Servers may be slow because they are overloaded, so the
+    /// addresses share one rate, which falls quickly unless there is a lease to save.
+    fn pace(&self, in_flight: usize) -> Duration {
+        let (slow, doublings) = match self.resumed {
+            Some(link) if link.lease().is_valid() => {
+                (self.session_timeout / ATTEMPTS_PER_TIMEOUT, in_flight / 4)
             }
-        } else {
-            let started = Instant::now();
-            attempt.probe().await?;
-            let mut turn = pin!(self.resuming.lock());
-            let _resuming = match timeout(started.elapsed() / 4, &mut turn).await {
-                Ok(resuming) => resuming,
-                Err(_) => {
-                    self.overtaken.notify_waiters();
-                    turn.await
-                }
-            };
-            attempt.link(self.resumed).await
+            Some(_) => (self.session_timeout / ATTEMPTS_PER_TIMEOUT, in_flight.saturating_sub(1)),
+            None => {
+                let time = self.session_timeout.min(self.connector.options.connect_timeout);
+                (STAGGER.max(time / 16), in_flight.saturating_sub(3))
+            }
         };
-        if let Err(ConnectFault::Expired) = outcome {
-            match attempt.probe().await {
-                Err(ConnectFault::NotAuthorized(_))
-                    if self.connector.addresses.lock().others_refuse(candidate) => {}
-                probed => probed?,
-            }
+        slow * self.connector.addresses.lock().count().max(1) as u32 * (1 << doublings.min(4))
+    }
+
+    async fn attempt(&self, candidate: Candidate) -> Outcome {
+        match &self.resumption {
+            Some(resumption) => resumption.attempt(candidate).await,
+            None => Attempt::new(self.connector, candidate, self.session_timeout).link(None).await,
         }
-        outcome
     }
 
     /// Records why an attempt has failed, and fails if that ends the race.
     fn note_fault(&self, candidate: Candidate, fault: ConnectFault) -> Result<(), ConnectFault> {
         let (connector, server) = (self.connector, candidate.address);
         tracing::debug!(%server, %fault, "could not connect");
-        connector.failures.send_replace(());
-        if connector.addresses.lock().note_fault(candidate, fault.clone(), Instant::now()) {
+        if connector.addresses.lock().note_fault(candidate, fault.clone()) {
             tracing::warn!(%server, "refusing a server that lacks changes which this client has seen");
         }
+        connector.failures.send_replace(connector.addresses.lock().have_all_failed());
         match fault {
             ConnectFault::Expired | ConnectFault::Unsupported(_) => Err(fault),
             ConnectFault::NotAuthorized(_) if connector.options.sasl.is_none() => Err(fault),
-            _ if connector.addresses.lock().is_rolled_back(self.session_timeout, Instant::now()) => {
+            ConnectFault::Behind(why)
+                if connector.addresses.lock().gives_up(why, self.session_timeout, Instant::now()) =>
+            {
                 connector.accept_rollback();
                 Err(ConnectFault::Expired)
             }

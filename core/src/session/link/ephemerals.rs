@@ -15,8 +15,8 @@
 //! 4. A node counts until it is known to be gone: by the answer to a delete, or because a recipe [says so](Ephemerals::note_gone).
 //!
 //! Nodes are known by their paths, so what is learnt twice counts once. The name of every ephemeral node has a uuid. So an expected
-//! node, whose number is not known yet, is known by its path without that number. Only a session that cannot be resumed keeps the
-//! paths themselves, for the next one to delete the nodes (`leftovers.rs`).
+//! node, whose number is not known yet, is known by its path without that number. The paths themselves show whether the session
+//! lives (`connect/resumption.rs`), and let the next one delete the nodes if it cannot be resumed (`leftovers.rs`).
 
 use parking_lot::Mutex;
 
@@ -55,8 +55,8 @@ struct Nodes {
     existing: FastSet<Key>,
     /// By their paths without the number. The permits of a semaphore that are created together share an entry.
     expected: FastMap<Key, Expected>,
-    /// The nodes of both kinds whose creates were sent, if their paths are kept.
-    known: Option<FastMap<Key, KnownNode>>,
+    /// The nodes of both kinds whose creates were sent.
+    known: FastMap<Key, KnownNode>,
 }
 
 /// A node that exists or may exist.
@@ -110,11 +110,11 @@ impl Drop for Claim<'_> {
 }
 
 impl Ephemerals {
-    pub(crate) fn new(options: &ClientOptions, keeps_paths: bool) -> Ephemerals {
+    pub(crate) fn new(options: &ClientOptions) -> Ephemerals {
         Ephemerals {
             max_bytes: options.max_ephemeral_bytes,
             overhead: overhead(options),
-            nodes: Mutex::new(Nodes { known: keeps_paths.then(FastMap::default), ..Nodes::default() }),
+            nodes: Mutex::default(),
         }
     }
 
@@ -131,21 +131,19 @@ impl Ephemerals {
         }
         let mut nodes = self.nodes.lock();
         nodes.expect(&needs, self.max_bytes).map_err(Fault::Refused)?;
-        if let Some(known) = &mut nodes.known {
-            for (path, mode) in lasting_creates(writes) {
-                let (directory, name) = split(path);
-                let node = KnownNode { path: path.into(), lacks_number: mode.is_sequential() };
-                // Digits at the end of a member's name are no number, and tell it from other members.
-                let key = if node.lacks_number { key_without_number(directory, name) } else { hash_of(path) };
-                known.insert(key, node);
-            }
+        for (path, mode) in lasting_creates(writes) {
+            let (directory, name) = split(path);
+            let node = KnownNode { path: path.into(), lacks_number: mode.is_sequential() };
+            // Digits at the end of a member's name are no number, and tell it from other members.
+            let key = if node.lacks_number { key_without_number(directory, name) } else { hash_of(path) };
+            nodes.known.insert(key, node);
         }
         Ok(needs)
     }
 
-    /// Returns the nodes that exist or may exist, in the order of their paths. Returns none unless the paths are kept.
+    /// Returns the nodes that exist or may exist, in the order of their paths.
     pub(crate) fn known_nodes(&self) -> Vec<KnownNode> {
-        let mut known: Vec<_> = self.nodes.lock().known.iter().flat_map(FastMap::values).cloned().collect();
+        let mut known: Vec<_> = self.nodes.lock().known.values().cloned().collect();
         known.sort_unstable();
         known
     }
@@ -219,9 +217,7 @@ impl Ephemerals {
         nodes.settle(key_without_number(directory, name));
         if nodes.existing.insert(hash_of(path)) {
             nodes.bytes += self.bytes_of(path);
-            if let Some(known) = &mut nodes.known {
-                known.insert(hash_of(path), KnownNode { path: path.into(), lacks_number: false });
-            }
+            nodes.known.insert(hash_of(path), KnownNode { path: path.into(), lacks_number: false });
         }
     }
 
@@ -281,8 +277,9 @@ impl Nodes {
     }
 
     fn forget_path(&mut self, key: Key) {
-        if let Some(known) = &mut self.known {
-            known.remove(&key);
+        self.known.remove(&key);
+        if let Some(capacity) = smaller_capacity(self.known.len(), self.known.capacity()) {
+            self.known.shrink_to(capacity);
         }
     }
 

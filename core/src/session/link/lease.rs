@@ -215,11 +215,6 @@ impl Lease {
         state.lapsed = (!self.is_valid()).then_some(state.sent);
     }
 
-    /// Returns the time since the latest request of any kind.
-    pub(crate) fn idle_time(&self) -> Duration {
-        self.state.lock().last_request.until(BootInstant::now())
-    }
-
     /// Notes that this process runs. To be called every T/16 while there is a connection, so that a pause shows.
     pub(super) fn note_run(&self) {
         self.state.lock().note_run(BootInstant::now());
@@ -271,6 +266,11 @@ impl Lease {
 
     pub(crate) fn is_valid(&self) -> bool {
         BootInstant::now() < self.end()
+    }
+
+    /// Returns whether the lease is valid, but too short to outlast a silent server and the reconnect after it.
+    pub(crate) fn is_running_out(&self) -> bool {
+        self.is_valid() && self.remaining() < self.shortest_timeout() * 3 / 8
     }
 
     /// Returns whether the lease is valid, and heartbeats can keep it so: it was extended recently, and no long silence ends it

@@ -1,0 +1,188 @@
+//! Resumes a session, although each connection may lead to another server.
+//!
+//! 1. Only one attempt at a time has the *turn* to resume, because each handshake takes the session away from the other servers.
+//!    Meanwhile the others *probe* their addresses with a throwaway session.
+//! 2. A probe that succeeds has measured how long connecting takes. If the resuming attempt takes clearly longer, it is abandoned.
+//! 3. An abandoned handshake may still arrive, and end the next connection. So from then on every attempt probes first, and
+//!    each further reconnect waits longer in step 2, until one abandons nothing.
+//! 4. While the lease is running out, a link counts only once it has committed a heartbeat. A leader that was replaced answers
+//!    handshakes, and there would be no time for another reconnect.
+//! 5. An empty server calls every session expired. So that is believed only if a probe finds a server that is not behind and has no node
+//!    of the session, and if further handshakes agree.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::timeout_at;
+
+use super::addresses::{Candidate, SAMPLES};
+use super::attempt::Attempt;
+use super::{ConnectFault, Connector, Outcome};
+use crate::session::link::Link;
+use crate::session::protocol::Fault;
+use crate::util::time::Instant;
+
+/// The attempts of one reconnect.
+pub(super) struct Resumption<'a> {
+    connector: &'a Connector,
+    lost: &'a Link,
+    /// The least time that an attempt gets.
+    head_start: Duration,
+    /// Since when an attempt has had the turn. Any change ends that attempt.
+    turn: watch::Sender<Option<Instant>>,
+    /// The address and the duration of a successful probe, once for each further attempt that may rely on it. Otherwise a round-robin
+    /// balancer could send every probe to a live server, and every resuming handshake to a dead one.
+    probed: Mutex<Vec<(Candidate, Duration)>>,
+    /// The addresses of the attempts that wait for the turn.
+    waiting: Mutex<Vec<Candidate>>,
+    has_abandoned: AtomicBool,
+    /// When a node of the session first contradicted an "expired".
+    contradicted: Mutex<Option<Instant>>,
+}
+
+impl<'a> Resumption<'a> {
+    pub(super) fn new(connector: &'a Connector, lost: &'a Link, head_start: Duration) -> Resumption<'a> {
+        let (turn, probed, waiting, has_abandoned, contradicted) = Default::default();
+        Resumption { connector, lost, head_start, turn, probed, waiting, has_abandoned, contradicted }
+    }
+
+    /// Returns whether an attempt at this address waits for the turn, so that another one would gain nothing.
+    pub(super) fn is_waiting(&self, candidate: Candidate) -> bool {
+        self.waiting.lock().contains(&candidate)
+    }
+
+    pub(super) async fn attempt(&self, candidate: Candidate) -> Outcome {
+        let attempt = Attempt::new(self.connector, candidate, self.lost.session_timeout());
+        let is_unsettled = self.has_abandoned.load(Ordering::Relaxed) || self.unsettled_reconnects() > 0;
+        let probed = self.probed.lock().pop_if(|(probed, _)| *probed == candidate);
+        let needed = match probed {
+            Some((_, needed)) => needed,
+            None if is_unsettled || self.turn.borrow().is_some() => {
+                let started = Instant::now();
+                attempt.probe(self.lost, &[]).await?;
+                let (mut probed, needed) = (self.probed.lock(), started.elapsed());
+                if probed.last().is_none_or(|(_, other)| needed < *other) {
+                    *probed = vec![(candidate, needed); SAMPLES - 1];
+                }
+                needed
+            }
+            None => Duration::ZERO,
+        };
+        match self.resume(&attempt, needed).await {
+            Err(ConnectFault::Expired) => self.verify_expiry(&attempt).await,
+            outcome => outcome,
+        }
+    }
+
+    /// Waits for the turn, and makes the handshake. `needed` is the duration of a probe.
+    async fn resume(&self, attempt: &Attempt<'_>, needed: Duration) -> Outcome {
+        let mut turn = self.turn.subscribe();
+        self.waiting.lock().push(attempt.candidate);
+        loop {
+            let Some(since) = *turn.borrow_and_update() else { break };
+            if timeout_at(since + self.patience() + needed * 5 / 4, turn.changed()).await.is_err() {
+                self.has_abandoned.store(true, Ordering::Relaxed);
+                break;
+            }
+        }
+        self.waiting.lock().retain(|waiting| *waiting != attempt.candidate);
+        let link = self.in_turn(attempt, Duration::ZERO, attempt.link(Some(self.lost))).await?;
+        if link.lease().is_running_out() {
+            // Step 4. A server that has come this far is more likely to be busy than replaced, so it gets more time.
+            let mut unproven = CutOnDrop(Some(link.clone()));
+            let heartbeat = async {
+                match attempt.in_time(link.heartbeat()).await? {
+                    Err(Fault::Unknown) => Err(attempt.silent()),
+                    _ => Ok(()),
+                }
+            };
+            self.in_turn(attempt, self.head_start, heartbeat).await?;
+            unproven.0 = None;
+        }
+        Ok(link)
+    }
+
+    /// Takes the turn, and runs `step` until another attempt takes it. The others wait `extra` longer for that.
+    async fn in_turn<T>(
+        &self,
+        attempt: &Attempt<'_>,
+        extra: Duration,
+        step: impl Future<Output = Result<T, ConnectFault>>,
+    ) -> Result<T, ConnectFault> {
+        let started = Instant::now();
+        self.turn.send_replace(Some(started + extra));
+        let mut turn = self.turn.subscribe();
+        let outcome = tokio::select! {
+            biased;
+            _overtaken = turn.changed() => return Err(attempt.silent()),
+            outcome = step => outcome,
+        };
+        if outcome.is_err() {
+            self.has_abandoned.fetch_or(started.elapsed() >= attempt.longest_silence, Ordering::Relaxed);
+            self.turn.send_replace(None);
+        }
+        outcome
+    }
+
+    /// Step 3. Keeping the locks matters more than settling, so half of the lease is left for other attempts.
+    fn patience(&self) -> Duration {
+        let (patience, lease) =
+            (self.head_start * 3u32.pow(self.unsettled_reconnects().min(4)), self.lost.lease());
+        if lease.is_valid() { (lease.remaining() / 2).clamp(self.head_start, patience) } else { patience }
+    }
+
+    fn unsettled_reconnects(&self) -> u32 {
+        self.connector.unsettled_reconnects.load(Ordering::Relaxed)
+    }
+
+    /// Step 5.
+    async fn verify_expiry(&self, attempt: &Attempt<'_>) -> Outcome {
+        let started = Instant::now();
+        let has_node = match attempt.probe(self.lost, &self.lost.ephemerals().known_nodes()).await {
+            Err(ConnectFault::NotAuthorized(_))
+                if self.connector.addresses.lock().others_refuse(attempt.candidate) =>
+            {
+                false
+            }
+            probed => probed?,
+        };
+        let needed = started.elapsed();
+        for _ in (1..SAMPLES).take_while(|_| started.elapsed() < needed + self.head_start) {
+            match self.resume(attempt, needed).await {
+                Err(ConnectFault::Expired) => {}
+                // A server that is down says nothing about the session.
+                Err(ConnectFault::Unreachable(_)) => break,
+                outcome => return outcome,
+            }
+        }
+        // A node that outlives its session through a fault of the servers must not keep the client from opening another one.
+        if has_node
+            && self.contradicted.lock().get_or_insert(started).elapsed() < 2 * self.lost.session_timeout()
+        {
+            return Err(ConnectFault::Unreachable(
+                "a server does not know the session, but another does".into(),
+            ));
+        }
+        Err(ConnectFault::Expired)
+    }
+}
+
+impl Drop for Resumption<'_> {
+    fn drop(&mut self) {
+        let count =
+            if *self.has_abandoned.get_mut() { self.unsettled_reconnects().saturating_add(1) } else { 0 };
+        self.connector.unsettled_reconnects.store(count, Ordering::Relaxed);
+    }
+}
+
+/// Ends the link of an attempt that fails or is abandoned.
+struct CutOnDrop(Option<Arc<Link>>);
+
+impl Drop for CutOnDrop {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|link| link.cut());
+    }
+}
