@@ -1,4 +1,8 @@
 import contextlib
+import itertools
+import socket
+import socketserver
+import threading
 
 import pytest
 import zkcoord
@@ -35,6 +39,31 @@ def test_a_healthy_lock_passes_and_is_not_changed(sandbox: Sandbox, client: Clie
     assert checks["ensemble"]["advice"] == "run three or five servers in production"
     assert "standalone, ZooKeeper 3." in checks["server"]["message"]
     assert checks["numbers"]["message"] == "1 of 2,147,483,647 sequence numbers used"
+
+
+@pytest.mark.parametrize(
+    ("modes", "server", "ensemble"),
+    [
+        (["follower"], "ok", "ok"),
+        (["leader", "follower", None], "warn", "ok"),
+        (["leader", "follower", "standalone"], "ok", "fail"),
+        (["read-only"], "ok", "fail"),
+    ],
+)
+def test_one_address_may_lead_to_several_servers(modes: list[str | None], server: str, ensemble: str) -> None:
+    rotation = itertools.cycle(modes)
+
+    def answer(connection: socket.socket, *_: object) -> None:
+        if connection.recv(4096) == b"srvr" and (mode := next(rotation)):
+            connection.sendall(f"Mode: {mode}\n".encode())
+
+    with socketserver.TCPServer(("127.0.0.1", 0), answer) as balancer:
+        balancer.socket.listen(32)
+        threading.Thread(target=balancer.serve_forever, args=[0.01], daemon=True).start()
+        hosts = f"127.0.0.1:{balancer.server_address[1]}"
+        checks = _checks(call(None, "--hosts", hosts, "--connect-timeout", "0.1", "doctor", "--json", "/l"))
+        balancer.shutdown()
+    assert (checks["server"]["status"], checks["ensemble"]["status"]) == (server, ensemble)
 
 
 def test_it_warns_of_clickhouse_keeper(monkeypatch: pytest.MonkeyPatch) -> None:

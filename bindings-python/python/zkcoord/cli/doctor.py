@@ -1,6 +1,6 @@
 """The command ``zkcoord doctor PATH``, which looks for problems and recommends what to do about them.
 
-1. Ask every server for its mode and version, by ZooKeeper's command ``srvr``.
+1. Ask every address for its mode and version, by ``srvr``. It may lead to several servers, so ask repeatedly.
 2. Connect as programs do, and measure round trips to the leader.
 3. Find out what the ACLs permit at PATH, by transactions that fail on purpose: nothing is changed.
 4. Inspect the queue for libraries that do not see each other and for sequence numbers that run out.
@@ -47,6 +47,8 @@ _KEEPER_ADVICE = (
 _STOCK_SYNC_LIMIT = 10.0
 # The seconds that are allowed for an election and the reconnect.
 _ELECTION = 5.0
+# The connections to each address. More could exceed maxClientCnxns.
+_SAMPLES = 8
 _ROUND_TRIPS = 7
 _SLOW = 0.1
 # What the servers delete in a minute by default, which is also how often they look.
@@ -139,36 +141,54 @@ def _run_checks(given: argparse.Namespace) -> Iterator[Check]:
 
 
 def _ask_servers(hosts: str, timeout: float, tls: Tls | None) -> list[Server]:
-    wanted = addresses(hosts)  # empty if hosts is invalid, which connecting reports
+    # Empty if hosts is invalid, which connecting reports.
+    wanted = addresses(hosts) * _SAMPLES
     with ThreadPoolExecutor(max_workers=max(1, len(wanted))) as pool:
         return list(pool.map(lambda address: ask(address, timeout, tls), wanted))
 
 
 def _check_servers(servers: list[Server]) -> Iterator[Check]:
     answering = [server for server in servers if server.error is None]
-    for server in servers:
-        if server.error is None:
-            mode = server.mode or "it does not report its mode"
-            yield Check("server", "ok", f"{server.name} answers: {mode}{_version(server)}")
-        else:
-            status: Literal["warn", "fail"] = "warn" if answering else "fail"
-            advice = "start it, or remove it from --hosts; if it runs, check firewalls"
-            yield Check("server", status, f"{server.name}: {server.error}", advice)
+    names = dict.fromkeys(server.name for server in servers)
+    for name in names:
+        yield _check_address(
+            [server for server in servers if server.name == name], any_answers=bool(answering)
+        )
     if any(server.is_keeper for server in servers):
         yield Check("keeper", "warn", _KEEPER, _KEEPER_ADVICE)
     if any(server.version == "3.9.3" for server in servers):
         message = "an ensemble of ZooKeeper 3.9.3 can lose committed writes (ZOOKEEPER-4925)"
         yield Check("version", "warn", message, "upgrade to 3.9.4 or later")
-    modes = [server.mode for server in answering if server.mode]
-    if "standalone" in modes:
+    modes = sorted({server.mode for server in answering if server.mode})
+    # A server reports these modes only while it has a leader, which a balancer may never show.
+    has_quorum = not {"leader", "follower", "observer"}.isdisjoint(modes)
+    if "standalone" in modes and has_quorum:
+        message = "a standalone server answers beside the ensemble: new clients there acquire locks that others hold"
+        yield Check("ensemble", "fail", message, "take it out of rotation until it has joined the ensemble")
+    elif "standalone" in modes:
         message = "a standalone server: without it no lock can be acquired, and its disk is the only copy"
         yield Check("ensemble", "warn", message, "run three or five servers in production")
-    elif modes and len(modes) == len(servers) and "leader" not in modes:
+    elif modes and all(server.mode for server in servers) and not has_quorum:
         advice = "check whether more than half of the ensemble is running"
         yield Check("ensemble", "fail", "no server is the leader", advice)
     elif modes:
-        message = f"{len(answering)} of {len(servers)} servers answer: {', '.join(modes)}"
+        reached = {server.name for server in answering}
+        message = f"{len(reached)} of {len(names)} addresses answer: {', '.join(modes)}"
         yield Check("ensemble", "ok", message)
+
+
+def _check_address(samples: list[Server], *, any_answers: bool) -> Check:
+    name, errors = samples[0].name, [server.error for server in samples if server.error]
+    found = {f"{it.mode or 'it does not report its mode'}{_version(it)}" for it in samples if not it.error}
+    if not found:
+        advice = "start it, or remove it from --hosts; if it runs, check firewalls"
+        return Check("server", "warn" if any_answers else "fail", f"{name}: {errors[0]}", advice)
+    message = f"{name} answers: {'; '.join(sorted(found))}"
+    if not errors and len({server.mode is None for server in samples}) == 1:
+        return Check("server", "ok", message)
+    failed = len(errors) or sum(server.mode is None for server in samples)
+    advice = "if the address leads to several servers, check each of them; otherwise check maxClientCnxns"
+    return Check("server", "warn", f"{message}; {failed} of {len(samples)} connections failed", advice)
 
 
 def _version(server: Server) -> str:
