@@ -64,6 +64,16 @@ jobs:
           path: .build/logs
           include-hidden-files: true
 
+  # Shows that the simulator still finds each fault of mutants.toml.
+  mutants:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: python3 tests/verification/simulation/mutants.py
+
   minimum-rust:
     runs-on: ubuntu-latest
     timeout-minutes: 30

@@ -1,6 +1,6 @@
 //! Stands in for `core/src/session/wire/`, whose header has the rules: connections lead to the model of an ensemble.
 //!
-//! The server with the port n is the model's server n - 1.
+//! The server with the port n is the model's server n - 1, and another port leads to a load balancer.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -97,7 +97,14 @@ pub(super) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
     let user =
         settings.auth.first().map(|(_, credentials)| crate::util::hash::hash_of(credentials).to_string());
     let (session, timeout) = (settings.session.map(SessionKey::id), settings.session_timeout);
-    let (client, work) = client::connect(port - 1, session, timeout, settings.longest_silence, user).await?;
+    let (client, work) = client::connect(
+        zkcoord_world::balancer::route(port),
+        session,
+        timeout,
+        settings.longest_silence,
+        user,
+    )
+    .await?;
     let has_containers = !settings.lacking.contains(Operation::CreateContainer);
     let client = Client { client, chroot: String::new(), acl: settings.acl, has_containers };
     Ok((client, OwnedTask::spawn(work)))

@@ -38,7 +38,10 @@ checks! {
     NoTaskIsLeft, NoNodeIsLeft, NoDirectoryIsLeft, NoWatchIsLeft, WriteGetsItsOwnResponse,
     // connections.rs
     WaitersDoNotWrite, SilentAddressLosesNothing, EmptyServerIsRefused, RestoreIsNoticed, RestoreRevivesNoLock,
-    RestoreDropsReservations,
+    RestoreDropsReservations, HistoryOutlastsAnEmptyServer, WaiterLeavesALoneServer,
+    // reconnects.rs
+    ReconnectingSettles, ReplacedLeaderLosesNothing, ShortGapNeedsNoFallback, FallbackIsImmediate,
+    AttemptsAreBounded, IdleSessionOutlastsAnEmptyServer, OneConnectionIsLeft, SlowAttemptHoldsUpNoOther,
     // counter.rs
     CounterIsLinearizable, WatchReportsOnlyChanges,
     // crash_loop.rs

@@ -33,6 +33,8 @@ pub enum Kind {
     IsolateHost,
     /// New connections break at their first writes, so that servers still work on the writes of several of them.
     FlapConnections,
+    /// A host reconnects while its handshakes reach all servers but one late, so that abandoned ones move its session.
+    DelayHandshakes,
 }
 
 pub const MAX_CLOCK_OFFSET: Millis = 2000;
@@ -162,6 +164,15 @@ async fn fault(kind: Kind, host: Host, server: Option<usize>, servers: usize, ti
             network::reset(host);
             world::sleep(time).await;
             network::set_early_break_chance(0.0);
+        }
+        Kind::DelayHandshakes => {
+            announce("fault: handshakes are late", format!("{host}, except at server {server}"));
+            let others = || (0..servers).filter(|other| *other != server);
+            others().for_each(|other| network::delay_handshakes(host, other, fastrand::u64(..=time / 2)));
+            network::reset(host);
+            world::sleep(time / 2).await;
+            others().for_each(|other| network::delay_handshakes(host, other, 0));
+            world::sleep(time / 2).await;
         }
         Kind::KillServer => for_a_time("fault: server killed", Fault::Kill, Fault::Start).await,
         Kind::PauseServer => for_a_time("fault: server paused", Fault::Pause, Fault::Continue).await,

@@ -30,7 +30,9 @@ pub fn record(kind: Kind, host: Host, time: Millis) {
     let (host, time) = match kind {
         Kind::OffsetClock => return,
         Kind::KillHost | Kind::ResetConnections => (Some(host), 0),
-        Kind::PauseHost | Kind::StallConnections | Kind::IsolateHost => (Some(host), time),
+        Kind::PauseHost | Kind::StallConnections | Kind::IsolateHost | Kind::DelayHandshakes => {
+            (Some(host), time)
+        }
         Kind::BreakAtWrites | Kind::FlapConnections | Kind::Throttle => (None, time),
         Kind::KillServer | Kind::PauseServer | Kind::PartitionServers => (None, time + ELECTION),
         Kind::LagFollower => (None, time + MAX_LAG),
@@ -61,8 +63,8 @@ pub fn may_end_lease(plan: &Plan, host: Host, since: Millis) -> bool {
     // The client pauses between its attempts to connect.
     let reconnect = (plan.session_timeout / 10).min(500) * 3 / 2 + 6 * plan.round_trip();
     let length = match felt(plan, Some(host), since)[..] {
-        // The other servers go on without it.
-        [Outage { kind: Kind::KillServer, .. }] => ELECTION + reconnect,
+        // The other servers go on without it, but a balancer may keep choosing it.
+        [Outage { kind: Kind::KillServer, .. }] if plan.balancer.is_none() => ELECTION + reconnect,
         ref outages => outages.iter().map(|outage| outage.until - outage.from + reconnect).sum(),
     };
     length >= plan.session_timeout * 3 / 8

@@ -2,6 +2,7 @@
 
 use zkcoord_ensemble::{Config, Millis};
 use zkcoord_world::Setup;
+use zkcoord_world::balancer::Policy;
 
 use crate::faults::Kind;
 use crate::random::{chance, one_of, up_to};
@@ -10,6 +11,8 @@ use crate::random::{chance, one_of, up_to};
 pub struct Plan {
     pub servers: Config,
     pub setup: Setup,
+    /// The clients have the address of a load balancer instead of a list.
+    pub balancer: Option<Policy>,
     pub session_timeout: Millis,
     pub has_chroot: bool,
     /// The clients authenticate, and keep others away from their nodes.
@@ -76,6 +79,12 @@ impl Plan {
             plan.servers.log_delay = random.u64(plan.session_timeout / 40..=plan.session_timeout / 20);
             plan.setup.is_patched = random.f64() < 0.25;
         }
+        if random.f64() < 0.4 {
+            plan.balancer = random.choice([Policy::Random, Policy::RoundRobin, Policy::Sticky]);
+        }
+        if !matches!(plan.faults[..], [] | [Kind::FlapConnections]) && random.f64() < 0.3 {
+            plan.faults.push(Kind::DelayHandshakes);
+        }
         plan
     }
 
@@ -103,6 +112,7 @@ impl Plan {
                 seed: fastrand::u64(..),
             },
             setup: Setup { is_patched: chance(0.75), latency: up_to(20) },
+            balancer: None,
             session_timeout: tick * one_of(&[2, 5, 5, 15]),
             has_chroot: chance(0.3),
             has_acl: chance(0.1),

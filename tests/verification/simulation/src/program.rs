@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::{OptionFuture, join_all};
 use zkcoord::{Acl, Client, SweepOptions};
 use zkcoord_ensemble::Millis;
-use zkcoord_world::{self as world, Host};
+use zkcoord_world::{self as world, Host, balancer};
 
 use crate::caller::Caller;
 use crate::plan::Plan;
@@ -20,7 +20,9 @@ const TIMER_STEPS: Millis = 5;
 /// Connects the current host, however long that takes.
 pub async fn connect(plan: &Plan, grace: Millis) -> Caller {
     let (host, began) = (Host::current(), Moment::now());
-    let servers: Vec<_> = (1..=plan.servers.servers).map(|port| format!("127.0.0.1:{port}")).collect();
+    let ports =
+        if plan.balancer.is_some() { balancer::PORT..=balancer::PORT } else { 1..=plan.servers.servers };
+    let servers: Vec<_> = ports.map(|port| format!("127.0.0.1:{port}")).collect();
     let hosts = servers.join(",") + plan.root();
     let builder = Client::builder(hosts).identity(host.to_string());
     let builder = builder.session_timeout(Duration::from_millis(plan.session_timeout));

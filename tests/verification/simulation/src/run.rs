@@ -71,6 +71,9 @@ fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
     runtime.build().expect("a runtime is made").block_on(async {
         world::begin(plan.setup, Ensemble::with_journal(plan.servers.clone()), detail);
         world::note(format_args!("{name}: {plan:?}"));
+        if let Some(policy) = plan.balancer {
+            world::balancer::rotate(policy, 0..plan.servers.servers);
+        }
         let workload = make(&plan);
         // A workload itself sleeps for up to four pauses at a time: in its last steps, and while it waits for the recovery.
         let end = plan.duration + 12 * plan.pause + PATIENCE;

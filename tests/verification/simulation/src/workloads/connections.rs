@@ -5,11 +5,12 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use zkcoord::{Guard, State};
 use zkcoord_ensemble::{Fault, Tree};
+use zkcoord_world::balancer::{self, Policy};
 use zkcoord_world::network::{self, Direction};
 use zkcoord_world::{self as world, Host, sleep};
 
-use super::Workload;
 use super::span::value;
+use super::{Workload, reconnects};
 use crate::caller::Caller;
 use crate::program;
 use crate::random::{chance, up_to};
@@ -27,14 +28,20 @@ impl Workload for Connections {
 
     fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
         async move {
+            // With the other policies, a client can miss the healthy servers for any length of time.
+            balancer::rotate(Policy::RoundRobin, 0..caller.plan.servers.servers);
             let guard = lock(caller, HELD).await;
             waiters(caller).await;
             // Shorter sessions leave no time for an election.
             if caller.plan.session_timeout >= 10_000 {
                 election_beside_a_silent_address(caller, &guard).await;
                 empty_server(caller, &guard).await;
+                reading_waiter(caller).await;
+                reconnects::stage(caller, &guard).await;
             }
-            restore(caller, &guard).await;
+            drop(guard);
+            only_an_empty_server(caller).await;
+            restore(caller, &lock(caller, HELD).await).await;
         }
         .boxed()
     }
@@ -44,7 +51,7 @@ async fn lock(caller: &Caller, path: &str) -> Guard {
     caller.client.mutex(path).acquire().await.expect("a free lock is granted")
 }
 
-fn at_servers(caller: &Caller, fault: Fault) {
+pub fn at_servers(caller: &Caller, fault: Fault) {
     world::ensemble(|ensemble| (0..caller.plan.servers.servers).for_each(|at| ensemble.inject(at, fault)));
 }
 
@@ -94,6 +101,56 @@ async fn empty_server(caller: &Caller, guard: &Guard) {
     network::set_stray(None);
 }
 
+/// A waiter far back in the queue makes stale reads at a follower that is cut off.
+async fn reading_waiter(caller: &Caller) {
+    let (plan, timeout) = (caller.plan.clone(), caller.plan.session_timeout);
+    let holders_server = network::server_of(caller.host);
+    let waiter = Host::start().spawn(async move {
+        sleep(timeout / 4).await;
+        let Caller { client, host, .. } = program::connect(&plan, 0).await;
+        let reading = async {
+            sleep(timeout / 4).await;
+            let (server, since) = (network::server_of(host), world::now());
+            let spared = [holders_server, world::ensemble(|ensemble| ensemble.leader())];
+            let Some(server) = server.filter(|_| !spared.contains(&server)) else { return };
+            world::ensemble(|ensemble| ensemble.inject(server, Fault::MoveToSide(1)));
+            while world::now() < since + timeout * 3 / 4 {
+                drop(client.counter(IDS).get_stale().await);
+                sleep(timeout / 16).await;
+            }
+            check!(WaiterLeavesALoneServer, host.has_disconnected_since(since), "server {server}");
+            world::ensemble(|ensemble| ensemble.inject(server, Fault::MoveToSide(0)));
+        };
+        tokio::select! {
+            _ = client.mutex(HELD).acquire() => {}
+            () = reading => {}
+        }
+    });
+    tokio::select! {
+        _next_in_line = caller.client.mutex(HELD).acquire() => {}
+        _ = waiter => {}
+    }
+    sleep(timeout).await;
+}
+
+/// The host reaches only an empty server, twice, with a time in between in which it reaches none.
+async fn only_an_empty_server(caller: &Caller) {
+    let (counter, timeout) = (caller.client.counter("/connections/history"), caller.plan.session_timeout);
+    caller.expect("add", counter.add(1)).await;
+    world::note("only an empty server responds");
+    at_servers(caller, Fault::Kill);
+    let outage = async {
+        for stray in [Some(0), None, Some(0)] {
+            network::set_stray(stray);
+            sleep(fastrand::u64(timeout * 3 / 2..timeout * 5 / 2)).await;
+        }
+        network::set_stray(None);
+        at_servers(caller, Fault::Start);
+    };
+    let (read, ()) = tokio::join!(counter.get(), outage);
+    check!(HistoryOutlastsAnEmptyServer, matches!(read, Ok(1)), "{read:?}");
+}
+
 async fn restore(caller: &Caller, guard: &Guard) {
     let (client, timeout) = (&caller.client, caller.plan.session_timeout);
     let released = lock(caller, RELEASED).await;
@@ -108,7 +165,8 @@ async fn restore(caller: &Caller, guard: &Guard) {
     world::ensemble(|ensemble| ensemble.restore(&backup));
     sleep(up_to(2 * timeout)).await;
     at_servers(caller, Fault::Start);
-    sleep(3 * timeout + 5000).await;
+    // The client looks for its history for three session timeouts, and keeps the restored session alive meanwhile.
+    sleep(5 * timeout + 5000).await;
 
     let is_connected = client.state().is_ok_and(|state| state == State::Connected);
     check!(RestoreIsNoticed, is_connected && !guard.is_held(), "{:?}", client.state());

@@ -6,9 +6,11 @@
 //! | --- | --- |
 //! | `host.rs` | processes that can be paused and killed, and their clocks |
 //! | `network.rs` | connections that are slow, stall, and break |
+//! | `balancer.rs` | one address for several servers |
 //! | `client.rs` | the client of one connection, in place of zookeeper-client |
 //! | `history.rs` | what has happened, and which promises were broken |
 
+pub mod balancer;
 pub mod client;
 mod history;
 mod host;
@@ -31,6 +33,7 @@ struct World {
     ensemble: Ensemble,
     hosts: Vec<host::State>,
     network: network::Network,
+    balancer: Option<balancer::Balancer>,
     history: History,
     /// The time at which [`drive`] looks next, and the means to make it look earlier.
     next_look: Millis,
@@ -65,6 +68,7 @@ pub fn begin(setup: Setup, ensemble: Ensemble, detail: Detail) {
         ensemble,
         hosts,
         network,
+        balancer: None,
         history,
         next_look: 0,
         changed,

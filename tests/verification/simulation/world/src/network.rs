@@ -32,6 +32,8 @@ pub(crate) struct Network {
     break_chance: f64,
     /// The same for its first [`EARLY_WRITES`], if that is higher.
     early_break_chance: f64,
+    /// The time by which the handshakes of a host reach a server late.
+    handshake_delays: BTreeMap<(usize, usize), Millis>,
     /// The server whose address leads to another ensemble, which began empty.
     stray: Option<(usize, Ensemble)>,
 }
@@ -104,9 +106,25 @@ pub fn stall(host: Host, server: usize, direction: Direction, time: Millis) {
     });
 }
 
-/// Returns the server to which a host has connected last.
+/// Delays the handshakes of a host at a server. They arrive even if the host has closed the connection by then.
+pub fn delay_handshakes(host: Host, server: usize, delay: Millis) {
+    with(|world| world.network.handshake_delays.insert((host.0, server), delay));
+}
+
+/// Returns the number of connections that a host has opened, and of those that are still open.
+pub fn connections_of(host: Host) -> (usize, usize) {
+    with(|world| {
+        let own = world.network.connections.iter().filter(|connection| connection.host == host);
+        (own.clone().count(), own.filter(|connection| !connection.is_closed).count())
+    })
+}
+
+/// Returns the server to which a host is connected, or has connected last.
 pub fn server_of(host: Host) -> Option<usize> {
-    with(|world| world.network.connections.iter().rfind(|other| other.host == host).map(|last| last.server))
+    with(|world| {
+        let own = world.network.connections.iter().filter(|other| other.host == host);
+        own.max_by_key(|connection| !connection.is_closed).map(|last| last.server)
+    })
 }
 
 /// Lets the address of one server lead to an empty ensemble, or to its own again.
@@ -174,6 +192,10 @@ impl World {
             return;
         } else if !matches!(message, ToServer::Request { request: Request::Ping, .. }) {
             self.note(Detail::Messages, Some(host), format_args!("  -> server {server} #{id} {message:?}"));
+        }
+        if let ToServer::Connect { .. } = message {
+            let delay = self.network.handshake_delays.get(&(host.0, server)).copied().unwrap_or(0);
+            return self.send(id, Message::ToServer(message), delay);
         }
         let is_write = matches!(&message, ToServer::Request { request, .. } if request.is_write());
         if !is_write || !self.network.breaks_at_write(id) {
