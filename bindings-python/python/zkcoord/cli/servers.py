@@ -88,6 +88,8 @@ def _context(tls: Tls) -> ssl.SSLContext | None:
             context.load_cert_chain(tls.cert, tls.key, tls.key_password or b"")
     except (OSError, ValueError):
         return None
+    # Python 3.13 enables checks that the client does not make.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.check_hostname = tls.verify_hostname
     return context
 
