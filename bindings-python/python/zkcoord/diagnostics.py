@@ -13,10 +13,10 @@ from zkcoord.client import Client
 __all__ = ["connect_to_inspect", "empty_directories", "missing_chroot"]
 
 
-def connect_to_inspect(hosts: str, **options: Any) -> Client:
+def connect_to_inspect(hosts: str, **options: object) -> Client:
     """Connects as :func:`zkcoord.connect` does, with the same options, but does not create a missing chroot."""
-    options = {**(zkcoord.connect.__kwdefaults__ or {}), **options}
-    return Client(connect_operation(hosts, create_chroot=False, **options).wait(), hosts)
+    arguments: dict[str, Any] = {**(zkcoord.connect.__kwdefaults__ or {}), **options}
+    return Client(connect_operation(hosts, create_chroot=False, **arguments).wait(), hosts)
 
 
 def missing_chroot(client: Client, timeout: float | timedelta | None = None) -> str | None:

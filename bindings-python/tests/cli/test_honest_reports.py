@@ -16,6 +16,7 @@ READS = [
     "limit /a",
     "value /a",
     "once --status /a",
+    "once --status --every 1d /a",
 ]
 REMOVALS = {
     "value /a delete": "there is no value",

@@ -205,7 +205,14 @@ def _administer(given: argparse.Namespace, out: Console) -> int:
         if given.forget:
             _forget(given, client, out, timeout)
             return exit_codes.OK
-        status = _job(given, client).status(timeout)
+        try:
+            status = _job(given, client).status(timeout)
+        except NotAuthorized:
+            # Without a chroot, there is no node below which to ask for the leader's time.
+            if not options.chroot_problem(given, client):
+                raise
+            out.error("NOT_FOUND", f"{given.path} has never run")
+            return exit_codes.PROBLEMS_FOUND
     fields = dataclasses.asdict(status)
     times = {name: value.isoformat() for name, value in fields.items() if isinstance(value, datetime)}
     out.result({"path": given.path, **fields, **times}, _describe(status, out))
