@@ -176,9 +176,10 @@ check_tests() {
     # Timed tests need a quiet machine.
     count_report "$copy/python.xml" env --chdir "$copy" --unset ZKCOORD_FULL pytest --quiet --numprocesses 3 --dist loadfile \
         -m 'not timed' --junit-xml python.xml "${python_tests[@]/#/--deselect=bindings-python/tests/}"
+    # Node runs every test whose parent matches, and <root> is the parent of all.
     count_report "$copy/node.xml" env --chdir "$copy/bindings-node" --unset ZKCOORD_FULL node --test --test-concurrency=3 \
         --test-reporter=spec --test-reporter-destination=stdout --test-reporter=junit --test-reporter-destination=../node.xml \
-        --test-name-pattern="^(?!($node_tests)$)" "$copy"/bindings-node/dist-test/*.test.js
+        --test-name-pattern="^(?!(<root>|$node_tests)$)" "$copy"/bindings-node/dist-test/*.test.js
 }
 
 # Stored formats -------------------------------------------------------------------------------------------------------
