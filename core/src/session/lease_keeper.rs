@@ -392,6 +392,7 @@ impl Session {
             is_closed: AtomicBool::new(false),
             lease_keeper: LeaseKeeper::default(),
             lost_nodes: Default::default(),
+            grace_period: None,
             late_creates: Default::default(),
             first_link: 0,
             confirming: Default::default(),

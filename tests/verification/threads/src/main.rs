@@ -32,6 +32,7 @@ mod files {
     pub(crate) mod ranges;
     pub(crate) mod stats;
     pub(crate) mod util;
+    pub(crate) mod values;
 }
 #[path = "../../../../core/src/locks/mod.rs"]
 mod locks;
