@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, all_at_once};
-use zkcoord::{Client, ErrorCode, Guard, Op};
+use zkcoord::{Client, ErrorCode, Guard, Op, SweepOptions};
 use zkcoord_testkit::{Observer, ZooKeeper, eventually};
 
 fn done<T: Send + 'static>(op: Op<T>) -> T {
@@ -15,7 +15,14 @@ fn cycle(client: &Client, path: &str) {
 }
 
 /// Ways of storing data at the path of a directory.
-const WAYS: [fn(&Client, &Guard, &str); 7] = [
+const WAYS: [fn(&Client, &Guard, &str); 8] = [
+    |client, _, path| {
+        // A copy has no record of its writer, so a sweep deletes it as soon as it has expired.
+        done(client.window_counter("/window", Duration::from_millis(20), 2).add(1));
+        done(client.value(path).set(done(client.value("/window").get()).unwrap().data));
+        assert!(eventually(TIMEOUT, || done(client.sweep(path, SweepOptions::new())).deleted == 1));
+        done(client.value(path).set("paid"));
+    },
     |client, _, path| {
         done(done(client.semaphore(path, 2).acquire(1)).release());
         for node in ["/locks", "/leases", ""].map(|name| client.value(format!("{path}{name}"))) {
