@@ -29,6 +29,20 @@ fn a_silent_server_does_not_hold_up_the_next_attempt_at_its_address() {
 }
 
 #[test]
+fn an_expired_session_is_replaced_although_every_other_connection_is_silent() {
+    let sandbox = Sandbox::new();
+    let (balancer, silent) = (sandbox.proxy(), sandbox.proxy());
+    silent.stall(true);
+    let client = sandbox.client_with(&balancer.address(), SHORT_SESSION);
+    let _guard = client.mutex("/lock").acquire().wait().unwrap();
+    balancer.refuse(true);
+    sandbox.await_children("/lock", 0);
+    balancer.rotate(&[shared().host(0), silent.address()]);
+    balancer.refuse(false);
+    await_write(&client);
+}
+
+#[test]
 fn a_healthy_server_does_not_vouch_for_the_expired_of_an_empty_one() {
     let (sandbox, empty) = (Sandbox::new(), ZooKeeper::start(1).unwrap());
     let balancer = sandbox.proxy();

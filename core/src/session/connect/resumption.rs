@@ -39,14 +39,26 @@ pub(super) struct Resumption<'a> {
     /// The addresses of the attempts that wait for the turn.
     waiting: Mutex<Vec<Candidate>>,
     has_abandoned: AtomicBool,
+    /// Set while the probe of step 5 has no outcome.
+    is_verifying: AtomicBool,
     /// When a node of the session first contradicted an "expired".
     contradicted: Mutex<Option<Instant>>,
 }
 
 impl<'a> Resumption<'a> {
     pub(super) fn new(connector: &'a Connector, lost: &'a Link, head_start: Duration) -> Resumption<'a> {
-        let (turn, probed, waiting, has_abandoned, contradicted) = Default::default();
-        Resumption { connector, lost, head_start, turn, probed, waiting, has_abandoned, contradicted }
+        let (turn, probed, waiting, has_abandoned, is_verifying, contradicted) = Default::default();
+        Resumption {
+            connector,
+            lost,
+            head_start,
+            turn,
+            probed,
+            waiting,
+            has_abandoned,
+            is_verifying,
+            contradicted,
+        }
     }
 
     /// Returns whether an attempt at this address waits for the turn, so that another one would gain nothing.
@@ -56,6 +68,10 @@ impl<'a> Resumption<'a> {
 
     pub(super) async fn attempt(&self, candidate: Candidate) -> Outcome {
         let attempt = Attempt::new(self.connector, candidate, self.lost.session_timeout());
+        // If each probe followed a handshake, a round-robin balancer could send them all to a silent server.
+        if self.is_verifying.load(Ordering::Relaxed) && !self.lost.lease().is_valid() {
+            return self.verify_expiry(&attempt).await;
+        }
         let is_unsettled = self.has_abandoned.load(Ordering::Relaxed) || self.unsettled_reconnects() > 0;
         let probed = self.probed.lock().pop_if(|(probed, _)| *probed == candidate);
         let needed = match probed {
@@ -141,7 +157,10 @@ impl<'a> Resumption<'a> {
     /// Step 5.
     async fn verify_expiry(&self, attempt: &Attempt<'_>) -> Outcome {
         let started = Instant::now();
-        let has_node = match attempt.probe(self.lost, &self.lost.ephemerals().known_nodes()).await {
+        self.is_verifying.store(true, Ordering::Relaxed);
+        let probed = attempt.probe(self.lost, &self.lost.ephemerals().known_nodes()).await;
+        self.is_verifying.store(false, Ordering::Relaxed);
+        let has_node = match probed {
             Err(ConnectFault::NotAuthorized(_))
                 if self.connector.addresses.lock().others_refuse(attempt.candidate) =>
             {
