@@ -302,8 +302,9 @@ impl Client {
         Ok(Shards { core: labelled!(self.core.shards(path, count), labels).checked(py)? })
     }
 
-    fn close(&self, timeout: Option<f64>, callers: Vec<u64>) -> Op {
-        Op::new(zkcoord::within(callers, || self.core.close()), timeout, none)
+    fn close(&self, timeout: Option<f64>, callers: Vec<u64>, may_interrupt: bool) -> Op {
+        let close = || if may_interrupt { self.core.close_interrupting() } else { self.core.close() };
+        Op::new(zkcoord::within(callers, close), timeout, none)
     }
 }
 

@@ -160,3 +160,27 @@ def test_a_close_admits_nested_blocks_only_and_leaves_those_of_a_job_alone(sandb
         with client.mutex("/new").acquire(TIMEOUT) as nested:
             nested.create("/checkpoint", b"")
     closing.finish()
+
+
+def test_a_close_in_a_signal_handler_does_not_hold_up_the_function_that_it_interrupts(sandbox):
+    program = sandbox.run_python("""
+        client = zkcoord.connect(hosts, session_timeout=20, grace_period=3600)
+        signal.signal(signal.SIGTERM, lambda *_: client.close())
+        started, cleaned_up = threading.Event(), threading.Event()
+
+        def job():
+            started.set()
+            print(cleaned_up.wait(10))
+
+        def lead(guard):
+            signal.raise_signal(signal.SIGTERM)
+            cleaned_up.set()
+
+        threading.Thread(target=client.once("/job").run, args=[job, 30]).start()
+        started.wait()
+        try:
+            client.election("/leader").run(lead)
+        except zkcoord.ClosedError:
+            pass
+    """)
+    assert program.communicate(timeout=TIMEOUT) == ("True\n", "")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Sequence
 from datetime import timedelta
 from typing import Self
@@ -290,7 +291,9 @@ class Client(
             WouldDeadlock: It was called from a callback of zkcoord.
             ForkedError: This process is a child of the one that connected.
         """
-        self._close(timeout, current_thread()).wait()
+        # Signal handlers run on the main thread, on top of whatever it was doing.
+        is_main = threading.current_thread() is threading.main_thread()
+        self._close(timeout, current_thread(), may_interrupt=is_main).wait()
 
     def __enter__(self) -> Self:
         return self

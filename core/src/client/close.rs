@@ -73,7 +73,7 @@ impl WeakClient {
     /// Returns the work of closing the client. One that is out of use closes by itself, and is only waited for.
     fn closing(&self, callers: &[u64], deadline: Deadline) -> BoxFuture<'static, Result<()>> {
         if let Some(context) = self.context() {
-            return closing(context, callers, deadline);
+            return closing(context, callers, true, deadline);
         }
         let supervisor = self.supervisor();
         Box::pin(async move {
@@ -112,10 +112,26 @@ pub fn close_all(clients: impl IntoIterator<Item = WeakClient>) -> Op<()> {
     })
 }
 
-/// Closes a client. If `callers` run under its locks, this waits only for other code, and the close finishes when they have ended.
+impl Client {
+    /// Like [`close`](Client::close), for a caller that may have interrupted a running function, as Python's signal handlers do. Waiting
+    /// for other code would use up that function's grace period.
+    #[doc(hidden)]
+    pub fn close_interrupting(&self) -> Op<()> {
+        let owners = current_owners();
+        Op::attempt(|| {
+            let context = self.context.get()?.clone();
+            Ok(Op::new(&context.runtime().clone(), move |deadline| {
+                closing(context, &owners, false, deadline)
+            }))
+        })
+    }
+}
+
+/// Closes a client. If `callers` run under its locks, this waits at most for other code, and the close finishes when they have ended.
 pub(super) fn closing(
     context: Arc<Context>,
     callers: &[u64],
+    waits_for_others: bool,
     deadline: Deadline,
 ) -> BoxFuture<'static, Result<()>> {
     let running = context.shared::<Running>();
@@ -129,6 +145,9 @@ pub(super) fn closing(
             tracing::warn!(%error, "a close failed after it had returned to the function that called it");
         }
     });
+    if !waits_for_others {
+        return Box::pin(async { Ok(()) });
+    }
     let callers = callers.to_vec();
     Box::pin(async move {
         tokio::select! {

@@ -629,7 +629,7 @@ impl Client {
         let owners = current_owners();
         Op::attempt(|| {
             let context = self.context.get()?.clone();
-            Ok(Op::new(&context.runtime().clone(), move |deadline| closing(context, &owners, deadline)))
+            Ok(Op::new(&context.runtime().clone(), move |deadline| closing(context, &owners, true, deadline)))
         })
     }
 }

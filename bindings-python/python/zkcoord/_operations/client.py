@@ -185,9 +185,13 @@ class ClientOperations(PublicObject):
         operation = self._native.sweep(_arguments.text("path", path), checked, _arguments.timeout(timeout))
         return operation.then(lambda report: SweepReport(**report))
 
-    def _close(self, timeout: float | timedelta | None, caller: int) -> _zkcoord.Op[None]:
+    def _close(
+        self, timeout: float | timedelta | None, caller: int, *, may_interrupt: bool = False
+    ) -> _zkcoord.Op[None]:
         """``caller`` is the number of the thread or task, whose own blocks are not waited for."""
-        operation = self._native.close(_arguments.timeout(timeout), [*enclosing_functions(), caller])
+        operation = self._native.close(
+            _arguments.timeout(timeout), [*enclosing_functions(), caller], may_interrupt
+        )
         self._closed = True  # even if waiting for the operation fails
         return operation
 
