@@ -77,6 +77,8 @@ pub(crate) async fn run(
     // A create needs the read only if its path is taken, and a node that has been written is no directory.
     let mut reads =
         !matches!(write, FencedWrite::Create { .. } | FencedWrite::Set { version: Some(1..), .. });
+    // An overloaded server can put off even the request of a call that tries once, again and again.
+    let end = deadline.once_within(session.timeout());
     let (link, fault) = loop {
         let link = match deadline.is_once() {
             // A holder that has resigned is not told again when its session ends.
@@ -89,7 +91,7 @@ pub(crate) async fn run(
                 .ok_or_else(|| lost(0))?,
         };
         let read = match reads {
-            true => deadline.run(Node::read_if_allowed(&link, path)).await.ok_or_else(timed_out)?,
+            true => end.run(Node::read_if_allowed(&link, path)).await.ok_or_else(timed_out)?,
             false => Ok(Node::plain(path)),
         };
         // The loss may have been reported while there was no connection.
@@ -103,7 +105,7 @@ pub(crate) async fn run(
             }
             Err(fault) => break (link, MultiFault::whole(fault)),
         };
-        match deadline.run(node.apply(&link, &checks, &write.request(path))).await {
+        match end.run(node.apply(&link, &checks, &write.request(path))).await {
             None => return unknown("the timeout passed before the server answered"),
             Some(Ok(true)) => return Ok(()),
             Some(Ok(false)) => {}
