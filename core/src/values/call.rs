@@ -36,7 +36,8 @@ impl Call {
     ) -> Result<T> {
         // An overloaded server can put a request off again and again, also that of a call which tries once.
         let end = deadline.once_within(context.options().session_timeout / 4);
-        let call = Arc::new(Call { context, path, retry: deadline.retry(), is_in_doubt: false.into() });
+        let call =
+            Arc::new(Call { context, path, retry: deadline.retry(), is_in_doubt: AtomicBool::new(false) });
         end.answer(work(call.clone())).await.map_err(|error| match error.code() {
             ErrorCode::Indeterminate => error,
             _ if call.is_in_doubt.load(Ordering::Relaxed) => call.indeterminate(error.message()),

@@ -191,8 +191,11 @@ impl<'a> Resumption<'a> {
 
 impl Drop for Resumption<'_> {
     fn drop(&mut self) {
-        let count =
-            if *self.has_abandoned.get_mut() { self.unsettled_reconnects().saturating_add(1) } else { 0 };
+        let count = if self.has_abandoned.load(Ordering::Relaxed) {
+            self.unsettled_reconnects().saturating_add(1)
+        } else {
+            0
+        };
         self.connector.unsettled_reconnects.store(count, Ordering::Relaxed);
     }
 }
