@@ -66,3 +66,25 @@ def test_a_forged_answer_neither_ends_nor_cripples_the_process(
         assert server.fired()
     finally:
         server.close()
+
+
+def test_inspecting_the_longest_queue_keeps_no_copies_of_it(kit: Kit, sandbox: Sandbox) -> None:
+    sandbox.observer.create_all(sandbox.root + "/lock")
+    server = kit.hostile_server(sandbox.zookeeper.host(0), "list as long as is accepted")
+    try:
+        program = sandbox.run_python(f"""
+            import pathlib
+            def peak():
+                return int(pathlib.Path("/proc/self/status").read_text().split("VmHWM:")[1].split()[0])
+            with zkcoord.connect({server.address + sandbox.root!r}, session_timeout=40) as client:
+                before = peak()
+                assert not client.mutex("/lock").inspect()
+                print(peak() - before)
+        """)
+        grown, errors = program.communicate(timeout=10 * TIMEOUT)
+        assert not errors
+        assert server.fired()
+        # Receiving the listing takes about 50 MiB.
+        assert int(grown) < 75 * 1024
+    finally:
+        server.close()

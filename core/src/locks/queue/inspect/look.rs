@@ -15,10 +15,10 @@ pub(super) struct Look {
 }
 
 impl Look {
-    /// Begins a look at a queue with these contenders. None of them has been read.
-    pub(super) fn new(listed: &[Contender], warnings: Vec<String>) -> Look {
-        let is_ordered = listed.iter().any(|contender| contender.is_holder);
-        let queue = Queue { contenders: Vec::with_capacity(listed.len()), warnings };
+    /// Begins a look at a queue whose contenders have not been read. `holders` has an entry for each.
+    pub(super) fn new(holders: &[bool], warnings: Vec<String>) -> Look {
+        let is_ordered = holders.contains(&true);
+        let queue = Queue { contenders: Vec::with_capacity(holders.len()), warnings };
         Look { queue, is_ordered, has_left: false, has_successor: false }
     }
 

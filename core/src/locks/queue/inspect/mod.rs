@@ -190,19 +190,19 @@ async fn look(link: &Link, directories: Vec<String>, group: usize) -> Result<Vec
     let listings = directories.into_iter().map(|directory| async move {
         let names = without_lookalikes(link, &directory, children(link, &directory).await?).await?;
         if names.len() < LONG {
-            return Ok(QueueNames::read(&directory, &names));
+            return Ok(QueueNames::read(directory, names));
         }
-        Ok::<_, Fault>(compute(move || QueueNames::read(&directory, &names)).await)
+        Ok::<_, Fault>(compute(move || QueueNames::read(directory, names)).await)
     });
     let listings: Vec<QueueNames> = stream::iter(listings).buffered(MAX_IN_FLIGHT).try_collect().await?;
-    let mut looks: Vec<Look> = Vec::with_capacity(listings.len());
-    let mut all = Vec::new();
-    for (index, QueueNames { contenders, warnings }) in listings.into_iter().enumerate() {
-        looks.push(Look::new(&contenders, warnings));
-        all.extend(contenders.into_iter().map(|contender| (index, contender)));
-    }
-    let group = if all.len() > MAX_IN_FLIGHT { group } else { 1 };
-    let mut all = all.into_iter();
+    let mut looks: Vec<_> =
+        listings.iter().map(|listed| Look::new(&listed.holders, listed.warnings.clone())).collect();
+    let count: usize = listings.iter().map(|listed| listed.names.len()).sum();
+    let group = if count > MAX_IN_FLIGHT { group } else { 1 };
+    let mut all = listings
+        .into_iter()
+        .enumerate()
+        .flat_map(|(index, listed)| std::iter::repeat(index).zip(listed.into_contenders()));
     let groups = std::iter::from_fn(|| {
         Some(all.by_ref().take(group).collect::<Vec<_>>()).filter(|group| !group.is_empty())
     });
@@ -237,26 +237,40 @@ async fn children(link: &Link, path: &str) -> Result<Vec<String>, Fault> {
 
 /// The part of a queue that the names of its nodes tell.
 struct QueueNames {
-    contenders: Vec<Contender>,
+    directory: String,
+    /// The names of the contenders, in the order of the queue.
+    names: Vec<String>,
+    holders: Vec<bool>,
     warnings: Vec<String>,
 }
 
 impl QueueNames {
-    fn read(directory: &str, names: &[String]) -> QueueNames {
-        let parsed = contenders_among(names);
-        let contender = |(name, is_holder): (&ContenderName<'_>, bool)| Contender {
-            node: format!("{directory}/{}", name.name),
-            identity: String::new(),
-            session_id: 0,
-            is_holder,
-            is_reader: name.kind() == Kind::Read,
-            library: name.library(),
-            waiting_since: SystemTime::UNIX_EPOCH,
-        };
-        let contenders = parsed.iter().zip(holders(&parsed)).map(contender).collect();
-        let mut warnings = warnings(&parsed, names.len() - parsed.len());
-        warnings.extend((parsed.is_empty() && !names.is_empty()).then(|| no_queue(directory, names.len())));
-        QueueNames { contenders, warnings }
+    fn read(directory: String, mut names: Vec<String>) -> QueueNames {
+        let children = names.len();
+        names.retain(|name| ContenderName::parse(name).is_some());
+        names.sort_unstable();
+        names.sort_by_cached_key(|name| ContenderName::parse(name).map(|name| name.sequence));
+        let parsed = contenders_among(&names);
+        let mut warnings = warnings(&parsed, children - parsed.len());
+        warnings.extend((parsed.is_empty() && children > 0).then(|| no_queue(&directory, children)));
+        QueueNames { holders: holders(&parsed), directory, names, warnings }
+    }
+
+    /// Makes each contender only when its node is about to be read, so that a long queue is not in memory twice.
+    fn into_contenders(self) -> impl Iterator<Item = Contender> {
+        let QueueNames { directory, names, holders, .. } = self;
+        names.into_iter().zip(holders).filter_map(move |(name, is_holder)| {
+            let name = ContenderName::parse(&name)?;
+            Some(Contender {
+                node: format!("{directory}/{}", name.name),
+                identity: String::new(),
+                session_id: 0,
+                is_holder,
+                is_reader: name.kind() == Kind::Read,
+                library: name.library(),
+                waiting_since: SystemTime::UNIX_EPOCH,
+            })
+        })
     }
 }
 
