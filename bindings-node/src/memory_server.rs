@@ -7,14 +7,14 @@ use crate::promise::milliseconds;
 
 /// An in-memory stand-in for ZooKeeper.
 #[napi]
-pub struct MemoryServer(zkcoord_memory_server::MemoryServer);
+pub struct MemoryServer(zkcoord::testing::MemoryServer);
 
 #[napi]
 impl MemoryServer {
     /// Starts a server. The tick is in milliseconds.
     #[napi(constructor, catch_unwind)]
     pub fn new(port: u16, tick_time: Option<f64>) -> napi::Result<Self> {
-        let mut builder = zkcoord_memory_server::MemoryServer::builder().port(port);
+        let mut builder = zkcoord::testing::MemoryServer::builder().port(port);
         if let Some(tick_time) = tick_time {
             builder = builder.tick_time(milliseconds(tick_time));
         }

@@ -92,6 +92,7 @@ fn add_functions(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(client::connect, module)?)?;
     module.add_function(wrap_pyfunction!(error::error_table, module)?)?;
     module.add_function(wrap_pyfunction!(log::pass_log_to, module)?)?;
+    module.add_function(wrap_pyfunction!(memory_server::expire_with, module)?)?;
     module.add_function(wrap_pyfunction!(options::defaults, module)?)?;
     module.add_function(wrap_pyfunction!(options::requirement, module)?)?;
     module.add_function(wrap_pyfunction!(shutdown::closed_error_delay, module)?)?;

@@ -7,14 +7,14 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 
 #[pyclass(frozen)]
-pub(crate) struct MemoryServer(zkcoord_memory_server::MemoryServer);
+pub(crate) struct MemoryServer(zkcoord::testing::MemoryServer);
 
 #[pymethods]
 impl MemoryServer {
     #[new]
     fn new(port: u16, tick_time: f64) -> PyResult<Self> {
         let tick_time = Duration::try_from_secs_f64(tick_time).unwrap_or(Duration::MAX);
-        let builder = zkcoord_memory_server::MemoryServer::builder().port(port).tick_time(tick_time);
+        let builder = zkcoord::testing::MemoryServer::builder().port(port).tick_time(tick_time);
         builder.start().map(Self).map_err(exception)
     }
 
@@ -26,8 +26,8 @@ impl MemoryServer {
         self.0.is_running()
     }
 
-    fn expire(&self, session_id: i64) -> PyResult<()> {
-        self.0.expire(session_id).map_err(exception)
+    fn expire(&self, py: Python<'_>, session_id: i64) -> PyResult<()> {
+        py.detach(|| self.0.expire(session_id)).map_err(exception)
     }
 
     fn pause(&self) -> PyResult<()> {
@@ -49,6 +49,17 @@ impl MemoryServer {
     fn close(&self) {
         self.0.close();
     }
+}
+
+/// Calls `end`, which ends a session on a real server, and waits for its client as `MemoryServer::expire` does.
+#[pyfunction]
+pub(crate) fn expire_with(session_id: i64, end: &Bound<'_, PyAny>) -> PyResult<()> {
+    let wait = zkcoord::testing::before_expiry(session_id);
+    end.call0()?;
+    if let Some(wait) = wait {
+        end.py().detach(wait);
+    }
+    Ok(())
 }
 
 fn exception(error: io::Error) -> PyErr {

@@ -106,4 +106,7 @@ pub use work::{OnError, RunLoop, Verdict, Work, WorkOutcome, within};
 #[cfg(feature = "testing")]
 pub mod testing {
     pub use zkcoord_memory_server::{MemoryServer, MemoryServerBuilder};
+
+    #[doc(hidden)]
+    pub use crate::client::expiry::before_expiry;
 }

@@ -22,6 +22,8 @@ const LISTENER: Token = Token(1);
 pub(crate) enum Command {
     /// Fails unless the server is running.
     Check,
+    /// Fails if it is paused, too.
+    CheckServing,
     Expire(SessionId),
     Pause,
     Resume,
@@ -106,7 +108,8 @@ impl EventLoop {
             (Command::Start, State::Stopped) => self.start()?,
             (Command::Start, _) => return Err(invalid("the server is already running")),
             (_, State::Stopped) => return Err(invalid("the server is not running")),
-            (Command::Check, _) => {}
+            (Command::CheckServing, State::Paused) => return Err(invalid("the server is paused")),
+            (Command::Check | Command::CheckServing, _) => {}
             (Command::Pause, _) => self.state = State::Paused,
             (Command::Resume, _) => self.state = State::Serving,
             (Command::Expire(session), _) if self.service.model.tree().has_session(session) => {
@@ -122,7 +125,10 @@ impl EventLoop {
     fn stop(&mut self) {
         self.state = State::Stopped;
         drop(self.port.take());
-        self.port = Port::reserve(self.address.port()).ok();
+        // On macOS, a reserved port ignores connections instead of refusing them.
+        if cfg!(target_os = "linux") {
+            self.port = Port::reserve(self.address.port()).ok();
+        }
         mem::take(&mut self.sockets).into_keys().for_each(|id| self.service.remove(id));
         self.service.model.stop();
     }

@@ -15,4 +15,4 @@ mod responses;
 mod server;
 mod service;
 
-pub use server::{MemoryServer, MemoryServerBuilder};
+pub use server::{MemoryServer, MemoryServerBuilder, set_expiry_hook};

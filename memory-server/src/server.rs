@@ -1,6 +1,7 @@
 //! The handle through which a test controls the server.
 
 use std::net::SocketAddr;
+use std::sync::OnceLock;
 use std::sync::mpsc::{self, Sender};
 use std::time::Duration;
 use std::{io, process, thread};
@@ -8,6 +9,17 @@ use std::{io, process, thread};
 use mio::Waker;
 
 use crate::event_loop::{Call, Command, EventLoop, invalid};
+
+/// Is called before a session is expired, and may return a function that waits until its client knows.
+type ExpiryHook = fn(i64) -> Option<Box<dyn FnOnce() + Send>>;
+
+static EXPIRY_HOOK: OnceLock<ExpiryHook> = OnceLock::new();
+
+/// Lets zkcoord, which depends on this crate, have [`MemoryServer::expire`] wait for its clients.
+#[doc(hidden)]
+pub fn set_expiry_hook(hook: ExpiryHook) {
+    EXPIRY_HOOK.get_or_init(|| hook);
+}
 
 /// An in-memory stand-in for ZooKeeper, for development and tests.
 ///
@@ -69,8 +81,17 @@ impl MemoryServer {
     }
 
     /// Expires a session, which deletes its ephemeral nodes and closes its connection.
+    ///
+    /// When this returns, a zkcoord client in this process has lost its locks and has a new session, unless the server is paused.
     pub fn expire(&self, session_id: i64) -> io::Result<()> {
-        self.call(Command::Expire(session_id))
+        let wait = EXPIRY_HOOK.get().and_then(|hook| hook(session_id));
+        self.call(Command::Expire(session_id))?;
+        if let Some(wait) = wait
+            && self.call(Command::CheckServing).is_ok()
+        {
+            wait();
+        }
+        Ok(())
     }
 
     /// Stops responding, but keeps connections open.

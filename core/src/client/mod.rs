@@ -6,6 +6,8 @@ mod close;
 #[cfg(test)]
 mod deletes;
 mod diagnostics;
+#[cfg(feature = "testing")]
+pub(crate) mod expiry;
 #[cfg(test)]
 mod late_losses;
 mod metrics;

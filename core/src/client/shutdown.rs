@@ -31,7 +31,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The clients of this process, and perhaps some of its parent. Lock-free, so that a fork by one thread cannot leave the child
 /// with a lock that another thread held.
-static CLIENTS: ArcSwapOption<Vec<WeakClient>> = ArcSwapOption::const_empty();
+pub(super) static CLIENTS: ArcSwapOption<Vec<WeakClient>> = ArcSwapOption::const_empty();
 
 static EXIT: ArcSwapOption<Exit> = ArcSwapOption::const_empty();
 
@@ -51,6 +51,8 @@ pub(super) fn register(client: WeakClient) {
         Some(Arc::new(open.cloned().collect::<Vec<_>>()))
     });
     at_exit(end_process);
+    #[cfg(feature = "testing")]
+    zkcoord_memory_server::set_expiry_hook(super::expiry::before_expiry);
 }
 
 /// Closes all clients of the process at the same time, as [`Client::close`](crate::Client::close) does.

@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import Self
 
 from zkcoord import _arguments, _zkcoord
-from zkcoord.testing.sessions import password_of
+from zkcoord.testing.sessions import NotRunning, checked_id, password_of
 from zkcoord.testing.zookeeper import StartError
 
 
@@ -29,7 +29,7 @@ class MemoryServer:
         with MemoryServer() as server, zkcoord.connect(server.hosts) as client:
             guard = client.mutex("/lock").acquire()
             server.expire(client.session_id)
-            assert guard.lost.wait(10)
+            assert guard.lost.is_set()
     """
 
     def __init__(self, *, port: int | None = None, tick_time: float | timedelta = 0.25) -> None:
@@ -78,6 +78,9 @@ class MemoryServer:
     def expire(self, session_id: int, password: bytes | None = None) -> None:
         """Expires a session, which deletes its ephemeral nodes and closes its connection.
 
+        When this returns, a zkcoord client in this process has lost its locks and has a new session, unless the
+        server is paused.
+
         Args:
             session_id: The id of the session, like :attr:`Client.session_id <zkcoord.Client.session_id>`.
             password: The password of the session, which is checked if it is given.
@@ -85,9 +88,9 @@ class MemoryServer:
         Raises:
             ValueError: The session is unknown, the password is wrong, or the server is not running.
         """
-        session_id = _arguments.integer_in(
-            range(-(2**63), 2**63), "session_id", session_id, "must fit into 64 bits"
-        )
+        session_id = checked_id(session_id)
+        if not self.is_running():
+            raise NotRunning("the server is not running: it is stopped or closed")
         if password not in (None, password_of(session_id)):
             raise ValueError(f"session {session_id:#x}: the password is wrong")
         self._native.expire(session_id)

@@ -8,8 +8,19 @@ import struct
 import time
 from collections.abc import Sequence
 
+from zkcoord import _arguments
+
 _TIMEOUT = 20.0
 _CLOSE_SESSION = -11
+
+
+class NotRunning(OSError, ValueError):
+    """No server is running that could end a session. Tests catch it as either of its bases."""
+
+
+def checked_id(session_id: int) -> int:
+    """Returns the argument if it can be the id of a session."""
+    return _arguments.integer_in(range(-(2**63), 2**63), "session_id", session_id, "must fit into 64 bits")
 
 
 def password_of(session_id: int) -> bytes:
@@ -35,7 +46,7 @@ def end_session(addresses: Sequence[tuple[str, int]], session_id: int, password:
         OSError: No server answered.
     """
     has_existed = False
-    failure: Exception = OSError("no server is running")
+    failure: Exception = NotRunning("no server is running")
     deadline = time.monotonic() + _TIMEOUT
     while addresses and time.monotonic() < deadline:
         for address in addresses:

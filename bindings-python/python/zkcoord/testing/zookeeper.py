@@ -16,10 +16,10 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Self
 
-from zkcoord import _arguments
+from zkcoord import _arguments, _zkcoord
 from zkcoord.testing import installation
 from zkcoord.testing.server_process import ServerProcess
-from zkcoord.testing.sessions import end_session, password_of
+from zkcoord.testing.sessions import checked_id, end_session, password_of
 
 _LOOPBACK = "127.0.0.1"
 # Below the range from which Linux takes ports for outgoing connections, so that the port of a stopped server is not
@@ -35,7 +35,7 @@ class ZooKeeper:
     """Real ZooKeeper servers on free ports of this machine, with their data in a temporary folder.
 
     They are ready when the constructor returns. They end at the end of the ``with`` block, by :meth:`close`, or when
-    this process ends in any way, SIGKILL included. Nodes are numbered from 0.
+    this process ends in any way, SIGKILL included. Nodes are numbered from 0, which is the default.
 
     Args:
         nodes: The number of servers: 1, or for example 3 for an ensemble that survives the loss of one of them.
@@ -71,7 +71,7 @@ class ZooKeeper:
     ) -> None:
         if os.name == "nt":
             raise installation.NotInstalled(
-                "these servers need a shell and signals, which Windows lacks; use WSL"
+                "these servers need a shell and signals, which Windows lacks; use MemoryServer or WSL"
             )
         nodes = _arguments.integer_in(range(1, 256), "nodes", nodes, "must be from 1 to 255")
         tick_time = _arguments.seconds("tick_time", tick_time)
@@ -98,16 +98,16 @@ class ZooKeeper:
         """The addresses of all servers for a client, like ``"127.0.0.1:14711,127.0.0.1:14712"``."""
         return ",".join(map(self.host, range(len(self._ports))))
 
-    def host(self, node: int) -> str:
+    def host(self, node: int = 0) -> str:
         """Returns the address of one server."""
         return f"{_LOOPBACK}:{self._ports[self._number(node)]}"
 
-    def stop(self, node: int) -> None:
+    def stop(self, node: int = 0) -> None:
         """Kills a server (SIGKILL) and returns when it has ended. Does nothing if it is not running."""
         if process := self._processes.pop(self._number(node), None):
             process.kill()
 
-    def start(self, node: int) -> None:
+    def start(self, node: int = 0) -> None:
         """Starts a stopped server again, with its data and on its port.
 
         Returns when it serves clients, or at once if at least half of the servers are down, because then none can
@@ -117,21 +117,23 @@ class ZooKeeper:
         if 2 * len(self._processes) > len(self._ports):
             self._await_ready()
 
-    def is_running(self, node: int) -> bool:
+    def is_running(self, node: int = 0) -> bool:
         """Returns ``True`` unless the server was stopped or has ended by itself."""
         process = self._processes.get(self._number(node))
         return process is not None and not process.has_ended()
 
-    def pause(self, node: int) -> None:
+    def pause(self, node: int = 0) -> None:
         """Pauses a server (SIGSTOP): its connections stay open, but it does not answer."""
         self._running(node).pause()
 
-    def resume(self, node: int) -> None:
+    def resume(self, node: int = 0) -> None:
         """Resumes a paused server."""
         self._running(node).resume()
 
     def expire(self, session_id: int, password: bytes | None = None) -> None:
-        """Ends a session as if it had expired. Its owner learns it when it reconnects, which it does at once.
+        """Ends a session as if it had expired.
+
+        When this returns, a zkcoord client in this process has lost its locks and has a new session.
 
         Args:
             session_id: The id of the session, like :attr:`Client.session_id <zkcoord.Client.session_id>` or the first
@@ -146,12 +148,14 @@ class ZooKeeper:
 
             guard = client.mutex("/lock").acquire()
             zookeeper.expire(client.session_id)
-            assert guard.lost.wait(10)
+            assert guard.lost.is_set()
         """
+        session_id = checked_id(session_id)
         addresses = [(_LOOPBACK, self._ports[node]) for node in sorted(self._processes)]
-        end_session(addresses, session_id, password_of(session_id) if password is None else password)
+        secret = password_of(session_id) if password is None else password
+        _zkcoord.expire_with(session_id, lambda: end_session(addresses, session_id, secret))
 
-    def log(self, node: int) -> str:
+    def log(self, node: int = 0) -> str:
         """Returns the output and the log of a server so far."""
         return _log_file(self._folder, self._number(node)).read_text(errors="replace")
 

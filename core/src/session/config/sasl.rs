@@ -83,6 +83,10 @@ impl Sasl {
                 let problem =
                     "must be a host name, without a port and without the realm, which krb5.conf sets";
                 require(host.as_deref().is_none_or(is_name), "sasl.host", problem)?;
+                // Windows and macOS would look for the library in the working directory too.
+                if cfg!(any(windows, target_os = "macos")) {
+                    return Err(Error::new(ErrorCode::Unsupported, "sasl: Kerberos needs Linux"));
+                }
                 load_kerberos().map_err(|why| {
                     let message = format!(
                         "sasl: Kerberos is not installed ({why}); install the package libgssapi-krb5-2 (Debian, Ubuntu) \

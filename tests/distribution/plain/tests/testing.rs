@@ -3,13 +3,11 @@
 use zkcoord::Client;
 use zkcoord::testing::MemoryServer;
 
-use crate::support::TIMEOUT;
-
 #[test]
 fn an_expired_session_loses_its_lock_at_the_memory_server() {
     let server = MemoryServer::new().unwrap();
     let client = Client::connect(server.hosts()).wait().unwrap();
     let guard = client.mutex("/lock").acquire().wait().unwrap();
     server.expire(client.session_id().unwrap()).unwrap();
-    assert!(zkcoord_testkit::eventually(TIMEOUT, || !guard.is_held()));
+    assert!(!guard.is_held());
 }

@@ -3,8 +3,7 @@
 //! zookeeper-client takes only tidy PEM, has no default authorities, and skips certificates that it cannot use. So the files are read
 //! and tried out with rustls here, which tells which file is at fault, and why.
 //!
-//! The default authorities are the system's file, found by openssl-probe. The cryptography is AWS-LC, because zookeeper-client brings it
-//! with the default features of rustls anyway.
+//! The cryptography is AWS-LC, because zookeeper-client brings it with the default features of rustls anyway.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -20,7 +19,7 @@ use super::authorities::Authorities;
 use super::file::{File, refuse};
 use super::identity::Identity;
 use super::verifier::Verifier;
-use super::{Tls, is_contents};
+use super::{Tls, is_contents, system};
 use crate::error::{Error, ErrorCode, Result};
 use crate::runtime::try_compute;
 use crate::session::wire::{ADD_THE_PATCH, TlsOptions};
@@ -118,17 +117,12 @@ struct Files {
 
 impl Files {
     fn read(tls: &Tls) -> Result<Files> {
-        let system = || openssl_probe::probe().cert_file;
-        let ca = tls.ca_file().map(Path::to_owned).or_else(system).ok_or_else(|| {
-            let message =
-                format!("{CA}: must be set, because no file of trusted authorities was found on this system");
-            Error::new(ErrorCode::InvalidArgument, message)
-        })?;
         let identity = match (tls.cert_file(), tls.key_file()) {
             (Some(cert), Some(key)) => Some((File::read(CERT, cert)?, File::read(KEY, key)?)),
             _ => None,
         };
-        Ok(Files { ca: File::read(CA, &ca)?, identity })
+        let ca = tls.ca_file().map_or_else(|| system::authorities(CA), |path| File::read(CA, path))?;
+        Ok(Files { ca, identity })
     }
 }
 

@@ -10,9 +10,9 @@ use crate::error::{Error, ErrorCode, Result};
 /// A file that an argument names, with its contents.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct File {
-    argument: &'static str,
+    pub(super) argument: &'static str,
     pub(super) path: PathBuf,
-    bytes: Vec<u8>,
+    pub(super) bytes: Vec<u8>,
 }
 
 impl File {

@@ -17,6 +17,8 @@ mod pem;
 #[cfg(feature = "tls")]
 mod private_key;
 #[cfg(feature = "tls")]
+mod system;
+#[cfg(feature = "tls")]
 mod verifier;
 
 use std::fmt;
@@ -66,8 +68,8 @@ impl Tls {
     }
 
     /// Sets the file with the certificates of the trusted authorities. No other authorities are trusted. The file may also
-    /// hold certificate revocation lists. Default: the system's file as OpenSSL finds it, which the environment variable
-    /// `SSL_CERT_FILE` can name.
+    /// hold certificate revocation lists. Default: the authorities of the system, or the file that the environment variable
+    /// `SSL_CERT_FILE` names.
     ///
     /// # Examples
     /// ```
