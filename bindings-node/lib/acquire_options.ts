@@ -2,6 +2,7 @@
 
 import type { Guard as NativeGuard, AcquireOptions as NativeOptions, Pending } from '../native.cjs'
 import * as check from './arguments.js'
+import { defer } from './defer.js'
 import { listen, unlisten } from './events.js'
 import { acquireGuard, type Guard } from './guard.js'
 import { type CallOptions, type CheckedCallOptions, callOptions } from './options.js'
@@ -99,7 +100,7 @@ export function waitForGuard(
     const listeners: { onPosition?: number; onQueued?: number } = {}
     if (tellSpan) listeners.onPosition = listen((position) => tellSpan(Number(position)))
     // An exception of the callback is uncaught, and does not stop other events.
-    if (onQueued) listeners.onQueued = listen((position) => queueMicrotask(() => onQueued(Number(position))))
+    if (onQueued) listeners.onQueued = listen((position) => defer(() => onQueued(Number(position))))
     const acquired = acquireGuard(call, (timeout) => start(timeout, { ...native, ...listeners }))
     return acquired.finally(() => Object.values(listeners).forEach(unlisten))
   })

@@ -2,6 +2,7 @@
 
 import type { Event, Outcome, Subscription } from '../native.cjs'
 import native from '../native.cjs'
+import { defer } from './defer.js'
 import { unwrap } from './op.js'
 
 /** Gets the text of an event, and the leader if it is one of an election. */
@@ -62,7 +63,7 @@ export function unlisten(number: number): void {
 export function subscribe(notify: Listener, begin: (number: number) => Outcome<Subscription>): () => void {
   // The listener refers to the subscription too, which ends when it is garbage collected.
   let subscription: Subscription | undefined
-  const number = listen((text, leader) => queueMicrotask(() => subscription && notify(text, leader)))
+  const number = listen((text, leader) => defer(() => subscription && notify(text, leader)))
   subscription = unwrap(begin(number))
   return () => {
     unlisten(number)

@@ -2,6 +2,7 @@
 
 import type { LossHandler, Guard as NativeGuard, Pending } from '../native.cjs'
 import * as check from './arguments.js'
+import { defer } from './defer.js'
 import { AcquireTimeoutError, LockLostError } from './error.js'
 import { listen, unlisten } from './events.js'
 import { withJson } from './json.js'
@@ -93,7 +94,7 @@ export class Guard {
       this.check()
     } catch (error) {
       // The report of a loss waits for the event loop, which may be blocked.
-      if (this.isLost) loss.abort(error)
+      if (this.isLost && !isAbortPostponed) loss.abort(error)
     }
     guards.set(loss.signal, this)
     this.#listeners = { loss, revoke: [] }
@@ -338,7 +339,7 @@ function toListeners(hold: Hold): (text: string) => void {
     } else {
       const listener = hold.listeners?.deref()?.revoke.shift()
       // An exception of the listener is uncaught, and does not stop other events.
-      if (listener) queueMicrotask(listener)
+      if (listener) defer(listener)
     }
   }
 }
@@ -365,6 +366,19 @@ const forgotten = new FinalizationRegistry<Hold>((hold) => {
  * @internal
  */
 export const DISPOSE_TIMEOUT = 2_000
+
+let isAbortPostponed = false
+
+/**
+ * Leaves it to the event loop to abort the signals that the running code reads for the first time. Otherwise
+ * `once(guard.signal, 'abort')` right after `MemoryServer.expire` would never resolve.
+ *
+ * @internal
+ */
+export function postponeAborts(): void {
+  isAbortPostponed = true
+  defer(() => (isAbortPostponed = false))
+}
 
 /**
  * The time that an aborted call waits for the release of a lock that was granted at the moment of the abort, in

@@ -2,6 +2,7 @@
 
 import * as check from './arguments.js'
 import type { Client } from './client.js'
+import { defer } from './defer.js'
 import { Clients, checkClient } from './exported.js'
 import type { Metric } from './metrics.js'
 
@@ -53,7 +54,7 @@ class Source {
 
   /** Returns their figures. A scrape asks for all metrics at one moment, and gets them from one reading. */
   read(): Metric[] {
-    if (!this.#metrics) queueMicrotask(() => (this.#metrics = undefined))
+    if (!this.#metrics) defer(() => (this.#metrics = undefined))
     this.#metrics ??= this.clients.total()
     return this.#metrics
   }

@@ -2,6 +2,7 @@
 
 import type { Client as NativeClient, SweepOptions as NativeOptions } from '../native.cjs'
 import * as check from './arguments.js'
+import { defer } from './defer.js'
 import { listen, unlisten } from './events.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
@@ -68,9 +69,9 @@ export async function sweep(client: NativeClient, path: string, options?: SweepO
   if (onProgress !== undefined) {
     check.callable('onProgress', onProgress)
     // An exception of the callback is uncaught, and does not stop other events.
-    native.onProgress = listen((report) => queueMicrotask(() => onProgress(JSON.parse(report))))
+    native.onProgress = listen((report) => defer(() => onProgress(JSON.parse(report))))
   }
-  if (onPath) native.onPath = listen((swept) => queueMicrotask(() => onPath(swept)))
+  if (onPath) native.onPath = listen((swept) => defer(() => onPath(swept)))
   try {
     return JSON.parse(await call(given, (timeout) => client.sweep(checked, native, timeout)))
   } finally {

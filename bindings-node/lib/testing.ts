@@ -4,6 +4,7 @@ import { clearInterval, setInterval } from 'node:timers'
 
 import native from '../native.cjs'
 import * as check from './arguments.js'
+import { postponeAborts } from './guard.js'
 
 /** The options of {@link MemoryServer.start}. */
 export interface MemoryServerOptions {
@@ -54,9 +55,15 @@ export class MemoryServer implements AsyncDisposable {
     return this.#native.isRunning
   }
 
-  /** Expires the session `client.sessionId`, which deletes its ephemeral nodes. Throws if the session is unknown. */
+  /**
+   * Expires the session `client.sessionId`, which deletes its ephemeral nodes. Throws if the session is unknown.
+   *
+   * When this returns, a client in this process has lost its locks and has a new session, unless the server is paused. Signals and
+   * listeners follow through the event loop.
+   */
   expire(sessionId: bigint): void {
     this.#native.expire(check.int64('sessionId', sessionId))
+    postponeAborts()
   }
 
   /** Stops responding, but keeps connections open. */

@@ -1,22 +1,20 @@
 // Tests two instances of the shop against an in-memory server. Run them with `node --test`.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { afterEach, beforeEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'zkcoord'
 import { MemoryServer } from 'zkcoord/testing'
 import { createShop, pay, start } from './shop.mjs'
 
-let server, folder, shops, apps, started
+let server, shops, apps, started
 
 beforeEach(async () => {
   server = await MemoryServer.start()
-  folder = mkdtempSync(`${tmpdir()}/shop-`)
   const clients = [await connect(server.hosts), await connect(server.hosts)]
   const settings = { timeout: 30_000, schedule: '* * * * * *' } // every second
-  shops = clients.map((client) => ({ ...createShop(client, `${folder}/shop.db`), ...settings }))
+  const shared = createShop(clients[0], ':memory:')
+  shops = clients.map((client) => ({ ...shared, client, ...settings }))
   started = performance.now()
   apps = await Promise.all(shops.map((shop) => start(shop, 0)))
 })
@@ -24,7 +22,6 @@ beforeEach(async () => {
 afterEach(async () => {
   await Promise.all(apps.map((app) => app.stop()))
   await server.close()
-  rmSync(folder, { recursive: true })
 })
 
 const post = (app, user = 'ada') => fetch(`${app.url}/orders/7/payment`, { method: 'POST', headers: { user } })
