@@ -43,7 +43,11 @@ class _OwnExit:
     def __get__(self, owner: object, _: type) -> Callable[..., object]:
         loaded = Exit(self._leave, owner)
         _latest.exit = weakref.ref(loaded)
-        return loaded if owner is None else MethodType(loaded, owner)
+        if owner is not None:
+            return MethodType(loaded, owner)
+        # Keeps the marks of decorators.
+        vars(loaded).update(vars(self))
+        return loaded
 
 
 class _Latest(threading.local):

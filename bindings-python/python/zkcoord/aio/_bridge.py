@@ -3,7 +3,7 @@
 1. An operation is started with the completion queue of the running loop and a number, under which a future is kept.
 2. The native module works on a thread of its own. When the operation is done, it pushes the number to the queue, which
    makes a pipe readable that the loop watches. That takes no GIL, and all completions that arrive while the loop is
-   busy are delivered by one wake-up.
+   busy are delivered by one wake-up. If the loop cannot watch a pipe, as by default on Windows, a thread does.
 3. The loop resolves the futures, and the task that awaits one takes the result from its operation.
 4. A result that no task takes is dropped, and a lock in it is released: if the task was cancelled at the moment of the
    grant, or if the loop was closed.
@@ -14,19 +14,23 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import itertools
+import selectors
+import threading
 import weakref
 from collections.abc import Callable
 from functools import partial
 from typing import ParamSpec, TypeVar
 
 from zkcoord import _zkcoord
-from zkcoord.errors import ClosedError, Unsupported, ZkcoordError
+from zkcoord.errors import ClosedError, ZkcoordError
 
 _T = TypeVar("_T")
 _P = ParamSpec("_P")
 
 # The number of completions delivered in one iteration of the loop, so that other callbacks get their turn.
 _BATCH = 100
+# Ends the thread that watches a queue.
+_STOP = 2**64 - 1
 
 
 async def result_of(operation: _zkcoord.Op[_T]) -> _T:
@@ -117,14 +121,39 @@ class _Completions:
         try:
             loop.add_reader(self._native.fileno(), self._deliver)
         except NotImplementedError:
-            problem = "an event loop without add_reader; on Windows, use asyncio.SelectorEventLoop"
-            raise Unsupported(f"{type(loop).__name__}: {problem}") from None
+            self._stay_until_closed(loop)
+            weakref.finalize(self, self._native.push, _STOP).atexit = False
+            arguments = (self._native, weakref.ref(loop))
+            threading.Thread(target=_forward, args=arguments, name="zkcoord-aio", daemon=True).start()
+
+    def _stay_until_closed(self, loop: asyncio.AbstractEventLoop) -> None:
+        # A closed loop drops its timers, as it does its readers.
+        loop.call_later(86_400, self._stay_until_closed, loop)
 
     def _deliver(self) -> None:
-        for number in self._native.drain(_BATCH):
+        self.resolve(self._native.drain(_BATCH))
+
+    def resolve(self, numbers: list[int]) -> None:
+        for number in numbers:
             done = self._waiting.pop(number, None)
             if done is not None and not done.done():
                 done.set_result(None)
+
+
+def _forward(queue: _zkcoord.CompletionQueue, weak_loop: weakref.ref[asyncio.AbstractEventLoop]) -> None:
+    """Passes completions to a loop, without keeping the loop or its tasks alive."""
+    with selectors.DefaultSelector() as selector:
+        selector.register(queue, selectors.EVENT_READ)
+        while True:
+            selector.select()
+            numbers = queue.drain(_BATCH)
+            if _STOP in numbers or (loop := weak_loop()) is None:
+                return
+            try:
+                loop.call_soon_threadsafe(lambda done: _loop_completions().resolve(done), numbers)
+            except RuntimeError:  # the loop is closed
+                return
+            del loop
 
 
 # Weak at both ends: a closed loop drops its reader, and then its queue, the futures in it and the tasks that await them

@@ -7,13 +7,8 @@ Each command has its own module here. They share ``options.py`` (arguments, and 
 
 from __future__ import annotations
 
-import signal
 import sys
 from collections.abc import Sequence
-
-# Before the imports below, which name signals that Windows lacks.
-if sys.platform == "win32":
-    sys.exit("zkcoord: the command line needs signals and process groups, which Windows lacks; use it in WSL")
 
 from zkcoord.cli import (
     completions,
@@ -41,6 +36,8 @@ from zkcoord.cli.interruption import Interrupted, interruptible
 from zkcoord.cli.program import CannotRun
 from zkcoord.errors import ZkcoordError
 
+# Windows has no name for it.
+_SIGPIPE = 13
 _DESCRIPTION = "Locks and counters over ZooKeeper, from the command line."
 _EPILOG = """\
 examples:
@@ -111,7 +108,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except Interrupted as interrupted:
         return exit_codes.of_signal(interrupted.signal)
     except BrokenPipeError:
-        return exit_codes.of_signal(signal.SIGPIPE)
+        return exit_codes.of_signal(_SIGPIPE)
     except console.ResultLost as error:
         out.error(
             "RESULT_LOST",

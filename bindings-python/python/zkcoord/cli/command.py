@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import argparse
 import os
+import sys
 import time
 
 from zkcoord.cli import options, program
 from zkcoord.cli.console import Console
-from zkcoord.cli.supervision import Ended, Supervisor
 from zkcoord.client import Client
 from zkcoord.errors import Unsupported
 from zkcoord.guard import Guard
+
+# It names signals that Windows lacks.
+if sys.platform != "win32":
+    from zkcoord.cli.supervision import Ended, Supervisor
 
 
 def add_options(parser: options.Parser) -> None:
@@ -37,6 +41,8 @@ def check(given: argparse.Namespace) -> None:
     """
     if not given.command or not given.command[0]:
         given.parser.error(f"missing the command to run; usage: {given.parser.usage}")
+    if sys.platform == "win32":
+        raise Unsupported("running a command needs signals and process groups, which Windows lacks; use WSL")
     if not hasattr(os, "waitid"):
         raise Unsupported("running a command needs os.waitid, which macOS has from Python 3.13 on")
     program.check(given.command[0])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import errno
 import io
 import json
 import os
@@ -116,6 +117,9 @@ def _writing_result() -> Iterator[None]:
     except BrokenPipeError:
         raise
     except OSError as error:
+        # That is how Windows reports a pipe without a reader.
+        if sys.platform == "win32" and error.errno == errno.EINVAL:
+            raise BrokenPipeError from error
         raise ResultLost(error.strerror) from error
 
 

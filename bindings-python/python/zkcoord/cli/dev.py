@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import signal
+import sys
 import time
 
 from zkcoord.cli import exit_codes, options, servers
@@ -25,11 +26,15 @@ _PORT = 2181
 # The tick of a typical server, so that sessions last as long as in production.
 _TICK = 2
 _STAND_IN = "It stands in for ZooKeeper in development and tests only.\n"
+if sys.platform == "win32":
+    _EXPORT, _EXAMPLE = '$env:ZKCOORD_HOSTS = "{}"', "counter /counters/runs add"
+else:
+    _EXPORT, _EXAMPLE = "export ZKCOORD_HOSTS={}", "lock /locks/report -- sleep 60"
 _ADVICE = """\
 {name} is ready at {hosts}. Ctrl-C ends it and deletes its data.
 {note}
 Type this in another terminal:
-{export}  zkcoord lock /locks/report -- sleep 60
+{export}  zkcoord {example}
   zkcoord ls -r /
 
 Or in Python:
@@ -64,8 +69,8 @@ def run(given: argparse.Namespace, out: Console) -> int:
         with server:
             is_real = isinstance(server, ZooKeeper)
             kind, name = ("zookeeper", "ZooKeeper") if is_real else ("memory", "The in-memory server")
-            export = "" if given.port == _PORT else f"  export ZKCOORD_HOSTS={hosts}\n"
-            advice = _ADVICE.format(name=name, hosts=hosts, note=note, export=export)
+            export = "" if given.port == _PORT else f"  {_EXPORT.format(hosts)}\n"
+            advice = _ADVICE.format(name=name, hosts=hosts, note=note, export=export, example=_EXAMPLE)
             out.result({"hosts": hosts, "server": kind}, advice)
             while server.is_running(0):
                 time.sleep(0.5)
