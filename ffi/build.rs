@@ -5,6 +5,10 @@ use std::process::Command;
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
+    if env::var("CARGO_CFG_TARGET_OS").as_deref() == Ok("macos") {
+        // Otherwise programs would look for the library in the folder where it was built.
+        println!("cargo:rustc-cdylib-link-arg=-Wl,-install_name,@rpath/libzkcoord.dylib");
+    }
     if env::var("CARGO_CFG_TARGET_OS").as_deref() == Ok("linux") {
         // The number is increased only by an incompatible change; it stays 0 until 1.0.
         println!("cargo:rustc-cdylib-link-arg=-Wl,-soname,libzkcoord.so.0");
