@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 
 import { blocks, example, find, prints, run, write } from './page.js'
-import { eventually, scenario } from './support.js'
+import { eventually, scenario, unix } from './support.js'
 
 const page = ['node', 'election'].flatMap((name) => blocks(name))
 
@@ -30,7 +30,7 @@ scenario('the calls of the guides', async ({ hosts }) => {
 
 for (const framework of ['express', 'fastify']) {
   const code = example(`middleware/${framework}_limit.mjs`)
-  scenario(`the HTTP server with a rate limit, in ${framework}`, async ({ hosts }) => {
+  unix(scenario)(`the HTTP server with a rate limit, in ${framework}`, async ({ hosts }) => {
     // The deadline is not the subject, and a request that misses it would pass uncounted.
     const file = write(`${framework}.mjs`, code.replace('timeout: 500', 'timeout: 30_000'))
     const servers = [run(file, hosts), run(file, hosts)]
@@ -50,7 +50,7 @@ for (const framework of ['express', 'fastify']) {
   })
 }
 
-scenario('the HTTP server that refuses late writes', async ({ hosts, client }) => {
+unix(scenario)('the HTTP server that refuses late writes', async ({ hosts, client }) => {
   const server = run(write('receiver.mjs', example('fencing/receiver.mjs')), hosts)
   await eventually(() => server.output().includes('port '), 'the server listens')
   const url = `http://127.0.0.1:${/port (\d+)/.exec(server.output())![1]}/december`

@@ -3,7 +3,17 @@
 import assert from 'node:assert/strict'
 
 import { endsWith, run } from './process.js'
-import { eventually, FULL, LATENESS, proxied, SHORT_SESSION, scenario, type TestContext, timed } from './support.js'
+import {
+  eventually,
+  FULL,
+  LATENESS,
+  proxied,
+  SHORT_SESSION,
+  scenario,
+  type TestContext,
+  timed,
+  unix,
+} from './support.js'
 
 scenario('process.exit with pending calls ends the process normally', async ({ hosts, client }) => {
   const guard = await (await client()).mutex('/lock').acquire()
@@ -106,7 +116,7 @@ scenario('a killed process loses its locks after the session timeout', async ({ 
   guard.check()
 })
 
-proxied('a silent server delays the end of a process by half a second', async ({ hosts, proxy }) => {
+unix(proxied)('a silent server delays the end of a process by half a second', async ({ hosts, proxy }) => {
   const { child, ended, output } = run(
     hosts,
     `
@@ -124,7 +134,7 @@ proxied('a silent server delays the end of a process by half a second', async ({
   assert(took < 500 + LATENESS, `it took ${took} ms`)
 })
 
-proxied('a process without a connection ends without a delay', async ({ hosts, proxy }) => {
+unix(proxied)('a process without a connection ends without a delay', async ({ hosts, proxy }) => {
   const { child, ended, output } = run(
     hosts,
     `

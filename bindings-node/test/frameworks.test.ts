@@ -9,7 +9,7 @@ import { get } from 'node:http'
 import { tmpdir } from 'node:os'
 
 import { blocks, example, find, run, write } from './page.js'
-import { eventually, REFUSING, scenario, type TestContext } from './support.js'
+import { eventually, REFUSING, scenario, type TestContext, unix } from './support.js'
 
 // The functions of the user that the recipes call.
 const OWN_CODE = `const charge = async (order, token) => ({ order: Number(order), fenced: token > 0n })
@@ -30,7 +30,7 @@ async function serve(file: string, { hosts }: TestContext, test: (address: strin
 const pay = (address: string) =>
   fetch(`${address}/orders/7/payment`, { method: 'POST', headers: { connection: 'close' } })
 
-scenario('Express pays under a lock', async (context) => {
+unix(scenario)('Express pays under a lock', async (context) => {
   const file = write('recipe-express.mjs', OWN_CODE + find(blocks('frameworks'), '/payment'))
   const end = await serve(file, context, async (address) => {
     const response = await pay(address)
@@ -40,7 +40,7 @@ scenario('Express pays under a lock', async (context) => {
   assert.deepEqual(await context.children('/locks/orders/7'), [])
 })
 
-scenario('Express tells a busy order from an outage', async (context) => {
+unix(scenario)('Express tells a busy order from an outage', async (context) => {
   const file = write('recipe-express.mjs', OWN_CODE + find(blocks('frameworks'), '/payment'))
   await using _guard = await (await context.client()).mutex('/locks/orders/7').acquire()
   const responds = (hosts: string, status: number) =>
@@ -48,7 +48,7 @@ scenario('Express tells a busy order from an outage', async (context) => {
   assert.deepEqual(await Promise.all([responds(context.hosts, 409), responds(REFUSING, 503)]), [0, 0])
 })
 
-scenario('Fastify leads again after an error', async ({ hosts }) => {
+unix(scenario)('Fastify leads again after an error', async ({ hosts }) => {
   const fails = `console.error = console.log\nconst sendReminders = () => Promise.reject('no mail')\n`
   const { child, ended, output } = run(write('failing.mjs', fails + find(blocks('frameworks'), 'sendReminders')), hosts)
   await eventually(() => /no mail.*no mail/s.test(output()) && output().includes('http'), 'it has led twice')
@@ -56,7 +56,7 @@ scenario('Fastify leads again after an error', async ({ hosts }) => {
   assert.equal((await ended).code, 0)
 })
 
-scenario('Fastify leads', async (context) => {
+unix(scenario)('Fastify leads', async (context) => {
   const file = write('recipe-fastify.mjs', OWN_CODE + find(blocks('frameworks'), 'sendReminders'))
   const end = await serve(file, context, async (address) => {
     const leader = async () => (await fetch(`${address}/leader`, { headers: { connection: 'close' } })).json()
@@ -66,7 +66,7 @@ scenario('Fastify leads', async (context) => {
   assert.deepEqual(await context.children('/services/reminders'), [])
 })
 
-scenario('NestJS injects the client', async (context) => {
+unix(scenario)('NestJS injects the client', async (context) => {
   const recipe = find(blocks('frameworks', 'ts'), 'nestjs')
   const source = write('recipe-nestjs.mts', `declare const charge: (order: number, token: bigint) => object\n${recipe}`)
   const compiler = new URL('../node_modules/.bin/tsc', import.meta.url).pathname
@@ -83,7 +83,7 @@ scenario('NestJS injects the client', async (context) => {
 for (const framework of ['Express', 'Fastify']) {
   const recipe = example(`middleware/${framework.toLowerCase()}_limit.mjs`)
 
-  scenario(`${framework} limits the clients of a proxy on a Unix socket`, async ({ hosts }) => {
+  unix(scenario)(`${framework} limits the clients of a proxy on a Unix socket`, async ({ hosts }) => {
     const socketPath = `${tmpdir()}/${randomUUID()}`
     const code = recipe.replace('timeout: 500', 'timeout: 30_000').replace('port: Number', 'path: String')
     const { child, ended, output } = run(write(`socket-${framework}.mjs`, code), hosts, { port: socketPath })
@@ -101,7 +101,7 @@ for (const framework of ['Express', 'Fastify']) {
     assert.equal((await ended).code, 0)
   })
 
-  scenario(`${framework} starts and serves during an outage`, async (context) => {
+  unix(scenario)(`${framework} starts and serves during an outage`, async (context) => {
     await serve(write(`outage-${framework}.mjs`, recipe), { ...context, hosts: REFUSING }, async (address) => {
       const response = await fetch(address, { headers: { connection: 'close' } })
       assert.deepEqual([await response.text(), response.headers.get('ratelimit-limit')], ['hello\n', null])

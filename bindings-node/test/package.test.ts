@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 
 import native from '../native.cjs'
-import { REFUSING, TIMEOUT } from './support.js'
+import { REFUSING, TIMEOUT, unix } from './support.js'
 
 const read = (name: string) => readFileSync(new URL(`../${name}`, import.meta.url), 'utf8')
 
@@ -38,7 +38,7 @@ test('the package runs no scripts when it is installed', () => {
   assert.equal(dependencies, undefined)
 })
 
-test('the error on Alpine Linux names musl', () => {
+unix(test, 'musl')('the error on Alpine Linux names musl', () => {
   const program = `
     const fs = require('node:fs')
     const { readFileSync } = fs

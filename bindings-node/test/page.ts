@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 
 // Inside the package, where Node finds `zkcoord` and the frameworks.
 const folder = new URL('docs/', import.meta.url)
@@ -29,7 +30,7 @@ export function find(blocks: string[], mark: string): string {
 export function write(name: string, code: string): string {
   const file = new URL(name, folder)
   writeFileSync(file, code)
-  return file.pathname
+  return fileURLToPath(file)
 }
 
 /** Runs a file, by default with a free port for a server. Bounded by a minute. */

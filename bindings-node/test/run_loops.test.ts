@@ -8,7 +8,7 @@ import { ClosedError, type Guard, type LogMessage } from 'zkcoord'
 
 import * as page from './page.js'
 import { endsWith, run } from './process.js'
-import { aborted, eventually, scenario, TIMEOUT, timed } from './support.js'
+import { aborted, eventually, scenario, TIMEOUT, timed, unix } from './support.js'
 
 /** The grace period of the session of `run`, and of `LONG_SESSION`. A close that waits in vain takes this long. */
 const GRACE = 22_500
@@ -146,7 +146,7 @@ scenario('a leader that never ends keeps its lock, but not the process alive', a
   assert.deepEqual(await run(hosts, code, '--expose-gc').ended, endsWith('true\n'))
 })
 
-scenario('the SIGTERM handler of the manual lets all functions finish', async ({ hosts }) => {
+unix(scenario)('the SIGTERM handler of the manual lets all functions finish', async ({ hosts }) => {
   const service = page.run(page.write('service.mjs', page.find(page.blocks('node'), 'shards.leave()')), hosts)
   await eventually(() => service.output().match(/started/g)?.length === 4, 'all shards have started')
   service.child.kill('SIGTERM')

@@ -7,7 +7,7 @@ import { inspect } from 'node:util'
 import { type ConnectOptions, connect, InvalidArgumentError, Sasl } from 'zkcoord'
 
 import { Kit, type ZooKeeper } from '../../tests/kit/node/testkit.mjs'
-import { TIMEOUT } from './support.js'
+import { TIMEOUT, unix } from './support.js'
 
 const kit = new Kit()
 const limit = { timeout: 4 * TIMEOUT }
@@ -52,16 +52,23 @@ async function expectNoAccess(server: ZooKeeper, sasl: Sasl) {
 test('a lock is held through a cut, and only the creator has access', limit, async () => {
   await hold(digestServer, Sasl.digest('alice', 'alice-secret'))
   await expectNoAccess(digestServer, Sasl.digest('bob', 'böb-secret'))
+})
+
+unix(test, 'Kerberos')('a lock is held through a cut with Kerberos too', limit, async () => {
   await hold(kerberosServer, kerberos('alice.cache'))
   await expectNoAccess(kerberosServer, kerberos('bob.cache'))
 })
 
-test('a wrong password or key is refused', limit, async () => {
+test('a wrong password is refused', limit, async () => {
   const name = 'NotAuthorizedError'
   await assert.rejects(connect(digestServer.hosts, creator(Sasl.digest('alice', 'wrong'))), {
     name,
     message: /password/,
   })
+})
+
+unix(test, 'Kerberos')('a wrong key is refused', limit, async () => {
+  const name = 'NotAuthorizedError'
   process.env.KRB5_CLIENT_KTNAME = `${kerberosServer.sasl}/wrong.keytab`
   await assert.rejects(connect(kerberosServer.hosts, creator(kerberos('empty.cache'))), { name, message: /no ticket/ })
   delete process.env.KRB5_CLIENT_KTNAME

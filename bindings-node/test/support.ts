@@ -89,6 +89,12 @@ export function proxied(name: string, run: (context: TestContext & { proxy: KitP
   })
 }
 
+/** Marks a test that needs something that Windows lacks, and skips it there: `unix(scenario)(name, run)`. */
+export function unix<Define>(define: Define, feature = 'signals'): Define {
+  const skip = (name: string) => test(name, { skip: `needs Unix: ${feature}` })
+  return process.platform === 'win32' ? (skip as Define) : define
+}
+
 /** Polls until `condition` holds, for changes that nothing notifies of. */
 export async function eventually(condition: () => boolean | Promise<boolean>, expected: string): Promise<void> {
   const end = Date.now() + TIMEOUT

@@ -9,17 +9,33 @@ import { MemoryServer } from 'zkcoord/testing'
 
 import * as page from './page.js'
 import { endsWith, run } from './process.js'
-import { aborted, REFUSING, SHORT_SESSION, TIMEOUT } from './support.js'
+import { aborted, REFUSING, SHORT_SESSION, TIMEOUT, unix } from './support.js'
 
 const CLI = fileURLToPath(new URL('../dist/cli.js', import.meta.url))
 const portOf = (server: MemoryServer) => server.hosts.replace(/.*:/, '')
 
-test('an expired session loses its lock', async () => {
+test('the client knows when expire returns, and its signal aborts afterwards', async () => {
   await using server = await MemoryServer.start()
   await using client = await connect(server.hosts)
   const guard = await client.mutex('/lock').acquire()
-  server.expire(client.sessionId)
-  await aborted(guard.signal)
+  const session = client.sessionId
+  server.expire(session)
+  assert(guard.isLost)
+  assert(![0n, session].includes(client.sessionId))
+  await once(guard.signal, 'abort', { signal: AbortSignal.timeout(TIMEOUT) })
+})
+
+test('callbacks run while the globals that Jest fakes do nothing', async () => {
+  await using server = await MemoryServer.start()
+  const program = `
+    setInterval(() => {}, 1000)
+    queueMicrotask = setTimeout = setInterval = setImmediate = process.nextTick = () => {}
+    const guard = await mutex.acquire()
+    await new Promise((onQueued) => mutex.acquire({ onQueued }).catch(() => {}))
+    await Promise.all([new Promise((done) => guard.onRevoke(done)), client.requestRevoke(guard.node)])
+    await Promise.all([new Promise((done) => client.onState(done)), client.close()])
+    process.exit(7)`
+  assert.deepEqual(await run(server.hosts, program).ended, endsWith('', 7))
 })
 
 test('the program of the manual runs', async () => {
@@ -52,7 +68,7 @@ test('a restart keeps data and sessions', async () => {
 
 test('errors name their cause', async () => {
   await using server = await MemoryServer.start()
-  await assert.rejects(MemoryServer.start({ port: Number(portOf(server)) }), /port \d+: .*in use/)
+  await assert.rejects(MemoryServer.start({ port: Number(portOf(server)) }), /port \d+: .*(in use|os error 10048)/)
   await assert.rejects(MemoryServer.start({ port: 65536 }), /port 65536/)
   await assert.rejects(MemoryServer.start({ tickTime: 0 }), /tick time/)
   assert.throws(() => server.expire(1n), /does not know it/)
@@ -71,7 +87,7 @@ test('a server outlives its last reference', async () => {
   assert.deepEqual(await run(outer.hosts, program, '--expose-gc').ended, endsWith('1n\n'))
 })
 
-test('zkcoord dev serves until Ctrl-C', async (context) => {
+unix(test)('zkcoord dev serves until Ctrl-C', async (context) => {
   // A stopped server keeps its port from being handed out.
   await using reserved = await MemoryServer.start()
   reserved.stop()
@@ -90,7 +106,7 @@ test('zkcoord dev serves until Ctrl-C', async (context) => {
 test('zkcoord dev explains why it does not start', async () => {
   await using server = await MemoryServer.start()
   for (const [args, code, message] of [
-    [['dev', '--port', portOf(server)], 69, /in use.*--port/],
+    [['dev', '--port', portOf(server)], 69, /(in use|os error 10048).*--port/],
     [['dev', '--port', 'x'], 64, /from 1 to 65535/],
     [['ls'], 64, /Python package/],
   ] as const) {

@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url'
 import { ConnectionLostError, connect, InvalidArgumentError, type TlsOptions } from 'zkcoord'
 
 import { Kit, type Tls, type ZooKeeper } from '../../tests/kit/node/testkit.mjs'
-import { LATENESS, TIMEOUT } from './support.js'
+import { LATENESS, TIMEOUT, unix } from './support.js'
 
 const kit = new Kit()
 let zookeeper: ZooKeeper
@@ -61,7 +61,7 @@ test('verifyHostname: false accepts another host name', { timeout: 4 * TIMEOUT }
   await client.close()
 })
 
-test('an invalid file is named in the error', { timeout: 4 * TIMEOUT }, async () => {
+unix(test, 'its paths')('an invalid file is named in the error', { timeout: 4 * TIMEOUT }, async () => {
   for (const name of ['ca', 'cert', 'key'] as const) {
     for (const bad of ['/nowhere/file.pem', '/', '/dev/null']) {
       await assert.rejects(connect(secure.hosts, { tls: { ...valid, [name]: bad } }), (error: unknown) => {

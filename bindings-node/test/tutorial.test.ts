@@ -27,7 +27,8 @@ scenario('the service of the tutorial takes a payment, and exits at SIGTERM', as
   const url = `${/http\S+/.exec(output())![0]}/orders/7/payment`
   await eventually(async () => (await fetch(url, { method: 'POST' })).ok, 'it has connected')
   child.kill('SIGTERM')
-  assert.equal((await ended).code, 0)
+  // On Windows, that kills it.
+  assert.equal((await ended).code, process.platform === 'win32' ? null : 0)
   assert.match(output(), /charging order 7/)
   rmSync(cwd, { recursive: true })
 })

@@ -90,7 +90,7 @@ scenario('process.exit ends a process with running workers', async ({ hosts, cli
     `
     import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
-    const workers = Array.from({ length: 3 }, () => new Worker(${JSON.stringify(script.pathname)}, {
+    const workers = Array.from({ length: 3 }, () => new Worker(new URL(${JSON.stringify(script)}), {
       workerData: { hosts, task: 'storm' },
       execArgv: [],
     }))

@@ -43,12 +43,19 @@ atexit.register(_refusing.close)
 # An address that refuses connections. It is bound, so no other program can listen there.
 REFUSING = f"127.0.0.1:{_refusing.getsockname()[1]}"
 
+collect_ignore = [] if sys.platform == "win32" else ["test_windows.py"]
+
 _numbers = itertools.count()
 
 
 def pytest_collection_finish() -> None:
     """Keeps the many objects of pytest out of the garbage collections that tests ask for."""
     gc.freeze()
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if sys.platform == "win32" and (marker := item.get_closest_marker("unix")):
+        pytest.skip(f"needs Unix: {marker.args[0]}")
 
 
 def eventually(condition: Callable[[], bool], timeout: float = TIMEOUT) -> bool:

@@ -9,7 +9,7 @@ ROOT = Path(__file__).parents[2]
 
 def blocks(page: str, language: str = "python") -> list[str]:
     """Returns the code blocks of a page in a language. The page is a path below ``docs/`` without its ``.md``."""
-    text = (ROOT / "docs" / f"{page}.md").read_text()
+    text = (ROOT / "docs" / f"{page}.md").read_text(encoding="utf-8")
     return re.findall(rf"^```{language}\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
 
 

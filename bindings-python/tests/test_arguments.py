@@ -237,7 +237,9 @@ def test_options(name: str, value: Any) -> None:
 
 
 @pytest.mark.parametrize("name", ["ca", "cert", "key"])
-@pytest.mark.parametrize("value", [7, b"ca.pem", Path, "\ud800", True])
+@pytest.mark.parametrize(
+    "value", [7, b"ca.pem", Path, pytest.param("\ud800", marks=pytest.mark.unix("paths in UTF-8")), True]
+)
 def test_tls_files(name: str, value: Any) -> None:
     refused(lambda: zkcoord.Tls(**{name: value}), name=f"tls.{name} ")
 

@@ -165,6 +165,7 @@ def test_try_acquire_fails_at_once_without_a_connection(proxied: Proxied) -> Non
             operate()
 
 
+@pytest.mark.unix("resource limits")
 def test_a_client_that_may_open_no_more_files_says_so_and_tries_again(sandbox: Sandbox) -> None:
     program = sandbox.run_python("""
         import asyncio, resource

@@ -74,6 +74,7 @@ def test_the_quoted_upsert_refuses_a_late_write(sandbox: Sandbox) -> None:
     assert _run(sandbox, program).communicate(timeout=TIMEOUT) == ("refused a late write\nfinal\n", "")
 
 
+@pytest.mark.unix("signals")
 def test_the_served_job_finishes_after_sigterm(sandbox: Sandbox, client: Client) -> None:
     start = "import os, zkcoord\nclient = zkcoord.connect('localhost:2181')\n"
     write = "def write(fence): os.kill(os.getpid(), signal.SIGTERM)\n"
@@ -122,6 +123,7 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
 
 
 @pytest.mark.parametrize("page", ["cli", "operations", "servers"])
+@pytest.mark.unix("a shell")
 def test_the_commands_run(sandbox: Sandbox, page: str, tmp_path: Path) -> None:
     report = tmp_path / "make-report"
     report.write_text("#!/bin/sh\n")

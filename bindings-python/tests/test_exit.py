@@ -111,6 +111,7 @@ def test_a_silent_server_does_not_delay_the_exit(proxied: Proxied) -> None:
     assert time.monotonic() - started < 0.5 + LATENESS
 
 
+@pytest.mark.unix("fork")
 def test_the_exit_of_a_child_does_not_touch_the_session_of_its_parent(
     sandbox: Sandbox, client: Client
 ) -> None:

@@ -9,6 +9,8 @@ import zkcoord
 from conftest import TIMEOUT, Sandbox, eventually
 from zkcoord import Client
 
+pytestmark = pytest.mark.unix("fork")
+
 
 def in_child(work: Callable[[], None]) -> None:
     """Runs ``work`` in a child of fork(), which must succeed within the timeout."""

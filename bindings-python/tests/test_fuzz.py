@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 from conftest import FULL, Sandbox
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.timeout(360)
 def test_no_argument_hangs_or_ends_the_process_or_is_a_bug(sandbox: Sandbox) -> None:

@@ -2,11 +2,20 @@
 
 import subprocess
 import sys
+import sysconfig
 import textwrap
 
 import pytest
 from conftest import TIMEOUT, Sandbox
 from zkcoord import Client
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(
+        sys.platform == "win32" or bool(sysconfig.get_config_var("Py_GIL_DISABLED")),
+        reason="gevent and eventlet are tested on Unix, with the GIL",
+    ),
+]
 
 PATCHES = {
     "gevent": "from gevent import monkey; monkey.patch_all()",

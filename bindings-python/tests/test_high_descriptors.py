@@ -3,7 +3,10 @@
 import subprocess
 import sys
 
+import pytest
 from conftest import TIMEOUT, Sandbox
+
+pytestmark = pytest.mark.unix("resource limits")
 
 PRELUDE = """
 import os, resource, sys

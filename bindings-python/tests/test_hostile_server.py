@@ -7,6 +7,8 @@ import pytest
 from conftest import FULL, TIMEOUT, Sandbox
 from zkcoord_testkit import Kit
 
+pytestmark = pytest.mark.slow
+
 # The worst attacks of the test kit. Without checks they abort the process, panic, or take its memory.
 ATTACKS = [
     "handshake of 2 GiB",
@@ -53,6 +55,7 @@ print("whole")
 
 
 @pytest.mark.parametrize("attack", ATTACKS)
+@pytest.mark.unix("resource limits")
 def test_a_forged_answer_neither_ends_nor_cripples_the_process(
     kit: Kit, sandbox: Sandbox, attack: str
 ) -> None:
@@ -68,6 +71,7 @@ def test_a_forged_answer_neither_ends_nor_cripples_the_process(
         server.close()
 
 
+@pytest.mark.unix("resource limits")
 def test_inspecting_the_longest_queue_keeps_no_copies_of_it(kit: Kit, sandbox: Sandbox) -> None:
     sandbox.observer.create_all(sandbox.root + "/lock")
     server = kit.hostile_server(sandbox.zookeeper.host(0), "list as long as is accepted")

@@ -143,6 +143,7 @@ def test_a_slow_lookup_lets_others_go_on(client: Client) -> None:
     assert first.finish() == "late"
 
 
+@pytest.mark.unix("/proc")
 def test_waiting_threads_share_a_found_value(client: Client) -> None:
     misses, database = client.miss_guard("/misses"), Database(ada=["the value"])
     waiters: list[Background] = []

@@ -113,6 +113,7 @@ def test_the_gil_is_free_while_waiting(sandbox: Sandbox, client: Client) -> None
     waiter.finish()
 
 
+@pytest.mark.unix("/proc")
 def test_handoff_between_threads(sandbox: Sandbox, client: Client) -> None:
     mutex = client.mutex("/lock", handoff=10)
     first = mutex.acquire()

@@ -77,6 +77,7 @@ def test_a_turn_that_is_withdrawn_does_not_count(client: Client) -> None:
     assert job.run(lambda: 42) == 42
 
 
+@pytest.mark.unix("signals")
 def test_a_client_that_stands_by_takes_over_from_a_process_that_dies(
     sandbox: Sandbox, client: Client
 ) -> None:

@@ -40,6 +40,7 @@ async def test_it_decides_in_asyncio(
     assert is_done(client, "/run") is is_done(client, "/block") is counts
 
 
+@pytest.mark.unix("signals")
 def test_a_job_that_exits_after_ctrl_c_has_failed(client: Client) -> None:
     with pytest.raises(SystemExit), client.once("/job"):
         try:
@@ -60,6 +61,7 @@ def _removes_itself(number: int, _frame: object) -> None:
 
 
 @pytest.mark.parametrize("handler", [partial(lambda *_: sys.exit()), _forgets_its_arguments, _removes_itself])
+@pytest.mark.unix("signals")
 def test_a_job_that_a_signal_handler_ends_has_failed(client: Client, handler: Callable[..., Any]) -> None:
     before = signal.signal(signal.SIGUSR1, handler)
     try:
@@ -70,6 +72,7 @@ def test_a_job_that_a_signal_handler_ends_has_failed(client: Client, handler: Ca
     assert not is_done(client, "/job")
 
 
+@pytest.mark.unix("fork")
 def test_the_exit_of_a_forked_child_is_not_the_end_of_the_job(sandbox: Sandbox, client: Client) -> None:
     program = sandbox.run_python("""
         import warnings

@@ -25,6 +25,7 @@ job.serve(work)
 
 
 @pytest.mark.parametrize(("handler", "is_repeated"), [("leave", False), ("exit", True)])
+@pytest.mark.unix("signals")
 def test_sigterm_finishes_the_run_or_leaves_it_to_another_host(sandbox, client, handler, is_repeated):
     command = [sys.executable, "-c", REPLICA, sandbox.hosts, handler]
     with ExitStack() as stack:

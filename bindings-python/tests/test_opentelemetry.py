@@ -167,6 +167,7 @@ async def test_a_span_costs_no_requests(sandbox: Sandbox, sdk: Sdk, permits: int
     assert max(span.attributes["zkcoord.position"] for span in sdk.acquires()) > 1
 
 
+@pytest.mark.unix("fork")
 def test_a_child_of_fork_reports_only_its_own_client(sandbox: Sandbox) -> None:
     program = sandbox.run_python("""
         import warnings, zkcoord.opentelemetry

@@ -51,6 +51,7 @@ def test_a_loss_that_the_session_survives_names_the_timeout_that_was_needed(prox
     assert not guard.is_held
 
 
+@pytest.mark.unix("signals")
 def test_a_paused_process_keeps_its_connection(proxied):
     child = proxied.run_python(
         f"import time, zkcoord\nclient = zkcoord.connect({proxied.hosts!r}, session_timeout=20)\n"

@@ -1,7 +1,10 @@
 """Servers that fork their workers, like gunicorn. The parent has imported zkcoord and has clients."""
 
+import pytest
 from conftest import TIMEOUT, Sandbox
 from zkcoord import Client
+
+pytestmark = pytest.mark.unix("fork")
 
 SERVER = """
 import asyncio, traceback

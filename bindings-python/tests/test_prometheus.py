@@ -58,6 +58,7 @@ def test_a_closed_client_leaves_only_its_counts(sandbox: Sandbox) -> None:
     assert registry.get_sample_value("zkcoord_session_state", {"state": "closed"}) == 1
 
 
+@pytest.mark.unix("fork")
 def test_a_child_of_fork_reports_only_its_own_client(sandbox: Sandbox) -> None:
     program = sandbox.run_python("""
         import warnings, zkcoord.prometheus

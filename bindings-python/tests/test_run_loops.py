@@ -162,6 +162,7 @@ def test_a_close_admits_nested_blocks_only_and_leaves_those_of_a_job_alone(sandb
     closing.finish()
 
 
+@pytest.mark.unix("signals")
 def test_a_close_in_a_signal_handler_does_not_hold_up_the_function_that_it_interrupts(sandbox):
     program = sandbox.run_python("""
         client = zkcoord.connect(hosts, session_timeout=20, grace_period=3600)

@@ -14,6 +14,8 @@ from conftest import FULL, LATENESS, SHORT_SESSION_TIMEOUT, TIMEOUT, eventually
 from zkcoord import Sasl, aio
 from zkcoord_testkit import Kit, ZooKeeper
 
+pytestmark = pytest.mark.slow
+
 ALICE = Sasl.digest("alice", "alice-secret")
 KERBEROS = Sasl.kerberos(host="localhost")
 
@@ -54,7 +56,9 @@ def refusal(hosts: str, sasl: Sasl) -> str:
     return str(caught.value)
 
 
-@pytest.mark.parametrize("mechanism", ["digest", "kerberos"])
+@pytest.mark.parametrize(
+    "mechanism", ["digest", pytest.param("kerberos", marks=pytest.mark.unix("Kerberos"))]
+)
 def test_a_lock_is_held_through_a_cut_and_only_the_creator_has_access(
     kit: Kit, request: pytest.FixtureRequest, use: Use, mechanism: str
 ) -> None:
@@ -103,12 +107,14 @@ def test_arguments_of_the_wrong_type_are_not_shown() -> None:
         assert "secret" not in repr(caught.value)
 
 
+@pytest.mark.unix("Kerberos")
 def test_a_keytab_needs_no_kinit_and_the_host_is_the_servers_name(kerberos: ZooKeeper, use: Use) -> None:
     use(KRB5CCNAME="new.cache", KRB5_CLIENT_KTNAME="alice.keytab")
     with connect(kerberos.hosts.replace("127.0.0.1", "localhost"), Sasl.kerberos()) as client:
         assert client.counter("/keytab").add(1, timeout=TIMEOUT) == 1
 
 
+@pytest.mark.unix("Kerberos")
 def test_kerberos_names_what_is_wrong(kerberos: ZooKeeper, digest: ZooKeeper, use: Use) -> None:
     assert "zookeeper/127.0.0.1@ZKCOORD.TEST not found" in refusal(kerberos.hosts, Sasl.kerberos())
     assert "expects DIGEST-MD5" in refusal(digest.hosts, KERBEROS)
@@ -120,6 +126,7 @@ def test_kerberos_names_what_is_wrong(kerberos: ZooKeeper, digest: ZooKeeper, us
     assert "no ticket for zookeeper/localhost" in refusal(kerberos.hosts, KERBEROS)
 
 
+@pytest.mark.unix("Kerberos")
 def test_a_paused_kdc_costs_no_lock(kit: Kit, kerberos: ZooKeeper, use: Use) -> None:
     pause = 12 if FULL else 1
     with (
@@ -142,6 +149,7 @@ def test_a_paused_kdc_costs_no_lock(kit: Kit, kerberos: ZooKeeper, use: Use) -> 
             kerberos.pause_kdc(False)
 
 
+@pytest.mark.unix("Kerberos")
 def test_a_ticket_that_is_due_for_a_refresh_still_works_while_the_kdc_is_silent(
     kerberos: ZooKeeper, use: Use
 ) -> None:
@@ -160,6 +168,7 @@ def test_a_ticket_that_is_due_for_a_refresh_still_works_while_the_kdc_is_silent(
         kerberos.pause_kdc(False)
 
 
+@pytest.mark.unix("Kerberos")
 def test_a_missing_kerberos_is_named_with_its_package(digest: ZooKeeper, tmp_path: Path) -> None:
     # The loader stops at a damaged file.
     (tmp_path / "libgssapi_krb5.so.2").touch()
@@ -172,6 +181,7 @@ def test_a_missing_kerberos_is_named_with_its_package(digest: ZooKeeper, tmp_pat
     )
 
 
+@pytest.mark.unix("Kerberos")
 def test_the_command_line_logs_in(digest: ZooKeeper, kerberos: ZooKeeper, use: Use, tmp_path: Path) -> None:
     file = tmp_path / "sasl"
     file.write_text("digest:bob:böb-secret\r\n", encoding="utf-8")
@@ -193,6 +203,7 @@ def test_the_command_line_logs_in(digest: ZooKeeper, kerberos: ZooKeeper, use: U
         assert (ran.code, message in ran.err, "secret" in ran.err) == (code, True, False), ran
 
 
+@pytest.mark.unix("supervising a command")
 def test_a_command_does_not_inherit_the_password(digest: ZooKeeper) -> None:
     ran = run(
         None, "--hosts", digest.hosts, "lock", "/env", "--", "env", ZKCOORD_SASL="digest:alice:alice-secret"

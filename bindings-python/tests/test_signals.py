@@ -7,6 +7,8 @@ import pytest
 from conftest import TIMEOUT, Proxied, Sandbox, eventually
 from zkcoord import Client, aio
 
+pytestmark = pytest.mark.unix("signals")
+
 WAITER = """
     with zkcoord.connect(hosts) as client:
         try:

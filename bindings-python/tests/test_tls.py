@@ -73,7 +73,7 @@ def test_errors_name_the_invalid_file(secure: ZooKeeper, tmp_path: Path, name: s
         with pytest.raises(zkcoord.InvalidArgument) as caught:
             zkcoord.connect(REFUSING, tls=tls)
         assert f"tls.{name} " in str(caught.value)
-        assert str(bad) in str(caught.value)
+        assert str(bad).replace("\\", "\\\\") in str(caught.value)
 
 
 def test_a_certificate_needs_its_key(secure: ZooKeeper) -> None:
@@ -90,6 +90,7 @@ async def test_asyncio_connects_with_tls(secure: ZooKeeper, accepted: Tls) -> No
         await aio.connect(secure.tls["hosts"], tls=Tls(), connect_timeout=LATENESS)
 
 
+@pytest.mark.unix("fork")
 def test_a_child_of_fork_can_connect_with_tls(secure: ZooKeeper, accepted: Tls) -> None:
     sandbox = Sandbox(secure)
     program = f"""

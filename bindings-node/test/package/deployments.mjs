@@ -48,6 +48,16 @@ test('Jest loads it for one test file after another', () => {
   succeeds('node_modules/jest/bin/jest.js', '--runInBand', '--roots', 'tests')
 })
 
+test("Jest's fake timers do not silence callbacks", () => {
+  const contents = `test('closes', async () => {
+    jest.useFakeTimers()
+    const client = await require('zkcoord').connect(process.env.ZKCOORD_HOSTS)
+    await Promise.all([new Promise((resolve) => client.onState(resolve)), client.close()])
+  }, 60_000)`
+  write('timers/fake.test.js', contents)
+  succeeds('node_modules/jest/bin/jest.js', '--runInBand', '--roots', 'timers')
+})
+
 test('a bundle of esbuild works, or names the setting', async () => {
   const options = { entryPoints: ['main.mjs'], bundle: true, platform: 'node' }
   await build({ ...options, external: ['zkcoord'], outfile: 'out/external.cjs' })

@@ -152,6 +152,7 @@ async def _connected(sandbox: Sandbox) -> aio.Client:
     return await connect(sandbox)
 
 
+@pytest.mark.unix("/proc")
 def test_a_closed_loop_frees_its_tasks_and_completion_queue(sandbox: Sandbox) -> None:
     client = asyncio.run(_connected(sandbox))
     guard = asyncio.run(_awaited(client.mutex("/lock").acquire()))

@@ -16,6 +16,8 @@ from zkcoord.aio import _bridge
 
 from .conftest import await_children
 
+pytestmark = pytest.mark.slow
+
 CROWD = 1000 if FULL else 150
 
 
@@ -96,6 +98,7 @@ async def test_many_tasks_acquire_one_mutex_each(
     assert served == 3 * CROWD
 
 
+@pytest.mark.unix("a selector loop")
 async def test_many_completions_take_few_wake_ups(
     client: aio.Client, print_result: Callable[[str], None]
 ) -> None:

@@ -1,5 +1,6 @@
 import json
 
+import pytest
 from conftest import Sandbox
 from zkcoord import Client
 from zkcoord_command import Running, call
@@ -50,6 +51,7 @@ def test_formats_of_other_libraries(sandbox: Sandbox) -> None:
     assert json.loads(ran.err)["error"]["code"] == "OVERFLOW"
 
 
+@pytest.mark.unix("signals")
 def test_watch_prints_every_change(sandbox: Sandbox, client: Client) -> None:
     counter = client.counter("/n")
     following = Running(sandbox, "counter", "--json", "/n", "watch")

@@ -5,9 +5,12 @@ import socket
 import subprocess
 from contextlib import contextmanager
 
+import pytest
 import zkcoord
 from conftest import TIMEOUT
 from zkcoord_command import run, words
+
+pytestmark = pytest.mark.slow
 
 
 def free_port() -> int:
@@ -16,6 +19,7 @@ def free_port() -> int:
         return int(probe.getsockname()[1])
 
 
+@pytest.mark.unix("signals")
 def test_a_server_runs_until_ctrl_c() -> None:
     port = free_port()
     running = subprocess.Popen(
@@ -49,6 +53,7 @@ def serving(*arguments, port=None, **environment):
             dev.terminate()
 
 
+@pytest.mark.unix("a shell")
 def test_without_zookeeper_it_starts_the_memory_server_and_says_why() -> None:
     for missing, advice in (
         ({"PATH": "/none", "JAVA_HOME": ""}, "default-jre-headless"),
@@ -66,6 +71,7 @@ def test_it_takes_the_option_for_json_before_and_after_its_name() -> None:
             assert json.loads(output.readline())["server"] == "memory"
 
 
+@pytest.mark.unix("signals; Wine may keep the sockets of a killed process open")
 def test_a_running_client_does_not_wait_for_the_data_of_a_restarted_server() -> None:
     port = free_port()
     # After a real restore, it would wait for two minutes.
@@ -76,6 +82,7 @@ def test_a_running_client_does_not_wait_for_the_data_of_a_restarted_server() -> 
                 assert client.counter("/runs").add(1, timeout=TIMEOUT) == 1
 
 
+@pytest.mark.unix("a shell")
 def test_tokens_keep_growing_across_restarts_of_either_kind() -> None:
     last = 0
     for kind in "memory", "memory", "zookeeper", "zookeeper", "memory":

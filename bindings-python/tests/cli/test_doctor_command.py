@@ -66,6 +66,7 @@ def test_one_address_may_lead_to_several_servers(modes: list[str | None], server
     assert (checks["server"]["status"], checks["ensemble"]["status"]) == (server, ensemble)
 
 
+@pytest.mark.unix("a test kit that inherits the environment")
 def test_it_warns_of_clickhouse_keeper(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ZOOKEEPER_IMITATION", "keeper-25")
     with Kit() as kit, kit.zookeeper() as keeper, contextlib.closing(Sandbox(keeper)) as sandbox:

@@ -2,9 +2,12 @@ import json
 import signal
 from pathlib import Path
 
+import pytest
 from conftest import Proxied, Sandbox
 from zkcoord import Client
 from zkcoord_command import SHORT_SESSION, Running, await_end, run
+
+pytestmark = pytest.mark.unix("supervising a command")
 
 # Prints its fencing token, and exits with 0 on SIGTERM.
 LEADER = [

@@ -22,6 +22,7 @@ COMPLETIONS = {
 
 
 @pytest.mark.parametrize("shell", ["bash", "fish"])
+@pytest.mark.unix("a shell")
 def test_a_shell_completes_commands_options_and_choices(shell: str, tmp_path: Path) -> None:
     if not shutil.which(shell):
         pytest.skip(f"{shell} is not installed")

@@ -1,6 +1,7 @@
 import json
 from datetime import datetime
 
+import pytest
 import zkcoord
 from conftest import SESSION_TIMEOUT, Sandbox
 from zkcoord import Client
@@ -15,6 +16,7 @@ def test_an_empty_queue_is_listed(sandbox: Sandbox) -> None:
     assert call(sandbox, "inspect", "--json", "/lock").json() == empty
 
 
+@pytest.mark.unix("supervising a command")
 def test_holders_and_waiters_are_listed(sandbox: Sandbox, client: Client) -> None:
     with client.rw_lock("/lock").read.acquire() as guard:
         waiting = Running(sandbox, "lock", "--identity", "the\x1b[31m next", "/lock", "--", "true")
@@ -46,6 +48,7 @@ def test_libraries_that_do_not_see_each_other_cause_a_warning(sandbox: Sandbox) 
     assert warning.startswith("Curator's mutex and kazoo's Lock")
 
 
+@pytest.mark.unix("signals")
 def test_watch_prints_the_queue_after_each_change(sandbox: Sandbox) -> None:
     watching = Running(sandbox, "inspect", "--json", "--watch", "--interval", "0.02", "/lock")
     assert json.loads(watching.line())["contenders"] == []

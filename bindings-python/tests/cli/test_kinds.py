@@ -1,6 +1,7 @@
 """Every command against every kind of object: a right answer or a refusal that names the kind, never a wrong one."""
 
 import json
+import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -10,9 +11,13 @@ from unittest import mock
 import pytest
 import zkcoord
 from conftest import SESSION_TIMEOUT, TIMEOUT, Sandbox
-from zkcoord.cli.supervision import Ended, Supervisor
 from zkcoord_command import call
 from zkcoord_testkit import Kit, ZooKeeper
+
+if sys.platform != "win32":
+    from zkcoord.cli.supervision import Ended, Supervisor
+
+pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
 
 PATH = "/it"
 LOCKS = ["mutex", "rw_lock", "election"]

@@ -8,6 +8,8 @@ from conftest import TIMEOUT, Sandbox
 from zkcoord import Client
 from zkcoord_command import Running, environment, run, words
 
+pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
+
 
 def test_a_command_runs_with_the_token_and_the_path(sandbox: Sandbox) -> None:
     tokens = []

@@ -9,6 +9,8 @@ import pytest
 from conftest import FULL, TIMEOUT, Sandbox
 from zkcoord_command import Running, run
 
+pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
+
 PEERS = Path(__file__).parents[3] / "tests/peers"
 JARS = ("curator-client", "curator-framework", "curator-recipes", "zookeeper", "zookeeper-jute", "guava")
 MORE_JARS = ("metrics-core", "slf4j-api", "slf4j-simple", "snappy-java")

@@ -6,6 +6,8 @@ from conftest import TIMEOUT, Proxied, Sandbox, eventually
 from zkcoord import Client
 from zkcoord_command import SHORT_SESSION, SIGNAL_PRINTER, Running, await_end, is_running, state
 
+pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
+
 EXITS_ON_SIGTERM = ["sh", "-c", "trap 'echo TERM; exit 0' TERM; echo began; while :; do sleep 0.02; done"]
 
 

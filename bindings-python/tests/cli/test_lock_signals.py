@@ -7,6 +7,8 @@ from conftest import TIMEOUT, Sandbox, eventually
 from zkcoord import Client
 from zkcoord_command import SIGNAL_PRINTER, Running, await_end, environment, is_running, words
 
+pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
+
 
 def test_signals_are_forwarded(sandbox: Sandbox) -> None:
     running = Running(sandbox, "lock", "/lock", "--", *SIGNAL_PRINTER)

@@ -1,13 +1,11 @@
 """The command line on a terminal: progress, colours, and the foreground."""
 
-import fcntl
 import os
-import pty
 import re
 import select
 import signal
 import subprocess
-import termios
+import sys
 import time
 from collections.abc import Iterator
 
@@ -15,6 +13,13 @@ import pytest
 from conftest import TIMEOUT, Sandbox, eventually
 from zkcoord import Client
 from zkcoord_command import SIGNAL_PRINTER, environment, state, words
+
+if sys.platform != "win32":
+    import fcntl
+    import pty
+    import termios
+
+pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
 
 
 class Terminal:

@@ -1,7 +1,10 @@
 import signal
 
+import pytest
 from conftest import Sandbox
 from zkcoord_command import run
+
+pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
 
 
 def test_a_command_that_ends_in_time_is_left_alone(sandbox: Sandbox) -> None:

@@ -1,6 +1,7 @@
 import json
 import signal
 
+import pytest
 from conftest import Sandbox
 from zkcoord import Client
 from zkcoord_command import Running, call
@@ -19,6 +20,7 @@ def test_members_are_listed_in_order_with_harmless_data(sandbox: Sandbox, client
         assert call(sandbox, "ls", "/").out.split()[-7:] == ["group", "/group", "-", "-", "0", "2", "members"]
 
 
+@pytest.mark.unix("signals")
 def test_watch_prints_the_members_after_each_change(sandbox: Sandbox, client: Client) -> None:
     following = Running(sandbox, "members", "--json", "--watch", "/group")
     assert json.loads(following.line()) == {"path": "/group", "members": []}

@@ -14,6 +14,8 @@ from kazoo.client import KazooClient
 from zkcoord import Client
 from zkcoord_command import Running, call
 
+pytestmark = pytest.mark.slow
+
 # No proxy of the environment must get the requests.
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -173,6 +175,7 @@ def test_without_servers_only_that_is_printed(proxied: Proxied) -> None:
     assert proxied.proxy.address in ran.err
 
 
+@pytest.mark.unix("signals")
 def test_a_server_reports_an_outage_and_its_end(proxied: Proxied) -> None:
     proxied.observer.create(f"{proxied.root}/runs", b"42")
     proxied.proxy.refuse()

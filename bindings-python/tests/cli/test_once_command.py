@@ -11,6 +11,8 @@ from zkcoord import Client
 from zkcoord_command import SHORT_SESSION, Running, call, run
 from zkcoord_testkit import Kit
 
+pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
+
 JOB = ["once", "--every", "1d", "/job"]
 
 

@@ -24,6 +24,8 @@ from zkcoord_command import (
 )
 from zkcoord_testkit import Kit
 
+pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
+
 COMMANDS = [["lock", "/a"], ["elect", "/a"], ["once", "--key", "k", "/a"]]
 # A script that starts the program, and is ended by a signal at once. Its exit code is 137.
 CRASHES = '"$@" 2>&- & kill -KILL $$'

@@ -1,8 +1,10 @@
+import pytest
 from conftest import TIMEOUT, Sandbox, eventually
 from zkcoord import Client
 from zkcoord_command import Running, call
 
 
+@pytest.mark.unix("supervising a command")
 def test_a_request_leaves_the_lock_held_and_force_passes_it_on(sandbox: Sandbox, client: Client) -> None:
     assert call(sandbox, "revoke", "/lock") == (0, "nobody holds /lock\n", "")
     with client.mutex("/lock").acquire() as guard:

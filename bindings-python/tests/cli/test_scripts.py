@@ -11,6 +11,8 @@ from conftest import TIMEOUT, Sandbox, eventually
 from zkcoord import Client
 from zkcoord_command import Running, await_end, environment, run, state, words
 
+pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
+
 
 def script(folder: Path, contents: bytes) -> str:
     file = folder / "job"

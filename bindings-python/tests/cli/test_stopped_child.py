@@ -3,7 +3,10 @@
 import subprocess
 import sys
 
+import pytest
 from conftest import TIMEOUT
+
+pytestmark = pytest.mark.unix("supervising a command")
 
 AS_ON_MACOS = """
 import os, signal

@@ -10,6 +10,8 @@ from conftest import TIMEOUT, Sandbox
 from zkcoord import Client
 from zkcoord_command import Running, environment, words
 
+pytestmark = pytest.mark.slow
+
 
 def shell(
     sandbox: Sandbox, redirection: str, *arguments: str, **more: str
@@ -28,6 +30,7 @@ def shell(
 
 
 @pytest.mark.parametrize("redirection", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-", ">/dev/full", "2>/dev/full"])
+@pytest.mark.unix("a shell")
 def test_a_locked_command_runs_whatever_its_streams_are(
     sandbox: Sandbox, tmp_path: Path, redirection: str
 ) -> None:
@@ -40,6 +43,7 @@ def test_a_locked_command_runs_whatever_its_streams_are(
 
 
 @pytest.mark.parametrize("redirection", [">/dev/full", ">&-"])
+@pytest.mark.unix("a shell")
 def test_a_result_that_cannot_be_written_is_reported(
     sandbox: Sandbox, client: Client, redirection: str
 ) -> None:
@@ -56,6 +60,7 @@ def test_a_result_that_cannot_be_written_is_reported(
     assert client.counter("/n").get() == 5
 
 
+@pytest.mark.unix("a shell")
 def test_a_command_that_needs_more_files_than_allowed_is_not_run(sandbox: Sandbox) -> None:
     command = words("lock", "/lock", "--", "echo", "run")
     limited = ["sh", "-c", 'ulimit -n 10; exec "$@"', "sh", *command]
@@ -67,6 +72,7 @@ def test_a_command_that_needs_more_files_than_allowed_is_not_run(sandbox: Sandbo
     )
 
 
+@pytest.mark.unix("a shell")
 def test_a_full_stderr_does_not_change_the_exit_code(sandbox: Sandbox) -> None:
     assert shell(sandbox, "2>/dev/full", "lock", "/l", "--", "no-such-command").returncode == 127
     assert shell(sandbox, "2>/dev/full", "inspect").returncode == 64
@@ -83,6 +89,7 @@ def test_a_reader_that_ends_ends_the_command_as_others(sandbox: Sandbox, client:
     assert watching.process.stderr.read() == ""
 
 
+@pytest.mark.unix("a shell")
 def test_an_identity_is_printed_under_any_locale(sandbox: Sandbox) -> None:
     coding = {"PYTHONIOENCODING": "ascii", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0", "LC_ALL": "C"}
     with zkcoord.connect(sandbox.hosts, identity="grün") as holder, holder.mutex("/l").acquire():

@@ -1,3 +1,4 @@
+import pytest
 from conftest import Sandbox, encrypted_key
 from zkcoord_command import call, run
 from zkcoord_testkit import ZooKeeper
@@ -20,10 +21,11 @@ def test_tls_options_encrypt_connections(secure: ZooKeeper) -> None:
     ran = call(sandbox, "--hosts", hosts, "--tls", *brief, "doctor", "/lock")
     assert ran.code == 1
     assert "fail  server" in ran.out
-    ran = call(sandbox, *known, "--tls-key", "/nowhere", "counter", "/n")
+    ran = call(sandbox, *known, "--tls-key", "/nowhere.pem", "counter", "/n")
     assert (ran.code, "/nowhere" in ran.err) == (64, True), ran
 
 
+@pytest.mark.unix("supervising a command")
 def test_the_password_of_a_key_is_not_passed_on_to_the_command(secure: ZooKeeper) -> None:
     sandbox, tls = Sandbox(secure), secure.tls
     known = ["--hosts", tls["hosts"] + sandbox.root, "--tls-ca", tls["ca"], "--tls-cert", tls["cert"]]

@@ -67,6 +67,7 @@ def test_invalid_usage_is_reported(sandbox: Sandbox, arguments: list[str], messa
     assert (code, out, json.loads(err)["error"]["code"]) == (64, "", "INVALID_ARGUMENT")
 
 
+@pytest.mark.unix("supervising a command")
 def test_a_path_that_is_not_valid_utf8_is_refused(sandbox: Sandbox) -> None:
     ran = run(sandbox, "lock", b"/lo\xffck", "--", "true")
     assert (ran.code, ran.out) == (64, "")
@@ -109,6 +110,7 @@ def test_the_timeout_includes_connecting(options: list[str], seconds: str) -> No
     assert f"could not connect within {seconds} s" in ran.err
 
 
+@pytest.mark.unix("supervising a command")
 def test_credentials_come_from_a_file_or_the_environment(
     sandbox: Sandbox, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -131,6 +133,7 @@ def test_credentials_among_the_hosts_are_refused_and_not_shown(command: list[str
     assert "s3cret" not in ran.out + ran.err
 
 
+@pytest.mark.unix("a shell")
 def test_the_installed_script_runs(sandbox: Sandbox) -> None:
     script = Path(sys.executable).with_name("zkcoord")
     ran = subprocess.run(
@@ -139,6 +142,7 @@ def test_the_installed_script_runs(sandbox: Sandbox) -> None:
     assert (ran.returncode, ran.stdout, ran.stderr) == (0, "1\n", "")
 
 
+@pytest.mark.unix("a shell")
 def test_a_closed_stdout_is_not_an_error(sandbox: Sandbox) -> None:
     command = f"{sys.executable} -W error -m zkcoord counter /n; echo $? >&2"
     ran = subprocess.run(

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from unittest import mock
 
+import pytest
 from conftest import SESSION_TIMEOUT, TIMEOUT, Sandbox, eventually
 from zkcoord.cli import main
 
@@ -78,6 +79,8 @@ def call(sandbox: Sandbox | None, *arguments: str, **more: str) -> Ran:
             code = main(arguments)
         except SystemExit as ended:
             code = int(ended.code or 0)
+    if sys.platform == "win32" and "--" in arguments and "which Windows lacks" in err.getvalue():
+        pytest.skip("needs Unix: supervising a command")
     return Ran(code, out.getvalue(), err.getvalue())
 
 

@@ -3,6 +3,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from conftest import TIMEOUT
 
 
@@ -31,6 +32,7 @@ def _pytest(folder: Path, tests: str, **environment: str) -> "subprocess.Complet
     )
 
 
+@pytest.mark.unix("a shell")
 def test_pytest_finds_the_fixtures(tmp_path: Path) -> None:
     ran = _pytest(
         tmp_path,
@@ -69,4 +71,5 @@ def test_alone():
 def test_without_java_the_fixtures_use_the_memory_server_and_say_so(tmp_path: Path) -> None:
     ran = _pytest(tmp_path, "def test_one(zookeeper_hosts): pass", PATH="/nowhere", JAVA_HOME="")
     assert ran.returncode == 0, ran.stdout + ran.stderr
-    assert "used the in-memory server (a ZooKeeper server needs Java" in ran.stdout
+    why = "these servers need a shell" if sys.platform == "win32" else "a ZooKeeper server needs Java"
+    assert f"used the in-memory server ({why}" in ran.stdout

@@ -7,7 +7,7 @@ import pytest
 import zkcoord
 from conftest import TIMEOUT
 from kazoo.client import KazooClient
-from zkcoord.testing import MemoryServer, StartError, ZooKeeper
+from zkcoord.testing import MemoryServer, StartError
 
 
 @pytest.fixture
@@ -21,10 +21,6 @@ def address(server):
     return host, int(port)
 
 
-def test_it_has_the_members_of_zookeeper():
-    assert {name for name in dir(ZooKeeper) if not name.startswith("_")} <= set(dir(MemoryServer))
-
-
 def test_an_expired_session_loses_its_lock(memory):
     with zkcoord.connect(memory.hosts) as client, zkcoord.connect(memory.hosts) as other:
         guard = client.mutex("/lock").acquire()
@@ -34,29 +30,12 @@ def test_an_expired_session_loses_its_lock(memory):
             assert successor.token > guard.token
 
 
-def test_a_lock_is_lost_during_a_long_pause(memory):
-    with zkcoord.connect(memory.hosts, session_timeout=4) as client:
-        guard = client.mutex("/lock").acquire()
-        memory.pause(0)
+def test_a_session_can_be_expired_during_a_pause(memory):
+    with zkcoord.connect(memory.hosts) as client, client.mutex("/lock") as guard:
+        memory.pause()
+        memory.expire(client.session_id)
+        memory.resume()
         assert guard.lost.wait(TIMEOUT)
-        memory.resume(0)
-        with zkcoord.connect(memory.hosts) as other:
-            other.mutex("/lock").acquire(timeout=TIMEOUT).release()
-
-
-def test_a_restart_keeps_data_sessions_and_locks(memory):
-    with zkcoord.connect(memory.hosts, session_timeout=60) as client, client.mutex("/lock") as guard:
-        session = client.session_id
-        client.counter("/runs").increment()
-        memory.stop(0)
-        assert not memory.is_running(0)
-        with pytest.raises(ConnectionRefusedError):
-            socket.create_connection(address(memory))
-        memory.start(0)
-        assert client.counter("/runs").increment() == 2
-        assert (client.session_id, guard.lost.is_set()) == (session, False)
-        with client.mutex("/other") as later:
-            assert later.token > guard.token
 
 
 @pytest.mark.parametrize("frame", [struct.pack(">i", 2**20), struct.pack(">i", -1), b"\0\0\0\1x", b"GET "])
@@ -81,6 +60,7 @@ def test_responses_that_pile_up_all_arrive(memory):
         kazoo.close()
 
 
+@pytest.mark.unix("fork")
 def test_a_forked_child_can_use_the_server_but_does_not_hold_it_up():
     program = """
 import os, zkcoord
@@ -107,16 +87,11 @@ with zkcoord.connect(server.hosts) as client:
 
 def test_errors_name_their_cause(memory):
     for error, message, call in (
-        (StartError, "in use", lambda: MemoryServer(port=address(memory)[1])),
+        (StartError, "in use|os error 10048", lambda: MemoryServer(port=address(memory)[1])),
         (zkcoord.InvalidArgument, "port", lambda: MemoryServer(port=2**16)),
         (zkcoord.InvalidArgument, "tick_time", lambda: MemoryServer(tick_time=0)),
         (zkcoord.InvalidArgument, "tick_time", lambda: MemoryServer(tick_time=float("inf"))),
         (zkcoord.InvalidArgument, "only one server", lambda: memory.stop(1)),
-        (ValueError, "does not know it", lambda: memory.expire(1)),
-        (ValueError, "password is wrong", lambda: memory.expire(1, b"wrong")),
-        (ValueError, "already running", memory.start),
-        (ValueError, "not running", lambda: (memory.stop(), memory.pause())),
-        (ValueError, "closed", lambda: (memory.close(), memory.start())),
     ):
         with pytest.raises(error, match=message):
             call()

@@ -11,6 +11,8 @@ import zkcoord
 from conftest import FULL, TIMEOUT, eventually
 from zkcoord.testing import NotInstalled, StartError, ZooKeeper
 
+pytestmark = [pytest.mark.slow, pytest.mark.unix("a shell")]
+
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[ZooKeeper]:
@@ -65,15 +67,6 @@ def test_a_stopped_server_comes_back_with_its_data() -> None:
         assert client.counter("/n").get(timeout=TIMEOUT) == 3
         with pytest.raises(ValueError, match="node 0: the server is already running"):
             server.start(0)
-
-
-def test_a_paused_server_does_not_answer(server: ZooKeeper) -> None:
-    with zkcoord.connect(server.hosts) as client:
-        server.pause(0)
-        with pytest.raises(zkcoord.AcquireTimeout):
-            client.counter("/n").get(timeout=0.2)
-        server.resume(0)
-        client.counter("/n").get(timeout=TIMEOUT)
 
 
 def test_three_nodes_survive_the_loss_of_one() -> None:

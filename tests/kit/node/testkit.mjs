@@ -4,6 +4,7 @@
 
 import { spawn } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
@@ -22,6 +23,16 @@ export function findProgram() {
   return built[0]
 }
 
+/** Starts the kit, or has tests/kit/python/relay.py start it. */
+function start(program) {
+  const [port, token] = process.env.ZKCOORD_TESTKIT_RELAY?.split(' ') ?? []
+  // Detached, because Ctrl-C is meant for the tests, which close the kit when they end.
+  if (!port) return spawn(program ?? findProgram(), { stdio: ['pipe', 'pipe', 'inherit'], detached: true })
+  const peer = connect({ port: Number(port), host: '127.0.0.1', noDelay: true })
+  peer.write(token)
+  return Object.assign(peer, { stdin: peer, stdout: peer })
+}
+
 /** One running `zkcoord-testkit`. */
 export class Kit {
   #process
@@ -30,9 +41,8 @@ export class Kit {
   #waiting = new Map()
   #lastId = 0
 
-  constructor(program = findProgram()) {
-    // Detached, because Ctrl-C is meant for the tests, which close the kit when they end.
-    this.#process = spawn(program, { stdio: ['pipe', 'pipe', 'inherit'], detached: true })
+  constructor(program) {
+    this.#process = start(program)
     this.#ended = new Promise((resolve) => {
       const end = () => {
         this.#hasEnded = true

@@ -16,10 +16,10 @@ for name in list(os.environ):
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 # For the servers of zkcoord.testing.
 os.environ.setdefault("ZOOKEEPER_HOME", str(ROOT / ".build/zookeeper"))
-os.environ["PATH"] = f"{ROOT}/.build/venv/bin:{ROOT}/.build/bin:{os.environ['PATH']}"
+os.environ["PATH"] = os.pathsep.join([f"{ROOT}/.build/venv/bin", f"{ROOT}/.build/bin", os.environ["PATH"]])
 
 # nohup and `&` ignore signals. Children inherit that, but get the default action for a signal with a handler.
-for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM):
+for number in (it for it in signal.Signals if it.name in ("SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM")):
     if signal.getsignal(number) == signal.SIG_IGN:
         signal.signal(number, signal.default_int_handler if number == signal.SIGINT else lambda *_: None)
 

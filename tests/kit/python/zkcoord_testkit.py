@@ -18,6 +18,7 @@ import itertools
 import json
 import os
 import queue
+import socket
 import subprocess
 import threading
 from dataclasses import dataclass
@@ -64,17 +65,24 @@ class Kit(_Closing):
     """A running ``zkcoord-testkit``. Several threads may use it."""
 
     def __init__(self, program: str | None = None) -> None:
-        self._process = subprocess.Popen(
-            [program or find_program()],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            text=True,
-            # Ctrl-C must only reach the tests, which close the kit when they have finished.
-            start_new_session=True,
-        )
-        assert self._process.stdin is not None
-        assert self._process.stdout is not None
-        self._stdin, self._stdout = self._process.stdin, self._process.stdout
+        if relay := os.environ.get("ZKCOORD_TESTKIT_RELAY"):  # see relay.py
+            port, token = relay.split()
+            self._process = None
+            with socket.create_connection(("127.0.0.1", int(port))) as peer:
+                peer.sendall(token.encode())
+                self._stdin, self._stdout = (peer.makefile(mode, encoding="utf-8") for mode in ("w", "r"))
+        else:
+            self._process = subprocess.Popen(
+                [program or find_program()],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                text=True,
+                # Ctrl-C must only reach the tests, which close the kit when they have finished.
+                start_new_session=True,
+            )
+            assert self._process.stdin is not None
+            assert self._process.stdout is not None
+            self._stdin, self._stdout = self._process.stdin, self._process.stdout
         self._ids = itertools.count(1)
         self._lock = threading.Lock()
         self._waiting: dict[int, queue.SimpleQueue[dict[str, Any]]] = {}
@@ -136,7 +144,8 @@ class Kit(_Closing):
         with contextlib.suppress(TestkitError, OSError):  # the kit may have ended already
             self.call("exit")
         self._stdin.close()
-        self._process.wait(30)
+        if self._process:
+            self._process.wait(30)
 
     def _read(self) -> None:
         for line in self._stdout:
