@@ -3,18 +3,18 @@
 suites := house rust rustdoc c headers libzkcoord python tooz node packages releases plain languages prometheus threads simulation
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test check test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix simulate faults fuzz clean
+.PHONY: help setup demo test check test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix platforms simulate faults fuzz clean
 
 ##@ Start here
 help:         ## List the targets
 	@awk -f .ci/tools/help.awk $(MAKEFILE_LIST)
 setup:        ## Fetch what building and testing need into .build; needs no root
-	@.ci/setup.sh
+	@.ci/setup.sh tests check
 demo:         ## Start a server, and let four languages contend for one lock
 	@.ci/suites/demo.sh
-test: setup   ## Test every behaviour once, in all languages; the last line is "N passed, M failed"
+test:         ## Run the quick tests in all languages; the last line is "N passed, M failed"
 	@.ci/test.sh test
-check: setup  ## Run linters, type checkers and the simulator, and check documents, packages and compatibility
+check:        ## Run the slow tests, linters, type checkers and the simulator, and check documents, packages and compatibility
 	@.ci/test.sh check
 test-full: setup ## Both, with long runs, valgrind, the optimized packages, other servers and the guide
 	@.ci/test.sh full
@@ -69,6 +69,8 @@ bench-counts: setup ## Count the instructions and allocations of each operation
 	@.ci/bench.sh counts
 matrix: setup ## Test against ZooKeeper 3.5, 3.6, 3.8, 3.9 and imitations of ClickHouse Keeper (VERSIONS="3.5.9 keeper-25" for some of it)
 	@.ci/suites/matrix.sh $(VERSIONS)
+platforms:    ## Test Windows under Wine and free-threaded Python, and link for macOS (PLATFORMS="windows" for some of it)
+	@.ci/suites/platforms.sh $(PLATFORMS)
 simulate:     ## Search for faults on virtual time (MINUTES=30 WORKLOAD=), or print the history of one run (SEED= WORKLOAD= MESSAGES=yes)
 	@.ci/suites/simulation.sh $(if $(WORKLOAD),--workload $(WORKLOAD)) $(if $(MESSAGES),--messages) \
 		$(if $(SEED),--seed $(SEED),--from $$(date +%s)000 --seconds $$((60 * $(or $(MINUTES),30))))

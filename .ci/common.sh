@@ -3,6 +3,8 @@
 # shellcheck shell=bash disable=SC2034 # the variables are for the suites
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+# On other systems, whose bash may not even parse this file, the setup stops with advice.
+[ "$(uname -s)" = Linux ] || exec .ci/setup.sh
 
 # The user's settings for zkcoord must not reach the tests. With --with-server, a suite has called itself, and they are the kit's.
 if [ "${1:-}" != --with-server ]; then
@@ -115,6 +117,7 @@ workspace() { PYO3_BUILD_EXTENSION_MODULE=1 PYO3_NO_PYTHON=1 cargo "$1" --worksp
 
 # nextest WORKSPACE ARGUMENT...: runs Rust tests, and adds their results. Each has its own process, so the kit starts the shared servers.
 nextest() {
+    .ci/setup.sh nextest
     PYO3_BUILD_EXTENSION_MODULE=1 PYO3_NO_PYTHON=1 count_report "$1/target/nextest/default/junit.xml" \
         "$kit" run --tls -- "$kit" run -- \
         cargo nextest run --manifest-path "$1/Cargo.toml" --config-file .config/nextest.toml --locked --workspace --tests "${@:2}"

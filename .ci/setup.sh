@@ -3,19 +3,22 @@
 # needs no root. The Makefile runs it before everything else; it is fast when nothing is missing.
 #
 #     .ci/setup.sh            what `make test` needs
-#     .ci/setup.sh PART...    only these: demo, zookeeper, abidiff, doxygen, haproxy, other-targets, prometheus
+#     .ci/setup.sh PART...    only these: tests, demo, zookeeper, nextest, abidiff, doxygen, haproxy, other-targets, prometheus;
+#                             after tests: check, dist, newest-python, windows, macos, free-threaded
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source .ci/tools/debian.sh
+source .ci/tools/conda.sh
 
 CARGO_AT_LEAST=1.88
 PYTHON_AT_LEAST=3.11
 NODE_AT_LEAST=20.19
 # The oldest supported Rust can build this version.
 NEXTEST=0.9.114
+NEXTEST_BINARY=0.9.132
+NEWEST_PYTHON=3.14.7
 
 venv=.build/venv
-requirements=.ci/tools/requirements.txt
 node_package=bindings-node
 
 say() { echo "setup: $*" >&2; }
@@ -51,39 +54,93 @@ check_toolchains() {
 # .ci/common.sh points ZOOKEEPER_HOME at the folder that this script fills.
 has_own_zookeeper() { [[ -n ${ZOOKEEPER_CLASSPATH:-} || ${ZOOKEEPER_HOME:-$PWD/.build/zookeeper} != "$PWD/.build/zookeeper" ]]; }
 
-install_nextest() {
+has_nextest() {
     local version
     version=$(PATH=$PWD/.build/bin:$PATH cargo-nextest --version 2>/dev/null | awk 'NR == 1 { print $2 }') || true
-    ! at_least "${version:-0}" $NEXTEST || return 0
+    at_least "${version:-0}" $NEXTEST
+}
+
+fetch_nextest() {
+    have micromamba && conda_create nextest cargo-nextest=$NEXTEST_BINARY && ln -sf ../conda/nextest/bin/cargo-nextest .build/bin
+}
+
+build_nextest() {
     say "building cargo-nextest $NEXTEST into .build/bin; https://nexte.st has binaries that save these minutes"
     env -u CARGO_TARGET_DIR CARGO_PROFILE_DEV_DEBUG=false cargo install --quiet --locked --debug --root .build \
         --no-default-features --features default-no-update cargo-nextest@$NEXTEST
 }
 
-# Installs the Python tools into their own environment, again whenever the requirements, python3 or the folder change.
-install_python_tools() {
-    local stamp=$venv/stamp wanted
-    wanted=$(python3 --version && pwd && cat $requirements)
-    [ "$(cat $stamp 2>/dev/null)" != "$wanted" ] || return 0
-    say "installing the Python tools of $requirements into $venv"
-    [ "$(head -n 2 $stamp 2>/dev/null)" = "$(head -n 2 <<<"$wanted")" ] || python3 -m venv --clear $venv
-    $venv/bin/python -m pip install --quiet --disable-pip-version-check -r $requirements >&2
-    # The first run of pyright fetches its npm package.
-    $venv/bin/pyright --version >/dev/null
-    echo "$wanted" >$stamp
+# make_venv FOLDER PYTHON: makes an environment, again whenever that Python or the folder change.
+make_venv() {
+    local wanted
+    wanted=$("$2" --version && pwd)
+    [ "$(head -n 2 "$1/stamp" 2>/dev/null)" != "$wanted" ] || return 0
+    "$2" -m venv --clear "$1"
+    echo "$wanted" >"$1/stamp"
 }
 
-# Leaves what `maturin develop` would, which selects other features and so would compile the core once more.
+# install_requirements VENV FILE: installs a file of .ci/tools, again whenever it changes.
+install_requirements() {
+    ! cmp -s ".ci/tools/$2" "$1/$2" || return 0
+    say "installing the Python tools of .ci/tools/$2 into $1"
+    "$1/bin/python" -m pip install --quiet --disable-pip-version-check -r ".ci/tools/$2" >&2
+    # The first run of pyright fetches its npm package.
+    [ ! -e "$1/bin/pyright" ] || "$1/bin/pyright" --version >/dev/null
+    cp ".ci/tools/$2" "$1"
+}
+
+install_newest_python() {
+    local python=python${NEWEST_PYTHON%.*}
+    if ! "$python" --version &>/dev/null; then
+        have micromamba || say "missing: $python. Put it on the PATH, or let micromamba fetch it"
+        conda_create python python=$NEWEST_PYTHON python-gil
+        python=$conda/python/bin/python
+    fi
+    make_venv $venv-newest "$python"
+    install_requirements $venv-newest requirements.txt
+    link_python_package $venv-newest
+}
+
+# install_portable_tools PYTHON PIP_ARGUMENT...: installs the test tools that every platform has, in their pinned versions.
+install_portable_tools() {
+    "$1" -m pip install --quiet --disable-pip-version-check -r <(grep -vE '^(maturin|gevent|eventlet)=' .ci/tools/requirements.txt) "${@:2}" >&2
+}
+
+install_cross_rust() {
+    conda_create rust rust{,-src,-std-x86_64-unknown-linux-gnu,-std-aarch64-apple-darwin}=1.96.0 --no-deps
+}
+
+install_windows() {
+    local site=$conda/windows/Lib/site-packages sqlite=$node_package/node_modules/@libsql/win32-x64-msvc version
+    conda_create windows python=3.13.15 nodejs=22.22.2 --platform win-64
+    # Wine and MinGW find their parts by relative paths, so none may be left to the system.
+    unpack windows install --download-only --reinstall --no-install-recommends wine64 libwine libz-mingw-w64 nasm \
+        gcc-mingw-w64-x86-64-win32 binutils-mingw-w64-x86-64 mingw-w64-{common,x86-64-dev}
+    ln -sf x86_64-w64-mingw32-gcc-win32 "$debian/windows/usr/bin/x86_64-w64-mingw32-gcc"
+    cp -u "$debian"/windows/usr/{x86_64-w64-mingw32/lib/zlib1.dll,lib/x86_64-linux-gnu/wine/x86_64-windows}
+    ln -sf wineserver64 "$debian/windows/usr/lib/wine/wineserver"
+    # pip evaluates markers for this system, so it would leave out colorama and tzdata.
+    [ "$site/pytest" -nt .ci/tools/requirements.txt ] ||
+        install_portable_tools $venv/bin/python --target "$site" --upgrade --no-compile --platform win_amd64 --python-version 3.13 \
+            --only-binary :all: -c .ci/tools/requirements-check.txt fastapi httpx2 colorama==0.4.6 tzdata==2025.2
+    # The tutorial's database.
+    [ ! -e $sqlite/package.json ] || return 0
+    version=$(node --print "require('./$node_package/package.json').devDependencies.libsql")
+    mkdir -p $sqlite
+    tar -xzf ".build/$(npm pack --silent --pack-destination .build "@libsql/win32-x64-msvc@$version")" -C $sqlite --strip-components 1
+}
+
+# link_python_package VENV: leaves what `maturin develop` would, which selects other features and so would compile the core once more.
 link_python_package() {
-    local site script=.build/venv/bin/zkcoord
-    site=$(echo .build/venv/lib/python3*/site-packages)
-    [ bindings-python/pyproject.toml -nt $script ] || [ Cargo.toml -nt $script ] || return 0
+    local site script=$1/bin/zkcoord
+    site=$(echo "$1"/lib/python3*/site-packages)
+    [ bindings-python/pyproject.toml -nt "$script" ] || [ Cargo.toml -nt "$script" ] || return 0
     rm -rf "$site"/zkcoord-*.dist-info
     $venv/bin/maturin pep517 write-dist-info --quiet --manifest-path bindings-python/Cargo.toml --metadata-directory "$site" \
         &>.build/maturin.log || { cat .build/maturin.log >&2 && return 1; }
     echo "$PWD/bindings-python/python" >"$site/zkcoord.pth"
-    printf '#!%s\nimport sys\nfrom zkcoord.cli import main\nsys.exit(main())\n' "$PWD/.build/venv/bin/python" >$script
-    chmod +x $script
+    printf '#!%s\nimport sys\nfrom zkcoord.cli import main\nsys.exit(main())\n' "$PWD/$1/bin/python" >"$script"
+    chmod +x "$script"
 }
 
 # Installs the npm packages, again whenever the lock file or Node change.
@@ -103,7 +160,12 @@ install_typescript() {
     npm ci --ignore-scripts --no-audit --no-fund --loglevel=error >&2
 }
 
-mkdir -p .build
+[ "$(uname -s)" = Linux ] || {
+    say "the demo and the tests need Linux. Use WSL or the container of .devcontainer, or install zkcoord as README.md says"
+    exit 1
+}
+
+mkdir -p .build/bin
 # Suites that run side by side share apt's cache.
 exec {lock}>.build/setup.lock
 flock $lock
@@ -118,10 +180,28 @@ for part in "${@:-tests}"; do
         provide fish fish fish-common
         # fish uses the functions beside its program only if etc is there too.
         [ ! -d "$debian/fish" ] || ln -sfn ../etc "$debian/fish/usr/etc"
-        install_nextest
-        install_python_tools
-        link_python_package
+        # `make test` does without it rather than compile it.
+        has_nextest || fetch_nextest || true
+        make_venv $venv python3
+        install_requirements $venv requirements.txt
+        link_python_package $venv
         install_node_tools
+        ;;
+    nextest) has_nextest || fetch_nextest || build_nextest ;;
+    check | dist) install_requirements $venv "requirements-$part.txt" ;;
+    newest-python) install_newest_python ;;
+    windows)
+        install_cross_rust
+        install_windows
+        ;;
+    macos)
+        install_cross_rust
+        install_requirements $venv requirements-dist.txt
+        ;;
+    free-threaded)
+        conda_create free-threaded python=$NEWEST_PYTHON python-freethreading
+        make_venv $venv-free-threaded "$conda/free-threaded/bin/python"
+        install_portable_tools $venv-free-threaded/bin/python
         ;;
     demo)
         check_toolchains gcc

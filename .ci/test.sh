@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Runs the suites of some targets from one debug build, and prints one line over all of them at the end: "N passed, M failed".
 #
-#     .ci/test.sh test     behaviour, in all languages, against real servers
-#     .ci/test.sh check    linters, types, documents, the simulator, thread orders, the installed library, the plain crate and the releases
+#     .ci/test.sh test     the quick tests of behaviour, in all languages, against real servers
+#     .ci/test.sh check    the other tests, the newest Python, linters, types, documents, the simulator, thread orders,
+#                          the installed library, the plain crate and the releases
 #     .ci/test.sh full     both in their long forms; also valgrind, the optimized packages, other servers, the guide and the site
 #
 # Each suite writes to .build/logs, and ends with a line "<name>: N passed, M failed". One without that line has failed.
@@ -11,11 +12,12 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 # A suite is a script of .ci/suites with its arguments. Those with servers wait for much of their time, so they run side by side.
 target_test() {
-    suites 3 rust python c node languages demo
-    suites 1 "rust timed" "python timed"
+    suites 3 {python,rust,node,c,languages}" quick" demo
 }
 
 target_check() {
+    suites 3 "python newest" {rust,python,c,languages,node}" slow"
+    suites 1 "rust timed" "python timed"
     # Two suites compare this build with the releases, which they take from the history.
     [ "$(git rev-parse --is-shallow-repository)" != true ] || git fetch --quiet --unshallow --tags
     (
@@ -64,7 +66,7 @@ run_suite() {
     grep '^skipped: ' "$logs/$name.log" >>"$results/skipped" || true
     # The ticks of all children that this shell has waited for.
     cpu=$(awk '{ print int(($16 + $17) / 100) }' "/proc/$shell/stat")
-    printf '%-13s %5d passed, %d failed, %4d s, %4d s of CPU\n' "$1" "$passed" "$failed" $((SECONDS - started)) "$cpu" | tee -a "$results/summary"
+    printf '%-15s %5d passed, %d failed, %4d s, %4d s of CPU\n' "$1" "$passed" "$failed" $((SECONDS - started)) "$cpu" | tee -a "$results/summary"
 }
 
 # suites N SUITE...: runs N of them at a time.
@@ -92,6 +94,7 @@ report_slowest() {
 rm -rf "$results"
 mkdir -p "$results"
 .ci/setup.sh
+[[ $* != *check* ]] || .ci/setup.sh newest-python check nextest
 
 echo "==> building"
 if ! .ci/build.sh --tests >"$logs/build.log" 2>&1; then
@@ -100,7 +103,7 @@ if ! .ci/build.sh --tests >"$logs/build.log" 2>&1; then
     exit 1
 fi
 export ZKCOORD_BUILT=yes
-printf '%-37s %4d s\n' build $SECONDS | tee "$results/summary"
+printf '%-39s %4d s\n' build $SECONDS | tee "$results/summary"
 
 echo "==> testing; the logs are in .build/logs"
 for name in "${@:-test}"; do "target_$name"; done

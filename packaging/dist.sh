@@ -5,6 +5,8 @@
 #     packaging/dist.sh [TARGET]...    by default all targets
 source "$(dirname "${BASH_SOURCE[0]}")/../.ci/common.sh"
 
+.ci/setup.sh tests dist
+
 GLIBC=2.17
 
 dist=$PWD/dist

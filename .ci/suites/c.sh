@@ -2,13 +2,20 @@
 # Compiles and runs the programs of tests/c with the debug build of libzkcoord, against a real server.
 #
 #     .ci/suites/c.sh            runs all programs with the sanitizers; in the full tier also plain
+#     .ci/suites/c.sh quick|slow the part of that for `make test`, or the rest
 #     .ci/suites/c.sh NAME...    runs only these programs
 #     .ci/suites/c.sh valgrind   runs the plain programs under valgrind, which needs the processors for itself
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 programs=$target/c-tests
 selection=(--parallel 3 --exclude-regex valgrind)
-if [ "${1:-}" = valgrind ]; then
+quick=(mutex counters async wrapper)
+if [ "${1:-}" = quick ]; then
+    set -- "${quick[@]}"
+elif [ "${1:-}" = slow ]; then
+    shift
+    selection[3]+="|^($(tr ' ' '|' <<<"${quick[*]}"))[.]"
+elif [ "${1:-}" = valgrind ]; then
     shift
     export ZKCOORD_FULL=1
     selection=(--parallel 2 --exclude-regex '[.](asan|tsan|plain)$')

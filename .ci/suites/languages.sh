@@ -2,14 +2,24 @@
 # Programs in all languages share locks, leaders, shards and jobs, and must behave alike. See tests/languages/README.md.
 #
 #     .ci/suites/languages.sh [TEST]...    TEST is kill, election, shards, outcomes, stopping or service; the default is all of them
+#     .ci/suites/languages.sh quick|slow   the part of that for `make test`, or the rest
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
+
+quick=(kill election shards)
+slow=(outcomes stopping service)
+case ${1:-} in
+quick) set -- "${quick[@]}" ;;
+slow) set -- "${slow[@]}" ;;
+'') set -- "${quick[@]}" "${slow[@]}" ;;
+esac
 
 build
 for program in contender candidate worker; do
     "${c11[@]}" "${warnings[@]}" -Iinclude "tests/languages/$program.c" -o "$target/debug/$program-c" \
         -pthread -L"$target/debug" -lzkcoord -Wl,-rpath,"$target/debug"
 done
-for program in outcomes stopping service; do
+for program in "$@"; do
+    [ -e "tests/languages/$program/main.cpp" ] || continue
     "${cpp17[@]}" "${warnings[@]}" -Iinclude "tests/languages/$program/main.cpp" -o "$target/debug/$program-cpp" \
         -pthread -L"$target/debug" -lzkcoord -Wl,-rpath,"$target/debug"
 done
@@ -18,7 +28,6 @@ export CONTENDER_C=$target/debug/contender-c CONTENDER_PYTHON=$PWD/.build/venv/b
 export CANDIDATE_C=$target/debug/candidate-c CANDIDATE_RUST=$target/debug/candidate-rust WORKER_C=$target/debug/worker-c
 export OUTCOMES_RUST=$target/debug/outcomes-rust OUTCOMES_CPP=$target/debug/outcomes-cpp SERVICE_CPP=$target/debug/service-cpp
 export STOPPING_RUST=$target/debug/stopping-rust STOPPING_CPP=$target/debug/stopping-cpp
-[ $# -gt 0 ] || set -- kill election shards outcomes stopping service
 for test in "$@"; do
     count "$test" node --test --test-reporter=spec "tests/languages/$test.test.mjs"
 done

@@ -64,6 +64,7 @@ check_shell() {
 }
 fix_shell() { shell_files | xargs shfmt --write; }
 
+.ci/setup.sh tests check
 action=check
 if [ "${1:-}" = --fix ]; then
     action=fix

@@ -2,6 +2,7 @@
 # Runs the tests and the examples in Node against real servers.
 #
 #     .ci/suites/node.sh                       all of that, with the debug build
+#     .ci/suites/node.sh quick|slow            the part of that for `make test`, or the rest
 #     .ci/suites/node.sh check                 tests the types, packs the package, and tries the tarball
 #     .ci/suites/node.sh test mutex            only bindings-node/test/mutex.test.ts
 #     .ci/suites/node.sh test mutex timeout    of that file only the tests whose names match the pattern
@@ -9,6 +10,8 @@ source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 package=bindings-node
 report=$logs/node-tests.xml
+# The random searches, and all files that run code of the documents.
+slow='fuzz|storm|docs|frameworks|readme|run_loops|testing|tutorial'
 
 say() { echo "node: $*" >&2; }
 # Runs a tool of the package, in the package.
@@ -58,8 +61,13 @@ tool tsc --project test
 if [ "${1:-}" = test ]; then
     run_tests ${3:+--test-name-pattern="$3"} "dist-test/$2.test.js"
 else
-    run_tests "$PWD/$package"/dist-test/*.test.js
-    check python3 .ci/docs/guide.py --tested js
-    run_examples examples/*.mjs
+    files=()
+    for file in "$PWD/$package"/dist-test/*.test.js; do
+        if [[ $file =~ /($slow)\.test\.js$ ]]; then part=slow; else part=quick; fi
+        [ "${1:-$part}" != $part ] || files+=("$file")
+    done
+    run_tests "${files[@]}"
+    [ "${1:-}" = quick ] || check python3 .ci/docs/guide.py --tested js
+    [ "${1:-}" = slow ] || run_examples examples/*.mjs
 fi
 finish node

@@ -6,6 +6,8 @@
 #     .ci/suites/packages.sh --built    tries those in dist/; other targets run under qemu or musl's loader
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
+.ci/setup.sh tests dist
+
 own=linux-x64-gnu
 dist=$PWD/dist
 programs=$PWD/tests/distribution/packages

@@ -2,6 +2,8 @@
 # Runs the tests and the examples in Python against real servers.
 #
 #     .ci/suites/python.sh                              the tests of behaviour that are not marked as timed, and the examples
+#     .ci/suites/python.sh quick|slow                   the part of that for `make test`, or the rest
+#     .ci/suites/python.sh newest                       those tests on the newest Python
 #     .ci/suites/python.sh timed                        the timed tests, which need a quiet machine
 #     .ci/suites/python.sh check                        the code of the documents, the stub and the source distribution
 #     .ci/suites/python.sh test [PYTEST_ARGUMENT]...    only pytest, in bindings-python: test tests/test_mutex.py
@@ -12,6 +14,9 @@ report=$logs/python${1:+-$1}.xml
 documents=("$package"/tests/test_{readme,docs,frameworks}.py)
 
 run_tests() { count_report "$report" pytest --quiet --junit-xml "$report" "$@"; }
+
+# run_behaviour [MARKERS]: each process has a server of its own.
+run_behaviour() { run_tests --numprocesses 3 --dist loadfile -m "not timed${1:+ and $1}" "${documents[@]/#/--ignore=}"; }
 
 # Notes which blocks of the documents the tests run, for .ci/docs/guide.py.
 note_blocks() {
@@ -39,15 +44,20 @@ test)
     exec pytest "${@#"$package"/}"
     ;;
 check)
+    .ci/setup.sh check
     note_blocks
     run_tests "${documents[@]}"
     check python3 .ci/docs/guide.py --tested python
     check python -m mypy.stubtest zkcoord._zkcoord
     check sources_are_whole
     ;;
+newest)
+    .ci/setup.sh newest-python
+    PATH=$PWD/.build/venv-newest/bin:$PATH run_behaviour
+    ;;
+slow) run_behaviour slow ;;
 *)
-    # Each process has a server of its own.
-    run_tests --numprocesses 3 --dist loadfile -m 'not timed' "${documents[@]/#/--ignore=}"
+    run_behaviour "${1:+not slow}"
     run_examples examples/*.py
     ;;
 esac

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs the tests in Rust, of core, ffi, test kit and transport, and the examples. The full tier adds the ignored tests.
 #
-#     .ci/suites/rust.sh                  all of that, except the next two groups
+#     .ci/suites/rust.sh                  all of that, except the groups check and timed
+#     .ci/suites/rust.sh quick|slow       the part of that for `make test`, or the rest
 #     .ci/suites/rust.sh check            the random searches and the tests of scale, a few at a time
 #     .ci/suites/rust.sh timed            the tests whose names begin with timed_, which need a quiet machine
 #     .ci/suites/rust.sh test FILTER...   the tests that these arguments of nextest select
@@ -10,8 +11,35 @@ source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 searches='binary_id(/storm|conformance/) | test(/no_forged_answer_ends|^linearizability::histories|^exactly_once::every_add/)'
 # These must get through thousands of requests within a window or a short session, which they cannot do beside the other suites.
 scale='binary(idle) | binary(memory) | test(/^(load|counter_crowded)::|leaves_a_backlog|with_another_buffer|keeps_no_more_records/)'
+usual="not (test(::timed_) | $searches | $scale)"
+# Most tests that start a JVM are in these modules and programs.
+own_servers=(containers group_commit lease new_paths placeholders sasl scenarios server_versions stored tls tls_files)
+slow="binary(/^(faults|interop|processes)$/) | package(zkcoord-testkit) | binary(core) & test(/^($(tr ' ' '|' <<<"${own_servers[*]}"))::/)"
+# The quick part keeps faults of the proxy, a leader failure, a partition, TLS and Curator.
+samples=(lost_guards:: reconnect:: counter_sessions:: eight_waiters_survive_the_leader holders_beside_a_replaced_leader
+    tls::a_client_with_a_certificate_locks_and_counts curators_mutexes_and_ours)
+slow="($slow) - test(/$(tr ' ' '|' <<<"${samples[*]}")/)"
 ! is_full || long=(--run-ignored all)
 
+# cargo_test ARGUMENT...: runs tests without nextest, and adds their results.
+cargo_test() {
+    local log=$logs/cargo-test.log
+    workspace test --locked --no-fail-fast "$@" --test-threads 8 2>&1 | tee "$log" || add 0 1
+    add "$(awk '/^test result/ { sum += $4 } END { print sum + 0 }' "$log")" 0
+}
+
+quick_tests() {
+    if command -v cargo-nextest >/dev/null; then
+        nextest . -E "$usual & not ($slow)" "${long[@]}"
+    else
+        local modules=("${own_servers[@]/%/::}" load:: counter_crowded::)
+        cargo_test --test core --test limits -- "${modules[@]/#/--skip=}" --skip={leaves_a_backlog,with_another_buffer,keeps_no_more_records}
+        cargo_test --test core --test faults --test interop -- "${samples[@]}"
+        echo "skipped: Rust's unit tests, because nextest is missing; \`make rust\` builds it"
+    fi
+}
+
+examples=("$target"/debug/examples/{lock,counter,rate_limit,absent_keys})
 build --tests
 case ${1:-} in
 test) nextest . --run-ignored all "${@:2}" ;;
@@ -20,9 +48,14 @@ timed)
     if is_full; then .ci/setup.sh haproxy; else short=(-- --skip timed_long_); fi
     nextest . --run-ignored all --test-threads 2 -E 'test(::timed_)' "${short[@]}"
     ;;
+slow) nextest . -E "$usual & ($slow)" "${long[@]}" ;;
+quick)
+    quick_tests
+    run_examples "${examples[@]}"
+    ;;
 *)
-    nextest . -E "not (test(::timed_) | $searches | $scale)" "${long[@]}"
-    run_examples "$target"/debug/examples/{lock,counter,rate_limit,absent_keys}
+    nextest . -E "$usual" "${long[@]}"
+    run_examples "${examples[@]}"
     ;;
 esac
 finish rust

@@ -28,7 +28,7 @@ unpack() {
     local folder=$debian/$1 file
     [ "$(cat "$folder/stamp" 2>/dev/null)" != "$*" ] || return 0
     have apt-get || {
-        say "missing: $1. There is no apt-get here: see \"Setup\" in CONTRIBUTING.md"
+        say "missing: $1. There is no apt-get here to fetch that. Use the container of .devcontainer, or install what \"Setup\" in CONTRIBUTING.md lists"
         return 1
     }
     say "unpacking Debian's $1 into ${folder#"$PWD"/}"

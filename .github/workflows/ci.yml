@@ -45,6 +45,11 @@ jobs:
       - uses: taiki-e/install-action@v2
         with:
           tool: cargo-nextest@0.9.114
+      # Fetches the newest Python.
+      - if: matrix.target != 'test'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - uses: Swatinem/rust-cache@v2
         with:
           key: ${{ matrix.target }}
@@ -53,7 +58,7 @@ jobs:
           path: |
             .build/venv
             bindings-node/node_modules
-          key: tools-${{ hashFiles('.ci/setup.sh', '.ci/tools/requirements.txt', 'bindings-node/package-lock.json') }}
+          key: tools-${{ hashFiles('.ci/setup.sh', '.ci/tools/requirements*.txt', 'bindings-node/package-lock.json') }}
       - run: make ${{ matrix.target }}
       - if: matrix.target == 'test-full'
         run: cargo install --locked cargo-deny@0.19.0 && cargo deny check
