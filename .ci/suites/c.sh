@@ -9,7 +9,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 programs=$target/c-tests
 selection=(--parallel 3 --exclude-regex valgrind)
-quick=(mutex counters async wrapper)
+quick=(mutex counters async wrapper_exit)
 if [ "${1:-}" = quick ]; then
     set -- "${quick[@]}"
 elif [ "${1:-}" = slow ]; then
