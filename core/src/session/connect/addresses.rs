@@ -25,7 +25,7 @@ pub(super) struct Candidate {
     pub(super) address: SocketAddr,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Addresses {
     servers: Vec<Resolved>,
     /// The address of the latest link.
@@ -33,6 +33,8 @@ pub(super) struct Addresses {
     failures: usize,
     /// The first and the latest time at which a server was behind, with no server in between that was not.
     behind: Option<(Instant, Instant)>,
+    /// For each address since then, the attempts that found a server behind, less those that failed in another way.
+    votes: BTreeMap<SocketAddr, i64>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -44,7 +46,7 @@ struct Resolved {
 
 impl Addresses {
     pub(super) fn new(servers: usize) -> Addresses {
-        Addresses { servers: vec![Resolved::default(); servers], last_used: None, failures: 0, behind: None }
+        Addresses { servers: vec![Resolved::default(); servers], ..Addresses::default() }
     }
 
     pub(super) fn of(&self, server: usize) -> Vec<Candidate> {
@@ -70,6 +72,9 @@ impl Addresses {
             return false;
         };
         self.failures += 1;
+        if !matches!(fault, ConnectFault::Behind(_)) {
+            self.votes.entry(candidate.address).and_modify(|votes| *votes -= 1);
+        }
         // A dead server at the same address must not hide the one that is behind.
         if is_behind(latest) && matches!(fault, ConnectFault::Unreachable(_)) {
             return false;
@@ -109,14 +114,25 @@ impl Addresses {
     }
 
     /// Notes that a server is behind, and returns whether to give up the hope that another still has the client's history.
-    pub(super) fn gives_up(&mut self, why: Behind, session_timeout: Duration, now: Instant) -> bool {
+    pub(super) fn gives_up(
+        &mut self,
+        candidate: Candidate,
+        why: Behind,
+        session_timeout: Duration,
+        now: Instant,
+    ) -> bool {
         // A time in which no server responded, or this process was frozen, is no evidence.
         let recent = self.behind.filter(|(_, latest)| now <= *latest + session_timeout);
         let since = recent.map_or(now, |(since, _)| since);
         self.behind = Some((since, now));
-        let behind = self.faults().filter(|fault| is_behind(fault)).count();
+        if recent.is_none() {
+            self.votes.clear();
+        }
+        *self.votes.entry(candidate.address).or_default() += 1;
         let patience = match why {
-            _ if behind < self.servers.iter().map(Resolved::undecided).sum() => STRAY_PATIENCE,
+            _ if self.servers.iter().map(|server| server.vote(&self.votes)).sum::<i64>() < 0 => {
+                STRAY_PATIENCE
+            }
             Behind::Stray => STRAY_PATIENCE,
             Behind::Restored => RESTORE_PATIENCE,
             Behind::Throwaway => 0,
@@ -148,14 +164,14 @@ impl Addresses {
 }
 
 impl Resolved {
-    /// Returns the number of this name's addresses that have led to no server that is behind. IPv4 and IPv6 lead to the same servers.
-    fn undecided(&self) -> usize {
+    /// Returns the number of this name's addresses that mostly lead to servers that are behind, less the number of its others. IPv4 and
+    /// IPv6 lead to the same servers.
+    fn vote(&self, votes: &BTreeMap<SocketAddr, i64>) -> i64 {
+        let vote = |address| if votes.get(address).is_some_and(|votes| *votes >= 0) { 1 } else { -1 };
         let in_family = |is_ipv4: bool| {
-            let family: Vec<_> =
-                self.faults.iter().filter(|(address, _)| address.is_ipv4() == is_ipv4).collect();
-            (!family.is_empty()).then(|| family.iter().filter(|(_, fault)| !is_behind(fault)).count())
+            self.faults.keys().filter(|address| address.is_ipv4() == is_ipv4).map(vote).reduce(|a, b| a + b)
         };
-        [true, false].into_iter().filter_map(in_family).min().unwrap_or(1)
+        in_family(true).max(in_family(false)).unwrap_or(-1)
     }
 }
 
@@ -179,37 +195,39 @@ mod tests {
     const ONE: &[&[&str]] = &[&["127.0.0.1:1"]];
     const THREE: &[&[&str]] = &[&["127.0.0.1:1"], &["127.0.0.2:1"], &["127.0.0.3:1"]];
 
+    /// Of three servers, so many are `behind`, and the others are down. The client tries each once a second.
     fn seconds_until_given_up(names: &[&[&str]], behind: usize, why: Behind) -> u64 {
         let (mut addresses, start) = (resolved(names), Instant::now());
-        for server in 0..behind {
-            addresses.note_fault(addresses.of(server)[0], ConnectFault::Behind(why));
-            addresses.note_fault(addresses.of(server)[0], ConnectFault::Unreachable(String::new()));
-        }
-        (0..1000).find(|it| addresses.gives_up(why, TIMEOUT, start + Duration::from_secs(*it))).unwrap()
+        let all = (0..names.len()).flat_map(|server| addresses.of(server));
+        let routes: Vec<_> = all.filter(|candidate| candidate.address.is_ipv4()).collect();
+        let mut gives_up = |server: usize, now| {
+            let (candidate, down) = (routes[server % routes.len()], ConnectFault::Unreachable(String::new()));
+            addresses.note_fault(candidate, if server < behind { ConnectFault::Behind(why) } else { down });
+            server < behind && addresses.gives_up(candidate, why, TIMEOUT, now)
+        };
+        (0..1000).find(|it| (0..3).any(|server| gives_up(server, start + Duration::from_secs(*it)))).unwrap()
     }
 
     #[test]
     fn one_address_gets_as_much_patience_as_a_list() {
-        for (why, seconds) in [(Behind::Stray, 300), (Behind::Restored, 30), (Behind::Throwaway, 0)] {
-            assert_eq!(
-                [1, 2, 3].map(|behind| seconds_until_given_up(THREE, behind, why)),
-                [300, seconds, seconds]
-            );
-            assert_eq!(seconds_until_given_up(ONE, 1, why), seconds);
-            assert_eq!(seconds_until_given_up(&[&["127.0.0.1:1", "[::1]:1"]], 1, why), seconds);
-            assert_eq!(seconds_until_given_up(&[&THREE.concat()], 1, why), 300);
+        for names in [THREE, ONE, &[&["127.0.0.1:1", "[::1]:1"]], &[&THREE.concat()]] {
+            let seconds = |why| [1, 2, 3].map(|behind| seconds_until_given_up(names, behind, why));
+            assert_eq!(seconds(Behind::Stray), [300; 3], "{names:?}");
+            assert_eq!(seconds(Behind::Restored), [300, 30, 30], "{names:?}");
+            assert_eq!(seconds(Behind::Throwaway)[1..], [0, 0], "{names:?}");
         }
+        assert_eq!(seconds_until_given_up(THREE, 1, Behind::Throwaway), 300);
     }
 
     #[test]
     fn the_wait_starts_again_after_a_silence_or_a_server_that_has_caught_up() {
         let (mut addresses, start) = (resolved(ONE), Instant::now());
-        addresses.note_fault(addresses.of(0)[0], ConnectFault::Behind(Behind::Restored));
+        let candidate = addresses.of(0)[0];
         for timeouts in [0, 5, 6, 7] {
-            assert!(!addresses.gives_up(Behind::Restored, TIMEOUT, start + timeouts * TIMEOUT));
+            assert!(!addresses.gives_up(candidate, Behind::Restored, TIMEOUT, start + timeouts * TIMEOUT));
         }
         addresses.note_caught_up();
-        assert!(!addresses.gives_up(Behind::Restored, TIMEOUT, start + 8 * TIMEOUT));
+        assert!(!addresses.gives_up(candidate, Behind::Restored, TIMEOUT, start + 8 * TIMEOUT));
     }
 
     #[test]

@@ -153,12 +153,12 @@ impl<'a> Race<'a> {
             tracing::warn!(%server, "refusing a server that lacks changes which this client has seen");
         }
         connector.failures.send_replace(connector.addresses.lock().have_all_failed());
+        let gives_up =
+            |why| connector.addresses.lock().gives_up(candidate, why, self.session_timeout, Instant::now());
         match fault {
             ConnectFault::Expired | ConnectFault::Unsupported(_) => Err(fault),
             ConnectFault::NotAuthorized(_) if connector.options.sasl.is_none() => Err(fault),
-            ConnectFault::Behind(why)
-                if connector.addresses.lock().gives_up(why, self.session_timeout, Instant::now()) =>
-            {
+            ConnectFault::Behind(why) if gives_up(why) => {
                 connector.accept_rollback();
                 Err(ConnectFault::Expired)
             }
