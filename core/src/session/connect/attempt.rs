@@ -44,7 +44,7 @@ pub(super) struct Attempt<'a> {
     endpoint: String,
     /// The longest time for which the server may say nothing, in each step as on a live connection. Without a limit, a dead
     /// connection could go unnoticed until after the lease has ended.
-    pub(super) longest_silence: Duration,
+    longest_silence: Duration,
 }
 
 impl<'a> Attempt<'a> {

@@ -79,8 +79,8 @@ pub(super) struct Connector {
     logins: Logins,
     /// Changes whenever an attempt fails. True if all addresses have failed since the last link.
     failures: watch::Sender<bool>,
-    /// The number of reconnects in succession that have abandoned a handshake (`resumption.rs`).
-    unsettled_reconnects: AtomicU32,
+    /// The number of connections in succession that an abandoned handshake may have ended (`resumption.rs`).
+    setbacks: AtomicU32,
     rollbacks: AtomicU64,
 }
 
@@ -94,7 +94,7 @@ impl Connector {
             facts: ServerFacts::default(),
             logins: Logins::default(),
             failures: watch::Sender::new(false),
-            unsettled_reconnects: AtomicU32::new(0),
+            setbacks: AtomicU32::new(0),
             rollbacks: AtomicU64::new(0),
         }
     }

@@ -4,7 +4,7 @@
 //!    Meanwhile the others *probe* their addresses with a throwaway session.
 //! 2. A probe that succeeds has measured how long connecting takes. If the resuming attempt takes clearly longer, it is abandoned.
 //! 3. An abandoned handshake may still arrive, and end the next connection. So from then on every attempt probes first, and
-//!    each further reconnect waits longer in step 2, until one abandons nothing.
+//!    each connection that fails lengthens the wait in step 2, until a reconnect abandons nothing.
 //! 4. While the lease is running out, a link counts only once it has committed a heartbeat. A leader that was replaced answers
 //!    handshakes, and there would be no time for another reconnect.
 //! 5. An empty server calls every session expired. So that is believed only if a probe finds a server that is not behind and has no node
@@ -72,7 +72,7 @@ impl<'a> Resumption<'a> {
         if self.is_verifying.load(Ordering::Relaxed) && !self.lost.lease().is_valid() {
             return self.verify_expiry(&attempt).await;
         }
-        let is_unsettled = self.has_abandoned.load(Ordering::Relaxed) || self.unsettled_reconnects() > 0;
+        let is_unsettled = self.has_abandoned.load(Ordering::Relaxed) || self.setbacks() > 0;
         let probed = self.probed.lock().pop_if(|(probed, _)| *probed == candidate);
         let needed = match probed {
             Some((_, needed)) => needed,
@@ -99,7 +99,7 @@ impl<'a> Resumption<'a> {
         self.waiting.lock().push(attempt.candidate);
         loop {
             let Some(since) = *turn.borrow_and_update() else { break };
-            if timeout_at(since + self.patience() + needed * 5 / 4, turn.changed()).await.is_err() {
+            if timeout_at(since + self.patience(since) + needed * 5 / 4, turn.changed()).await.is_err() {
                 self.has_abandoned.store(true, Ordering::Relaxed);
                 break;
             }
@@ -128,30 +128,33 @@ impl<'a> Resumption<'a> {
         extra: Duration,
         step: impl Future<Output = Result<T, ConnectFault>>,
     ) -> Result<T, ConnectFault> {
-        let started = Instant::now();
-        self.turn.send_replace(Some(started + extra));
+        self.turn.send_replace(Some(Instant::now() + extra));
         let mut turn = self.turn.subscribe();
         let outcome = tokio::select! {
             biased;
             _overtaken = turn.changed() => return Err(attempt.silent()),
             outcome = step => outcome,
         };
+        // With unchanged timing, the next late handshake would end the next attempt too, until the lease is over.
+        if matches!(outcome, Err(ConnectFault::Unreachable(_))) && self.has_abandoned.load(Ordering::Relaxed)
+        {
+            self.connector.setbacks.fetch_add(1, Ordering::Relaxed);
+        }
         if outcome.is_err() {
-            self.has_abandoned.fetch_or(started.elapsed() >= attempt.longest_silence, Ordering::Relaxed);
             self.turn.send_replace(None);
         }
         outcome
     }
 
-    /// Step 3. Keeping the locks matters more than settling, so half of the lease is left for other attempts.
-    fn patience(&self) -> Duration {
-        let (patience, lease) =
-            (self.head_start * 3u32.pow(self.unsettled_reconnects().min(4)), self.lost.lease());
-        if lease.is_valid() { (lease.remaining() / 2).clamp(self.head_start, patience) } else { patience }
+    /// Step 3. Keeping the locks matters more than settling, so a turn that began at `since` leaves half of the lease for others.
+    fn patience(&self, since: Instant) -> Duration {
+        let (patience, lease) = (self.head_start * 3u32.pow(self.setbacks().min(4)), self.lost.lease());
+        let half = (since.elapsed() + lease.remaining()) / 2;
+        if lease.is_valid() { half.clamp(self.head_start, patience) } else { patience }
     }
 
-    fn unsettled_reconnects(&self) -> u32 {
-        self.connector.unsettled_reconnects.load(Ordering::Relaxed)
+    fn setbacks(&self) -> u32 {
+        self.connector.setbacks.load(Ordering::Relaxed)
     }
 
     /// Step 5.
@@ -191,12 +194,9 @@ impl<'a> Resumption<'a> {
 
 impl Drop for Resumption<'_> {
     fn drop(&mut self) {
-        let count = if self.has_abandoned.load(Ordering::Relaxed) {
-            self.unsettled_reconnects().saturating_add(1)
-        } else {
-            0
-        };
-        self.connector.unsettled_reconnects.store(count, Ordering::Relaxed);
+        let count =
+            if self.has_abandoned.load(Ordering::Relaxed) { self.setbacks().saturating_add(1) } else { 0 };
+        self.connector.setbacks.store(count, Ordering::Relaxed);
     }
 }
 

@@ -76,18 +76,31 @@ async fn silent_server(caller: &Caller, guard: &Guard) {
     world::note("reconnects in succession abandon handshakes");
     network::stall(caller.host, 0, Direction::ToServer, 4 * timeout);
     // From the second on, they start with a probe.
-    for first in [0, 1, 1, 1] {
+    for first in [0, 1, 1] {
         balancer::rotate(Policy::RoundRobin, [1, first, 0, 0, 1, 1, 1]);
         reconnect(caller).await;
     }
-    sleep(timeout).await;
+    // Just before a heartbeat, the lease is too short to wait for two handshakes to time out.
+    sleep(fastrand::u64(..timeout / 8)).await;
+    balancer::rotate(Policy::RoundRobin, [0, 1].into_iter().chain([0; 20]));
+    let (before, _) = network::connections_of(caller.host);
+    network::reset(caller.host);
+    sleep(timeout * 3 / 10).await;
+    if caller.plan.balancer.is_some() {
+        let attempts = network::connections_of(caller.host).0 - before;
+        check!(AttemptsAreBounded, attempts <= 4, "{attempts}, although one waits for its turn");
+    }
+    balancer::rotate(Policy::RoundRobin, [1]);
+    sleep(2 * timeout).await;
     check!(SilentAddressLosesNothing, guard.is_held(), "server 0");
 }
 
 async fn late_handshakes(caller: &Caller, guard: &Guard) {
     let (Caller { host, plan, .. }, timeout) = (caller, caller.plan.session_timeout);
     // Behind a balancer a client cannot avoid the slow servers, and can only wait for them as long as its lease allows.
-    let delay = fastrand::u64(..if plan.balancer.is_some() { timeout / 6 } else { timeout / 2 });
+    let longest = if plan.balancer.is_some() { timeout / 6 } else { timeout / 2 };
+    // The worst handshakes arrive just after the second reconnect has abandoned them.
+    let delay = fastrand::u64(if fastrand::bool() { 750..900 } else { 0..longest });
     world::note(format_args!("handshakes take {delay} ms, except at server 0"));
     balancer::rotate(Policy::RoundRobin, 0..3);
     (1..plan.servers.servers).for_each(|server| network::delay_handshakes(*host, server, delay));
