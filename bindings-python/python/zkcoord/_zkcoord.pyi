@@ -46,6 +46,7 @@ __all__ = [
     "defaults",
     "drain",
     "error_table",
+    "expire_with",
     "forget_running_callbacks",
     "pass_log_to",
     "requirement",
