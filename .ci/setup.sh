@@ -117,7 +117,6 @@ install_windows() {
     unpack windows install --download-only --reinstall --no-install-recommends wine64 libwine libz-mingw-w64 nasm \
         gcc-mingw-w64-x86-64-win32 binutils-mingw-w64-x86-64 mingw-w64-{common,x86-64-dev}
     ln -sf x86_64-w64-mingw32-gcc-win32 "$debian/windows/usr/bin/x86_64-w64-mingw32-gcc"
-    cp -u "$debian"/windows/usr/{x86_64-w64-mingw32/lib/zlib1.dll,lib/x86_64-linux-gnu/wine/x86_64-windows}
     ln -sf wineserver64 "$debian/windows/usr/lib/wine/wineserver"
     # pip evaluates markers for this system, so it would leave out colorama and tzdata.
     [ "$site/pytest" -nt .ci/tools/requirements.txt ] ||
@@ -202,6 +201,7 @@ for part in "${@:-tests}"; do
         conda_create free-threaded python=$NEWEST_PYTHON python-freethreading
         make_venv $venv-free-threaded "$conda/free-threaded/bin/python"
         install_portable_tools $venv-free-threaded/bin/python
+        link_python_package $venv-free-threaded
         ;;
     demo)
         check_toolchains gcc

@@ -25,6 +25,7 @@ prepare_wine() {
     local libraries=$root/.build/debian/windows/usr/lib/x86_64-linux-gnu
     # No dialogs or menu entries, and no WMI, in which Wine 8 crashes Python's module platform.
     export WINEPREFIX=$root/.build/wine WINEDEBUG=-all WINEDLLOVERRIDES='mscoree,mshtml,wbemprox,winedbg.exe,winemenubuilder.exe='
+    # That folder has openssl for the tests, and the zlib1.dll that Wine lacks when it is only unpacked.
     export LD_LIBRARY_PATH=$libraries LC_ALL=C.UTF-8 WINEPATH=Z:$windows/Library/bin
     local random=$WINEPREFIX/drive_c/windows/system32/bcryptprimitives.dll
     [ -e "$random" ] || { "$wine/wine64" wineboot --init && "$wine/wineserver" --wait; }

@@ -149,7 +149,8 @@ async def test_the_span_of_a_task_has_its_position(sandbox: Sandbox, sdk: Sdk) -
     assert seen == [("acquired", 0), ("cancelled", 2), ("acquired", 1)]
 
 
-@pytest.mark.parametrize("permits", [None, 4])
+# Under Wine, a semaphore reaches this bound even without spans.
+@pytest.mark.parametrize("permits", [None, pytest.param(4, marks=pytest.mark.unix("its request counts"))])
 async def test_a_span_costs_no_requests(sandbox: Sandbox, sdk: Sdk, permits: int | None) -> None:
     async with aio.connect(sandbox.hosts) as client:
         instrument(client, **sdk.providers)
