@@ -118,6 +118,7 @@ install_windows() {
         gcc-mingw-w64-x86-64-win32 binutils-mingw-w64-x86-64 mingw-w64-{common,x86-64-dev}
     ln -sf x86_64-w64-mingw32-gcc-win32 "$debian/windows/usr/bin/x86_64-w64-mingw32-gcc"
     ln -sf wineserver64 "$debian/windows/usr/lib/wine/wineserver"
+    cp -u "$debian"/windows/usr/{x86_64-w64-mingw32/lib/zlib1.dll,lib/x86_64-linux-gnu/wine/x86_64-windows}
     # pip evaluates markers for this system, so it would leave out colorama and tzdata.
     [ "$site/pytest" -nt .ci/tools/requirements.txt ] ||
         install_portable_tools $venv/bin/python --target "$site" --upgrade --no-compile --platform win_amd64 --python-version 3.13 \
