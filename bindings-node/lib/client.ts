@@ -22,6 +22,7 @@ import { Once, type OnceOptions } from './once.js'
 import { call, settle, unwrap } from './op.js'
 import { type CallOptions, type ConnectOptions, callbackOptions, callOptions, connectOptions } from './options.js'
 import { RateLimiter, type RateLimiterOptions, type StoredLimitOptions } from './rate_limiter.js'
+import { counterOptions, LABELS, labelsOf, nameOf, onceOptions, rateLimiterOptions, schemeOf } from './recipe_options.js'
 import { ReentrantMutex, type ReentrantMutexOptions } from './reentrant_mutex.js'
 import { RwLock, type RwLockOptions } from './rw_lock.js'
 import { Semaphore, type SemaphoreOptions } from './semaphore.js'
@@ -276,22 +277,7 @@ export class Client {
    * ```
    */
   once(path: string, options?: OnceOptions): Once {
-    const {
-      every,
-      schedule,
-      tz,
-      maxDelay,
-      key,
-      on = 'success',
-    } = check.options(options, ['every', 'schedule', 'tz', 'maxDelay', 'key', 'on', 'name'])
-    const checked = {
-      ...(every !== undefined && { every: check.duration('every', every) }),
-      ...(schedule !== undefined && { schedule: check.text('schedule', schedule) }),
-      ...(tz !== undefined && { tz: check.text('tz', tz) }),
-      ...(maxDelay !== undefined && { maxDelay: check.duration('maxDelay', maxDelay) }),
-      ...(key !== undefined && { key: check.text('key', key) }),
-      countsFromStart: check.word('on', on, ['success', 'start']) === 'start',
-    }
+    const checked = onceOptions(options)
     return new Once(unwrap(this.#native.once(check.text('path', path), checked, nameOf(options))), path)
   }
 
@@ -441,15 +427,7 @@ export class Client {
    * ```
    */
   counter(path: string, options?: CounterOptions): Counter {
-    const given = check.options(options, ['format', 'default', 'min', 'max', 'exactlyOnce', 'name'])
-    const { format, default: initial = 0n, min, max, exactlyOnce = true } = given
-    const checked = {
-      ...(format !== undefined && { format: check.word('format', format, ['i64', 'i32', 'text']) }),
-      default: check.int64('default', initial),
-      ...(min !== undefined && { min: check.int64('min', min) }),
-      ...(max !== undefined && { max: check.int64('max', max) }),
-      exactlyOnce: check.boolean('exactlyOnce', exactlyOnce),
-    }
+    const checked = counterOptions(options)
     return new Counter(unwrap(this.#native.counter(check.text('path', path), checked, nameOf(options))), path)
   }
 
@@ -523,17 +501,7 @@ export class Client {
    * ```
    */
   rateLimiter(path: string, options?: RateLimiterOptions | StoredLimitOptions): RateLimiter {
-    const names = ['permits', 'per', 'burst', 'onUnreachable', 'name'] as const
-    const given = check.options(options as RateLimiterOptions | undefined, names)
-    const { permits, per = 1_000, burst, onUnreachable = 'raise' } = given
-    // `permits: undefined` is more likely a missing setting than a wish for the stored limit.
-    const hasNumbers = ['permits', 'per', 'burst'].some((name) => name in (options ?? {}))
-    const checked = [
-      hasNumbers ? check.amount('rateLimiter.permits', permits) : undefined,
-      check.duration('per', per),
-      burst === undefined ? undefined : check.uint32('burst', burst),
-      check.word('onUnreachable', onUnreachable, ['raise', 'allow', 'deny']),
-    ] as const
+    const checked = rateLimiterOptions(options)
     return new RateLimiter(
       unwrap(this.#native.rateLimiter(check.text('path', path), ...checked, nameOf(options))),
       path,
@@ -590,19 +558,3 @@ advise(Client, {
   connect: 'connect() has connected this client already',
 })
 
-function schemeOf({ scheme = 'curator' }: RwLockOptions): 'curator' | 'kazoo' {
-  return check.word('scheme', scheme, ['curator', 'kazoo'])
-}
-
-const LABELS = ['identity', 'name'] as const
-
-function labelsOf({ identity, name }: Pick<MutexOptions, 'identity' | 'name'>): { identity?: string; name?: string } {
-  return {
-    ...(identity !== undefined && { identity: check.text('identity', identity) }),
-    ...(name !== undefined && { name: check.text('name', name) }),
-  }
-}
-
-function nameOf({ name }: { name?: string | undefined } = {}): string | undefined {
-  return name === undefined ? undefined : check.text('name', name)
-}

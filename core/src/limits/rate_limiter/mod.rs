@@ -27,8 +27,10 @@
 //!    server leads, the client that notices it moves all moments in the node back by the difference.
 
 mod answers;
+mod commands;
 mod decision;
 mod local;
+mod options;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
 mod shared;
@@ -41,7 +43,6 @@ use tokio::sync::oneshot;
 use super::on_unreachable::{OnUnreachable, note_degraded, then};
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
-use crate::locks::labels::keep_error;
 use crate::metrics::{Instruments, Kind, labels};
 use crate::op::{Answer, Deadline, Op, spawned};
 use crate::path::ZnodePath;
@@ -52,7 +53,7 @@ use crate::util::time::Instant;
 use answers::{no_server, peek, tried, try_acquire, while_reachable};
 pub use decision::Decision;
 use local::{Caller, Driver, Drivers, timed_out};
-use shared::{Command, Limit, LimitChange, WaitLimit};
+use shared::{Limit, WaitLimit};
 pub(crate) use shared::{describe, expiry};
 
 const NOT_CONNECTED: &str =
@@ -135,110 +136,6 @@ impl RateLimiter {
             waits: Arc::default(),
             instruments,
         }
-    }
-
-    /// Sets the permits of a period as a number that may have a fraction: 0.5 per second is one permit in two seconds. Sets the
-    /// burst back to its default.
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # use std::time::Duration;
-    /// # fn example(client: zkcoord::Client) {
-    /// let limiter = client.rate_limiter("/limits/mail", 1, Duration::from_secs(1)).permits(0.5);
-    /// # }
-    /// ```
-    #[must_use]
-    pub fn permits(mut self, permits: f64) -> RateLimiter {
-        self.parts = self.parts.and_then(|(path, limit)| Ok((path, limit.with_permits(permits)?)));
-        self.offered = OnceLock::new();
-        self
-    }
-
-    /// Sets how many permits may be used at once, from 1 to 1,000,000. Default: `permits`.
-    ///
-    /// That many are granted after a pause, and no more until `per * burst / permits` has passed since then. From then on the permits
-    /// are spread evenly while callers wait.
-    ///
-    /// With fewer than `permits`, also at most `burst` are granted in any `per * burst / permits`: 100 per second with a burst
-    /// of 10 means at most 10 in any tenth of a second, and at most 100 in any second. A shorter window that is itself shorter
-    /// than about a hundred round trips is kept to within a few of them.
-    ///
-    /// With more than `permits`, at most `burst` are granted in any `per * burst / permits`: after a pause more than `permits`
-    /// may be granted at once, and the rate in the long run is the same. With 10 per second and a burst of 100, callers that
-    /// take 100 at once get no more for ten seconds.
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # use std::time::Duration;
-    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-    /// // At most 10 in any tenth of a second, and at most 100 in any second.
-    /// let limiter = client.rate_limiter("/limits/api", 100, Duration::from_secs(1)).burst(10);
-    /// # Ok(()) }
-    /// ```
-    #[must_use]
-    pub fn burst(mut self, burst: u64) -> RateLimiter {
-        self.parts = self.parts.and_then(|(path, limit)| Ok((path, limit.with_burst(burst)?)));
-        self.offered = OnceLock::new();
-        self
-    }
-
-    /// Sets whether this handle uses the stored limit instead of bringing its own. Default: `false`.
-    ///
-    /// Its own numbers then apply only while the limiter has no limit. Use this in a script that shares a service's limiter.
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # use std::time::Duration;
-    /// # fn example(client: zkcoord::Client) {
-    /// let limiter = client.rate_limiter("/limits/sms", 1, Duration::from_secs(60)).prefer_stored(true);
-    /// # }
-    /// ```
-    #[must_use]
-    pub fn prefer_stored(mut self, prefer: bool) -> RateLimiter {
-        self.prefers_stored = prefer;
-        self.offered = OnceLock::new();
-        self
-    }
-
-    /// Sets what happens to calls when no server answers. By default they fail, and [`acquire`](RateLimiter::acquire) waits for a
-    /// connection.
-    ///
-    /// With `Allow` or `Deny`, [`try_acquire`](RateLimiter::try_acquire), [`check`](RateLimiter::check) and
-    /// [`peek`](RateLimiter::peek) are answered so if there is no connection, or no answer within their timeout. `acquire` is
-    /// answered so when no server could be reached for a quarter of the session timeout, or at its own deadline if that comes
-    /// first: with `Allow` it returns as if the permits had been granted, and with `Deny` it fails with `TIMEOUT`. That quarter
-    /// counts from the loss of the connection, so later calls are answered at once until there is a connection again. Other errors,
-    /// like `NOT_AUTHORIZED`, are not affected. Such answers show in [`Decision::degraded`], the metrics and the log.
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # use std::time::Duration;
-    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-    /// use zkcoord::OnUnreachable;
-    ///
-    /// let limiter = client.rate_limiter("/limits/api", 100, Duration::from_secs(1)).on_unreachable(OnUnreachable::Allow);
-    /// # Ok(()) }
-    /// ```
-    #[must_use]
-    pub fn on_unreachable(mut self, choice: OnUnreachable) -> RateLimiter {
-        self.on_unreachable = choice;
-        self
-    }
-
-    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # fn example(client: zkcoord::Client) {
-    /// let second = std::time::Duration::from_secs(1);
-    /// let limiter = client.rate_limiter("/limits/api/7", 100, second).name("api");
-    /// # }
-    /// ```
-    #[must_use]
-    pub fn name(mut self, name: impl Into<String>) -> RateLimiter {
-        let renamed = self.context.renamed(&self.instruments, &name.into());
-        keep_error(&mut self.parts, renamed.map(|instruments| self.instruments = instruments));
-        self
     }
 
     /// Returns the path of the limiter's node, below the client's chroot.
@@ -368,57 +265,6 @@ impl RateLimiter {
         })
     }
 
-    /// Changes the limit for all clients, while they run: the permits, the period, the burst, or several of them. `None` leaves a
-    /// value as it is, and the default burst stays as large as `permits`. `permits` may have a fraction.
-    ///
-    /// The limit then holds for all clients until the next update, whatever their programs give and whenever they connect. So its node
-    /// stays when nobody uses the limiter. An update without any value ends that: the limit of the newest program applies again.
-    /// The limit of this handle plays no part. If the limiter is not in use, the next program that asks for permits supplies the other
-    /// values.
-    ///
-    /// The others learn of it with their next request, and within ten seconds if callers wait. Permits used within the last period
-    /// count, and at no time are more granted than the larger of both limits allows.
-    ///
-    /// # Errors
-    /// `INVALID_ARGUMENT` if the values are no valid limit together with the others; `TIMEOUT` if nothing was sent before the deadline,
-    /// so that nothing changes; `INDETERMINATE` if it was sent and not answered; `CONNECTION_LOST` if the timeout is 0 and there is no
-    /// connection; `BAD_DATA`, `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
-    ///
-    /// # Cancel safety
-    /// The limit may be changed or not.
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # async fn example(limiter: zkcoord::RateLimiter) -> zkcoord::Result<()> {
-    /// limiter.update(Some(50.0), None, None).await?; // 50 instead of 100 permits per second
-    /// # Ok(()) }
-    /// ```
-    pub fn update(&self, permits: Option<f64>, per: Option<Duration>, burst: Option<u64>) -> Op<()> {
-        self.execute(LimitChange::new(permits, per, burst).map(Command::Update))
-    }
-
-    /// Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays as it is.
-    ///
-    /// The others learn of it within a second when they ask, and within ten seconds if callers wait. For up to three seconds they may
-    /// still use permits that they had reserved, in addition to the new ones.
-    ///
-    /// # Errors
-    /// `TIMEOUT` if nothing was sent before the deadline, so that nothing changes; `INDETERMINATE` if it was sent and not answered;
-    /// `CONNECTION_LOST` if the timeout is 0 and there is no connection; `BAD_DATA`, `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
-    ///
-    /// # Cancel safety
-    /// The limiter may be reset or not.
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # async fn example(attempts: zkcoord::RateLimiter) -> zkcoord::Result<()> {
-    /// attempts.reset().await?; // the user has logged in
-    /// # Ok(()) }
-    /// ```
-    pub fn reset(&self) -> Op<()> {
-        self.execute(Ok(Command::Reset))
-    }
-
     /// Waits until `permits` may be used, all at once.
     ///
     /// A call that cannot succeed before its [`timeout`](Op::timeout) fails as soon as that is known, without any permits: at
@@ -496,14 +342,6 @@ impl RateLimiter {
     /// ```
     pub fn stats(&self) -> WaitStats {
         self.waits.stats()
-    }
-
-    fn execute(&self, command: Result<Command>) -> Op<()> {
-        self.start(1, move |driver, context, deadline, limit| {
-            context.check_open()?;
-            let (runtime, command) = (context.runtime().clone(), command?);
-            Ok(spawned(&runtime, async move { driver.execute(&context, deadline, command, limit).await }))
-        })
     }
 
     /// Returns the function that makes a decision without a server.
