@@ -37,6 +37,9 @@ use crate::util::time::BootInstant;
 /// The number of successful writes in a row after which no other client is assumed to write.
 const UNCONTENDED_AFTER: u64 = 64;
 
+/// A client that finds the records of others expects a refusal for this many writes. The records may be those of dead clients.
+const TRIAL_WRITES: u64 = 4;
+
 /// A client rests until this many writes have succeeded since one was refused twice. So all clients of a crowd rest alike. With a rest
 /// that followed each client's own refusals, some wrote twice as often as others.
 const RESTS: u8 = 16;
@@ -203,7 +206,13 @@ impl Fairness {
         }
     }
 
-    /// Returns whether other clients write too. A read is then sent behind each write.
+    /// Returns whether to send a read behind the next write, which saves a round trip if the write is refused.
+    pub(super) fn may_be_refused(&self) -> bool {
+        self.is_contended()
+            || (self.clients() > 1 && self.successes_in_a_row < UNCONTENDED_AFTER + TRIAL_WRITES)
+    }
+
+    /// Returns whether other clients write too.
     pub(super) fn is_contended(&self) -> bool {
         self.successes_in_a_row < UNCONTENDED_AFTER
     }

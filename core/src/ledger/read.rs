@@ -14,6 +14,14 @@ use crate::session::{Entry, Fault, Link, Refusal, Session};
 /// A link with a fence this recent is busy, and its server lags by no more than this.
 const RECENT_FENCE: Duration = Duration::from_secs(1);
 
+/// How the node was read for a first write.
+#[derive(Clone, Copy)]
+pub(super) struct FirstRead {
+    /// Whether the read went without a fence.
+    pub(super) is_stale: bool,
+    pub(super) deletions: Option<Deletions>,
+}
+
 impl<M: Model> Ledger<M> {
     /// Returns the current state. Sends a fence, shared by all callers of this moment, and a read behind it: one round trip.
     pub(crate) async fn read(&self, context: &Context, retry: Retry) -> Result<M::State> {
@@ -53,14 +61,16 @@ impl<M: Model> Ledger<M> {
     }
 
     /// Reads the node for a first write, and its directory if that write may need it, in one request with the reads of other ledgers.
-    /// Returns `None` if that fails, or if the link is too quiet to gain from it.
-    pub(super) async fn read_first(&self, session: &Session) -> Option<(Node<M>, Option<Deletions>)> {
-        let link = session.linked_now().filter(|link| link.was_fenced_within(RECENT_FENCE))?;
+    /// Returns `None` if that fails.
+    pub(super) async fn read_first(&self, session: &Session) -> Option<(Node<M>, FirstRead)> {
+        let link = session.linked_now()?;
+        let is_stale = M::STARTS_STALE && link.was_fenced_within(RECENT_FENCE);
         let paths = [self.path.as_str(), self.directory()];
         let paths = if Self::may_be_erased(&Node::Absent) { &paths[..] } else { &paths[..1] };
-        let mut entries = link.get_grouped(paths, !M::STARTS_STALE).await.into_iter();
+        let mut entries = link.get_grouped(paths, !is_stale).await.into_iter();
         let node = self.node(entries.next()?).ok()?.ok()?;
-        Some((node, entries.next().and_then(Result::ok).map(Deletions::of)))
+        let deletions = entries.next().and_then(Result::ok).map(Deletions::of);
+        Some((node, FirstRead { is_stale, deletions }))
     }
 
     pub(super) fn state_of(&self, node: &Node<M>) -> M::State {

@@ -20,7 +20,7 @@
 //!    again, so the condition of a lost write cannot become true later.
 //! 6. Step 2 creates the record only together with the node. Below an existing node the record is created before, and the node is read
 //!    behind that. The node cannot be deleted without the record. So a write applies to the node that was read, and never to one that was
-//!    created again and has the same version.
+//!    created again and has the same version. The record cannot go out with the first read: the node may turn out to be another program's.
 //! 7. An empty node may be a container, so it first gets a child that stays (`session/link/containers.rs`).
 //!
 //! Without a dedupe record, for a node that cannot have children, only steps 5 and 7 remain. `outcome.rs` does steps 4 and 5, and
@@ -231,7 +231,7 @@ impl<M: Model> Ledger<M> {
             let is_usable =
                 |node: &Node<M>| self.is_deduped || !matches!(node, Node::Present { czxid: None, .. });
             let (node, fresh) = match memory.node.take().filter(is_usable) {
-                Some(node) => (node, first_read.is_some() && !M::STARTS_STALE),
+                Some(node) => (node, first_read.is_some_and(|read| !read.is_stale)),
                 None => match self.reread(&session).await? {
                     Some(node) => (node, true),
                     None => continue,
@@ -275,14 +275,14 @@ impl<M: Model> Ledger<M> {
             }
             let is_denied =
                 |error: &Error| matches!(error.code(), ErrorCode::NotAuthorized | ErrorCode::Quota);
-            let outcome =
-                match self.try_write(context, &session, node, state, first_read.flatten(), memory).await {
-                    // The node may exist after all: a server checks the permission to create it first.
-                    Err(error) if M::STARTS_STALE && first_read.is_some() && is_denied(&error) => {
-                        WriteOutcome::NotApplied(None)
-                    }
-                    outcome => outcome?,
-                };
+            let deletions = first_read.and_then(|read| read.deletions);
+            let outcome = match self.try_write(context, &session, node, state, deletions, memory).await {
+                // The node may exist after all: a server checks the permission to create it first.
+                Err(error) if first_read.is_some_and(|read| read.is_stale) && is_denied(&error) => {
+                    WriteOutcome::NotApplied(None)
+                }
+                outcome => outcome?,
+            };
             match outcome {
                 WriteOutcome::Applied(node) => {
                     memory.learn(node);
@@ -374,7 +374,7 @@ impl<M: Model> Ledger<M> {
             writes.extend(self.dedupe_writes(path, dedupe_version, &content)?);
         }
         let sent = BootInstant::now();
-        let (outcome, read_after) = if memory.fairness.is_contended() {
+        let (outcome, read_after) = if memory.fairness.may_be_refused() {
             let (outcome, entry) = join(link.multi(&writes), link.get(self.path.as_str())).await;
             (outcome, Some(entry))
         } else {

@@ -53,7 +53,7 @@ use protocol::hexadecimal;
 pub(crate) use config::{ClientOptions, ConnectString, TlsCredentials, without_credentials};
 pub use config::{Sasl, Tls};
 pub(crate) use followed::Followed;
-pub(crate) use group_commit::{Connection, Grouping, PendingCreate};
+pub(crate) use group_commit::{Connection, Grouping, PendingCreate, Search};
 pub(crate) use late_creates::MAX_AGE as MAX_CREATE_DELAY;
 pub(crate) use lease_keeper::{LeaseKeeper, REVOCATIONS, Tenant, Waiting, watch_over};
 pub(crate) use link::{Fence, Link, Moment, ServerClock, containers, parents, sequential_bytes, time_probe};

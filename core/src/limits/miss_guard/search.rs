@@ -89,7 +89,7 @@ impl Search {
         self.wait_reason = None;
         if first_read.version.is_none() {
             match self.key.knows_time() {
-                true => self.attempt.directory_is_missing = true,
+                true => self.attempt.search.expect_missing(),
                 false => self.key.create(self.retry).await?,
             }
         }
@@ -117,7 +117,7 @@ impl Search {
                 return Err(self.timed_out());
             };
             let created =
-                self.attempt.made_directory.then(|| LastRead::created(requested_at, guard.token() as i64));
+                (self.attempt.made_levels > 0).then(|| LastRead::created(requested_at, guard.token() as i64));
             match self.decide(&guard, created, &first_read, &local).await? {
                 Decision::Absent => return Ok(SharedLookup::Absent),
                 Decision::Load(load) => {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures_util::future::{OptionFuture, join};
+use futures_util::future::{Either, OptionFuture, join};
 
 use super::blocker::identity;
 use super::node_name::{ContenderName, Kind, prefix};
@@ -86,22 +86,25 @@ impl LockAttempt {
             // Ahead of the create, so that this attempt does not wait for a lock that the client has lost.
             drop(session.delete_lost_in(&link, &self.directory));
             let _room = link.claim(&self.directory, &marker).map_err(|refusal| self.refused(refusal))?;
-            let is_missing = std::mem::take(&mut self.directory_is_missing);
-            self.made_directory = false;
+            let search = self.search.take();
+            self.made_levels = 0;
             let create =
-                link.create_grouped(self.directory.child(&marker), identity.clone(), grouping, is_missing);
+                link.create_grouped(self.directory.child(&marker), identity.clone(), grouping, search);
             let lists = lists && !create.expects_new_directory();
+            let listing = lists.then(|| match &mut self.read_ahead {
+                None => Either::Left(link.children_grouped(&self.directory)),
+                Some(reads) => Either::Right(Box::pin(reads.list(&link, &self.directory, create.sent()))),
+            });
             let state = NodeState::Pending { marker, create };
             let node = self.own_node.insert(OwnNode { session: session.clone(), state, position: None });
-            let listing = lists.then(|| link.children_grouped(&self.directory));
             let (created, names) = join(node.answer(), OptionFuture::from(listing)).await;
             let created = match created {
-                Ok((created, true)) => {
-                    self.made_directory = true;
+                Ok((created, levels @ 1..)) => {
+                    self.made_levels = levels;
                     let names = Arc::new(Listing::new(vec![name_of(&created.path).to_owned()]));
                     return Ok((created, Some(View { names, shared: None })));
                 }
-                Ok((created, false)) => created,
+                Ok((created, _)) => created,
                 Err(Fault::Refused(refusal)) => {
                     self.own_node = None;
                     Box::pin(self.handle_refusal(&link, session, refusal)).await?;

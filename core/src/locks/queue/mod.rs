@@ -5,9 +5,8 @@
 //!    trip. The uuid identifies the attempt even if the replies are lost. If this client has lost the lock before, and its node
 //!    may be deleted by now, send the delete of that node ahead (`session/lost_nodes.rs`). If another attempt of this client waits, so
 //!    will this one, and there will be time for the list later.
-//! 2. If the server answers `NoNode`, create the directory and its parents, then repeat step 1. For the creates of many tasks,
-//!    group commit does this. If it expects the directory to be missing, it creates it in one transaction with the node, which is
-//!    then first without a list.
+//! 2. If the directory is missing, group commit creates it in one transaction with the node, which is then first without a list. If
+//!    that fails with `NoNode`, create the directory and its parents, then repeat step 1.
 //! 3. If the connection is lost, send a fence over the new one (`Link::fence`), then look for the uuid. If it is found, go on
 //!    with that node. If not, the node was never created and never will be: repeat step 1. If the session is lost, its nodes are
 //!    deleted by the server: repeat step 1 with a new session.
@@ -44,6 +43,7 @@ pub(crate) mod position;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
 mod queued;
+mod read_ahead;
 mod successor;
 mod watches;
 
@@ -56,7 +56,7 @@ use crate::locks::guard::Guard;
 use crate::locks::succession::{DelegatedWork, GrantReceiver, OwnPosition};
 use crate::op::{CallOptions, Retry};
 use crate::path::{ZnodePath, name_of};
-use crate::session::{Fault, Names, Refusal, Session, SharedListing, Waiting};
+use crate::session::{Fault, Names, Refusal, Search, Session, SharedListing, Waiting};
 
 pub(crate) use blocker::{Blocker, identity, is_connected};
 pub(crate) use inspect::without_lookalikes;
@@ -65,6 +65,7 @@ use node_name::{Kind, Scheme};
 pub(crate) use order::first_contender;
 use own_node::OwnNode;
 use queued::Queued;
+pub(crate) use read_ahead::ReadAhead;
 use watches::{Ahead, Watches};
 
 /// One attempt to acquire a lock. Dropping it leaves the queue, in the background.
@@ -75,10 +76,11 @@ pub(crate) struct LockAttempt {
     kind: Kind,
     /// The data of its node. By default the identity of the client.
     pub(crate) identity: Arc<str>,
-    /// Set by a caller that has just found the directory missing, so that the first request creates it too.
-    pub(crate) directory_is_missing: bool,
-    /// Whether one transaction has created the attempt's latest node and the directory.
-    pub(crate) made_directory: bool,
+    /// How the next create looks for missing directories.
+    pub(crate) search: Search,
+    /// The number of directories that were created in one transaction with the attempt's latest node.
+    pub(crate) made_levels: usize,
+    pub(crate) read_ahead: Option<Box<ReadAhead>>,
     retry: Retry,
     own_node: Option<OwnNode>,
     on_behind: Option<OnBehind>,
@@ -164,8 +166,9 @@ impl LockAttempt {
             scheme,
             kind,
             retry: Retry::UntilDone,
-            directory_is_missing: false,
-            made_directory: false,
+            search: Search::new(1),
+            made_levels: 0,
+            read_ahead: None,
             own_node: None,
             on_behind: None,
             work: None,

@@ -36,18 +36,18 @@ impl OwnNode {
         Some(marker.clone())
     }
 
-    /// Waits for the answer to a create that is pending. Returns the node, and whether the same transaction has created its directory.
+    /// Waits for the answer to a create that is pending. Returns the node, and the number of directories that were created with it.
     /// The wait can be dropped.
-    pub(super) async fn answer(&mut self) -> Result<(Created, bool), Fault> {
+    pub(super) async fn answer(&mut self) -> Result<(Created, usize), Fault> {
         let NodeState::Pending { create, .. } = &mut self.state else { return Err(Fault::Unknown) };
         let outcome = create.answer().await;
-        let made_directory = create.made_directory();
+        let made_levels = create.made_levels();
         self.settle(match &outcome {
             Ok(created) => Ok(Some(created.clone())),
             Err(Fault::Refused(_)) => Ok(None),
             Err(fault) => Err(fault.clone()),
         });
-        outcome.map(|created| (created, made_directory))
+        outcome.map(|created| (created, made_levels))
     }
 
     /// Deletes the node, if it exists, and returns when it is gone. The wait can be dropped and started again.

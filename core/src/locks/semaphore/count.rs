@@ -12,7 +12,7 @@ use crate::locks::queue::inspect::{self, Contender, Queue};
 use crate::locks::queue::node_name::Library;
 use crate::op::Retry;
 use crate::path::{SWEEP_PIN, ZnodePath, name_of};
-use crate::session::{Connection, Fault, Names, Refusal, Watch};
+use crate::session::{Connection, Entry, Fault, Names, Refusal, Watch};
 
 /// The most permits that one acquire may ask for: their nodes are created in one transaction, which must fit in a packet.
 pub(super) const MAX_AT_ONCE: usize = 500;
@@ -47,7 +47,11 @@ impl Stored {
 
     /// Reads the number of the semaphore at `path`.
     pub(super) async fn read(link: &Connection, path: &ZnodePath) -> Result<Stored, Fault> {
-        match link.get(path.as_str()).await {
+        Stored::from_response(link.get(path.as_str()).await)
+    }
+
+    pub(super) fn from_response(entry: Result<Entry, Fault>) -> Result<Stored, Fault> {
+        match entry {
             Ok(entry) => Ok(Stored::of(&entry.data, entry.version)),
             Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok(Stored::Unusable),
             Err(fault) => Err(fault),

@@ -106,7 +106,7 @@ impl Semaphore {
         self.path.as_ref().map(ZnodePath::as_str).map_err(Clone::clone)
     }
 
-    /// Waits until `permits` of them are acquired, all at once. None is held while waiting for more. Takes three round trips if
+    /// Waits until `permits` of them are acquired, all at once. None is held while waiting for more. Takes two round trips if
     /// they are free.
     ///
     /// # Errors

@@ -13,7 +13,7 @@ use super::pending_create::{PendingCreate, Progress};
 use super::tokens::Tokens;
 use super::transaction::Transaction;
 use super::write::{Grouping, Member};
-use super::{GroupCommit, PendingRead, sender};
+use super::{GroupCommit, PendingRead, Search, sender};
 use crate::path::{ZnodePath, directory_of};
 use crate::session::link::Link;
 use crate::session::protocol::{Entry, Fault, MultiFault, Names, Write, Written};
@@ -31,9 +31,9 @@ pub(crate) struct Connection {
 }
 
 /// A task that waits for a transaction or for reads. One that is alone sends its request itself, which saves a copy and two task switches.
-struct Caller<'a> {
+pub(crate) struct Caller<'a> {
     callers: &'a AtomicUsize,
-    is_alone: bool,
+    pub(crate) is_alone: bool,
 }
 
 impl Drop for Caller<'_> {
@@ -67,22 +67,21 @@ impl Connection {
         prefix: String,
         data: Arc<str>,
         grouping: Grouping,
-        directory_is_missing: bool,
+        mut search: Search,
     ) -> PendingCreate {
-        let guess = match grouping {
+        search.guess = match grouping {
             Grouping::Deferred => 0,
-            _ if directory_is_missing => 1,
-            _ => self.directories.lock().predict(directory_of(&prefix)),
+            _ if search.guess > 0 => search.guess,
+            _ => self.directories.lock().predict(directory_of(&prefix)) as u8,
         };
         let (reply, answer) = oneshot::channel();
         let progress = Arc::<Progress>::default();
-        let create =
-            Member::Create { prefix, data, grouping, lookups: 0, guess, progress: progress.clone(), reply };
+        let create = Member::Create { prefix, data, grouping, search, progress: progress.clone(), reply };
         match grouping {
             Grouping::Deferred => self.group_commit.defer(create, Instant::now()),
             Grouping::Separate | Grouping::Shared => self.group_commit.create(create),
         }
-        PendingCreate::new(self.link.clone(), progress, answer, guess > 0)
+        PendingCreate::new(self.link.clone(), progress, answer, search.guess > 0)
     }
 
     /// Applies all writes or none, in one request with the transactions of other tasks. Later requests may overtake it.
@@ -124,7 +123,7 @@ impl Connection {
         entries.unwrap_or_else(|fault| vec![Err(fault); paths.len()])
     }
 
-    fn caller(&self) -> Caller<'_> {
+    pub(crate) fn caller(&self) -> Caller<'_> {
         Caller { callers: &self.callers, is_alone: self.callers.fetch_add(1, Ordering::Relaxed) == 0 }
     }
 

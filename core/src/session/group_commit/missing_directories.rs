@@ -12,6 +12,9 @@
 //!    applied. It starts again at step 1, a few times.
 //! 4. A create whose directory cannot be created in this way is answered with [`Refusal::NoNode`]. Its caller creates the
 //!    directory by itself, and learns the reason if the server refuses.
+//!
+//! The refusal of a single create is unambiguous, so it skips step 1. It is sent again with the directories of its recipe, and then with
+//! one level more or fewer, as each refusal indicates.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
@@ -25,6 +28,61 @@ use crate::session::protocol::{Fault, Refusal};
 
 /// The number of times that the directory of one create is looked for.
 const MAX_LOOKUPS: u8 = 4;
+
+/// The number of times that a single create is sent again before its directories are looked up.
+const MAX_GUESSES: u8 = 3;
+
+/// One create's search for its missing directories. Levels are counted upwards from the new node.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Search {
+    /// The levels that belong to the recipe, which are usually missing together.
+    own: u8,
+    /// The levels that are assumed to be missing.
+    pub(super) guess: u8,
+    guesses: u8,
+    pub(super) lookups: u8,
+}
+
+impl Search {
+    pub(crate) fn new(own_levels: u8) -> Search {
+        Search { own: own_levels, guess: 0, guesses: 0, lookups: 0 }
+    }
+
+    /// Notes that the caller has just found the recipe's directories missing.
+    pub(crate) fn expect_missing(&mut self) {
+        self.guess = self.own;
+    }
+
+    /// Returns the search for the next create. An expectation applies only to that one.
+    pub(crate) fn take(&mut self) -> Search {
+        std::mem::replace(self, Search::new(self.own))
+    }
+
+    /// Corrects the guess after a refusal. Returns whether to try it.
+    fn guess_again(&mut self, refusal: &Refusal) -> bool {
+        if self.lookups > 0 || self.guesses == MAX_GUESSES {
+            return false;
+        }
+        self.guesses += 1;
+        self.guess = match refusal {
+            Refusal::NoNode => self.own.max(self.guess + 1),
+            Refusal::NodeExists => self.guess.saturating_sub(1),
+            _ => return false,
+        };
+        true
+    }
+}
+
+/// Returns the next step for a single create that was refused because of its directories.
+pub(super) fn guess_again(mut create: Member, refusal: &Refusal) -> FollowUp {
+    if let Member::Create { search, .. } = &mut create
+        && search.guess_again(refusal)
+    {
+        let missing = create.guessed().map(str::to_owned).collect();
+        return FollowUp { parent_missing: vec![create], missing, ..FollowUp::default() };
+    }
+    FollowUp { parent_unknown: vec![create], ..FollowUp::default() }
+}
 
 /// Steps 1 and 2 for creates that were refused because the directory of one of them is missing.
 pub(super) async fn find_missing(connection: Arc<Connection>, parent_unknown: Vec<Member>) -> FollowUp {
@@ -74,7 +132,10 @@ pub(super) async fn without_container(
 }
 
 /// Returns what remains of a refused group whose containers were a guess. The guess may be the cause, so no member fails yet.
-pub(super) fn without_guesses(group: Group, index: Option<usize>, refusal: &Refusal) -> FollowUp {
+pub(super) fn without_guesses(mut group: Group, index: Option<usize>, refusal: &Refusal) -> FollowUp {
+    if group.members.len() == 1 {
+        return guess_again(group.members.remove(0), refusal);
+    }
     let refused = index.and_then(|index| group.containers.get(index));
     let existing = refused.filter(|_| *refusal == Refusal::NodeExists).map(String::as_str);
     let needs_lookup = |member: &Member| member.guessed().next().is_some_and(|path| Some(path) != existing);
@@ -90,7 +151,7 @@ impl Member {
             return None;
         }
         let levels = self.directory().map_or(0, |path| path.len() * path.matches('/').count());
-        if let Member::Create { lookups, .. } = &mut self {
+        if let Member::Create { search: Search { lookups, .. }, .. } = &mut self {
             *lookups += 1;
             if *lookups > MAX_LOOKUPS || levels > MAX_BYTES / 4 {
                 self.fail(Fault::Refused(Refusal::NoNode));

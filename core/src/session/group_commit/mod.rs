@@ -17,8 +17,8 @@
 //!    A delete of a node that another member before it deletes is not refused yet: it goes out again behind that one.
 //! 4. If the refused member is a create whose directory is missing, it has no error yet. It and the creates behind it go
 //!    through `missing_directories.rs`: one multi-read tells which of their directories are missing, and the next `multi`
-//!    creates these directories and the nodes in them. The other members do not wait for that. So does a create that went
-//!    out alone.
+//!    creates these directories and the nodes in them. The other members do not wait for that. A create that went out alone
+//!    is sent again with its directory, without the multi-read.
 //! 5. A `multi` whose reply is lost is [`Fault::Unknown`] for every member. Each caller finds out the outcome of its own
 //!    member by the name of its node.
 //! 6. A create or a listing whose caller no longer waits is left out.
@@ -53,6 +53,7 @@ use transaction::Transaction;
 use write::Member;
 
 pub(crate) use connection::Connection;
+pub(crate) use missing_directories::Search;
 pub(crate) use pending_create::PendingCreate;
 pub(crate) use write::Grouping;
 
@@ -219,7 +220,7 @@ mod tests {
             let (reply, answer) = oneshot::channel();
             self.0.push(answer);
             let (prefix, data, progress) = (prefix.to_owned(), "".into(), Default::default());
-            Member::Create { prefix, data, grouping, lookups: 0, guess: 0, progress, reply }
+            Member::Create { prefix, data, grouping, search: Search::new(1), progress, reply }
         }
     }
 

@@ -1,6 +1,6 @@
 //! Predicts which lock directories are missing, for programs that lock each path once, such as `/orders/8231`.
 //!
-//! Finding out that a directory is missing takes three round trips (`missing_directories.rs`). So if most recent directories below a
+//! Finding out that a directory is missing costs a round trip or two (`missing_directories.rs`). So if most recent directories below a
 //! node were new, the next one is created in the same `multi` as its contender. That also proves that the contender is first, so the queue
 //! is not listed. A wrong guess is refused as a whole, and the create is sent again the usual way.
 
@@ -61,7 +61,7 @@ struct Trends(BTreeMap<Box<str>, Trend>);
 struct Trend {
     /// The depth of the directories below the node.
     levels: usize,
-    /// Rises with each directory that was new, and falls with each that was not.
+    /// Rises with each directory that was new, and falls by two with each that was not: a wrong guess costs two round trips.
     score: u8,
 }
 
@@ -79,7 +79,7 @@ impl Trends {
         for (levels, base) in bases(directory) {
             match (self.0.get_mut(base).filter(|trend| trend.levels == levels), levels == missing) {
                 (Some(trend), true) => trend.score = (trend.score + 1).min(2 * LIKELY),
-                (Some(trend), false) => trend.score = trend.score.saturating_sub(1),
+                (Some(trend), false) => trend.score = trend.score.saturating_sub(2),
                 (None, true) => {
                     if self.0.len() == MAX_TRENDS {
                         self.0.clear();

@@ -2,9 +2,9 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 use crate::session::link::Link;
 use crate::session::protocol::{Created, Fault};
@@ -14,7 +14,8 @@ use crate::session::protocol::{Created, Fault};
 pub(super) struct Progress {
     given_up: AtomicBool,
     sent: AtomicBool,
-    made_directory: AtomicBool,
+    on_sent: Notify,
+    made_levels: AtomicUsize,
 }
 
 impl Progress {
@@ -26,11 +27,12 @@ impl Progress {
     /// Notes that the create goes out. Must be called before.
     pub(super) fn note_sent(&self) {
         self.sent.store(true, Ordering::Release);
+        self.on_sent.notify_one();
     }
 
-    /// Notes that one transaction has created the node and its directory. Must be called before the answer.
-    pub(super) fn note_made_directory(&self) {
-        self.made_directory.store(true, Ordering::Release);
+    /// Notes how many directories were created in one transaction with the node. Must be called before the answer.
+    pub(super) fn note_made_levels(&self, levels: usize) {
+        self.made_levels.store(levels, Ordering::Release);
     }
 
     fn was_sent(&self) -> bool {
@@ -61,9 +63,21 @@ impl PendingCreate {
         self.expects_new_directory
     }
 
-    /// Returns whether one transaction has created the directory, and the node as its first child.
-    pub(crate) fn made_directory(&self) -> bool {
-        self.progress.made_directory.load(Ordering::Acquire)
+    /// Returns how many directories were created in one transaction with the node. If any was, the node is its first child.
+    pub(crate) fn made_levels(&self) -> usize {
+        self.progress.made_levels.load(Ordering::Acquire)
+    }
+
+    /// Waits until the create has gone out for the first time, or the link has ended.
+    pub(crate) fn sent(&self) -> impl Future<Output = ()> + use<> {
+        let (link, progress) = (self.link.clone(), self.progress.clone());
+        async move {
+            tokio::select! {
+                biased;
+                () = progress.on_sent.notified() => {}
+                _ = link.ended() => {}
+            }
+        }
     }
 
     /// Waits for the answer. The wait can be dropped and started again until then.

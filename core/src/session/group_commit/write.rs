@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use super::Reply;
 use super::connection::Connection;
-use super::missing_directories::{without_container, without_guesses};
+use super::missing_directories::{Search, guess_again, without_container, without_guesses};
 use super::pending_create::Progress;
 use super::transaction::Transaction;
 use crate::path::directory_of;
@@ -40,10 +40,7 @@ pub(super) enum Member {
         prefix: String,
         data: Arc<str>,
         grouping: Grouping,
-        /// The number of times that its directory was looked for.
-        lookups: u8,
-        /// The number of directories above it that are assumed to be missing without a lookup (`new_directories.rs`).
-        guess: usize,
+        search: Search,
         progress: Arc<Progress>,
         reply: Reply<Created>,
     },
@@ -70,7 +67,7 @@ pub(super) struct FollowUp {
     pub(super) transactions: Vec<Vec<Transaction>>,
     /// The creates whose directories may be missing.
     pub(super) parent_unknown: Vec<Member>,
-    /// The creates whose directories were looked for and not found.
+    /// The creates whose directories are missing, or assumed to be.
     pub(super) parent_missing: Vec<Member>,
     /// The missing directories of these.
     pub(super) missing: HashSet<String>,
@@ -162,7 +159,9 @@ async fn write_alone(connection: &Connection, member: Member) -> FollowUp {
     if written.is_ok() {
         member.note_directory(connection, 0);
     }
-    FollowUp { parent_unknown: Vec::from_iter(member.answer_alone(written)), ..FollowUp::default() }
+    member
+        .answer_alone(written)
+        .map_or_else(FollowUp::default, |create| guess_again(create, &Refusal::NoNode))
 }
 
 /// Returns what remains of a refused group without the member that was refused.
@@ -281,7 +280,8 @@ impl Group {
 
     /// Returns whether its containers are only assumed to be missing.
     fn is_guess(&self) -> bool {
-        let is_first_try = |member: &Member| matches!(member, Member::Create { lookups: 0, .. });
+        let is_first_try =
+            |member: &Member| matches!(member, Member::Create { search, .. } if search.lookups == 0);
         !self.containers.is_empty() && self.members.iter().any(is_first_try)
     }
 
@@ -322,8 +322,8 @@ impl Member {
     /// Returns the directories that are assumed to be missing.
     pub(super) fn guessed(&self) -> impl Iterator<Item = &str> {
         match self {
-            Member::Create { prefix, guess: guess @ 1.., .. } => {
-                upwards_from(directory_of(prefix)).take(*guess)
+            Member::Create { prefix, search, .. } if search.guess > 0 => {
+                upwards_from(directory_of(prefix)).take(search.guess.into())
             }
             _ => upwards_from("").take(0),
         }
@@ -420,9 +420,7 @@ impl Member {
         self.note_directory(connection, levels);
         match (self, created) {
             (Member::Create { progress, reply, .. }, Some(created)) => {
-                if levels > 0 {
-                    progress.note_made_directory();
-                }
+                progress.note_made_levels(levels);
                 drop(reply.send(Ok(created)));
             }
             (Member::Delete { reply, .. }, _) => drop(reply.send(Ok(()))),

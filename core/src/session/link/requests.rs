@@ -9,7 +9,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 
 use super::Link;
 use super::exchange::{Exchange, Kind};
@@ -86,6 +86,19 @@ impl Link {
             _ => self.failed_listings.remove(path),
         }
         names
+    }
+
+    /// Lists a node, and sends `reads` right behind that. Returns their outcome only if they cannot have overtaken the listing, as they
+    /// may if it is delayed or repeated.
+    pub(crate) async fn children_before<T>(
+        &self,
+        path: &str,
+        reads: impl Future<Output = T>,
+    ) -> (Result<Vec<String>, Fault>, Option<T>) {
+        let is_delayed = self.failed_listings.failures(path) > 0 || self.throttling.is_repeating();
+        let throttled = self.throttling.answers();
+        let (names, read) = join(self.children(path), reads).await;
+        (names, (!is_delayed && self.throttling.answers() == throttled).then_some(read))
     }
 
     /// Checks that a node does not have too many children to list them, after listings with an unknown outcome.

@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use futures_util::future::join;
 
-use super::PermitAttempt;
 use super::transaction::{Transaction, settle};
+use super::{GATE_LEVELS, PermitAttempt};
 use crate::error::{Error, Result};
 use crate::locks::guard::Guard;
 use crate::locks::held::HeldNode;
 use crate::locks::semaphore::behind;
 use crate::locks::semaphore::count::{self, Stored, count_held};
+use crate::path::name_of;
 use crate::session::{Connection, Fault, NodeMode, Refusal, Tenant, Watch, Write, Written};
 
 /// The outcome of counting the permits once.
@@ -49,7 +50,7 @@ impl PermitAttempt {
         let Some(gate) = held_node.map(|hold| hold.held_node().clone()) else { return Ok(Round::GateLost) };
         // The gate has outlasted any pause of this process, and the permits need a lease that can be kept.
         let Ok(()) = gate.session().confirm().await else { return Ok(Round::GateLost) };
-        let Ok(link) = gate.session().fenced_link().await else { return Ok(Round::GateLost) };
+        let Ok(link) = gate.session().settled_link().await else { return Ok(Round::GateLost) };
         match self.count_and_take(&gate, &link).await {
             Ok(round) => Ok(round),
             Err(Failure::Fatal(error)) => Err(error),
@@ -65,6 +66,12 @@ impl PermitAttempt {
         // Permits that this client has lost may still have nodes.
         for answer in gate.session().delete_lost_in(link, &self.leases) {
             drop(answer.await);
+        }
+        if let Some((stored, held)) = self.counted_on_entry(gate)
+            && let Some(left) = self.wish.total.checked_sub(held.unwrap_or(0) + self.wish.wanted)
+        {
+            stored.check(&self.path, self.wish.total)?;
+            return self.take(gate, link, stored, left, held.is_none()).await;
         }
         let (stored, listed) =
             join(Stored::read(link, &self.path), link.watch_children(self.leases.as_str())).await;
@@ -90,6 +97,19 @@ impl PermitAttempt {
                 Ok(Round::Full(watch))
             }
         }
+    }
+
+    /// Returns what step 1 has shown, once: the stored number, and the permits that are held if their directory exists.
+    fn counted_on_entry(&mut self, gate: &HeldNode) -> Option<(Stored, Option<usize>)> {
+        if std::mem::take(&mut self.gate_attempt.made_levels) >= GATE_LEVELS.into() {
+            return Some((Stored::Nothing { version: 0 }, None));
+        }
+        let (entry, leases) = self.gate_attempt.read_ahead.as_mut()?.take(name_of(gate.node()))?;
+        let held = match leases {
+            Err(Fault::Refused(Refusal::NoNode)) => None,
+            leases => Some(count_held(&leases.ok()?)),
+        };
+        Some((Stored::from_response(entry).ok()?, held))
     }
 
     /// Watches the number of permits, unless that is done or there is none, and compares it with that of this client.

@@ -5,7 +5,8 @@
 //! 2. Delete the permits that this client has lost. List `<path>/leases` and watch it, and read the number of permits
 //!    (`count.rs`). Every child is a permit that is held. The answers of this link's server are new enough: it has shown the gate
 //!    to be free, and earlier callers created their permits before they left the gate. A new link begins with a fence
-//!    (`Session::fenced_link`).
+//!    (`Session::settled_link`). If the gate was free, step 1 may already have shown enough free permits: it has read both nodes
+//!    (`queue/read_ahead.rs`), or has created the semaphore.
 //! 3. If enough are free, create as many nodes `<path>/leases/_c_<uuid>-lease-` as wanted in one `multi`, which also checks that
 //!    the gate's node still exists, and stores the number of permits if there is none. The server does all or nothing. If the next
 //!    callers at the gate are of the same client, and there are permits for them too, the `multi` creates theirs, and deletes their
@@ -34,12 +35,15 @@ use crate::error::Result;
 use crate::locks::acquire::{Attempt, Explanation, NOT_CONNECTED};
 use crate::locks::guard::Guard;
 use crate::locks::queue::node_name::{Kind, Scheme};
-use crate::locks::queue::{LockAttempt, is_connected};
+use crate::locks::queue::{LockAttempt, ReadAhead, is_connected};
 use crate::op::{CallOptions, OneAcquire, Retry};
 use crate::path::ZnodePath;
-use crate::session::Watch;
+use crate::session::{Search, Watch};
 use grant::Round;
 use transaction::{Transaction, Wish, settle};
+
+/// The directories above a node at the gate that belong to the semaphore: `<path>/locks` and `<path>`.
+const GATE_LEVELS: u8 = 2;
 
 /// One attempt to acquire permits. Dropping it leaves the queue, in the background.
 pub(super) struct PermitAttempt {
@@ -165,6 +169,8 @@ impl PermitAttempt {
         let mut gate_attempt =
             LockAttempt::new(context.clone(), gate_path.clone(), Scheme::Curator, Kind::Mutex);
         gate_attempt.identity = wish.identity.clone();
+        gate_attempt.search = Search::new(GATE_LEVELS);
+        gate_attempt.read_ahead = Some(Box::new(ReadAhead::new(path.clone(), leases.clone())));
         let gate_attempt = match retry.is_never() || options.is_some() {
             true => {
                 let (others, options) = (others.clone(), options.clone());

@@ -1,0 +1,57 @@
+//! Reads what a lock protects in the same round trip that acquires it.
+//!
+//! 1. The reads go out behind the create and its listing.
+//! 2. They count only if that listing shows the attempt alone in the queue. Every earlier holder had then finished before they were made.
+//!
+//! Only a caller that is alone on its connection reads ahead. A crowd gains more from sharing one listing.
+
+use std::sync::Arc;
+
+use futures_util::future::join;
+
+use crate::path::ZnodePath;
+use crate::session::{Connection, Entry, Fault, Listing, Names};
+
+/// The content of the node, and the children of the directory.
+type Found = (Result<Entry, Fault>, Result<Vec<String>, Fault>);
+
+/// A node to read and a directory to list as soon as a mutex is held.
+pub(crate) struct ReadAhead {
+    node: ZnodePath,
+    directory: ZnodePath,
+    /// The name of the only contender, and what was found behind that listing.
+    found: Option<Box<(String, Found)>>,
+}
+
+impl ReadAhead {
+    pub(crate) fn new(node: ZnodePath, directory: ZnodePath) -> ReadAhead {
+        ReadAhead { node, directory, found: None }
+    }
+
+    /// Does step 1, and returns the listing of the `queue`.
+    pub(super) async fn list(
+        &mut self,
+        link: &Connection,
+        queue: &ZnodePath,
+        create_sent: impl Future<Output = ()>,
+    ) -> Result<Names, Fault> {
+        let caller = link.caller();
+        if !caller.is_alone {
+            return link.children_grouped(queue).await;
+        }
+        create_sent.await;
+        let reads = join(link.get(self.node.as_str()), link.children(self.directory.as_str()));
+        let (names, found) = link.children_before(queue.as_str(), reads).await;
+        let names = names?;
+        if let ([only], Some(found)) = (&names[..], found) {
+            self.found = Some(Box::new((only.clone(), found)));
+        }
+        Ok(Arc::new(Listing::new(names)))
+    }
+
+    /// Does step 2 for the holder whose node has the name `own`.
+    pub(crate) fn take(&mut self, own: &str) -> Option<Found> {
+        let (only, found) = *self.found.take()?;
+        (only == own).then_some(found)
+    }
+}
