@@ -16,6 +16,7 @@ export BENCH_PYTHON=$PWD/.build/venv/bin/python BENCH_C=$PWD/$out/zkcoord_peer
 mkdir -p "$out/classes"
 
 cargo build --quiet --release --package zkcoord-bench
+cargo build --quiet --release --locked --manifest-path tests/distribution/plain/Cargo.toml --target-dir "${CARGO_TARGET_DIR:-target}"
 program=$(realpath "${CARGO_TARGET_DIR:-target}/release/zkcoord-bench")
 parts=()
 case ${1:-} in

@@ -47,10 +47,31 @@ public final class CuratorPeer {
 
     private String answer(String[] words) {
         try {
+            if (words[1].startsWith("one-")) {
+                return callOnce(words[1].substring(4), words[4]);
+            }
             return run(words[1], Integer.parseInt(words[2]), Double.parseDouble(words[3]), words[4]);
         } catch (Exception error) {
             return "failed: " + error.toString().replace('\n', ' ');
         }
+    }
+
+    /** Times one call, without its release. */
+    private String callOnce(String verb, String path) throws Exception {
+        AutoCloseable release = () -> {};
+        long start = System.nanoTime();
+        if (verb.equals("lock")) {
+            InterProcessMutex mutex = new InterProcessMutex(client, path);
+            mutex.acquire();
+            release = mutex::release;
+        } else if (verb.equals("semaphore")) {
+            release = new InterProcessSemaphoreV2(client, path, 4).acquire();
+        } else {
+            operation(verb, path, 0).call();
+        }
+        long took = System.nanoTime() - start;
+        release.close();
+        return score(List.of(new long[] {took}), took / 1e9);
     }
 
     private String run(String verb, int crew, double seconds, String path) throws Exception {

@@ -39,6 +39,14 @@ def serve(operation_of: OperationOf) -> None:
 
 def run(operation_of: OperationOf, verb: str, path: str, crew: int, seconds: float) -> str:
     """Lets `crew` threads repeat an operation for some time, and returns the answer."""
+    if verb.startswith("one-"):
+        # A single call, which returns its release if it has one.
+        start = time.perf_counter()
+        release = operation_of(verb, path, 0)()
+        took = time.perf_counter() - start
+        if callable(release):
+            release()
+        return score([[took]], took)
     if crew == 1:
         operation = operation_of(verb, path, 0)
         start = time.perf_counter()

@@ -23,6 +23,7 @@ def operation_of(verb: str, path: str, number: int) -> Operation:
         return lambda: operation_of(verb.removesuffix("-new"), f"{path}/{next(paths)}", number)()
     if verb == "add-known":
         return lambda: known_counter(f"{path}/{next(paths) % 64}").__add__(1)
+    is_single, verb = verb.startswith("one-"), verb.removeprefix("one-")
     if verb == "add":
         counter = client.Counter(path)
         return lambda: counter.__add__(1)
@@ -37,7 +38,7 @@ def operation_of(verb: str, path: str, number: int) -> Operation:
         lock.acquire()
         lock.release()
 
-    return cycle
+    return (lambda: lock.acquire() and lock.release) if is_single else cycle
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ use std::time::Duration;
 use zkcoord_testkit::ZooKeeper;
 
 use crate::workload::{WORKLOADS, Workload};
-use crate::{Result, counts, delay, memory, permits, race};
+use crate::{Result, counts, delay, fleet, memory, permits, race};
 
 /// Some workloads, and the servers that they run on.
 #[derive(Debug)]
@@ -20,6 +20,8 @@ pub(crate) struct Part {
 enum Measures {
     /// The speed of the workloads with these names, or first words of names, on these servers.
     Speed(Servers, &'static [&'static str]),
+    /// The round trips of single calls by several processes.
+    Fleet,
     /// The instructions and allocations of an operation.
     Counts,
     /// The memory of a client and of what it is used for.
@@ -48,6 +50,9 @@ const fn far(microseconds: u64) -> Servers {
 /// One server that answers before a write is on the disk, so that the disk does not hide the cost of the programs.
 const NO_FSYNC: Servers = Servers { force_sync: false, ..NEAR };
 
+/// A server so far away that the time of a call counts its round trips.
+pub(crate) const FLEET: Servers = Servers { force_sync: false, ..far(20_000) };
+
 const FAR: &[&str] = &["far"];
 const SOME: &[&str] = &["lock-1", "lock-8", "lock-4x4", "locks-1000", "add-1", "add-16"];
 
@@ -66,6 +71,7 @@ pub(crate) const PARTS: &[Part] = &[
     speed("no-fsync", "One server with forceSync=no", NO_FSYNC, SOME),
     // `.ci/bench.sh` names its jars.
     speed("newest", "ZooKeeper 3.9.4", NEAR, &["lock-8", "lock-4x4", "locks", "readers"]),
+    Part { name: "fleet", title: "A web service", measures: Measures::Fleet },
     Part { name: "counts", title: "Instructions and allocations", measures: Measures::Counts },
     Part { name: "memory", title: "Memory", measures: Measures::Memory },
     Part { name: "permits", title: "Permits over time", measures: Measures::Permits },
@@ -85,6 +91,7 @@ impl Part {
     pub(crate) fn run(&self) -> Result<()> {
         match self.measures {
             Measures::Speed(servers, names) => run_speed(self.title, servers, names),
+            Measures::Fleet => fleet::run(self.title),
             Measures::Counts => counts::run(self.title),
             Measures::Memory => memory::run(self.title),
             Measures::Permits => permits::run(self.title),

@@ -19,6 +19,8 @@ const GRACE: Duration = Duration::from_secs(300);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Program {
     Ours,
+    /// zkcoord without the patch of its transport.
+    Plain,
     /// zkcoord through its Python package.
     Python,
     /// The same with asyncio.
@@ -45,8 +47,9 @@ pub(crate) enum Program {
     Limit,
 }
 
-pub(crate) const PROGRAMS: [Program; 14] = [
+pub(crate) const PROGRAMS: [Program; 15] = [
     Program::Ours,
+    Program::Plain,
     Program::Python,
     Program::Asyncio,
     Program::Node,
@@ -66,6 +69,15 @@ impl Program {
     /// Returns whether the benchmark runs without this program, because it needs another store.
     pub(crate) fn is_optional(self) -> bool {
         matches!(self, Program::Redis | Program::Redlock | Program::Etcd)
+    }
+
+    /// Returns whether this program needs another store that `peers/stores.sh` has not started.
+    pub(crate) fn lacks_store(self) -> bool {
+        match self {
+            Program::Redis | Program::Redlock => std::env::var_os("BENCH_REDIS").is_none(),
+            Program::Etcd => std::env::var_os("BENCH_ETCD").is_none(),
+            _ => false,
+        }
     }
 
     /// The command that starts the program, without the server's address. `.ci/bench.sh` sets the variables for the files
@@ -90,6 +102,7 @@ impl Program {
         };
         match self {
             Program::Ours => in_rust("ours"),
+            Program::Plain => Ok(Command::new(std::env::current_exe()?.with_file_name("plain-peer"))),
             Program::Crate | Program::Limit => in_rust("bare"),
             Program::Curator => {
                 let mut command = Command::new("java");

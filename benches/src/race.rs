@@ -104,18 +104,13 @@ fn path(workload: &Workload, entry: &Entry) -> String {
 
 fn start(hosts: &str, workloads: &[&Workload]) -> Result<Contestants> {
     let mut started = Contestants::new();
-    for program in PROGRAMS {
+    for program in PROGRAMS.into_iter().filter(|program| !program.lacks_store()) {
         let takes_part =
             |workload: &&&Workload| workload.entries.iter().any(|entry| entry.program == program);
         let of = |workload: &&Workload| processes(workload, program);
         let count = workloads.iter().filter(takes_part).map(of).max().unwrap_or(0);
         let contestants: Result<_> = (0..count).map(|_| Contestant::start(program, hosts)).collect();
-        match contestants {
-            Err(error) if program.is_optional() => {
-                eprintln!("bench: {program:?} does not take part: {error}");
-            }
-            contestants => drop(started.insert(program, contestants?)),
-        }
+        started.insert(program, contestants?);
     }
     Ok(started)
 }

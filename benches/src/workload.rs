@@ -184,6 +184,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         entries: &[
             ours("lock"),
             variant("zkcoord, drop", Program::Ours, "lock-drop"),
+            variant("zkcoord, no patch", Program::Plain, "lock"),
             curator("lock"),
             kazoo("lock"),
             own_crate("crate-lock"),
@@ -440,6 +441,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         entries: &[
             ours("lock"),
             variant("zkcoord, drop", Program::Ours, "lock-drop"),
+            variant("zkcoord, no patch", Program::Plain, "lock"),
             curator("lock"),
             kazoo("lock"),
             own_crate("crate-lock"),

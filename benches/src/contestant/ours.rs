@@ -1,7 +1,7 @@
 //! zkcoord, used as a program would use it: blocking calls on threads, awaited calls in tasks.
 
 use std::future::Future;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
 use zkcoord::{Client, Counter, Guard, Lookup, Mutex, Op, RateLimiter, Turn};
@@ -102,6 +102,9 @@ impl Contestant for Ours {
             "add" => laps::threads(job, |_, laps| add_on_a_thread(&counter(), laps)),
             "add-tasks" => self.tasks(job, |_, laps| add_in_a_task(counter(), laps)),
             "permits-tasks" => self.tasks(job, |_, laps| acquire_permits_in_a_task(limiter(), laps)),
+            verb if verb.starts_with("one-") => {
+                laps::threads(job, |_, laps| call_once(&self.client, job, laps))
+            }
             _ => laps::threads(job, |_, mut laps| {
                 while let Some(start) = laps.start() {
                     use_next_path(&self.client, job)?;
@@ -111,6 +114,23 @@ impl Contestant for Ours {
             }),
         }
     }
+}
+
+/// Times one call, without its release.
+fn call_once(client: &Client, job: &Job, mut laps: Laps) -> Result<Laps> {
+    let (path, start) = (&job.path, Instant::now());
+    let guard = match job.verb.as_str() {
+        "one-lock" => client.mutex(path).acquire().wait().map(Some),
+        "one-semaphore" => client.semaphore(path, SEMAPHORE_PERMITS).acquire(1).wait().map(Some),
+        "one-add" => client.counter(path).add(1).wait().map(|_| None),
+        "one-check" => client.rate_limiter(path, 1000, Duration::from_secs(60)).check(1).wait().map(|_| None),
+        verb => return Err(format!("ours does not {verb}").into()),
+    };
+    laps.end(start);
+    if let Some(guard) = guard? {
+        guard.release().wait()?;
+    }
+    Ok(laps)
 }
 
 /// Does one operation of a job that moves from path to path.
