@@ -659,6 +659,9 @@ export interface JobStatus {
   overdue: boolean
 }
 
+/** Core's `key_path`. */
+export declare function keyPath(base: string, keys: Array<string>): Outcome<string>
+
 /** The texts by which a lock or an election is known. */
 export interface Labels {
   /** Core's `Mutex::identity`. */

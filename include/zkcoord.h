@@ -1128,10 +1128,27 @@ zkcoord_status zkcoord_metrics_value(const zkcoord_metrics *metrics,
 ZKCOORD_API void zkcoord_metrics_free(zkcoord_metrics *metrics);
 
 /**
- * Takes ownership of a text of zkcoord_client_metrics_text() and frees it. NULL is allowed. Its length must not have changed.
+ * Takes ownership of a text of zkcoord_client_metrics_text() or zkcoord_key_path(), and frees it. NULL is allowed.
+ * Its length must not have changed.
+ */
+ZKCOORD_API void zkcoord_text_free(char *text);
+
+/* Paths for names that come from outside the program --------------------------------------------------------------- */
+
+/**
+ * Returns `base` with one more segment for each of the `count` keys; free it with zkcoord_text_free(). Every byte except
+ * letters, digits and "-._~" is percent-encoded, and so are the keys "." and "..". Different keys never give the same path,
+ * and all languages agree.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `base` is invalid, if a key is empty or not UTF-8, or if the result exceeds
+ * 4,096 bytes.
  */
 ZKCOORD_API
-void zkcoord_text_free(char *text);
+zkcoord_status zkcoord_key_path(const char *base,
+                                const char *const *keys,
+                                size_t count,
+                                char **out,
+                                zkcoord_error **err);
 
 /* The owner for which a call acquires a lock ----------------------------------------------------------------------- */
 

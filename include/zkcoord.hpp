@@ -49,6 +49,7 @@
 #include "zkcoord/counters.hpp"
 #include "zkcoord/election.hpp"
 #include "zkcoord/groups.hpp"
+#include "zkcoord/key_path.hpp"
 #include "zkcoord/limits.hpp"
 #include "zkcoord/locks.hpp"
 #include "zkcoord/metrics.hpp"

@@ -22,7 +22,15 @@ import { Once, type OnceOptions } from './once.js'
 import { call, settle, unwrap } from './op.js'
 import { type CallOptions, type ConnectOptions, callbackOptions, callOptions, connectOptions } from './options.js'
 import { RateLimiter, type RateLimiterOptions, type StoredLimitOptions } from './rate_limiter.js'
-import { counterOptions, LABELS, labelsOf, nameOf, onceOptions, rateLimiterOptions, schemeOf } from './recipe_options.js'
+import {
+  counterOptions,
+  LABELS,
+  labelsOf,
+  nameOf,
+  onceOptions,
+  rateLimiterOptions,
+  schemeOf,
+} from './recipe_options.js'
 import { ReentrantMutex, type ReentrantMutexOptions } from './reentrant_mutex.js'
 import { RwLock, type RwLockOptions } from './rw_lock.js'
 import { Semaphore, type SemaphoreOptions } from './semaphore.js'
@@ -557,4 +565,3 @@ advise(Client, {
   acquire: "const guard = await client.mutex('/locks/report').acquire()",
   connect: 'connect() has connected this client already',
 })
-

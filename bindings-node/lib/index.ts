@@ -81,6 +81,7 @@ export {
 export type { Group, Member, Membership } from './group.js'
 export type { Guard, NodeToken, WriteOptions } from './guard.js'
 export type { Contender, InspectAllOptions, ObjectInfo, Queue } from './inspect.js'
+export { keyPath } from './key_path.js'
 export type {
   Lock,
   LockInfo,

@@ -41,8 +41,7 @@ export type StoredLimitOptions = Pick<RateLimiterOptions, 'onUnreachable' | 'nam
   Partial<Record<'permits' | 'per' | 'burst', never>>
 
 /**
- * The answer of {@link RateLimiter.check} and {@link RateLimiter.peek}. Its numbers fit the headers `Retry-After`,
- * `RateLimit-Limit`, `RateLimit-Remaining` and `RateLimit-Reset`, which have whole seconds. They are those of the node when
+ * The answer of {@link RateLimiter.check} and {@link RateLimiter.peek}. Its numbers are those of the node when
  * this client last saw it, at most a few seconds ago, and after its own calls.
  */
 export interface Decision {
@@ -60,6 +59,25 @@ export interface Decision {
   readonly per: number
   /** `true` if no server responded, so `onUnreachable` decided. The numbers are then only a guess. */
   readonly degraded: boolean
+  /**
+   * Returns `RateLimit-Limit`, `RateLimit-Remaining`, `RateLimit-Reset` and, if refused, `Retry-After`. Times are rounded up to
+   * whole seconds. A degraded decision has no `RateLimit` headers.
+   */
+  headers(): Record<string, string>
+}
+
+function withHeaders(decision: Omit<Decision, 'headers'>): Decision {
+  const seconds = (milliseconds: number): string => String(Math.ceil(milliseconds / 1_000))
+  const headers: Decision['headers'] = () => ({
+    ...(!decision.degraded && {
+      'RateLimit-Limit': String(decision.limit),
+      'RateLimit-Remaining': String(decision.remaining),
+      'RateLimit-Reset': seconds(decision.resetAfter),
+    }),
+    ...(!decision.allowed && { 'Retry-After': seconds(decision.retryAfter) }),
+  })
+  // Not enumerable, so that a decision can be compared, cloned and sent to a worker as plain data.
+  return Object.defineProperty(decision, 'headers', { value: headers }) as Decision
 }
 
 /** The argument of {@link RateLimiter.update}: what it does not contain stays as it is. */
@@ -138,19 +156,19 @@ export class RateLimiter {
    *
    * @example
    * ```ts
-   * const { allowed, retryAfter } = await limiter.check()
-   * if (!allowed) return response.writeHead(429, { 'Retry-After': Math.ceil(retryAfter / 1_000) }).end()
+   * const decision = await limiter.check()
+   * if (!decision.allowed) return response.writeHead(429, decision.headers()).end()
    * ```
    */
   async check(options?: PermitOptions): Promise<Decision> {
     const { permits, ...rest } = permitOptions(options)
-    return await call(rest, (timeout) => this.#native.check(permits, timeout))
+    return withHeaders(await call(rest, (timeout) => this.#native.check(permits, timeout)))
   }
 
   /** Returns what {@link RateLimiter.check} would, and uses nothing. */
   async peek(options?: PermitOptions): Promise<Decision> {
     const { permits, ...rest } = permitOptions(options)
-    return await call(rest, (timeout) => this.#native.peek(permits, timeout))
+    return withHeaders(await call(rest, (timeout) => this.#native.peek(permits, timeout)))
   }
 
   /**

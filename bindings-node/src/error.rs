@@ -72,9 +72,10 @@ fn message(error: &Error) -> String {
     }
 }
 
-/// Returns the text, with the option that the reason for a loss ends in as it is called in JavaScript.
+/// Returns the text, with the option or function that it ends in as it is called in JavaScript.
 pub(crate) fn with_js_option(text: &str) -> String {
-    text.strip_suffix(" than max_hold").map_or_else(|| text.to_owned(), |rest| format!("{rest} than maxHold"))
+    let respelled = |end: &&str| Some(text.strip_suffix(end)?.to_owned() + &camel_case(end));
+    [" than max_hold", " with key_path"].iter().find_map(respelled).unwrap_or_else(|| text.to_owned())
 }
 
 fn camel_case(name: &str) -> String {

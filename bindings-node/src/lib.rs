@@ -6,6 +6,7 @@
 //! - `event.rs`, `log.rs`: pass events and lines of the log to listeners, without keeping the process alive
 //! - `acquire_options.rs`, `labels.rs`: the options of acquiring any lock, and of making it
 //! - `options.rs`: the core's ranges and defaults
+//! - `key_path.rs`: encodes names for paths
 //! - `exit.rs`: closes the clients at the end of a process or worker
 //! - `client.rs`, `mutex.rs`, `reentrant_mutex.rs`, `rw_lock.rs`, `multi_mutex.rs`, `semaphore.rs`, `guard.rs`,
 //!   `counter.rs`, `striped_counter.rs`, `window_counter.rs`, `rate_limiter.rs`, `miss_guard.rs`, `once.rs`,
@@ -27,6 +28,7 @@ pub mod exit;
 pub mod group;
 pub mod guard;
 pub mod inspect;
+pub mod key_path;
 pub mod labels;
 pub mod log;
 pub mod memory_server;

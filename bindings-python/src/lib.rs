@@ -12,6 +12,7 @@ mod greenlets;
 mod group;
 mod guard;
 mod interpreter;
+mod key_path;
 mod labels;
 mod log;
 mod memory_server;
@@ -91,6 +92,7 @@ fn add_functions(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(callback::stop_callbacks, module)?)?;
     module.add_function(wrap_pyfunction!(client::connect, module)?)?;
     module.add_function(wrap_pyfunction!(error::error_table, module)?)?;
+    module.add_function(wrap_pyfunction!(key_path::key_path, module)?)?;
     module.add_function(wrap_pyfunction!(log::pass_log_to, module)?)?;
     module.add_function(wrap_pyfunction!(memory_server::expire_with, module)?)?;
     module.add_function(wrap_pyfunction!(options::defaults, module)?)?;

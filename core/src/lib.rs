@@ -95,6 +95,7 @@ pub use metrics::{Metric, MetricType, Metrics, Series};
 pub use objects::{Depth, ObjectInfo, ObjectKind, SweepOptions, SweepReport};
 pub use once::{Counted, JobStatus, Once, OnceRun, Turn, schedule_ambiguity, scheduled_times};
 pub use op::{AcquireOptions, Canceller, Op, Outcome};
+pub use path::key_path;
 pub use runtime::{Subscription, callback, log};
 pub use session::{Acl, Loss, Sasl, State, Tls};
 pub use shards::{ShardWorker, Shards};

@@ -1,5 +1,6 @@
 //! Checked znode paths.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use crate::error::{Error, Result};
@@ -28,6 +29,18 @@ impl ZnodePath {
     pub(crate) fn parse_made_of(argument: &str, value: &str, path: &str) -> Result<ZnodePath> {
         match problem(path) {
             None => Ok(ZnodePath(path.into())),
+            // A name from outside the program is the likely cause.
+            Some(problem)
+                if argument.starts_with("path")
+                    && path.starts_with('/')
+                    && (2..=MAX_BYTES).contains(&path.len()) =>
+            {
+                Err(Error::invalid_argument(
+                    argument,
+                    value,
+                    format!("{problem}; encode names with key_path"),
+                ))
+            }
             Some(problem) => Err(Error::invalid_argument(argument, value, problem)),
         }
     }
@@ -56,6 +69,52 @@ impl ZnodePath {
     pub(crate) fn ancestors(&self) -> impl Iterator<Item = &str> {
         self.0.match_indices('/').skip(1).map(|(end, _)| &self.0[..end])
     }
+}
+
+/// Appends one segment to `base` for each key, such as a user's name or an order's number.
+///
+/// Every UTF-8 byte except letters, digits and `-._~` is percent-encoded, and so are the keys `.` and `..`. Different keys never give
+/// the same path, no key leaves its parent, and all languages agree.
+///
+/// # Errors
+/// `INVALID_ARGUMENT` if `base` is neither a valid path nor `/`, if a key is empty, or if the result exceeds 4,096 bytes.
+///
+/// # Examples
+/// ```
+/// assert_eq!(zkcoord::key_path("/orders", [8231])?, "/orders/8231");
+/// assert_eq!(zkcoord::key_path("/files", ["ann", "a/b"])?, "/files/ann/a%2Fb");
+/// # Ok::<(), zkcoord::Error>(())
+/// ```
+pub fn key_path(base: impl AsRef<str>, keys: impl IntoIterator<Item = impl Display>) -> Result<String> {
+    let mut path = base.as_ref().to_owned();
+    if path != "/" {
+        ZnodePath::parse("base", &path)?;
+    }
+    for key in keys.into_iter().map(|key| key.to_string()) {
+        if path != "/" {
+            path.push('/');
+        }
+        match key.as_str() {
+            "" => return Err(Error::invalid_argument("key", "", "must not be empty")),
+            "." | ".." => path.push_str(&"%2E".repeat(key.len())),
+            key => path.extend(percent_encoded(key).take(MAX_BYTES)),
+        }
+        if path.len() > MAX_BYTES {
+            let problem = format!("makes the path longer than {MAX_BYTES} bytes; use a hash of the key");
+            return Err(Error::invalid_argument("key", key.as_str(), problem));
+        }
+    }
+    Ok(path)
+}
+
+/// Percent-encodes all bytes but the unreserved characters of RFC 3986.
+pub(crate) fn percent_encoded(text: &str) -> impl Iterator<Item = char> {
+    let hex = |digit: u8| b"0123456789ABCDEF"[usize::from(digit)];
+    let encode = move |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+        true => [byte, 0, 0].into_iter().take(1),
+        false => [b'%', hex(byte >> 4), hex(byte & 15)].into_iter().take(3),
+    };
+    text.bytes().flat_map(encode).map(char::from)
 }
 
 /// Returns what precedes the last slash of a path, and what follows it.

@@ -1,13 +1,11 @@
 """Allows each address ten requests a minute across all hosts. See docs/frameworks.md."""
 
-import math
 import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from urllib.parse import quote
 
 from fastapi import Depends, FastAPI, HTTPException, Request, Response
-from zkcoord import aio
+from zkcoord import aio, key_path
 
 PROXIES = {"", "127.0.0.1", "::1"}
 
@@ -26,20 +24,12 @@ async def limited(request: Request, response: Response) -> None:
     address = request.client.host if request.client else ""
     if address in PROXIES:
         address = ",".join(request.headers.getlist("X-Forwarded-For")).split(",")[-1].strip()
-    path = f"/limits/api/ip-{quote(address, safe='')}"
+    path = key_path("/limits/api", f"ip-{address}")
     limiter = request.app.state.zkcoord.rate_limiter(path, permits=10, per=60, on_unreachable="allow")
     decision = await limiter.check(timeout=0.5)
-    if decision.degraded:
-        return
-    headers = {
-        "RateLimit-Limit": str(decision.limit),
-        "RateLimit-Remaining": str(decision.remaining),
-        "RateLimit-Reset": str(math.ceil(decision.reset_after)),
-    }
     if not decision:
-        headers["Retry-After"] = str(math.ceil(decision.retry_after))
-        raise HTTPException(429, "too many requests", headers)
-    response.headers.update(headers)
+        raise HTTPException(429, "too many requests", decision.headers())
+    response.headers.update(decision.headers())
 
 
 app = FastAPI(lifespan=lifespan, dependencies=[Depends(limited)])

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import express from 'express'
 import Database from 'libsql'
-import { AcquireTimeoutError, LockLostError } from 'zkcoord'
+import { AcquireTimeoutError, keyPath, LockLostError } from 'zkcoord'
 
 const CLAIM = `INSERT INTO orders (id, token) VALUES (?, ?)
     ON CONFLICT (id) DO UPDATE SET token = excluded.token WHERE orders.token <= excluded.token
@@ -42,7 +42,7 @@ export function pay(shop, order) {
 
 /** Takes one of the user's permits. */
 async function isAllowed(shop, user) {
-  const path = `/limits/user-${encodeURIComponent(user)}`
+  const path = keyPath('/limits', `user-${user}`)
   const limiter = shop.client.rateLimiter(path, { permits: 5, per: 60_000, onUnreachable: 'allow' })
   return (await limiter.check({ timeout: shop.timeout })).allowed
 }

@@ -9,7 +9,6 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass
 from typing import Annotated, Any
-from urllib.parse import quote
 
 import zkcoord
 from fastapi import FastAPI, Header, HTTPException
@@ -56,7 +55,7 @@ def pay(shop: Shop, order: int) -> str | None:
 
 def is_allowed(shop: Shop, user: str) -> bool:
     """Takes one of the user's permits."""
-    path = f"/limits/user-{quote(user, safe='')}"
+    path = zkcoord.key_path("/limits", f"user-{user}")
     limiter = shop.client.rate_limiter(path, permits=5, per=60, on_unreachable="allow")
     return limiter.check(timeout=shop.timeout).allowed
 

@@ -32,6 +32,8 @@ pub mod stats;
 
 pub mod metrics;
 
+pub mod key_path;
+
 pub mod owner;
 
 pub mod locks;

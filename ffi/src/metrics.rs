@@ -58,7 +58,8 @@ pub extern "C" fn zkcoord_metrics_free(metrics: Option<Box<zkcoord_metrics>>) {
     free(metrics);
 }
 
-/// Takes ownership of a text of zkcoord_client_metrics_text() and frees it. NULL is allowed. Its length must not have changed.
+/// Takes ownership of a text of zkcoord_client_metrics_text() or zkcoord_key_path(), and frees it. NULL is allowed.
+/// Its length must not have changed.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn zkcoord_text_free(text: *mut c_char) {
     if !text.is_null() {

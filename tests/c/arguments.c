@@ -342,6 +342,20 @@ static void bad_hosts(void) {
     }
 }
 
+static void keys_give_the_paths_of_the_shared_table(void) {
+    FILE *table = fopen("tests/languages/keys.tsv", "r");
+    char key[100], expected[100], *path = NULL;
+    const char *keys[] = {key, ""};
+    while (fscanf(table, "%99[^\t]\t%99s%*c", key, expected) == 2) {
+        OK(zkcoord_key_path("/keys", keys, 1, &path, &err));
+        CHECK(strcmp(path, expected) == 0);
+        zkcoord_text_free(path);
+    }
+    CHECK(feof(table));
+    fclose(table);
+    EXPECT(INVALID_ARGUMENT, zkcoord_key_path("/keys", keys, 2, &path, &err));
+}
+
 int main(void) {
     set_up("arguments");
     client = new_client();
@@ -352,6 +366,7 @@ int main(void) {
     semaphore = new_semaphore(client, "/s", 3);
     OK(zkcoord_rw_lock_new(client, "/rw", &rw_lock, &err));
     OK(zkcoord_multi_mutex_new(client, (const char *const[]){"/a", "/b"}, 2, &multi, &err));
+    RUN(keys_give_the_paths_of_the_shared_table);
     RUN(bad_numbers_and_names);
     RUN(bad_options_of_an_acquire);
     RUN(bad_handoffs);

@@ -67,6 +67,9 @@ static void null_for_metrics(void) {
     const char *labels[] = {"name", NULL}, *held = "zkcoord.lock.held";
     char *text = NULL;
     uint64_t value = 0;
+    REFUSED("base", zkcoord_key_path, NULL, NULL, 0, &text);
+    REFUSED("keys", zkcoord_key_path, "/a", NULL, 1, &text);
+    REFUSED("out", zkcoord_key_path, "/a", NULL, 0, NULL);
     REFUSED("client", zkcoord_client_metrics_text, NULL, &text);
     REFUSED("out", zkcoord_client_metrics_text, client, NULL);
     REFUSED("client", zkcoord_client_metrics, NULL, &metrics);

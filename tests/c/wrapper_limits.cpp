@@ -332,8 +332,18 @@ static void names_arrive_in_the_metrics() {
     CHECK(client.metrics_text().find("zkcoord_job_runs_total{name=\"a\"") != std::string::npos);
 }
 
+static void keys_give_the_paths_of_the_shared_table() {
+    std::ifstream table("tests/languages/keys.tsv");
+    for (std::string key, path; std::getline(table, key, '\t') && std::getline(table, path);) {
+        CHECK(zkcoord::key_path("/keys", key) == path);
+    }
+    CHECK(table.eof());
+    CHECK(zkcoord::key_path("/orders", 8231, "a/b") == "/orders/8231/a%2Fb");
+}
+
 int main() {
     set_up("limits");
+    RUN(keys_give_the_paths_of_the_shared_table);
     RUN(permits_are_for_all_clients_together);
     RUN(a_limiter_decides_refunds_and_changes);
     RUN(missing_keys_are_not_loaded_again);

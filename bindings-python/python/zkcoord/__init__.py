@@ -60,12 +60,14 @@ from zkcoord.mutex import Mutex
 from zkcoord.no_turn import NoTurn
 from zkcoord.object_info import ObjectInfo
 from zkcoord.once import Once, Turn
+from zkcoord.paths import key_path
 from zkcoord.rate_limiter import RateLimiter
 from zkcoord.reentrant_mutex import ReentrantMutex
 from zkcoord.rw_lock import RwLock
 from zkcoord.sasl import Sasl
 from zkcoord.semaphore import Semaphore
 from zkcoord.shards import Shards
+from zkcoord.shared import shared_client
 from zkcoord.stats import HoldStats, WaitStats
 from zkcoord.stored import Stored
 from zkcoord.striped_counter import StripedCounter
@@ -146,6 +148,8 @@ __all__ = [
     "ZkcoordError",
     "__version__",
     "connect",
+    "key_path",
+    "shared_client",
 ]
 
 _exit.install()

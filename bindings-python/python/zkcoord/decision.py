@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 
 
@@ -9,9 +10,7 @@ from dataclasses import dataclass
 class Decision:
     """The answer of ``limiter.check()`` and ``limiter.peek()``. It is true if the permits were granted.
 
-    Its numbers fit the headers ``Retry-After``, ``RateLimit-Limit``, ``RateLimit-Remaining`` and ``RateLimit-Reset``,
-    which have whole seconds: round up with :func:`math.ceil`. They are those of the node when this client last saw it,
-    at most a few seconds ago, and after its own calls.
+    Its numbers are those of the node when this client last saw it, at most a few seconds ago, and after its own calls.
 
     Attributes:
         allowed: ``True`` if the permits were granted, or for a peek: would have been.
@@ -26,7 +25,7 @@ class Decision:
 
         decision = limiter.check()
         if not decision:
-            return Response(status_code=429, headers={"Retry-After": str(math.ceil(decision.retry_after))})
+            return Response(status_code=429, headers=decision.headers())
     """
 
     allowed: bool
@@ -36,6 +35,20 @@ class Decision:
     reset_after: float
     per: float
     degraded: bool = False
+
+    def headers(self) -> dict[str, str]:
+        """Returns ``RateLimit-Limit``, ``RateLimit-Remaining``, ``RateLimit-Reset`` and, if refused, ``Retry-After``.
+
+        Times are rounded up to whole seconds. A degraded decision has no ``RateLimit`` headers.
+        """
+        headers = {}
+        if not self.degraded:
+            headers["RateLimit-Limit"] = str(self.limit)
+            headers["RateLimit-Remaining"] = str(self.remaining)
+            headers["RateLimit-Reset"] = str(math.ceil(self.reset_after))
+        if not self.allowed:
+            headers["Retry-After"] = str(math.ceil(self.retry_after))
+        return headers
 
     def __bool__(self) -> bool:
         return self.allowed

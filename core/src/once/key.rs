@@ -3,7 +3,7 @@
 use sha2::{Digest, Sha256};
 
 use crate::error::Result;
-use crate::path::ZnodePath;
+use crate::path::{ZnodePath, percent_encoded};
 
 /// The length above which an escaped key is no help to a reader.
 const MAX_ESCAPED: usize = 200;
@@ -18,11 +18,7 @@ pub(super) fn directory(job: &ZnodePath, key: &str) -> Result<ZnodePath> {
     if let Some(plain) = named(format!("key={key}")).ok().filter(|_| !key.contains('/')) {
         return Ok(plain);
     }
-    let escape = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    let escaped: String = key.bytes().take(MAX_ESCAPED + 1).map(escape).collect();
+    let escaped: String = percent_encoded(key).take(MAX_ESCAPED + 1).collect();
     if escaped.len() <= MAX_ESCAPED {
         return named(format!("key%{escaped}"));
     }

@@ -1,0 +1,77 @@
+"""One client for each process, for programs whose workers are forked."""
+
+import os
+import threading
+from collections.abc import Sequence
+from datetime import timedelta
+from typing import TypedDict, Unpack
+
+from zkcoord.client import Client, connect
+from zkcoord.errors import ForkedError
+from zkcoord.literals import Acl
+from zkcoord.sasl import Sasl
+from zkcoord.sasl import native as native_sasl
+from zkcoord.tls import Tls
+
+
+class _Options(TypedDict, total=False):
+    session_timeout: float | timedelta
+    connect_timeout: float | timedelta
+    grace_period: float | timedelta | None
+    identity: str | None
+    auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None
+    sasl: Sasl | None
+    tls: Tls | None
+    acl: Acl
+    max_ephemeral_bytes: int
+    wait: bool
+
+
+# A list, because arguments need not be hashable.
+_clients: list[tuple[object, Client]] = []
+# By process id: a child may inherit a lock that is held, or one from before gevent's patching.
+_locks: dict[int, "threading.RLock"] = {}
+
+
+def shared_client(hosts: str, **options: Unpack[_Options]) -> Client:
+    """Returns this process's client for these arguments, and connects on first use.
+
+    Call it wherever you need the client. It is safe under threads, gevent and ``fork()``. The client is closed when the
+    interpreter exits; if you close it earlier, the next call replaces it.
+
+    Args:
+        hosts: The servers, as for :func:`connect`.
+        **options: Those of :func:`connect`, except that ``wait`` defaults to ``False``.
+
+    Raises:
+        InvalidArgument: An argument is invalid.
+
+    Example::
+
+        zkcoord.shared_client("zk1:2181,zk2:2181/app").counter("/counters/runs").increment()
+    """
+    options.setdefault("wait", False)
+    arguments = {**options, "hosts": hosts, "sasl": native_sasl(options.get("sasl"))}
+    if client := _find(arguments):
+        return client
+    with _locks.setdefault(os.getpid(), threading.RLock()):
+        if client := _find(arguments):
+            return client
+        new = connect(hosts, **options)
+        # A signal handler or an unpatched greenlet reenters the lock, and may have connected meanwhile.
+        if client := _find(arguments):
+            new.close()
+            return client
+        _clients[:] = [*(entry for entry in _clients if _is_open(entry[1])), (arguments, new)]
+        return new
+
+
+def _find(arguments: object) -> Client | None:
+    return next((client for given, client in _clients if given == arguments and _is_open(client)), None)
+
+
+def _is_open(client: Client) -> bool:
+    try:
+        return client.state != "closed"
+    except ForkedError:
+        return False
