@@ -201,8 +201,8 @@ fn a_success_that_cannot_be_recorded_releases_the_mutex() {
 #[test]
 fn no_lost_reply_makes_a_job_run_twice_or_fail() {
     let sandbox = Sandbox::new();
-    // The writes of a run are transactions: the time, the lock with its directory, the time again, the start, the success.
-    for nth in 1..=5 {
+    // The writes of a run are transactions: the time, the lock with one directory and with two, the time again, the start, the success.
+    for nth in 1..=6 {
         let proxy = sandbox.proxy();
         let client = sandbox.client_through(&proxy);
         let job = client.once(format!("/job{nth}")).every(HOUR);
@@ -221,7 +221,7 @@ fn no_lost_reply_makes_a_job_run_twice_or_fail() {
 fn a_turn_comes_with_a_lock_that_is_held_although_the_session_ended_on_the_way() {
     let sandbox = Sandbox::new();
     // The lost reply is that to the time, to the lock with its directory, to the time again, or to the start.
-    for (nth, counted) in (1..=4).map(|nth| (nth, Counted::Success)).chain([(4, Counted::Start)]) {
+    for (nth, counted) in (1..=5).map(|nth| (nth, Counted::Success)).chain([(5, Counted::Start)]) {
         let proxy = sandbox.proxy();
         let client = sandbox.client_through(&proxy);
         let job = client.once(format!("/job{nth}-{counted:?}")).every(HOUR).counted(counted);
@@ -323,8 +323,8 @@ fn a_start_that_is_not_confirmed_in_time_is_indeterminate_and_taken_back() {
     let job = |client: Client| client.once("/job").counted(Counted::Start);
     let mine = job(sandbox.client_through(&proxy));
     proxy.refuse_new();
-    // The lock with its directory, the time, the start.
-    let rule = proxy.swallow_reply(Op::Multi, 3);
+    // The lock with one directory and with two, the time, the start.
+    let rule = proxy.swallow_reply(Op::Multi, 4);
     let error = mine.begin().timeout(DEADLINE).wait().unwrap_err();
     assert_eq!((rule.fired(), error.code()), (1, ErrorCode::Indeterminate), "{error}");
     let (record, _) = sandbox.observer.data(&sandbox.path("/job/record")).unwrap().unwrap();
