@@ -199,8 +199,8 @@ fn a_job_that_is_asked_for_once_or_forgotten_does_not_wait_for_the_end_of_an_out
     let sandbox = Sandbox::new();
     type Call = fn(&Once) -> zkcoord::Result<()>;
     let calls: [(Op, usize, Call); 2] = [
-        // The first transaction makes the lock with its directory, the second asks for the time.
-        (Op::Multi, 2, |job| job.begin().timeout(Duration::ZERO).wait().map(drop)),
+        // Two transactions make the lock with its directories, and the third asks for the time.
+        (Op::Multi, 3, |job| job.begin().timeout(Duration::ZERO).wait().map(drop)),
         (Op::Delete, 1, |job| job.forget().timeout(Duration::ZERO).wait()),
     ];
     for (op, nth, call) in calls {
