@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use super::RateLimiter;
-use crate::limits::OnUnreachable;
+use crate::limits::on_unreachable::OnUnreachable;
 use crate::locks::labels::keep_error;
 
 impl RateLimiter {
