@@ -78,7 +78,8 @@ impl RateLimiter {
     /// answered so when no server could be reached for a quarter of the session timeout, or at its own deadline if that comes
     /// first: with `Allow` it returns as if the permits had been granted, and with `Deny` it fails with `TIMEOUT`. That quarter
     /// counts from the loss of the connection, so later calls are answered at once until there is a connection again. Other errors,
-    /// like `NOT_AUTHORIZED`, are not affected. Such answers show in [`Decision::degraded`], the metrics and the log.
+    /// like `NOT_AUTHORIZED`, are not affected. Such answers show in [`Decision::degraded`](crate::Decision::degraded),
+    /// the metrics and the log.
     ///
     /// # Examples
     /// ```no_run
