@@ -48,6 +48,7 @@ __all__ = [
     "error_table",
     "expire_with",
     "forget_running_callbacks",
+    "key_path",
     "pass_log_to",
     "requirement",
     "shut_down",
