@@ -11,6 +11,11 @@ View = Callable[[HttpRequest], HttpResponse]
 PROXIES = {"", "127.0.0.1", "::1"}
 
 
+def client() -> zkcoord.Client:
+    """Returns the client of this worker process."""
+    return zkcoord.shared_client(settings.ZKCOORD_HOSTS)
+
+
 def limit(get_response: View) -> View:
     """Returns the middleware. Add this function to your MIDDLEWARE setting."""
 
@@ -18,9 +23,8 @@ def limit(get_response: View) -> View:
         address = request.META.get("REMOTE_ADDR", "")
         if address in PROXIES:
             address = request.headers.get("X-Forwarded-For", "").split(",")[-1].strip()
-        client = zkcoord.shared_client(settings.ZKCOORD_HOSTS)
         path = zkcoord.key_path("/limits/api", f"ip-{address}")
-        decision = client.rate_limiter(path, permits=10, per=60, on_unreachable="allow").check(timeout=0.5)
+        decision = client().rate_limiter(path, permits=10, per=60, on_unreachable="allow").check(timeout=0.5)
         response = get_response(request) if decision else HttpResponse("too many requests", status=429)
         for name, value in decision.headers().items():
             response[name] = value
