@@ -132,7 +132,7 @@ impl Client {
         })
     }
 
-    /// Deletes what counts no more at `path` and below it, and never a value that does. `path` may be `/`.
+    /// Deletes expired nodes at `path` and below it, and never live data. `path` may be `/`.
     ///
     /// These are idle rate limiters and window counters, expired keys of miss guards, and the records and stripes of clients that are
     /// gone. The options add old keys of jobs and empty directories. It is safe while clients use the path, and beside other sweeps.
