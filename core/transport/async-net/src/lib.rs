@@ -1,16 +1,13 @@
 //! Replaces the crate `async-net` under `zookeeper-client`: it has the one type that `zookeeper-client` uses,
 //! [`TcpStream`], on tokio.
 //!
-//! It differs from a plain socket in five ways. Two of them make a pair of requests cost one round trip instead of two:
+//! It differs from a plain socket in four ways:
 //!
-//! 1. `TCP_NODELAY` is set. With Nagle's algorithm, a second small request waits for the reply to the first.
-//! 2. Writes are buffered until the client has nothing more to send. `zookeeper-client` writes one request at a time and
-//!    flushes after each. So [`poll_flush`](AsyncWrite::poll_flush) first yields to the other tasks that are ready, and writes
-//!    to the socket only when it is called again with nothing added to the buffer.
-//! 3. Every answer of a server over a plain connection is checked, and a damaged or malicious answer fails the read. See
+//! 1. `TCP_NODELAY` is set. With Nagle's algorithm, a second small request waits for the reply to the first, which costs a round trip.
+//! 2. Every answer of a server over a plain connection is checked, and a damaged or malicious answer fails the read. See
 //!    `checker.rs`. Our `futures-rustls` does the same with what it decrypts.
-//! 4. No two connections use the same numbers for their requests; see `numbers.rs`.
-//! 5. For servers like ClickHouse Keeper, some requests are replaced (`dialect.rs`) and some answers translated (`translator.rs`).
+//! 3. No two connections use the same numbers for their requests; see `numbers.rs`.
+//! 4. For servers like ClickHouse Keeper, some requests are replaced (`dialect.rs`) and some answers translated (`translator.rs`).
 
 #![forbid(unsafe_code)]
 
@@ -51,8 +48,6 @@ pub struct TcpStream {
     buffer: Vec<u8>,
     /// The number of bytes of `buffer` that the socket has accepted.
     sent: usize,
-    /// True if a flush has already yielded for the bytes in the buffer.
-    yielded: bool,
     checker: Checker,
 }
 
@@ -89,14 +84,13 @@ impl TcpStream {
         };
         socket.set_nodelay(true)?;
         let buffer = Vec::with_capacity(KEPT_CAPACITY);
-        Ok(TcpStream { socket, buffer, sent: 0, yielded: false, checker: Checker::default() })
+        Ok(TcpStream { socket, buffer, sent: 0, checker: Checker::default() })
     }
 
     fn push(&mut self, cx: &mut Context<'_>, slices: &[IoSlice<'_>]) -> Poll<Result<usize>> {
         if self.buffer.len() >= BUFFER_LIMIT {
             ready!(self.drain(cx))?;
         }
-        self.yielded = false;
         for slice in slices {
             self.checker.send(slice, &mut self.buffer)?;
         }
@@ -138,11 +132,6 @@ impl AsyncWrite for TcpStream {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
-        if !self.buffer.is_empty() && !self.yielded {
-            self.yielded = true;
-            cx.waker().wake_by_ref();
-            return Poll::Pending;
-        }
         self.drain(cx)
     }
 
