@@ -29,12 +29,6 @@ fn lock_many(client: &Client) {
     all_at_once(guards.iter().map(|guard| guard.release()).collect());
 }
 
-/// Returns whether the server reports the `czxid` of a create in a multi (ZOOKEEPER-4026).
-fn reports_tokens() -> bool {
-    let version = shared().version(0).unwrap();
-    version >= [3, 8, 2] || ([3, 7, 2]..[3, 8, 0]).contains(&version)
-}
-
 /// Returns the requests that were unanswered when the first multi-read was sent.
 fn under_way_at_multi_read(frames: &[Frame]) -> Vec<i32> {
     let first = frames.iter().position(|frame| frame.code == code::MULTI_READ).unwrap();
@@ -323,23 +317,13 @@ fn the_operations_of_the_server() {
 }
 
 #[test]
-fn locks_that_are_acquired_together_need_a_probe_only_on_older_servers() {
+fn locks_that_are_acquired_together_have_the_tokens_of_their_nodes() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let paths: Vec<_> = (0..LOCKS).map(|number| sandbox.path(&format!("/locks/{number}"))).collect();
     paths.iter().for_each(|path| sandbox.observer.create_all(path).unwrap());
-    // `cversion` counts each child twice once it is gone.
-    let created =
-        || paths.iter().map(|path| sandbox.observer.exists(path).unwrap().unwrap().cversion / 2).sum::<i32>();
-    let has_probe = || {
-        let before = created();
-        for guard in acquire_many(&client) {
-            let stat = sandbox.observer.exists(&sandbox.path(guard.node())).unwrap().unwrap();
-            assert_eq!(guard.token(), stat.czxid as u64);
-            guard.release().wait().unwrap();
-        }
-        created() - before > LOCKS as i32
-    };
-    assert!(has_probe(), "a new connection does not know its server");
-    assert_eq!(has_probe(), !reports_tokens());
+    for guard in acquire_many(&client) {
+        let stat = sandbox.observer.exists(&sandbox.path(guard.node())).unwrap().unwrap();
+        assert_eq!(guard.token(), stat.czxid as u64);
+    }
 }

@@ -10,7 +10,6 @@ use tokio::sync::oneshot;
 
 use super::new_directories::Directories;
 use super::pending_create::{PendingCreate, Progress};
-use super::tokens::Tokens;
 use super::transaction::Transaction;
 use super::write::{Grouping, Member};
 use super::{GroupCommit, PendingRead, Search, sender};
@@ -24,7 +23,6 @@ use crate::util::time::Instant;
 pub(crate) struct Connection {
     link: Arc<Link>,
     pub(super) group_commit: GroupCommit,
-    pub(super) tokens: Tokens,
     pub(super) directories: Mutex<Directories>,
     /// The number of [`Caller`]s.
     callers: AtomicUsize,
@@ -53,9 +51,8 @@ impl Deref for Connection {
 impl Connection {
     /// Starts the group commit of a link. It ends with the link.
     pub(crate) fn start(link: Arc<Link>) -> Arc<Connection> {
-        let (group_commit, tokens, directories, callers) = Default::default();
-        let connection =
-            Arc::new(Connection { link: link.clone(), group_commit, tokens, directories, callers });
+        let (group_commit, directories, callers) = Default::default();
+        let connection = Arc::new(Connection { link: link.clone(), group_commit, directories, callers });
         link.spawn(Box::pin(sender::run(connection.clone())));
         connection
     }

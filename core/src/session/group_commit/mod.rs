@@ -36,7 +36,6 @@ mod new_directories;
 mod pending_create;
 mod sender;
 mod succession;
-mod tokens;
 mod transaction;
 mod write;
 

@@ -16,17 +16,17 @@ impl Connection {
         let check = Write::CheckUnwritten { path: next };
         if let Some(create) = self.group_commit.take_deferred(directory_of(node)) {
             create.note_sent();
+            // Its `mzxid` is the number of the transaction, and so the token of the new node.
             let witness = Write::Set { path: node, data: b"", version: None };
             let writes = [witness, delete.clone(), check.clone(), create.write()];
-            let skipped = usize::from(!self.tokens.need_witness());
-            match self.multi(&writes[skipped..]).await {
+            match self.multi(&writes).await {
                 Ok(mut written) => {
                     let witnessed = written.first().and_then(Written::mzxid);
                     create.answer(self, written.pop().unwrap_or(Written::Other), witnessed, 0);
                     return Ok(());
                 }
                 Err(fault) => {
-                    let refused = fault.refusal().map(|_| fault.member.map_or(0, |member| member + skipped));
+                    let refused = fault.refusal().map(|_| fault.member.unwrap_or(0));
                     match refused {
                         Some(_) => self.group_commit.write(create),
                         None => create.fail(fault.fault.clone()),

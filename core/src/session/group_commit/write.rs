@@ -1,9 +1,9 @@
 //! One request of the [group commit](super) that writes.
 //!
 //! All members of a `multi` share one transaction, and with it the `czxid` that is the fencing token. A `multi` therefore has
-//! at most one create per directory, so that no two holders of a lock share a token, or those of several readers. If
-//! the server does not report that number (`tokens.rs`), the `multi` also creates, writes and deletes a probe node, which is therefore
-//! never visible.
+//! at most one create per directory, so that no two holders of a lock share a token, or those of several readers.
+//! Servers before 3.7.2 and 3.8.2 report that number in a `multi` only for containers and sets (ZOOKEEPER-4026). So a `multi` without a
+//! container also creates, writes and deletes a probe node, which is never visible.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -220,7 +220,7 @@ impl ZxidProbe {
         let has_witness = !group.containers.is_empty() && connection.has_containers();
         let mut creates = group.members.iter().enumerate();
         let first = creates.find_map(|(index, member)| Some((index, member.directory()?)));
-        match first.filter(|_| !has_witness && connection.tokens.need_witness()) {
+        match first.filter(|_| !has_witness) {
             // It follows the first create, because a client that may create that node may create the probe beside it.
             Some((index, directory)) => ZxidProbe {
                 path: format!("{directory}/_zkcoord-{}", uuids::random().simple()),
@@ -300,8 +300,7 @@ impl Group {
     pub(super) fn take_deferred_create(&mut self, connection: &Connection) -> Option<Group> {
         let is_deferred =
             |member: &Member| matches!(member, Member::Create { grouping: Grouping::Deferred, .. });
-        let saves_probe = connection.tokens.need_witness() && connection.has_create2();
-        let index = self.members.iter().position(is_deferred).filter(|_| saves_probe)?;
+        let index = self.members.iter().position(is_deferred).filter(|_| connection.has_create2())?;
         Some(Group::of(vec![self.members.remove(index)]))
     }
 
@@ -412,9 +411,7 @@ impl Member {
         levels: usize,
     ) {
         let created = match written {
-            Written::Created { path, czxid } => {
-                connection.tokens.of(czxid, witnessed).map(|czxid| Created { path: path.into(), czxid })
-            }
+            Written::Created { path, .. } => witnessed.map(|czxid| Created { path: path.into(), czxid }),
             _ => None,
         };
         self.note_directory(connection, levels);

@@ -153,7 +153,7 @@ pub(crate) enum Written {
     /// A node was created.
     Created {
         path: String,
-        /// Invalid before 3.7.2 and 3.8.2, like the rest of the Stat: see `tokens.rs`.
+        /// Invalid before 3.7.2 and 3.8.2, like the rest of the Stat (ZOOKEEPER-4026).
         czxid: i64,
     },
     Set {
