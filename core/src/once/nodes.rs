@@ -161,11 +161,11 @@ impl Nodes {
         Ok(names.await?.is_some_and(|names| names.iter().any(|name| name != SWEEP_PIN)))
     }
 
-    /// Returns the leader's time, from the nearest node at or above the record below which the client may write.
+    /// Returns the leader's time, from the record, or else from the highest node below which the client may write. The nearest one may be
+    /// the placeholder of a deleted value, which a child would bring back.
     pub(super) async fn time(&self) -> Result<Option<i64>> {
-        let nodes: Vec<_> =
-            [""].into_iter().chain(self.record.ancestors()).chain([self.record.as_str()]).collect();
-        for node in nodes.into_iter().rev() {
+        let nodes: Vec<_> = [self.record.as_str(), ""].into_iter().chain(self.record.ancestors()).collect();
+        for node in nodes {
             let now = self.request("reading", |link| async move { time_below(&link, node).await }).await?;
             if now.is_some() {
                 return Ok(now);

@@ -90,6 +90,7 @@ fn a_deleted_directory_counts_as_missing() {
     done(value.set("open"));
     let watch = value.watch();
     assert!(done(watch.next()).is_some() && done(value.delete(None)));
+    done(client.once("/orders/1/mail").every(Duration::from_secs(60)).status());
 
     assert_eq!([done(value.get()), done(value.get_stale()), done(watch.next())], [None, None, None]);
     assert!(!done(value.delete(None)) && !done(value.compare_and_set(Some(0), "late")));
