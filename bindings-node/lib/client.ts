@@ -8,19 +8,17 @@ import * as check from './arguments.js'
 import { Counter, type CounterOptions } from './counter.js'
 import { Election, type ElectionOptions } from './election.js'
 import { subscribe } from './events.js'
-import { closeAtExit } from './exit.js'
 import { enclosingFunctions } from './function_scope.js'
 import { Group } from './group.js'
 import { type InspectAllOptions, type ObjectInfo, toObjectInfo } from './inspect.js'
 import { LockManager } from './locks.js'
-import { publishLog } from './log.js'
 import { Metrics } from './metrics.js'
 import { MissGuard, type MissGuardOptions, missGuardOptions } from './miss_guard.js'
 import { MultiMutex, type MultiMutexOptions } from './multi_mutex.js'
 import { Mutex, type MutexOptions } from './mutex.js'
 import { Once, type OnceOptions } from './once.js'
 import { call, settle, unwrap } from './op.js'
-import { type CallOptions, type ConnectOptions, callbackOptions, callOptions, connectOptions } from './options.js'
+import { type CallOptions, callbackOptions, callOptions } from './options.js'
 import { RateLimiter, type RateLimiterOptions, type StoredLimitOptions } from './rate_limiter.js'
 import {
   counterOptions,
@@ -52,34 +50,6 @@ import { WindowCounter, type WindowCounterOptions } from './window_counter.js'
  * - `'closed'`: permanently
  */
 export type State = 'connected' | 'suspended' | 'expired' | 'closed'
-
-/**
- * Connects to a ZooKeeper ensemble.
- *
- * @param hosts - the servers, optionally followed by a chroot, which is made if it is missing: `'zk1:2181,zk2:2181/app'`
- * @returns the client, once it has a session
- * @throws {@link InvalidArgumentError} if hosts, options or the files of `tls` are invalid; {@link ConnectionLostError} if
- *   no server answers within `connectTimeout`, or TLS fails with all servers; {@link NotAuthorizedError} if the servers
- *   refuse the authentication or the chroot; {@link UnsupportedError} for TLS in a build without it, and for Kerberos
- *   where it is not installed; the signal's reason
- *
- * @example
- * ```ts
- * await using client = await connect('zk1:2181,zk2:2181/app', { sessionTimeout: 15_000 })
- * ```
- */
-export async function connect(hosts: string, options?: ConnectOptions): Promise<Client> {
-  const { native: checked, locksPath, signal } = connectOptions(options)
-  const servers = check.hosts(hosts)
-  closeAtExit()
-  publishLog()
-  const connecting = settle(
-    () => unwrap(native.connect(servers, checked)),
-    signal,
-    (client) => client.close([]),
-  )
-  return new Client(await connecting, locksPath)
-}
 
 /**
  * A connection to a ZooKeeper ensemble, with its own session. Made by {@link connect}.

@@ -46,7 +46,8 @@ import { WindowCounter } from './window_counter.js'
 export type { Access } from './access.js'
 export type { AcquireOptions, RunOptions } from './acquire_options.js'
 export type { State } from './client.js'
-export { Client, connect } from './client.js'
+export { Client } from './client.js'
+export { connect } from './connect.js'
 export type {
   AddOptions,
   Counter,
