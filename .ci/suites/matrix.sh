@@ -43,9 +43,11 @@ skipped_in_3_5+=(every_kind_of_counter_above a_deletion_removes_all_records_and_
 skipped_in_3_5+=(a_job_with_a_new_key_costs a_new_counter_costs new_counters_share a_client_deletes_the_idle_directories)
 # Curator's GroupMember uses persistent watches if its own jar of ZooKeeper has them, and 3.5 has none.
 skipped_in_3_5+=(members_of_curator_and_of_zkcoord)
+# Quotas are enforced from 3.7 on.
+skipped_in_3_5+=(a_full_quota_leaves)
 # 3.5 cannot demand SASL, and has no audit log.
 skipped_in_3_5+=(sasl::a_server_that_demands the_audit_log)
-skipped_in_3_6=(throttled_requests a_create_that_is_put_off)
+skipped_in_3_6=(a_full_quota_leaves throttled_requests a_create_that_is_put_off)
 # Each generation of Keeper runs the main tests of each recipe. A name also selects those that end with it, like `multi_mutex::`.
 # `keeper::` has the tests of lost connections there, with proxies of its own, and runs with the other versions.
 selected_in_keeper=(mutex:: rw_lock:: semaphore:: election:: once:: fenced_writes:: counter:: unique_numbers:: sweep:: objects::
