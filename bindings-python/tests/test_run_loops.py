@@ -135,31 +135,38 @@ def test_the_grace_period_and_the_timeout_bound_a_close(sandbox, grace_period, t
     closing.join()
 
 
-def test_a_close_admits_nested_blocks_only_and_leaves_those_of_a_job_alone(sandbox):
+def test_a_close_tells_blocks_after_the_last_job_and_then_admits_nested_ones_only(sandbox):
     client = zkcoord.connect(sandbox.hosts, session_timeout=60, grace_period=3600)
-    started, told = threading.Event(), threading.Event()
-
-    def job():
-        with client.mutex("/inner") as inner:
-            started.set()
-            told.wait(TIMEOUT)
-            return inner.is_held
+    started, told = threading.Barrier(3), threading.Event()
 
     def elsewhere(fn):
         return Background(lambda: contextvars.Context().run(fn))
 
-    running = elsewhere(lambda: client.once("/job").run(job, TIMEOUT))
-    assert started.wait(TIMEOUT)
+    def step():
+        with client.mutex("/inner") as inner:
+            started.wait(TIMEOUT)
+            return told.wait(TIMEOUT) and not inner.lost.wait(0.1)
+
+    def lead(guard):
+        started.wait(TIMEOUT)
+        guard.lost.wait()
+        told.set()
+
+    running = elsewhere(lambda: client.once("/job").run(lambda: elsewhere(step).finish(), TIMEOUT))
+    leading = elsewhere(lambda: client.election("/leader").run(lead))
+    started.wait(TIMEOUT)
     with client.mutex("/outer") as outer:
         closing = elsewhere(client.close)
-        assert outer.lost.wait(TIMEOUT)
-        told.set()
         assert running.finish()
+        assert outer.lost.wait(TIMEOUT)
+        assert eventually(lambda: not sandbox.children("/leader"))
         with pytest.raises(zkcoord.ClosedError):
             elsewhere(client.mutex("/new").locked(pytest.fail)).finish()
         with client.mutex("/new").acquire(TIMEOUT) as nested:
             nested.create("/checkpoint", b"")
     closing.finish()
+    with pytest.raises(zkcoord.ClosedError):
+        leading.finish()
 
 
 @pytest.mark.unix("signals")
@@ -185,3 +192,41 @@ def test_a_close_in_a_signal_handler_does_not_hold_up_the_function_that_it_inter
             pass
     """)
     assert program.communicate(timeout=TIMEOUT) == ("True\n", "")
+
+
+@pytest.mark.unix("signals")
+@pytest.mark.parametrize("stop", ["stop()", "signal.raise_signal(signal.SIGTERM)"])
+def test_a_close_within_a_function_flushes_before_it_returns(sandbox, client, stop):
+    program = sandbox.run_python(f"""
+        client = zkcoord.connect(hosts, session_timeout=20, grace_period=60)
+        hits = client.striped_counter("/hits", flush_interval=3600)
+
+        def stop(*_):
+            client.close()
+            signal.raise_signal(signal.SIGKILL)
+
+        signal.signal(signal.SIGTERM, stop)
+        client.election("/leader").run(lambda guard: (hits.add(100), {stop}))
+    """)
+    assert program.communicate(timeout=TIMEOUT) == ("", "")
+    assert client.striped_counter("/hits").sum() == 100
+
+
+def test_a_loop_that_restarts_serve_ends_with_its_client(client):
+    jobs = [client.once(path, every=60) for path in ("/one", "/other")]
+    client.close()
+    for job in jobs:
+        job.serve(pytest.fail)
+        with pytest.raises(zkcoord.ClosedError):
+            job.serve(pytest.fail)
+
+
+def test_a_close_does_not_wait_for_a_generator_that_its_caller_has_suspended(client):
+    @client.mutex("/lock").locked()
+    def rows():
+        yield from range(3)
+
+    with contextlib.closing(rows()) as suspended:
+        next(suspended)
+        client.close()
+        assert client.state == "closed"

@@ -39,8 +39,9 @@ class Locked(DecoratorAdvice):
 
         def call(*arguments: _P.args, **keywords: _P.kwargs) -> Any:  # noqa: ANN401 - the result of fn
             with ExitStack() as held:
-                # Only a generator can be stopped, between two items.
-                guard = held.enter_context(self._acquire(**self._options)._start_function(can_stop=generates))
+                guard = self._acquire(**self._options)
+                # A generator shares its consumer's context, so it counts as a block of that code.
+                held.enter_context(guard if generates else guard._start_function(can_stop=False))
                 result = fn(*arguments, **keywords)
                 if generates and not self._is_reentrant and _is_iterated_later(result):
                     items = _iterate(result, guard, held.pop_all())

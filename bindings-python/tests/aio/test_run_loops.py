@@ -148,3 +148,16 @@ async def test_a_turn_whose_task_is_cancelled_before_the_job_is_withdrawn(sandbo
     sandbox.client().counter("/later").get()
     call.cancel()
     assert await job.run(lambda: "second", TIMEOUT) == "second"
+
+
+async def test_a_close_does_not_wait_for_a_generator_that_its_caller_has_suspended(sandbox):
+    client = await aio.connect(sandbox.hosts)
+
+    @client.mutex("/lock").locked()
+    async def rows():
+        yield 1
+
+    async with contextlib.aclosing(rows()) as suspended:
+        await anext(suspended)
+        await client.close()
+        assert client.state == "closed"

@@ -8,6 +8,7 @@ use futures_util::future::{BoxFuture, join_all};
 
 use super::Client;
 use crate::context::Context;
+use crate::counters::striped_counter::Adders;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op};
@@ -145,18 +146,25 @@ pub(super) fn closing(
             tracing::warn!(%error, "a close failed after it had returned to the function that called it");
         }
     });
-    if !waits_for_others {
-        return Box::pin(async { Ok(()) });
-    }
     let callers = callers.to_vec();
     Box::pin(async move {
-        tokio::select! {
-            biased;
-            () = running.others_ended(&callers) => {}
-            () = context.closing() => {}
+        if waits_for_others {
+            tokio::select! {
+                biased;
+                () = running.others_ended(&callers) => {}
+                () = context.closing() => {}
+            }
         }
-        Ok(())
+        flush_early(&context, deadline).await
     })
+}
+
+/// Flushes for a caller who may end the process before the close finishes. The wait uses up that caller's grace period, so it is short.
+async fn flush_early(context: &Context, deadline: Deadline) -> Result<()> {
+    let adders = context.shared::<Adders>();
+    let flush = tokio::time::timeout(grace(context) / 3, adders.flush());
+    // The close itself writes whatever is left.
+    deadline.once_within(ONE_ANSWER).run(flush).await.and_then(Result::ok).unwrap_or(Ok(()))
 }
 
 /// Waits for the running code of a client, flushes its striped counters, and ends its session. The close begins at the latest when the

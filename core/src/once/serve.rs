@@ -5,24 +5,40 @@
 //! 2. Offer the turn to the caller (`work/`). A function that returns while it has the lock has succeeded.
 //! 3. Sleep until the next scheduled time or period. After a run, ask again sooner, with a back-off: only the record says whether it counts.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::fmt::Debug;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::sleep_until;
 use tracing::Instrument;
 
 use super::begin::Call;
 use super::{Once, OnceRun, Turn};
+use crate::context::{Context, PerClient};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Guard;
 use crate::metrics::labels::Run;
 use crate::op::{Deadline, Op};
+use crate::path::ZnodePath;
 use crate::util::time::Instant;
+use crate::work::running::Running;
 use crate::work::{Backoff, Dispatcher, JobTurn, OnError, Recipe, RunLoop, future};
 
 /// The longest sleep. This host's timers drift from the leader's clock, and stop while the host is suspended.
 const MAX_SLEEP: Duration = Duration::from_secs(3600);
+
+/// The jobs whose loop was started on a closed client. The first start may have lost a race with the close, and ends like any other. A
+/// second one comes from code that restarts the loop, and would spin without an error.
+#[derive(Default)]
+struct LateStarts(Mutex<BTreeSet<ZnodePath>>);
+
+impl PerClient for LateStarts {
+    fn for_client(_: &Context) -> LateStarts {
+        LateStarts::default()
+    }
+}
 
 impl Once {
     /// Runs `job(guard)` for each scheduled time or period, until [`leave`](Once::leave) is called or the client is closed. Call it on
@@ -63,13 +79,19 @@ impl Once {
     /// Starts the loop behind [`serve`](Once::serve). [`RunLoop`] has an example.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if the job has neither a schedule nor a period; those of [`path`](Once::path).
+    /// `INVALID_ARGUMENT` if the job has neither a schedule nor a period; `CLOSED` from the second call after a close; those of
+    /// [`path`](Once::path).
     pub fn run_loop(&self) -> Result<RunLoop> {
         let (nodes, policy) = self.nodes()?;
         if !policy.rule.is_timed() {
             let message =
                 "serve: the job needs a schedule or a period (every); use run for a job that runs only once";
             return Err(Error::new(ErrorCode::InvalidArgument, message));
+        }
+        if let Err(closed) = nodes.context.shared::<Running>().check_open()
+            && !nodes.context.shared::<LateStarts>().0.lock().insert(nodes.record.clone())
+        {
+            return Err(closed);
         }
         let job = self.clone();
         Ok(self.loops.get()?.start(&nodes.context, Recipe::Job, OnError::Retry, |dispatcher| {

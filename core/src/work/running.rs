@@ -1,8 +1,9 @@
 //! The code that runs under a client's locks, and the grace that it gets when the client is closed.
 //!
 //! 1. The close begins with a drain: no further work starts, and running code loses its guards, which tells it to stop. The client still
-//!    serves all other calls, so a function can store its last checkpoint. Locks inside a loop's function or a job are left to it.
-//! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too.
+//!    serves all other calls, so a function can store its last checkpoint. Locks inside a loop's function are left to it.
+//! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too. It may
+//!    depend on a plain lock of any thread, so those are told only once no job is running.
 //! 3. The drain ends when no code runs, or with the grace period. It does not wait for code that has overrun the grace period of an
 //!    earlier loss.
 //! 4. A loop or a job that step 1 has ended fails with `CLOSED` only after the close, because that error may well end the process. One
@@ -44,8 +45,10 @@ pub(crate) struct Running {
 /// What runs under a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// The function of a loop or a job, whose recipe decides when it stops.
+    /// The function of a leader or a shard, whose recipe decides when it stops.
     Work,
+    /// The function of a job.
+    Job,
     /// A function under a plain lock.
     Locked,
     /// A block that the thread or task with this number has entered.
@@ -102,7 +105,7 @@ impl Function {
             if admitted.is_ok() {
                 let function = entries.entry(key).or_default().insert(self);
                 // A plain lock may be held for microseconds, so it gets its task only in a drain.
-                if function.kind == Kind::Work {
+                if !function.is_plain() {
                     function.watch(context, key);
                 }
             }
@@ -113,7 +116,11 @@ impl Function {
     /// Running code may need a further lock to finish, and a loop's function or a job may take it on any thread. A job that has its turn
     /// joins too, because its start cannot hold an error back (step 4).
     fn may_join(&self, other: &Function) -> bool {
-        self.callers.contains(&other.owner) || other.kind == Kind::Work || self.kind == Kind::Work
+        self.callers.contains(&other.owner) || !other.is_plain() || !self.is_plain()
+    }
+
+    fn is_plain(&self) -> bool {
+        matches!(self.kind, Kind::Locked | Kind::Block(_))
     }
 
     /// Removes the entry when its grace period is over.
@@ -210,19 +217,21 @@ impl Running {
             });
         });
         if is_first {
-            self.stop(|function| function.kind != Kind::Work);
+            self.stop(Function::is_plain);
         }
         !self.is_idle()
     }
 
-    /// Tells the chosen code to stop, except for plain locks inside work.
+    /// Tells the chosen code to stop, except for the plain locks that work may depend on.
     fn stop(&self, is_chosen: fn(&Function) -> bool) {
         let entries = self.entries.borrow();
         let functions = || entries.values().flatten();
-        let work: BTreeSet<_> = functions().filter(|it| it.kind == Kind::Work).map(|it| it.owner).collect();
-        let is_inside_work =
-            |it: &Function| it.kind != Kind::Work && it.callers.iter().any(|caller| work.contains(caller));
-        let chosen = functions().filter(|it| it.can_stop && is_chosen(it) && !is_inside_work(it));
+        let work: BTreeSet<_> = functions().filter(|it| !it.is_plain()).map(|it| it.owner).collect();
+        let has_job = functions().any(|it| it.kind == Kind::Job && !it.has_called_close);
+        let is_needed = |it: &Function| {
+            it.is_plain() && (has_job || it.callers.iter().any(|caller| work.contains(caller)))
+        };
+        let chosen = functions().filter(|it| it.can_stop && is_chosen(it) && !is_needed(it));
         let holds: Vec<_> = chosen.map(|function| function.hold.clone()).collect();
         drop(entries);
         holds.iter().filter(|hold| !hold.has_ended()).for_each(|hold| hold.held_node().resign());
@@ -242,6 +251,8 @@ impl Running {
         self.entries.send_modify(|entries| {
             entries.values_mut().flatten().for_each(|it| it.has_called_close |= callers.contains(&it.owner));
         });
+        // A job that waits for the others must not keep them from stopping.
+        self.stop(Function::is_plain);
         let has_called_close =
             |entry: &Option<Function>| entry.as_ref().is_some_and(|it| it.has_called_close);
         drop(self.entries.subscribe().wait_for(|entries| entries.values().all(has_called_close)).await);
@@ -265,6 +276,10 @@ impl Running {
     fn remove(&self, key: u64) -> Option<Function> {
         let mut removed = None;
         self.entries.send_modify(|entries| removed = entries.remove(&key));
-        removed.flatten()
+        let removed = removed.flatten()?;
+        if removed.kind == Kind::Job && self.check_open().is_err() {
+            self.stop(Function::is_plain);
+        }
+        Some(removed)
     }
 }

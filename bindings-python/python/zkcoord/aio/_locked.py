@@ -40,20 +40,19 @@ class Locked(DecoratorAdvice):
 
         @functools.wraps(fn)
         async def call(*arguments: object, **keywords: object) -> object:
-            async with await self._hold() as guard, guard.cancel_on_loss():
+            guard = await self._acquire(**self._options)
+            async with guard._start_function(can_stop=True), guard.cancel_on_loss():
                 return await finished(fn, fn(*arguments, **keywords))
 
         return call
-
-    async def _hold(self) -> Guard:
-        return (await self._acquire(**self._options))._start_function(can_stop=True)
 
     def _generator(
         self, fn: Callable[..., AsyncGenerator[_T, Any]]
     ) -> Callable[..., AsyncGenerator[_T, Any]]:
         @functools.wraps(fn)
         async def generate(*arguments: object, **keywords: object) -> AsyncGenerator[_T, Any]:
-            async with await self._hold() as guard, aclosing(fn(*arguments, **keywords)) as items:
+            # A generator shares its consumer's context, so it counts as a block of that code.
+            async with self._acquire(**self._options) as guard, aclosing(fn(*arguments, **keywords)) as items:
                 resume: Callable[[], Awaitable[_T]] = functools.partial(items.asend, None)
                 while True:
                     # Not around the yield, where a loss would cancel the code of the caller.

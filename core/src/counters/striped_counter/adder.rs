@@ -179,6 +179,11 @@ impl Adder {
     /// Refuses further adds, and writes the pending ones.
     pub(super) async fn close(&self) -> Result<()> {
         self.pending.lock().closed = true;
+        self.write_pending().await
+    }
+
+    /// Writes the pending adds, even after a write whose outcome is unknown.
+    pub(super) async fn write_pending(&self) -> Result<()> {
         let flush_unless_idle = || {
             let mut pending = self.pending.lock();
             (!pending.is_idle()).then(|| self.request_flush(&mut pending))

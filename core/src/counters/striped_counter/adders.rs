@@ -60,6 +60,12 @@ impl Adders {
         }
         adder
     }
+
+    /// Writes what has been added so far. Returns the first error.
+    pub(crate) async fn flush(&self) -> Result<()> {
+        let adders: Vec<_> = self.shared.lock().adders.values().cloned().collect();
+        join_all(adders.iter().map(|adder| adder.write_pending())).await.into_iter().collect()
+    }
 }
 
 impl AddersByPath {
