@@ -126,7 +126,7 @@ impl OnceRun {
     pub fn start(&self, owner: u64, can_stop: bool) -> Result<()> {
         self.guard.check()?;
         self.report.get()?.lock().as_ref().ok_or_else(ended)?;
-        self.guard.start(Kind::Job, owner, can_stop).inspect_err(|_| drop(self.withdraw()))
+        self.guard.start(Kind::Work, owner, can_stop).inspect_err(|_| drop(self.withdraw()))
     }
 
     /// Returns the guard of the job's mutex, with the fencing token. The job must stop when it is lost.

@@ -157,8 +157,7 @@ impl Work {
         let Some(mut call) = slot.lock().take() else { return false };
         // Taken before the check, so that a loop that ends either waits for the function or refuses it.
         let active = call.control.active.subscribe();
-        let kind = if call.turn.is_some() { Kind::Job } else { Kind::Work };
-        match Function::new(kind, &call.hold, owner, true).register(&call.context) {
+        match Function::new(Kind::Work, &call.hold, owner, true).register(&call.context) {
             Ok(registration)
                 if !call.is_stopped() && call.context.shared::<Running>().check_open().is_ok() =>
             {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, all_at_once};
-use zkcoord::{Client, ErrorCode, Guard, Op, SweepOptions};
+use zkcoord::{Acl, Client, CounterFormat, ErrorCode, Guard, Op, SweepOptions};
 use zkcoord_testkit::{Observer, ZooKeeper, eventually};
 
 fn done<T: Send + 'static>(op: Op<T>) -> T {
@@ -129,4 +129,31 @@ fn a_full_quota_leaves_no_directory_and_allows_deletes() {
     observer.create_many(&["/top/old", "/top/old/child"].map(String::from), b"").unwrap();
     observer.delete("/top/old/child").unwrap();
     assert!(done(client.value("/top/old").delete(None)) && empties());
+}
+
+#[test]
+fn a_counter_of_kazoo_leaves_no_container_for_kazoo_to_write_into() {
+    let sandbox = Sandbox::new();
+    sandbox.observer.create_all(&sandbox.path("/hits")).unwrap();
+    let counter = sandbox.client().counter("/hits").format(CounterFormat::Text);
+    done(counter.add(1));
+    done(counter.delete());
+    assert_eq!(sandbox.children(""), [""; 0]);
+}
+
+#[test]
+fn a_new_counter_does_not_get_the_acl_of_whoever_deleted_the_last() {
+    let sandbox = Sandbox::new();
+    let anonymous = sandbox.client();
+    let hosts = format!("{}{}", zkcoord_testkit::shared().hosts(), sandbox.path(""));
+    let login = |acl| done(Client::builder(&hosts).auth("digest", "owner:secret").acl(acl).connect());
+    let (open, private) = (login(Acl::Open), login(Acl::Creator));
+    for (path, owner, deleter) in [("/open", &open, &private), ("/private", &private, &open)] {
+        let lock = done(owner.mutex(path).acquire());
+        done(owner.counter(path).add(1));
+        done(lock.release());
+        done(deleter.counter(path).delete());
+        done(owner.counter(path).add(1));
+        assert_eq!(anonymous.counter(path).add(1).timeout(TIMEOUT).wait().is_ok(), path == "/open");
+    }
 }

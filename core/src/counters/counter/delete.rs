@@ -18,6 +18,7 @@ use super::change::{Change, CounterReply, Update};
 use super::{Counter, CounterFormat, Encoding};
 use crate::context::Context;
 use crate::counters::stripes::{LIVE, is_stripe, live_of, merge_stripes};
+use crate::counters::text::holds_text;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{Ledger, NodePin, STRIPED, delete_each, is_record, page_size};
 use crate::metrics::Instruments;
@@ -207,7 +208,9 @@ impl Deletion {
         writes.extend(paths.iter().map(|path| Write::Delete { path, version: None }));
         let version = pin.is_none().then_some(node.version);
         writes.push(Write::Delete { path: self.path.as_str(), version });
-        let may_be_container = node.is_directory() || names.iter().any(|name| name == KEPT);
+        // kazoo's counters start empty, so they have that child too. kazoo would write into their placeholder, and lose the value with it.
+        let may_be_container =
+            node.is_directory() || names.iter().any(|name| name == KEPT) && !holds_text(node);
         let was_in_doubt = std::mem::replace(&mut self.is_in_doubt, true);
         let Err(fault) = link.delete_stored(self.path.as_str(), may_be_container, &writes).await else {
             pin.into_iter().for_each(NodePin::forget);

@@ -9,20 +9,25 @@ use crate::session::protocol::{Acl, NodeAcl};
 const READ: i32 = 1;
 const ALL: i32 = 31;
 
+impl Acl {
+    /// Returns whether it gives anonymous clients the same rights as the ACL of a node.
+    pub(crate) fn is_as_open_as(self, acl: &NodeAcl) -> bool {
+        let world = acl.entries.iter().filter(|entry| entry.scheme == "world");
+        let world = world.map(|entry| entry.permissions).reduce(|all, more| all | more);
+        // ClickHouse Keeper stores no entry for an open node.
+        let world = if acl.entries.is_empty() { Some(ALL) } else { world };
+        matches!((self, world), (Acl::Open, Some(ALL)) | (Acl::Read, Some(READ)) | (Acl::Creator, None))
+    }
+}
+
 impl ClientOptions {
     /// Returns whether deleting a node with this ACL loses no protection: it is open, or this client would create it the same way.
     pub(crate) fn can_recreate(&self, acl: &NodeAcl) -> bool {
-        let (world, others): (Vec<_>, Vec<_>) = acl.entries.iter().partition(|entry| entry.scheme == "world");
-        let world: Vec<_> = world.iter().map(|entry| entry.permissions).collect();
-        // ClickHouse Keeper stores no entry for an open node.
-        if acl.entries.is_empty() || world.contains(&ALL) {
+        if Acl::Open.is_as_open_as(acl) {
             return true;
         }
-        let is_like_own = match self.acl {
-            Acl::Open => false,
-            Acl::Creator => world.is_empty(),
-            Acl::Read => world == [READ],
-        };
+        let others: Vec<_> = acl.entries.iter().filter(|entry| entry.scheme != "world").collect();
+        let is_like_own = self.acl.is_as_open_as(acl);
         let mut found: Vec<_> =
             others.iter().map(|entry| identity(&entry.scheme, entry.id.as_bytes())).collect();
         found.sort_unstable();

@@ -11,7 +11,8 @@
 //! 3. A placeholder counts as missing until it gets a child.
 //!
 //! Step 2 is needless where only zkcoord's containers can ever be: at the keys of miss guards and jobs. It is impossible if the parent is
-//! deleted too, if an ACL or a quota forbids the create, or if a sweep is asked to remove empty directories (docs/guarantees.md).
+//! deleted too, if an ACL or a quota forbids the create, or if a sweep is asked to remove empty directories (docs/guarantees.md). It
+//! would do harm if the node has another ACL than this client gives, or is a counter of kazoo's.
 
 use futures_util::future::try_join_all;
 
@@ -89,7 +90,7 @@ impl Link {
         may_be_container: bool,
         writes: &[Write<'_>],
     ) -> Result<(), MultiFault> {
-        if may_be_container && self.may_have_containers() {
+        if may_be_container && self.may_have_containers() && self.has_own_acl(path).await? {
             match self.multi(&[writes, &Placeholder::at(path).create()].concat()).await {
                 // Deleting is the way out of a full quota, so it must not fail there.
                 Err(fault) if fault.refusal().is_some_and(|(_, member)| member >= writes.len()) => {}
@@ -97,6 +98,14 @@ impl Link {
             }
         }
         self.multi(writes).await.map(drop)
+    }
+
+    /// A placeholder gets this client's ACL, and passes it on to the next counter or lock at its path.
+    async fn has_own_acl(&self, path: &str) -> Result<bool, MultiFault> {
+        match self.acl(path).await {
+            Err(Fault::Refused(refusal)) => Ok(refusal != Refusal::NotAuthorized),
+            acl => Ok(self.acl.is_as_open_as(&acl.map_err(MultiFault::whole)?)),
+        }
     }
 
     /// Returns which of the children of `parent` are placeholders, in their order.

@@ -42,7 +42,7 @@ use tokio::sync::{OnceCell, watch};
 use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::MissedTickBehavior;
 
-use super::protocol::{Fault, LinkEnd, Operation, hexadecimal};
+use super::protocol::{Acl, Fault, LinkEnd, Operation, hexadecimal};
 use super::wire::{Client, SessionKey};
 use crate::metrics::RequestDurations;
 use crate::runtime::{OwnedTask, Task, guarded, spawn};
@@ -73,6 +73,8 @@ pub(crate) struct Link {
     lease: Arc<Lease>,
     ephemerals: Arc<Ephemerals>,
     features: Features,
+    /// The ACL of the nodes that it creates.
+    acl: Acl,
     seen: Arc<HighWater>,
     /// See `heartbeat.rs`.
     has_quiet_heartbeats: AtomicBool,
@@ -96,6 +98,7 @@ impl Link {
         lease: Arc<Lease>,
         ephemerals: Arc<Ephemerals>,
         features: Features,
+        acl: Acl,
         facts: &ServerFacts,
     ) -> Arc<Link> {
         static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
@@ -118,6 +121,7 @@ impl Link {
             seen: facts.seen.clone(),
             has_quiet_heartbeats: AtomicBool::new(!features.is_keeper),
             features,
+            acl,
             failed_listings: facts.failed_listings.clone(),
             fenced: OnceCell::new(),
             fences: Fences::default(),
