@@ -4,8 +4,24 @@ use std::io::Write;
 
 /// Prints one line. A full pipe blocks, so the runtime must not call this.
 pub(super) fn print(node: &str, message: &str) {
-    if cfg!(not(simulation)) {
+    if cfg!(not(simulation)) && !is_broken() {
         // Unlike eprintln!, this does not panic if the stream is closed.
         drop(std::io::stderr().write_all(format!("zkcoord: lock {node}: {message}\n").as_bytes()));
     }
+}
+
+/// Returns whether the stream has lost its reader. A write would then raise SIGPIPE, which ends a C program.
+#[cfg(unix)]
+fn is_broken() -> bool {
+    use rustix::event::{PollFd, PollFlags, Timespec, poll};
+
+    let stream = std::io::stderr();
+    let mut polled = [PollFd::new(&stream, PollFlags::OUT)];
+    poll(&mut polled, Some(&Timespec::default())).is_ok()
+        && polled[0].revents().intersects(PollFlags::ERR | PollFlags::HUP)
+}
+
+#[cfg(not(unix))]
+fn is_broken() -> bool {
+    false
 }
