@@ -159,7 +159,6 @@ def test_a_close_tells_blocks_after_the_last_job_and_then_admits_nested_ones_onl
         closing = elsewhere(client.close)
         assert running.finish()
         assert outer.lost.wait(TIMEOUT)
-        assert eventually(lambda: not sandbox.children("/leader"))
         with pytest.raises(zkcoord.ClosedError):
             elsewhere(client.mutex("/new").locked(pytest.fail)).finish()
         with client.mutex("/new").acquire(TIMEOUT) as nested:
@@ -230,3 +229,23 @@ def test_a_close_does_not_wait_for_a_generator_that_its_caller_has_suspended(cli
         next(suspended)
         client.close()
         assert client.state == "closed"
+
+
+def test_a_close_leaves_a_leader_the_lock_that_it_holds_on_another_thread(sandbox):
+    client = zkcoord.connect(sandbox.hosts, session_timeout=60, grace_period=3600)
+    started, kept = threading.Event(), []
+
+    def step(guard):
+        with client.mutex("/inner") as inner:
+            started.set()
+            kept.append(guard.lost.wait(TIMEOUT) and not inner.lost.wait(0.1))
+
+    def lead(guard):
+        Background(lambda: contextvars.Context().run(step, guard)).finish()
+
+    leading = Background(lambda: client.election("/leader").run(lead))
+    assert started.wait(TIMEOUT)
+    client.close()
+    with pytest.raises(zkcoord.ClosedError):
+        leading.finish()
+    assert kept == [True]

@@ -1,15 +1,15 @@
 //! The code that runs under a client's locks, and the grace that it gets when the client is closed.
 //!
 //! 1. The close begins with a drain: no further work starts, and running code loses its guards, which tells it to stop. The client still
-//!    serves all other calls, so a function can store its last checkpoint. Locks inside a loop's function are left to it.
-//! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too. It may
-//!    depend on a plain lock of any thread, so those are told only once no job is running.
+//!    serves all other calls, so a function can store its last checkpoint. A loop's function or a job may depend on a plain
+//!    lock of any thread, so those are told only once no such work is running.
+//! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too.
 //! 3. The drain ends when no code runs, or with the grace period. It does not wait for code that has overrun the grace period of an
 //!    earlier loss.
 //! 4. A loop or a job that step 1 has ended fails with `CLOSED` only after the close, because that error may well end the process. One
 //!    that is nested in running code fails at once, since the drain waits for it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -45,10 +45,8 @@ pub(crate) struct Running {
 /// What runs under a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// The function of a leader or a shard, whose recipe decides when it stops.
+    /// The function of a loop or a job, whose recipe decides when it stops.
     Work,
-    /// The function of a job.
-    Job,
     /// A function under a plain lock.
     Locked,
     /// A block that the thread or task with this number has entered.
@@ -120,7 +118,7 @@ impl Function {
     }
 
     fn is_plain(&self) -> bool {
-        matches!(self.kind, Kind::Locked | Kind::Block(_))
+        self.kind != Kind::Work
     }
 
     /// Removes the entry when its grace period is over.
@@ -226,12 +224,8 @@ impl Running {
     fn stop(&self, is_chosen: fn(&Function) -> bool) {
         let entries = self.entries.borrow();
         let functions = || entries.values().flatten();
-        let work: BTreeSet<_> = functions().filter(|it| !it.is_plain()).map(|it| it.owner).collect();
-        let has_job = functions().any(|it| it.kind == Kind::Job && !it.has_called_close);
-        let is_needed = |it: &Function| {
-            it.is_plain() && (has_job || it.callers.iter().any(|caller| work.contains(caller)))
-        };
-        let chosen = functions().filter(|it| it.can_stop && is_chosen(it) && !is_needed(it));
+        let has_work = functions().any(|it| !it.is_plain() && !it.has_called_close);
+        let chosen = functions().filter(|it| it.can_stop && is_chosen(it) && !(it.is_plain() && has_work));
         let holds: Vec<_> = chosen.map(|function| function.hold.clone()).collect();
         drop(entries);
         holds.iter().filter(|hold| !hold.has_ended()).for_each(|hold| hold.held_node().resign());
@@ -251,7 +245,7 @@ impl Running {
         self.entries.send_modify(|entries| {
             entries.values_mut().flatten().for_each(|it| it.has_called_close |= callers.contains(&it.owner));
         });
-        // A job that waits for the others must not keep them from stopping.
+        // Work that waits for the others must not keep them from stopping.
         self.stop(Function::is_plain);
         let has_called_close =
             |entry: &Option<Function>| entry.as_ref().is_some_and(|it| it.has_called_close);
@@ -277,7 +271,7 @@ impl Running {
         let mut removed = None;
         self.entries.send_modify(|entries| removed = entries.remove(&key));
         let removed = removed.flatten()?;
-        if removed.kind == Kind::Job && self.check_open().is_err() {
+        if !removed.is_plain() && self.check_open().is_err() {
             self.stop(Function::is_plain);
         }
         Some(removed)
