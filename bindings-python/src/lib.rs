@@ -1,6 +1,7 @@
 //! The native module of the Python package `zkcoord`, private to it: handles over the core, and [`op::Op`] to wait for
 //! their operations. Arguments are checked, documented and typed on the Python side, in `python/zkcoord/`.
 
+mod block_exit;
 mod callback;
 mod client;
 mod completion_queue;
@@ -88,6 +89,7 @@ fn add_classes(module: &Bound<'_, PyModule>) -> PyResult<()> {
 }
 
 fn add_functions(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    module.add_function(wrap_pyfunction!(block_exit::exit_block, module)?)?;
     module.add_function(wrap_pyfunction!(callback::forget_running_callbacks, module)?)?;
     module.add_function(wrap_pyfunction!(callback::stop_callbacks, module)?)?;
     module.add_function(wrap_pyfunction!(client::connect, module)?)?;

@@ -362,3 +362,40 @@ def test_the_interpreter_waits_for_a_running_callback(sandbox: Sandbox) -> None:
     """)
     assert program.communicate(timeout=TIMEOUT) == ("done\n", "")
     assert program.returncode == 0
+
+
+@pytest.mark.parametrize(
+    "block", ["mutex('/a')", "mutex('/a').acquire()", "once('/a')", "once('/a').begin()"]
+)
+def test_a_signal_during_the_last_statement_of_a_block_releases_the_lock(sandbox, block):
+    program = sandbox.run_python(f"""
+        import _thread
+        client = zkcoord.connect(hosts, session_timeout=20)
+        try:
+            with client.{block} as entered:
+                # Unlike a call, an operator is not followed by a check for signals.
+                None in map(_thread.interrupt_main, [signal.SIGINT])
+        except KeyboardInterrupt:
+            print(getattr(entered, "guard", entered).is_held, client.once("/a").status().last_success)
+    """)
+    assert program.communicate(timeout=TIMEOUT) == ("False None\n", "")
+
+
+def test_a_message_to_a_stderr_without_a_reader_raises_no_sigpipe(sandbox):
+    program = sandbox.run_python("""
+        import os
+        signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+        reader, writer = os.pipe()
+        os.dup2(writer, 2)
+        os.close(reader)
+        election = zkcoord.connect(hosts, session_timeout=20).election("/a")
+
+        def lead(guard):
+            guard.max_hold(0.01)
+            guard.lost.wait()
+            election.leave()
+
+        election.run(lead)
+    """)
+    program.communicate(timeout=TIMEOUT)
+    assert program.returncode == 0

@@ -6,6 +6,7 @@ import threading
 from abc import ABC, abstractmethod
 from typing import Generic, Protocol, Self, TypeVar
 
+from zkcoord._operations.block_exit import after_signals
 from zkcoord._operations.entered import Entered, Exit, loaded_exit, own_exit
 
 
@@ -34,6 +35,7 @@ class Block(ABC, Generic[_Resource]):
         self._entered.add(resource, own, threading.get_ident())
         return resource
 
+    @after_signals
     @own_exit
     def __exit__(self, own: Exit, *exception: object) -> None:  # noqa: PYI036 - callers do not pass `own`
         self._entered.pop(own, threading.get_ident()).__exit__(*exception)

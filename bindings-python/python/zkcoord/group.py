@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import Self
 
 from zkcoord._operations import cooperative
-from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
+from zkcoord._operations.block_exit import EXIT_TIMEOUT, after_signals, exiting_block
 from zkcoord._operations.group import GroupOperations, MembershipOperations
 from zkcoord._watch import Watch
 from zkcoord.errors import AcquireTimeout
@@ -139,6 +139,7 @@ class Membership(MembershipOperations):
     def __enter__(self) -> Self:
         return self
 
+    @after_signals
     def __exit__(self, kind: object, *_: object) -> None:
         # After a timeout, leaving continues in the background.
         with exiting_block(kind, AcquireTimeout):

@@ -8,7 +8,7 @@ from typing import Self, cast
 
 from zkcoord import _work
 from zkcoord._operations import cooperative
-from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
+from zkcoord._operations.block_exit import EXIT_TIMEOUT, after_signals, exiting_block
 from zkcoord._operations.client import ClientOperations
 from zkcoord._operations.guard import GuardOperations, LostOperations
 from zkcoord._operations.owner import current_thread
@@ -149,6 +149,7 @@ class Guard(GuardOperations):
         self._start_block(current_thread())
         return self
 
+    @after_signals
     def __exit__(self, kind: object, *_: object) -> None:
         # After a timeout, releasing continues in the background.
         with exiting_block(kind, AcquireTimeout):

@@ -8,6 +8,7 @@ from typing import Self, TypeVar
 
 from zkcoord import _work
 from zkcoord._block import Block
+from zkcoord._operations.block_exit import after_signals
 from zkcoord._operations.once import OnceOperations
 from zkcoord._operations.success import is_success, reporting_success
 from zkcoord._operations.turn import TurnOperations
@@ -204,6 +205,7 @@ class Turn(TurnOperations[Guard]):
         self._start()
         return self
 
+    @after_signals
     def __exit__(self, kind: object, exception: object = None, *_: object) -> None:
         self._scope.exit()
         try:
