@@ -147,17 +147,6 @@ impl<'a> Node<'a> {
         };
         // Only a node that is read before each attempt can be deleted with this child.
         names.retain(|name| name != KEPT || self.entry.is_none());
-        if link.are_placeholders(self.path, &names).await.map_err(MultiFault::whole)?.contains(&false) {
-            return Ok(false);
-        }
-        for name in names {
-            let path = format!("{}/{name}", self.path);
-            match link.multi(&Placeholder::at(&path).delete()).await.map_err(|refused| refused.fault) {
-                Ok(_) | Err(Fault::Refused(Refusal::NoNode)) => {}
-                Err(Fault::Refused(_)) => return Ok(false),
-                Err(fault) => return Err(MultiFault::whole(fault)),
-            }
-        }
-        Ok(true)
+        link.delete_placeholders(self.path, &names).await.map_err(MultiFault::whole)
     }
 }

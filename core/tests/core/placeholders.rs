@@ -157,3 +157,13 @@ fn a_new_counter_does_not_get_the_acl_of_whoever_deleted_the_last() {
         assert_eq!(anonymous.counter(path).add(1).timeout(TIMEOUT).wait().is_ok(), path == "/open");
     }
 }
+
+#[test]
+fn a_counter_above_a_deleted_directory_is_deleted() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let counters = ["/event/day/vip", "/event/day", "/event"].map(|path| client.counter(path));
+    counters.iter().for_each(|counter| assert_eq!(done(counter.add(1)), 1));
+    counters.iter().for_each(|counter| done(counter.delete()));
+    assert_eq!(done(client.value("/event").get()), None);
+}

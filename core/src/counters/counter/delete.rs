@@ -8,8 +8,8 @@
 //!    its pin is gone. A node that may be a container leaves a placeholder (`session/link/containers.rs`).
 //! 4. If the children are too many for one request, delete the records and merge the stripes before, in pages, and go to 1. Neither
 //!    changes the sum.
-//! 5. A node with other children is also a directory, and stays. Merge its stripes, and set the default as every other change does
-//!    (`ledger/writer.rs`). A node with the default is equivalent to a missing one.
+//! 5. A node with other children, not counting placeholders, is also a directory, and stays. Merge its stripes, and set the default as
+//!    every other change does (`ledger/writer.rs`). A node with the default is equivalent to a missing one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -169,13 +169,13 @@ impl Deletion {
             Err(Fault::Refused(refusal)) if refusal != Refusal::NoNode => None,
             Err(fault) => return Err(fault),
         };
-        let names = link.children(path).await?;
+        let (names, others): (Vec<_>, Vec<_>) =
+            link.children(path).await?.into_iter().partition(|name| is_record(name) || is_stripe(name));
         let stripes = names.iter().filter(|name| is_stripe(name));
         let first_stripes = self.first_stripes.get_or_insert_with(|| stripes.cloned().collect());
         let has_first_stripes = names.iter().any(|name| first_stripes.contains(name));
         // A delete that is conditional on version -1 would be unconditional.
-        let stays = names.iter().any(|name| !is_record(name) && !is_stripe(name))
-            || pin.is_none() && node.version == -1;
+        let stays = pin.is_none() && node.version == -1 || !link.delete_placeholders(path, &others).await?;
         if stays && !has_first_stripes {
             return Ok(Attempt::IsDirectory);
         }

@@ -108,6 +108,24 @@ impl Link {
         }
     }
 
+    /// Clears the way for a delete of `parent` if all these children are placeholders. Returns whether they are gone.
+    pub(crate) async fn delete_placeholders(&self, parent: &str, names: &[String]) -> Result<bool, Fault> {
+        for names in names.chunks(MAX_MEMBERS) {
+            if self.are_placeholders(parent, names).await?.contains(&false) {
+                return Ok(false);
+            }
+        }
+        for name in names {
+            let path = format!("{parent}/{name}");
+            match self.multi(&Placeholder::at(&path).delete()).await.map_err(|refused| refused.fault) {
+                Ok(_) | Err(Fault::Refused(Refusal::NoNode)) => {}
+                Err(Fault::Refused(_)) => return Ok(false),
+                Err(fault) => return Err(fault),
+            }
+        }
+        Ok(true)
+    }
+
     /// Returns which of the children of `parent` are placeholders, in their order.
     pub(crate) async fn are_placeholders(&self, parent: &str, names: &[String]) -> Result<Vec<bool>, Fault> {
         let mut found = Vec::with_capacity(names.len());
