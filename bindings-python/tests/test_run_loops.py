@@ -249,3 +249,11 @@ def test_a_close_leaves_a_leader_the_lock_that_it_holds_on_another_thread(sandbo
     with pytest.raises(zkcoord.ClosedError):
         leading.finish()
     assert kept == [True]
+
+
+def test_a_job_that_returns_during_an_outage_has_not_overrun(proxied, caplog):
+    client = proxied.client(SHORT_SESSION_TIMEOUT)
+    with pytest.raises(zkcoord.ZkcoordError):
+        client.once("/returned").run(proxied.proxy.hold_requests, TIMEOUT)
+    client.close()
+    assert not [line for line in warnings(caplog) if "grace period" in line and "/returned" in line]

@@ -15,7 +15,7 @@ use crate::op::{Deadline, Op};
 use crate::runtime::ProcessBound;
 use crate::stats::Held;
 use crate::util::time::BootInstant;
-use crate::work::running::{Kind, Registration};
+use crate::work::running::{Kind, Registration, Running};
 
 /// The turn to run a job. While it lasts, no other client runs the job.
 ///
@@ -190,6 +190,7 @@ impl OnceRun {
             let (nodes, guard) = (report.node.nodes.clone(), self.guard.clone());
             let session = guard.session().ok_or_else(Error::forked)?;
             let registration = Registration::write(&nodes.context);
+            nodes.context.shared::<Running>().end_work(guard.hold()?.held_node());
             // A caller that is cancelled releases its guard, so the report needs one of its own.
             let own = share_for_report(&guard);
             let held = if own.is_some() { Ok(()) } else { guard.check() };

@@ -231,6 +231,14 @@ impl Running {
         holds.iter().filter(|hold| !hold.has_ended()).for_each(|hold| hold.held_node().resign());
     }
 
+    /// Forgets the job that has run under `node`, which stays held while the run is recorded.
+    pub(crate) fn end_work(&self, node: &Arc<HeldNode>) {
+        let is_it = |it: &Function| !it.is_plain() && Arc::ptr_eq(it.node(), node);
+        let key =
+            self.entries.borrow().iter().find_map(|(key, it)| it.as_ref().is_some_and(is_it).then_some(*key));
+        drop(key.map(|key| self.remove(key)));
+    }
+
     pub(crate) fn is_idle(&self) -> bool {
         self.entries.borrow().is_empty()
     }
