@@ -63,7 +63,7 @@ impl CatchUp<'_> {
     /// Finds out why a server lacks the client's history.
     pub(super) async fn explain(&self) -> Result<Behind, Error> {
         let is_alone = match self.client.get(MEMBERS).await {
-            Ok(members) => String::from_utf8_lossy(&members.data).matches("server.").count() < 2,
+            Ok(members) => count_members(&members.data) < 2,
             Err(error) if matches!(Fault::from(error.clone()), Fault::Refused(_)) => false,
             Err(error) => return Err(error),
         };
@@ -95,5 +95,19 @@ impl CatchUp<'_> {
             }
         }
         Ok(true)
+    }
+}
+
+fn count_members(config: &[u8]) -> usize {
+    config.split(|byte| *byte == b'\n').filter(|line| line.starts_with(b"server.")).count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_name_is_not_counted_as_a_member() {
+        assert_eq!(count_members(b"server.1=zk-server.prod:2888:3888:participant\nversion=0"), 1);
     }
 }
