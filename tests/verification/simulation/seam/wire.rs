@@ -217,10 +217,12 @@ impl Client {
         found(self.read(model::Read::Data(self.full(path))).await?).entry().or(Err(MISMATCH))
     }
 
-    /// No workload sets an ACL of its own, so every node that exists counts as open.
     pub(crate) async fn acl(&self, path: &str) -> Result<NodeAcl, Error> {
-        let open = AclEntry { permissions: 31, scheme: "world".into(), id: "anyone".into() };
-        self.get(path).await.map(|_| NodeAcl { entries: vec![open], was_changed: false })
+        let Response::Acl(grants, stat) = self.read(model::Read::Acl(self.full(path))).await? else {
+            return Err(MISMATCH);
+        };
+        let entry = |model::Grant { permissions, scheme, id }| AclEntry { permissions, scheme, id };
+        Ok(NodeAcl { entries: grants.into_iter().map(entry).collect(), was_changed: stat.aversion != 0 })
     }
 
     pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Error> {
