@@ -46,6 +46,7 @@ __all__ = [
     "defaults",
     "drain",
     "error_table",
+    "exit_block",
     "expire_with",
     "forget_running_callbacks",
     "key_path",
