@@ -206,6 +206,16 @@ def peers(parts: list[Result], labels: tuple[str, ...]) -> str:
     return table(["workload", "zkcoord", *labels], lines)
 
 
+def fleet(part: Result) -> str:
+    """Returns a table of the round trips of a call, for returning, mixed and new keys."""
+    labels = ("zkcoord", "Curator", "kazoo")
+    lines = []
+    for workload in part["workloads"]:
+        cells = {row["label"]: ", ".join(f"{mean:.1f}" for mean in row["round_trips"]) for row in workload["rows"]}
+        lines.append([workload["title"], *(cells.get(label, "") for label in labels)])
+    return table(["call", *labels], lines)
+
+
 def setups(parts: dict[str, Result]) -> str:
     """Returns a table of the rates with other servers."""
     labels = ("zkcoord", "Curator", "kazoo", "crate")
@@ -269,6 +279,7 @@ def page(text: str, parts: dict[str, Result]) -> str:
         "origins": origins(parts),
         "peers": peers([parts["locks"], parts["counters"]], PEERS),
         "paths": peers([parts["paths"]], ("Curator", "kazoo", "Redis, limits", "limit, record", "limit")),
+        "fleet": fleet(parts["fleet"]),
         "setups": setups(parts),
         "languages": relative(parts["languages"]),
         "others": relative(parts["others"]),
