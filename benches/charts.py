@@ -211,7 +211,9 @@ def fleet(part: Result) -> str:
     labels = ("zkcoord", "Curator", "kazoo")
     lines = []
     for workload in part["workloads"]:
-        cells = {row["label"]: ", ".join(f"{mean:.1f}" for mean in row["round_trips"]) for row in workload["rows"]}
+        cells = {
+            row["label"]: ", ".join(f"{mean:.1f}" for mean in row["round_trips"]) for row in workload["rows"]
+        }
         lines.append([workload["title"], *(cells.get(label, "") for label in labels)])
     return table(["call", *labels], lines)
 
