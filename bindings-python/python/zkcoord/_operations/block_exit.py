@@ -50,3 +50,14 @@ class _AfterSignals:
         if owner is None or threading.get_ident() != threading.main_thread().ident:
             return bound
         return partial(_zkcoord.exit_block, bound)
+
+    # The rest makes this pass for the function, because mock's autospec takes it straight from the class's __dict__.
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:  # pyright: ignore[reportIncompatibleMethodOverride]
+        return type(self._method)
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(self._method, name)
+
+    def __call__(self, *args: object, **kwargs: object) -> object:
+        return self._method(*args, **kwargs)
