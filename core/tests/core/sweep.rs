@@ -296,7 +296,9 @@ fn a_close_leaves_a_backlog_of_expired_limiters_to_the_sweep() {
     // At this latency, the deletion of all would take longer than the session timeout.
     proxy.delay(Duration::from_millis(500));
     client.close().wait().unwrap();
-    let left = sandbox.children("").len();
+    // A deleted limiter can leave an empty placeholder, which the servers delete and a sweep does not count.
+    let data = |name: &String| sandbox.observer.data(&sandbox.path(&format!("/{name}"))).unwrap();
+    let left = sandbox.children("").iter().filter_map(data).filter(|(bytes, _)| !bytes.is_empty()).count();
     assert!(0 < left && left < USERS, "{left} are left");
     // No pin keeps the sweep away.
     await_expiry(&tool, &SweepOptions::new(), left);
