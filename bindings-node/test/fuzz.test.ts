@@ -63,6 +63,8 @@ async function tryCall(call: () => unknown, description: () => string): Promise<
     const result = (await call()) as { release?: unknown; return?: Method } | undefined | null
     // A lock refuses `release`, because only its guard has it.
     if (result?.constructor?.name === 'Guard') await (result.release as Method).call(result, { timeout: TIMEOUT })
+    // A later `begin` with a long timeout would wait for this turn.
+    if (result?.constructor?.name === 'Turn') await (result as AsyncDisposable)[Symbol.asyncDispose]()
     if (typeof result === 'object' && result && Symbol.asyncIterator in result) await result.return?.()
   })().catch((error: unknown) => {
     const isDocumented = error instanceof ZkcoordError || error instanceof DOMException
