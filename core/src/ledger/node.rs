@@ -116,6 +116,11 @@ impl<M: Model> Node<M> {
         }
     }
 
+    /// Returns whether `entry` is this node, rather than one that has replaced it.
+    pub(super) fn is(&self, entry: &Entry) -> bool {
+        matches!(self, Node::Present { czxid, .. } if *czxid == Some(entry.czxid))
+    }
+
     pub(super) fn may_be_container(&self) -> bool {
         matches!(self, Node::Present { may_be_container: true, .. })
     }

@@ -309,15 +309,23 @@ impl<M: Model> Ledger<M> {
         if !link.may_have_containers() {
             return Ok(true);
         }
-        match link.create(&self.path.child(KEPT), b"", NodeMode::Persistent).await {
-            Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => Ok(true),
+        // Unless a record prevented it, the servers may have deleted the container, and a new counter there has the same version.
+        let is_same = async {
+            self.is_deduped || link.get(self.path.as_str()).await.is_ok_and(|entry| node.is(&entry))
+        };
+        let kept = self.path.child(KEPT);
+        let (created, is_same) = join(link.create(&kept, b"", NodeMode::Persistent), is_same).await;
+        match created {
+            Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => Ok(is_same),
             Err(Fault::Unknown) => {
                 session.wait_reconnect(&link).await;
                 Ok(false)
             }
             Err(Fault::Gone | Fault::Refused(Refusal::NoNode)) => Ok(false),
             // A node that can have no children was not created as a parent.
-            Err(Fault::Refused(Refusal::NotAuthorized | Refusal::Other(_))) if !self.is_deduped => Ok(true),
+            Err(Fault::Refused(Refusal::NotAuthorized | Refusal::Other(_))) if !self.is_deduped => {
+                Ok(is_same)
+            }
             Err(Fault::Refused(refusal)) => Err(self.write_error(&refusal, true)),
         }
     }

@@ -104,6 +104,25 @@ fn a_first_add_under_way_uses_the_new_node() {
     assert_eq!(recreate_before_write(&sandbox, &proxy, client.counter("/c").add(1)), 101);
 }
 
+/// The servers delete an empty container by themselves, so this can happen although no program deletes the counter.
+#[test]
+fn an_add_that_has_read_an_empty_node_uses_the_new_node() {
+    for exactly_once in [true, false] {
+        let sandbox = Sandbox::new();
+        let proxy = sandbox.proxy();
+        let counter = sandbox.client_through(&proxy).counter("/c").exactly_once(exactly_once);
+        sandbox.observer.create(&sandbox.path("/c"), b"").unwrap();
+        proxy.clear_frames();
+        proxy.hold_replies(true);
+        let mut add = counter.add(1);
+        assert!(add.wait_for(Duration::ZERO).is_none());
+        assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.is_reply(Op::GetData))));
+        recreate(&sandbox);
+        proxy.hold_replies(false);
+        assert_eq!(add.wait_for(TIMEOUT).unwrap().unwrap(), 101, "exactly once: {exactly_once}");
+    }
+}
+
 #[test]
 fn a_lost_write_without_a_record_leaves_the_new_node() {
     let (sandbox, proxy, client) = unused();
