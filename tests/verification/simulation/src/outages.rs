@@ -50,11 +50,6 @@ fn felt(plan: &Plan, host: Option<Host>, since: Millis) -> Vec<Outage> {
     OUTAGES.with_borrow(|outages| outages.iter().filter(is_felt).copied().collect())
 }
 
-/// Returns whether any fault had begun by this time.
-pub fn have_begun(time: Millis) -> bool {
-    OUTAGES.with_borrow(|outages| outages.first().is_some_and(|first| first.from <= time))
-}
-
 /// Returns whether a host, or every host, has been free of faults and their effects since a time.
 pub fn is_calm(plan: &Plan, host: Option<Host>, since: Millis) -> bool {
     // A handshake that a fault has delayed ends the host's connection at its next write, however much later that is.

@@ -21,9 +21,6 @@ use crate::stored::Period;
 
 const PATH: &str = "/limits/api";
 
-/// The longest round trip for which a client lengthens its slots, in milliseconds.
-const SLOWEST_RESPONSE: u64 = 250;
-
 pub struct RateLimiters {
     clocks: Clocks,
     /// The limits that programs and updates give.
@@ -227,18 +224,12 @@ impl RateLimiters {
     }
 
     /// Checks that a small burst spreads the permits. Each may be used up to an eighth of the period late, or two round trips.
-    /// Clients go by the round trips that they have measured, which a fault can lengthen.
-    fn check_burst(&self, limit: Limit, usual_round_trip: u64) {
+    fn check_burst(&self, limit: Limit, round_trip: u64) {
         let length = limit.per / 8;
-        let most = |round_trip: u64| {
-            let stretched = length + length.max(2 * round_trip + 4) + self.clocks.error(length);
-            limit.at_once() * (1 + (limit.permits * stretched) / (limit.per * limit.at_once()))
-        };
-        if most(usual_round_trip) < limit.permits {
-            let slowest = usual_round_trip.max(SLOWEST_RESPONSE);
-            let allowed =
-                |_, until| most(if outages::have_begun(until) { slowest } else { usual_round_trip });
-            let excess = self.permits.lock().excess(length, allowed);
+        let stretched = length + length.max(2 * round_trip + 4) + self.clocks.error(length);
+        let most = limit.at_once() * (1 + (limit.permits * stretched) / (limit.per * limit.at_once()));
+        if most < limit.permits {
+            let excess = self.permits.lock().excess(length, |_, _| most);
             check!(BurstIsKept, excess.is_none(), "{limit:?}: {excess:?}");
         }
     }
