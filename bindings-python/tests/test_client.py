@@ -137,11 +137,11 @@ def test_access_names_what_is_refused(sandbox: Sandbox, client: Client) -> None:
 def test_a_client_can_have_several_identities(sandbox: Sandbox) -> None:
     first, second = ("digest", "one:S3CRET"), ("digest", b"two:S3CRET")
     with zkcoord.connect(sandbox.hosts, auth=second, acl="creator") as owner:
-        owner.mutex("/lock").acquire().release()
+        owner.counter("/n").add(1)
     with zkcoord.connect(sandbox.hosts, auth=first) as other:
-        assert other.access("/lock").refusals
+        assert other.access("/n").refusals
     with zkcoord.connect(sandbox.hosts, auth=[first, second]) as both:
-        assert both.access("/lock").refusals == {}
+        assert both.access("/n").refusals == {}
 
 
 def test_connecting_without_a_server_raises_connection_lost() -> None:

@@ -116,13 +116,18 @@ def test_credentials_come_from_a_file_or_the_environment(
 ) -> None:
     file = tmp_path_factory.mktemp("auth") / "auth"
     file.write_text("digest:owner:secret\n")
-    locked = run(sandbox, "--auth", f"@{file}", "--acl", "creator", "lock", "/lock", "--", "true")
+    owner = ["--auth", f"@{file}", "--acl", "creator"]
+    # The server can delete an idle lock's directory at any time, and its ACL with it. A counter stays.
+    assert run(sandbox, *owner, "counter", "/n", "add").code == 0
+    locked = run(sandbox, *owner, "lock", "/n/lock", "--", "true")
     assert locked.code == 0, locked
-    ran = run(sandbox, "lock", "--try", "/lock", "--", "true")
+    ran = run(sandbox, "lock", "--try", "/n/lock", "--", "true")
     assert ran.code == 77
     assert "ACL does not allow it" in ran.err
-    assert run(sandbox, "lock", "--try", "/lock", "--", "true", ZKCOORD_AUTH="digest:owner:secret").code == 0
-    assert run(sandbox, "lock", "--auth", "digest:owner:secret", "/lock", "--", "true").code == 0
+    assert (
+        run(sandbox, "lock", "--try", "/n/lock", "--", "true", ZKCOORD_AUTH="digest:owner:secret").code == 0
+    )
+    assert run(sandbox, "lock", "--auth", "digest:owner:secret", "/n/lock", "--", "true").code == 0
 
 
 @pytest.mark.parametrize("command", [["doctor", "/lock"], ["counter", "/n"]])
