@@ -10,7 +10,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 searches='binary_id(/storm|conformance/) | test(/no_forged_answer_ends|^linearizability::histories|^exactly_once::every_add/)'
 # These must get through thousands of requests within a window or a short session, which they cannot do beside the other suites.
-scale='binary(idle) | binary(memory) | test(/^(load|counter_crowded)::|leaves_a_backlog|with_another_buffer|keeps_no_more_records/)'
+scale='binary(idle) | binary(memory) | test(/^(load|counter_crowded)::|leaves_a_backlog|with_another_buffer|at_the_default_limit|keeps_no_more_records/)'
 usual="not (test(::timed_) | $searches | $scale)"
 # Most tests that start a JVM are in these modules and programs.
 own_servers=(containers group_commit lease new_paths placeholders sasl scenarios server_versions stored tls tls_files)

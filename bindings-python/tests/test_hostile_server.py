@@ -72,6 +72,7 @@ def test_a_forged_answer_neither_ends_nor_cripples_the_process(
 
 
 @pytest.mark.unix("resource limits")
+@pytest.mark.timed  # reading 262,144 contenders takes minutes beside the other suites
 def test_inspecting_the_longest_queue_keeps_no_copies_of_it(kit: Kit, sandbox: Sandbox) -> None:
     sandbox.observer.create_all(sandbox.root + "/lock")
     server = kit.hostile_server(sandbox.zookeeper.host(0), "list as long as is accepted")
