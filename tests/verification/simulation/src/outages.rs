@@ -50,6 +50,11 @@ fn felt(plan: &Plan, host: Option<Host>, since: Millis) -> Vec<Outage> {
     OUTAGES.with_borrow(|outages| outages.iter().filter(is_felt).copied().collect())
 }
 
+/// Returns whether any fault was active between these times.
+pub fn overlap(from: Millis, until: Millis) -> bool {
+    OUTAGES.with_borrow(|outages| outages.iter().any(|outage| outage.from <= until && from <= outage.until))
+}
+
 /// Returns whether a host, or every host, has been free of faults and their effects since a time.
 pub fn is_calm(plan: &Plan, host: Option<Host>, since: Millis) -> bool {
     // A handshake that a fault has delayed ends the host's connection at its next write, however much later that is.

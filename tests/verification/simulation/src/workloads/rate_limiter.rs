@@ -21,6 +21,9 @@ use crate::stored::Period;
 
 const PATH: &str = "/limits/api";
 
+/// The longest round trip for which a client lengthens its slots, in milliseconds.
+const SLOWEST_RESPONSE: u64 = 250;
+
 pub struct RateLimiters {
     clocks: Clocks,
     /// The limits that programs and updates give.
@@ -224,12 +227,19 @@ impl RateLimiters {
     }
 
     /// Checks that a small burst spreads the permits. Each may be used up to an eighth of the period late, or two round trips.
+    /// A fault lengthens the round trips, but excuses only the slots that began while it lasted.
     fn check_burst(&self, limit: Limit, round_trip: u64) {
         let length = limit.per / 8;
-        let stretched = length + length.max(2 * round_trip + 4) + self.clocks.error(length);
-        let most = limit.at_once() * (1 + (limit.permits * stretched) / (limit.per * limit.at_once()));
-        if most < limit.permits {
-            let excess = self.permits.lock().excess(length, |_, _| most);
+        let slot = |round_trip: u64| length.max(2 * round_trip + 4);
+        let most = |slot: u64| {
+            let stretched = length + slot + self.clocks.error(length);
+            limit.at_once() * (1 + (limit.permits * stretched) / (limit.per * limit.at_once()))
+        };
+        let (usual, longest) = (slot(round_trip), slot(round_trip.max(SLOWEST_RESPONSE)));
+        if most(usual) < limit.permits {
+            let excess = self.permits.lock().excess(length, |from, until| {
+                most(if outages::overlap(from.saturating_sub(longest), until) { longest } else { usual })
+            });
             check!(BurstIsKept, excess.is_none(), "{limit:?}: {excess:?}");
         }
     }
