@@ -45,8 +45,13 @@ case ${1:-} in
 test) nextest . --run-ignored all "${@:2}" ;;
 check) nextest . --test-threads 3 -E "$searches | $scale" "${long[@]}" ;;
 timed)
-    if is_full; then .ci/setup.sh haproxy; else short=(-- --skip timed_long_); fi
-    nextest . --run-ignored all --test-threads 2 -E 'test(::timed_)' "${short[@]}"
+    is_full || short=(-- --skip timed_long_)
+    nextest . --run-ignored all --test-threads 2 -E 'test(::timed_) - test(/^haproxy::/)' "${short[@]}"
+    if is_full; then
+        .ci/setup.sh haproxy
+        # Its 200 clients share one worker thread. Unoptimized, they use up their leases waiting for it after an election.
+        cargo_test --profile optimized --test faults -- --ignored --nocapture haproxy::
+    fi
     ;;
 slow) nextest . -E "$usual & ($slow)" "${long[@]}" ;;
 quick)
