@@ -177,7 +177,7 @@ impl<M: Model> Ledger<M> {
                 }
                 _ => Err(self.indeterminate(match self.is_deduped {
                     false => "the reply to a write was lost, and exactly_once is off",
-                    true => "the reply to a write was lost, and this client's record below it was deleted or cannot be read",
+                    true => "the reply to a write was lost, and this client's record below it is missing or cannot be read",
                 })),
             };
         }
