@@ -1,7 +1,6 @@
 //! Encrypted connections to a server that requires client certificates.
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
 use std::time::Duration;
 use std::{fs, io, thread};
 
@@ -9,18 +8,8 @@ use crate::support::{DEADLINE, SESSION, TIMEOUT, all_at_once, fresh_root, in_own
 use zkcoord::{Acl, Client, ClientBuilder, Error, ErrorCode, State, Tls};
 use zkcoord_testkit::{Certificates, Observer, ZooKeeper, eventually, refusing_address, shared_tls};
 
-fn server() -> &'static ZooKeeper {
-    static SERVER: OnceLock<&ZooKeeper> = OnceLock::new();
-    SERVER.get_or_init(|| {
-        let server = shared_tls();
-        // Its first handshake may take longer than a test waits for a refusal.
-        drop(connected(builder(&server.secure_hosts()).tls(accepted(server.certificates().unwrap()))));
-        server
-    })
-}
-
 pub(crate) fn certificates() -> &'static Certificates {
-    server().certificates().unwrap()
+    shared_tls().certificates().unwrap()
 }
 
 /// The options of a client that a server with these certificates accepts.
@@ -30,7 +19,7 @@ fn accepted(made: &Certificates) -> Tls {
 
 /// The server's address with a host name that does not match its certificate.
 fn misnamed() -> String {
-    server().secure_hosts().replace("localhost", "127.0.0.1")
+    shared_tls().secure_hosts().replace("localhost", "127.0.0.1")
 }
 
 fn builder(hosts: &str) -> ClientBuilder {
@@ -50,7 +39,7 @@ fn connect_error(builder: ClientBuilder) -> String {
 
 #[test]
 fn a_client_with_a_certificate_locks_and_counts() {
-    let hosts = format!("{}{}", server().secure_hosts(), fresh_root());
+    let hosts = format!("{}{}", shared_tls().secure_hosts(), fresh_root());
     let client = connected(builder(&hosts).tls(accepted(certificates())));
     let guard = client.mutex("/lock").acquire().wait().unwrap();
     assert!(client.mutex("/lock").try_acquire().wait().unwrap().is_none());
@@ -62,13 +51,13 @@ fn a_client_with_a_certificate_locks_and_counts() {
 #[test]
 fn many_large_requests_at_once_succeed() {
     let root = fresh_root();
-    let hosts = format!("{}{root}", server().secure_hosts());
+    let hosts = format!("{}{root}", shared_tls().secure_hosts());
     let client = connected(builder(&hosts).session_timeout(TIMEOUT).tls(accepted(certificates())));
     let guards = all_at_once((0..400).map(|n| client.mutex(format!("/locks/{n}")).acquire()).collect());
     let data = |n: usize| vec![n as u8; 300_000];
     let writes = (0..8).map(|n| guards[n].create(format!("/{n}"), data(n))).collect();
     all_at_once::<()>(writes);
-    let observer = Observer::connect(&server().hosts()).unwrap();
+    let observer = Observer::connect(&shared_tls().hosts()).unwrap();
     for n in 0..8 {
         assert!(observer.data(&format!("{root}/{n}")).unwrap().unwrap().0 == data(n), "{n}");
     }
@@ -78,12 +67,12 @@ fn many_large_requests_at_once_succeed() {
 fn servers_of_an_unknown_authority_are_refused() {
     let stranger = accepted(certificates()).ca(certificates().stranger());
     for tls in [stranger.clone(), stranger.verify_hostname(false)] {
-        let message = connect_error(builder(&server().secure_hosts()).tls(tls));
+        let message = connect_error(builder(&shared_tls().secure_hosts()).tls(tls));
         assert!(message.contains("failed the TLS handshake: UnknownIssuer"), "{message}");
         assert!(message.contains("stranger.pem"), "{message}");
     }
     // The same goes for an authority that this system does not trust.
-    let message = connect_error(builder(&format!("tcp+tls://{}", server().secure_hosts())));
+    let message = connect_error(builder(&format!("tcp+tls://{}", shared_tls().secure_hosts())));
     assert!(message.contains("failed the TLS handshake: UnknownIssuer"), "{message}");
 }
 
@@ -124,7 +113,7 @@ fn a_certificate_for_another_host_is_refused_unless_host_names_are_ignored() {
 
 #[test]
 fn servers_refuse_clients_without_a_trusted_certificate() {
-    let (secure, made) = (server().secure_hosts(), certificates());
+    let (secure, made) = (shared_tls().secure_hosts(), certificates());
     let anonymous = Tls::new().ca(made.ca());
     let stranger = anonymous.clone().cert(made.stranger()).key(made.stranger_key());
     for tls in [anonymous, stranger] {
@@ -136,9 +125,9 @@ fn servers_refuse_clients_without_a_trusted_certificate() {
 
 #[test]
 fn a_mixed_up_port_is_reported() {
-    let message = connect_error(builder(&server().secure_hosts()));
+    let message = connect_error(builder(&shared_tls().secure_hosts()));
     assert!(message.contains("check whether its port expects TLS"), "{message}");
-    let message = connect_error(builder(&server().hosts()).tls(accepted(certificates())));
+    let message = connect_error(builder(&shared_tls().hosts()).tls(accepted(certificates())));
     assert!(
         message.contains("failed the TLS handshake")
             && message.contains("check whether its port expects TLS"),
@@ -149,11 +138,11 @@ fn a_mixed_up_port_is_reported() {
 #[test]
 fn digest_authentication_works_over_tls() {
     let root = fresh_root();
-    let secure = format!("{}{root}", server().secure_hosts());
+    let secure = format!("{}{root}", shared_tls().secure_hosts());
     let owner = builder(&secure).auth("digest", "owner:secret").acl(Acl::Creator);
     let owner = connected(owner.tls(accepted(certificates())));
     assert_eq!(owner.counter("/private").add(2).wait().unwrap(), 2);
-    let plain = builder(&format!("{}{root}", server().hosts()));
+    let plain = builder(&format!("{}{root}", shared_tls().hosts()));
     let stranger = connected(plain.clone());
     let error = stranger.counter("/private").add(1).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::NotAuthorized, "{error}");
@@ -164,10 +153,10 @@ fn digest_authentication_works_over_tls() {
 #[test]
 fn a_client_certificate_authenticates_the_creator() {
     let root = fresh_root();
-    let secure = builder(&format!("{}{root}", server().secure_hosts())).tls(accepted(certificates()));
+    let secure = builder(&format!("{}{root}", shared_tls().secure_hosts())).tls(accepted(certificates()));
     let owner = connected(secure.clone().acl(Acl::Creator));
     owner.counter("/private").add(2).wait().unwrap();
-    let stranger = connected(builder(&format!("{}{root}", server().hosts())));
+    let stranger = connected(builder(&format!("{}{root}", shared_tls().hosts())));
     let error = stranger.counter("/private").get().wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::NotAuthorized, "{error}");
     assert_eq!(connected(secure).counter("/private").get().wait().unwrap(), 2);
@@ -211,9 +200,7 @@ fn a_reconnect_reads_the_files_again() {
     let zookeeper = zookeeper.property("ssl.protocol", "TLSv1.3").property("ssl.enabledProtocols", "TLSv1.3");
     let zookeeper = zookeeper.property("ssl.ciphersuites", "TLS_AES_128_GCM_SHA256").start().unwrap();
     let made = zookeeper.certificates().unwrap();
-    // A server that has just started may need longer for its first handshake than the next call waits.
-    drop(connected(builder(&zookeeper.secure_hosts()).tls(accepted(made))));
-    // Its first refusal is slow too, and the reason takes a second handshake.
+    // A server's first refusal is slow, and the reason takes a second handshake.
     let anonymous = builder(&zookeeper.secure_hosts()).tls(Tls::new().ca(made.ca()));
     let message = connect_error(anonymous.connect_timeout(TIMEOUT / 4));
     assert!(message.contains("failed the TLS handshake: it refused with"), "{message}");
@@ -252,7 +239,7 @@ fn a_relative_path_is_read_again_after_a_change_of_directory() {
         let (folder, made) = (Folder::new(), certificates());
         folder.file("ca.pem", fs::read(made.stranger()).unwrap());
         std::env::set_current_dir(&folder.0).unwrap();
-        let builder = builder(&server().secure_hosts()).tls(accepted(made).ca("ca.pem"));
+        let builder = builder(&shared_tls().secure_hosts()).tls(accepted(made).ca("ca.pem"));
         let client = builder.wait(false).connect().wait().unwrap();
         std::env::set_current_dir("/").unwrap();
         folder.file("ca.pem", fs::read(made.ca()).unwrap());

@@ -12,6 +12,7 @@
 mod builder;
 mod certificates;
 mod error;
+mod handshake;
 mod haproxy;
 mod hostile;
 mod install;

@@ -11,7 +11,9 @@ use crate::keeper::Keeper;
 use crate::network::Network;
 use crate::ports::Reservations;
 use crate::sasl::{KDC, SaslFiles};
-use crate::{Builder, Certificates, Error, Imitation, Partition, Proxy, eventually, install, wire};
+use crate::{
+    Builder, Certificates, Error, Imitation, Partition, Proxy, eventually, handshake, install, wire,
+};
 
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -258,7 +260,9 @@ impl ZooKeeper {
             let running = self.running();
             let modes: Vec<Option<String>> = running.iter().map(|node| self.mode(*node)).collect();
             let leads = |mode: &Option<String>| matches!(mode.as_deref(), Some("leader" | "standalone"));
-            if modes.iter().all(Option::is_some) && modes.iter().any(leads) && self.listens_for_tls(&running)
+            if modes.iter().all(Option::is_some)
+                && modes.iter().any(leads)
+                && self.serves_tls(&running, timeout)?
             {
                 return Ok(());
             }
@@ -307,13 +311,12 @@ impl ZooKeeper {
         answer.lines().find_map(|line| line.strip_prefix(label)).map(String::from)
     }
 
-    /// Returns whether these nodes listen on their ports for TLS, if they have any.
-    fn listens_for_tls(&self, nodes: &[usize]) -> bool {
-        let listens = |node: &usize| {
-            let address = SocketAddr::from((Ipv4Addr::LOCALHOST, self.secure_ports[*node]));
-            TcpStream::connect_timeout(&address, Duration::from_secs(1)).is_ok()
-        };
-        self.certificates.is_none() || nodes.iter().all(listens)
+    /// Returns whether these nodes respond on their ports for TLS, if they have any.
+    fn serves_tls(&self, nodes: &[usize], timeout: Duration) -> Result<bool, Error> {
+        let Some(certificates) = &self.certificates else { return Ok(true) };
+        nodes.iter().try_fold(true, |all, node| {
+            Ok(all && handshake::responds(self.secure_ports[*node], certificates, timeout)?)
+        })
     }
 
     /// Describes every running node, with the end of its log.

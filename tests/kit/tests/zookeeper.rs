@@ -99,6 +99,12 @@ fn options_reach_the_server() {
 }
 
 #[test]
+fn a_server_with_tls_is_ready_only_after_its_first_handshake() {
+    let zookeeper = ZooKeeper::builder().tls().java_option("-verbose:class").start().unwrap();
+    assert!(zookeeper.log(0).contains("sun.security.ssl.Finished "));
+}
+
+#[test]
 fn a_server_that_does_not_start_reports_why() {
     let error = ZooKeeper::builder().java_option("-Xnonsense").start().unwrap_err();
     assert!(error.to_string().contains("-Xnonsense"), "{error}");
