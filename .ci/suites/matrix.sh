@@ -151,6 +151,23 @@ run_python() {
     done
 }
 
+run_version() {
+    local version=$1 suite started
+    use "$version"
+    run_operations "$version"
+    [[ $version != keeper-* ]] || local suites=("${suites_of_keeper[@]}")
+    for suite in "${suites[@]}"; do
+        started=$SECONDS
+        run_rust "$version" "$suite"
+        echo "--- $version $suite: $((SECONDS - started)) s"
+    done
+    if [ "${MATRIX_PYTHON:-yes}" != no ]; then
+        started=$SECONDS
+        run_python "$version"
+        echo "--- $version python: $((SECONDS - started)) s"
+    fi
+}
+
 # Prints the tables, with a column for each version: modules, with "passed/failed" in each cell, then whole suites, with
 # "passed/failed/skipped", and the operations of the servers.
 table() {
@@ -208,21 +225,6 @@ for file in "${results[@]}"; do : >"$file"; done
 for version in "${versions[@]}" 3.9.4; do fetch_jars "$version"; done
 build --tests
 
-for version in "${versions[@]}"; do
-    use "$version"
-    run_operations "$version"
-    suites_here=("${suites[@]}")
-    [[ $version != keeper-* ]] || suites_here=("${suites_of_keeper[@]}")
-    for suite in "${suites_here[@]}"; do
-        started=$SECONDS
-        run_rust "$version" "$suite"
-        echo "--- $version $suite: $((SECONDS - started)) s"
-    done
-    if [ "${MATRIX_PYTHON:-yes}" != no ]; then
-        started=$SECONDS
-        run_python "$version"
-        echo "--- $version python: $((SECONDS - started)) s"
-    fi
-done
-
+# The tests wait for much of their time.
+side_by_side run_version "${versions[@]}"
 table
