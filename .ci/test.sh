@@ -34,14 +34,15 @@ target_check() {
 target_full() {
     # Alone, because a program that waits for a processor under valgrind loses its leases.
     suites 1 "c valgrind"
+    # Only suites without servers can wait for the processor time that the matrix leaves.
     (
         renice -n 10 -p $BASHPID >/dev/null || true
-        suites 2 packages fuzz docs
+        suites 2 fuzz docs
     ) &
     # The matrix runs the short forms.
     ZKCOORD_FULL='' suites 1 matrix
     wait
-    suites 2 guide campaign prometheus tooz
+    suites 2 guide packages campaign prometheus tooz
 }
 
 results=$logs/results
