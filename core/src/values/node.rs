@@ -74,6 +74,9 @@ impl<'a> Node<'a> {
             (Write::Delete { .. }, Kind::Kept) => {
                 (vec![Write::Delete { path: &kept, version: None }], vec![])
             }
+            (Write::Delete { .. }, Kind::Plain | Kind::Directory) if self.was_replaced(link).await? => {
+                return Ok(false);
+            }
             (Write::Set { .. } | Write::Delete { .. }, Kind::Missing | Kind::Placeholder) => {
                 link.multi(checks).await?;
                 return Err(MultiFault {
@@ -108,6 +111,16 @@ impl<'a> Node<'a> {
             // The ACL forbids children.
             (Refusal::NotAuthorized, Write::Set { .. }) => link.multi(&writes[..=own]).await.map(|_| true),
             _ => Err(fault),
+        }
+    }
+
+    /// Returns whether a node that was read with children has been deleted since. [`read`](Node::read) looks for [`KEPT`] in a second
+    /// request, and misses it if a delete comes in between. A second delete would then hit the placeholder that the first has left.
+    async fn was_replaced(&self, link: &Link) -> Result<bool, MultiFault> {
+        let Some(read) = self.entry.as_ref().filter(|read| read.children.count > 0) else { return Ok(false) };
+        match link.get(self.path).await {
+            Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok(true),
+            now => Ok(now.map_err(MultiFault::whole)?.czxid != read.czxid),
         }
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, all_at_once};
 use zkcoord::{Acl, Client, CounterFormat, ErrorCode, Guard, Op, SweepOptions};
-use zkcoord_testkit::{Observer, ZooKeeper, eventually};
+use zkcoord_testkit::{Observer, Op as Request, ZooKeeper, eventually};
 
 fn done<T: Send + 'static>(op: Op<T>) -> T {
     op.timeout(TIMEOUT).wait().unwrap()
@@ -105,6 +105,46 @@ fn a_deleted_directory_counts_as_missing() {
     assert_eq!(done(watch.next()).unwrap().version, 0);
     assert!(done(value.delete(Some(0))) && done(parent.delete(None)));
     assert_eq!(sandbox.children(""), ["guard"]);
+}
+
+#[test]
+fn the_slower_of_two_deletes_leaves_the_placeholder() {
+    let builder = ZooKeeper::builder().java_option("-Dznode.container.checkIntervalMs=3600000");
+    let zookeeper = builder.start().unwrap();
+    let sandbox = Sandbox::on(&zookeeper);
+    let proxy = sandbox.proxy();
+    let (fast, slow) = (sandbox.client(), sandbox.client_through(&proxy));
+    let guard = done(slow.mutex("/guard").acquire());
+    // The faster delete comes after the slower one has read the node, and before it looks for the marker.
+    let overtake = |path: &str, data: &str, start: &mut dyn FnMut()| {
+        cycle(&fast, path);
+        assert!(done(fast.value(path).delete(None)));
+        done(fast.value(path).set(data));
+        proxy.clear_frames();
+        proxy.hold_replies(true);
+        start();
+        assert!(proxy.wait_for(TIMEOUT, |frames| {
+            let read = frames.iter().find(|it| {
+                it.is_request(Request::GetData) && it.path.as_ref().is_some_and(|it| it.ends_with(path))
+            });
+            read.is_some_and(|read| {
+                frames.iter().any(|it| it.is_reply(Request::GetData) && it.xid == read.xid)
+            })
+        }));
+        assert!(done(fast.value(path).delete(None)));
+        proxy.hold_replies(false);
+    };
+
+    for (path, data) in [("/value", "open"), ("/empty", "")] {
+        let mut delete = slow.value(path).delete(None);
+        overtake(path, data, &mut || assert!(delete.wait_for(Duration::ZERO).is_none()));
+        assert!(!delete.wait_for(TIMEOUT).unwrap().unwrap(), "{path}");
+    }
+
+    let mut delete = guard.delete("/guarded", None);
+    overtake("/guarded", "open", &mut || assert!(delete.wait_for(Duration::ZERO).is_none()));
+    assert_eq!(delete.wait_for(TIMEOUT).unwrap().unwrap_err().code(), ErrorCode::InvalidArgument);
+    assert_eq!(sandbox.children(""), ["empty", "guard", "guarded", "value"]);
 }
 
 #[test]
