@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs the core under seeded faults on virtual time (tests/verification/simulation). Needs no server.
 #
-#     .ci/suites/simulation.sh                 the seeds that once failed, fixed seeds twice each, and clippy; in the full tier also random seeds
+#     .ci/suites/simulation.sh                 the seeds that once failed, fixed seeds twice each, the costs and clippy; more seeds in the full tier
+#     .ci/suites/simulation.sh costs           rewrites costs.md
 #     .ci/suites/simulation.sh ARGUMENT...     the optimized simulator with these arguments; --help lists them
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
@@ -9,7 +10,11 @@ source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 cd tests/verification/simulation
 export CARGO_TARGET_DIR=$target/simulation
 
-if [ $# -gt 0 ]; then
+if [ "${1:-}" = costs ]; then
+    costs=$(cargo run --quiet --locked -- --costs)
+    echo "$costs" >costs.md
+    exit
+elif [ $# -gt 0 ]; then
     cargo build --quiet --locked --release
     exec "$CARGO_TARGET_DIR/release/zkcoord-simulation" "$@"
 fi
@@ -22,9 +27,10 @@ while read -r workload seed _; do
 done < <(grep -v '^#' seeds.txt)
 check simulate --seeds 15 --twice
 check simulate --from 15 --seeds 60
+count "the costs are those of costs.md; if a change is intended, run 'make costs'" diff -U0 costs.md <(simulate --costs)
 check cargo clippy --quiet --locked --workspace --exclude zkcoord-seam --no-deps -- -D warnings
 if is_full; then
     check ../../../.ci/suites/simulation.sh --workload once-year --seeds 1
-    check ../../../.ci/suites/simulation.sh --from "$(date +%s)000" --seconds 300
+    check ../../../.ci/suites/simulation.sh --from "${ZKCOORD_TEST_LONG_SEED}0000" --seeds 4000
 fi
 finish simulation

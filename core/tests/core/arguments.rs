@@ -7,7 +7,6 @@ use crate::support::{ROOM, Sandbox, TIMEOUT};
 #[cfg(not(feature = "tls"))]
 use zkcoord::Tls;
 use zkcoord::{Acl, Client, ErrorCode};
-use zkcoord_testkit::Op;
 
 #[test]
 fn bad_paths_name_the_argument_and_the_value() {
@@ -160,20 +159,4 @@ fn a_forbidden_directory_fails_with_not_authorized_and_leaves_nothing() {
         assert!(error.message().contains("/private/"), "{error}");
     }
     assert_eq!(owner.counter("/private/count").get().wait().unwrap(), 1);
-}
-
-#[test]
-fn a_lock_cycle_sends_three_requests() {
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
-    let mutex = client.mutex("/lock");
-    drop(mutex.acquire().wait().unwrap());
-    sandbox.await_children("/lock", 0);
-    proxy.clear_frames();
-    mutex.acquire().wait().unwrap().release().wait().unwrap();
-    let sent: Vec<_> = proxy.frames().into_iter().filter(|frame| frame.is_request(Op::Any)).collect();
-    let sent: Vec<_> =
-        sent.iter().filter(|frame| !frame.is_request(Op::Ping) && !frame.is_request(Op::Heartbeat)).collect();
-    assert_eq!(sent.len(), 3, "create, getChildren, delete: {sent:?}");
 }

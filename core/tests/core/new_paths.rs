@@ -1,13 +1,10 @@
 //! A lock for each order and a counter for each user: what new paths cost.
 
 use std::ops::Range;
-use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, all_at_once, outcomes_at_once, started, while_paused};
-use zkcoord::{Client, ErrorCode, Guard, Lookup, Turn};
+use zkcoord::{Client, ErrorCode, Guard};
 use zkcoord_testkit::{Op, Proxy, ZooKeeper};
-
-const HOUR: Duration = Duration::from_secs(3600);
 
 /// ZooKeeper's permission bits.
 const ALL: i32 = 31;
@@ -119,41 +116,6 @@ fn a_client_leaves_idle_directories_to_the_server() {
     let sandbox = Sandbox::on(&zookeeper);
     lock_orders(&sandbox.client_with(&zookeeper.hosts(), 2 * TIMEOUT), 0..2000, "/lock");
     assert_eq!(sandbox.children("/orders").len(), 2000);
-}
-
-#[test]
-fn a_new_counter_costs_three_requests_and_a_new_limiter_two() {
-    let (_sandbox, proxy, client) = setup();
-    let add = |user| assert_eq!(done(client.counter(format!("/hits/{user}")).add(1)), 1);
-    let count =
-        |user| assert_eq!(done(client.window_counter(format!("/windows/{user}"), HOUR, 10).add(1)), 1);
-    let limit = |user| assert!(done(client.rate_limiter(format!("/limits/{user}"), 10, HOUR).try_acquire(1)));
-    assert_eq!([usual_cost(&proxy, add), usual_cost(&proxy, count), usual_cost(&proxy, limit)], [3, 3, 2]);
-}
-
-#[test]
-fn loading_a_new_key_costs_four_requests() {
-    let (sandbox, proxy, client) = setup();
-    let load = |user: usize| {
-        let guard = client.miss_guard(format!("/misses/{user}")).hold(HOUR);
-        sandbox.observer.create_all(&sandbox.path(&format!("/misses/{user}"))).unwrap();
-        let Lookup::Load(turn) = done(guard.begin("key")) else { panic!("the key has never missed") };
-        let key = sandbox.children(&format!("/misses/{user}")).remove(0);
-        done(turn.found());
-        sandbox.await_children(&format!("/misses/{user}/{key}"), 0);
-    };
-    assert_eq!(usual_cost(&proxy, load), 4);
-}
-
-#[test]
-fn a_job_with_a_new_key_costs_eight_requests() {
-    let (_sandbox, proxy, client) = setup();
-    let run = |order: usize| {
-        let turn = done(client.once("/ship").key(order.to_string()).begin());
-        let Turn::Run(run) = turn else { panic!("{turn:?}") };
-        done(run.succeed());
-    };
-    assert_eq!(usual_cost(&proxy, run), 8);
 }
 
 fn add_to_all(client: &Client) -> Vec<zkcoord::Op<i64>> {

@@ -1,11 +1,11 @@
 //! The semaphore against a real server.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::support::{DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, all_at_once, is_waiting, settle, size};
+use crate::support::{DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, all_at_once, is_waiting, size};
 use zkcoord::{Client, ErrorCode};
-use zkcoord_testkit::{Direction, Frame, Op, eventually, shared};
+use zkcoord_testkit::{Direction, Op, eventually, shared};
 
 #[test]
 fn no_more_permits_than_the_maximum_are_granted() {
@@ -360,32 +360,4 @@ fn holders_and_waiters_are_listed_and_named() {
         assert!(message.contains("web-1") && message.contains("web-2"), "{message}");
     }
     sandbox.await_children("/sem/locks", 1);
-}
-
-#[test]
-fn a_calm_acquire_costs_as_many_requests_as_before() {
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
-    let semaphore = client.semaphore("/sem", 3);
-    for round in 0..3 {
-        // The last requests of the round before do not count for this one.
-        settle(&client);
-        proxy.clear_frames();
-        let start = Instant::now();
-        semaphore.acquire(1).wait().unwrap().release().wait().unwrap();
-        sandbox.await_children("/sem/locks", 0);
-        let is_own = |frame: &Frame| {
-            frame.direction == Direction::ToServer
-                && !frame.is_request(Op::Ping)
-                && !frame.is_request(Op::Heartbeat)
-        };
-        let requests: Vec<_> = proxy.frames().into_iter().filter(is_own).map(|frame| frame.code).collect();
-        // The gate and its list, the number and the permits, the grant, two deletes, and the end of the watch.
-        if round > 0 {
-            // The nodes at the gate and of the permit are read once they have been held for a second.
-            let reads = 2 * usize::from(start.elapsed() >= Duration::from_secs(1));
-            assert!(requests.len() <= 8 + reads, "{requests:?}");
-        }
-    }
 }

@@ -8,11 +8,13 @@
 //! | `faults.rs`, `outages.rs` | the faults, and what they excuse |
 //! | `checks.rs`, `stored.rs` | the list of all checks, and the servers' past, against which they judge answers |
 //! | `summary.rs` | the figures of many runs |
+//! | `costs/` | fixed programs whose costs are compared with costs.md |
 
 #[macro_use]
 mod checks;
 
 mod caller;
+mod costs;
 mod faults;
 mod outages;
 mod plan;
@@ -40,7 +42,9 @@ usage: zkcoord-simulation [--workload NAME] OPTIONS
     --seeds N | --seconds N    runs one seed after another
         --from N               the first of them; 0 by default
         --twice                runs each twice, and compares the histories
-        --until-violation      stops at the first";
+        --until-violation      stops at the first
+    --costs                    prints costs.md
+    --reconnects N             prints its table of reconnects for N clients";
 
 fn main() -> ExitCode {
     match simulate(pico_args::Arguments::from_env()) {
@@ -55,6 +59,13 @@ fn main() -> ExitCode {
 
 /// Returns whether all promises were kept.
 fn simulate(mut arguments: pico_args::Arguments) -> Result<bool, Box<dyn Error>> {
+    if arguments.contains("--costs") {
+        costs::print();
+        return Ok(true);
+    } else if let Some(clients) = arguments.opt_value_from_str("--reconnects")? {
+        costs::reconnects::print(clients);
+        return Ok(true);
+    }
     let workloads = workloads::named(arguments.opt_value_from_str::<_, String>("--workload")?.as_deref())?;
     let seed = arguments.opt_value_from_str("--seed")?;
     let detail = if arguments.contains("--messages") { Detail::Messages } else { Detail::Calls };

@@ -38,7 +38,7 @@ thread_local! {
     static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Runs a seed with one of the workloads. It gets a new thread, so that no run leaves anything to the next.
+/// Runs a seed with one of the workloads.
 pub fn run(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
     static HOOK: Once = Once::new();
     // The core and tokio catch panics, so the hook has to report them.
@@ -49,15 +49,28 @@ pub fn run(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
             print(info);
         }));
     });
+    on_virtual_time(seed, async || run_here(seed, workloads, detail).await)
+}
+
+/// Runs a function with all chance seeded. It gets a new thread, so that no run leaves anything to the next.
+pub fn on_virtual_time<T: Send>(seed: u64, work: impl AsyncFnOnce() -> T + Send) -> T {
+    let run = move || {
+        fastrand::seed(seed);
+        let mut builder = Builder::new_current_thread();
+        builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
+        builder.build().expect("a runtime is made").block_on(work())
+    };
     thread::scope(|scope| {
         let thread = thread::Builder::new().name(format!("seed {seed}")).stack_size(16 << 20);
-        let thread = thread.spawn_scoped(scope, || run_here(seed, workloads, detail));
-        thread.expect("a thread starts").join().expect("the simulator does not panic")
+        thread
+            .spawn_scoped(scope, run)
+            .expect("a thread starts")
+            .join()
+            .expect("the simulator does not panic")
     })
 }
 
-fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
-    fastrand::seed(seed);
+async fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
     // Drawn apart from the rest, so that a seed keeps its run when workloads are added.
     let (name, make) = one_of(workloads);
     fastrand::seed(seed.rotate_left(32) ^ 0x5eed);
@@ -66,26 +79,22 @@ fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
         nested::NAME => nested::plan(),
         _ => Plan::random(),
     };
-    let mut builder = Builder::new_current_thread();
-    let runtime = builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
-    runtime.build().expect("a runtime is made").block_on(async {
-        world::begin(plan.setup, Ensemble::with_journal(plan.servers.clone()), detail);
-        world::note(format_args!("{name}: {plan:?}"));
-        if let Some(policy) = plan.balancer {
-            world::balancer::rotate(policy, 0..plan.servers.servers);
-        }
-        let workload = make(&plan);
-        // A workload itself sleeps for up to four pauses at a time: in its last steps, and while it waits for the recovery.
-        let end = plan.duration + 12 * plan.pause + PATIENCE;
-        tokio::select! {
-            () = phases(&plan, workload) => {}
-            () = world::sleep(end) => world::violation("progress", "a call has not come back"),
-            () = violated(&plan) => {}
-        }
-        let (simulated, mut history) = (world::now(), world::take_history());
-        history.violation = PANIC.take().map(|text| Violation { kind: "panic", text }).or(history.violation);
-        Report { workload: name, history, simulated }
-    })
+    world::begin(plan.setup, Ensemble::with_journal(plan.servers.clone()), detail);
+    world::note(format_args!("{name}: {plan:?}"));
+    if let Some(policy) = plan.balancer {
+        world::balancer::rotate(policy, 0..plan.servers.servers);
+    }
+    let workload = make(&plan);
+    // A workload itself sleeps for up to four pauses at a time: in its last steps, and while it waits for the recovery.
+    let end = plan.duration + 12 * plan.pause + PATIENCE;
+    tokio::select! {
+        () = phases(&plan, workload) => {}
+        () = world::sleep(end) => world::violation("progress", "a call has not come back"),
+        () = violated(&plan) => {}
+    }
+    let (simulated, mut history) = (world::now(), world::take_history());
+    history.violation = PANIC.take().map(|text| Violation { kind: "panic", text }).or(history.violation);
+    Report { workload: name, history, simulated }
 }
 
 async fn violated(plan: &Plan) {

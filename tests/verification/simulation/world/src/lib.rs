@@ -8,6 +8,7 @@
 //! | `network.rs` | connections that are slow, stall, and break |
 //! | `balancer.rs` | one address for several servers |
 //! | `client.rs` | the client of one connection, in place of zookeeper-client |
+//! | `traffic.rs` | the requests and bytes that were sent |
 //! | `history.rs` | what has happened, and which promises were broken |
 
 pub mod balancer;
@@ -15,6 +16,7 @@ pub mod client;
 mod history;
 mod host;
 pub mod network;
+pub mod traffic;
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -34,6 +36,7 @@ struct World {
     hosts: Vec<host::State>,
     network: network::Network,
     balancer: Option<balancer::Balancer>,
+    traffic: traffic::Traffic,
     history: History,
     /// The time at which [`drive`] looks next, and the means to make it look earlier.
     next_look: Millis,
@@ -69,6 +72,7 @@ pub fn begin(setup: Setup, ensemble: Ensemble, detail: Detail) {
         hosts,
         network,
         balancer: None,
+        traffic: traffic::Traffic::default(),
         history,
         next_look: 0,
         changed,

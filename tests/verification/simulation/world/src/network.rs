@@ -1,6 +1,6 @@
 //! The connections between hosts and servers. Like TCP, each direction keeps its order, and loses messages only at its end.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use zkcoord_ensemble::{ConnectionId, Ensemble, Millis, Request, ToClient, ToServer};
@@ -34,6 +34,12 @@ pub(crate) struct Network {
     early_break_chance: f64,
     /// The time by which the handshakes of a host reach a server late.
     handshake_delays: BTreeMap<(usize, usize), Millis>,
+    /// The time for which a handshake occupies its server.
+    handshake_time: Millis,
+    /// For each server, the time at which it will have finished the handshakes sent so far.
+    busy_until: BTreeMap<usize, Millis>,
+    /// The delays of the next responses, as a cycle.
+    response_delays: VecDeque<Millis>,
     /// The server whose address leads to another ensemble, which began empty.
     stray: Option<(usize, Ensemble)>,
 }
@@ -111,6 +117,16 @@ pub fn delay_handshakes(host: Host, server: usize, delay: Millis) {
     with(|world| world.network.handshake_delays.insert((host.0, server), delay));
 }
 
+/// Makes each handshake occupy its server for a time, as TLS does, even if the client has given up. Later messages wait behind it.
+pub fn set_handshake_time(time: Millis) {
+    with(|world| world.network.handshake_time = time);
+}
+
+/// Delays the servers' messages by these times in turn.
+pub fn delay_responses(delays: impl IntoIterator<Item = Millis>) {
+    with(|world| world.network.response_delays = delays.into_iter().collect());
+}
+
 /// Returns the number of connections that a host has opened, and of those that are still open.
 pub fn connections_of(host: Host) -> (usize, usize) {
     with(|world| {
@@ -161,6 +177,18 @@ impl Network {
         *writes += 1;
         let early = if *writes <= EARLY_WRITES { self.early_break_chance } else { 0.0 };
         fastrand::f64() < self.break_chance.max(early)
+    }
+
+    /// Queues a message behind the handshakes at its server, and returns how long it waits.
+    fn queue(&mut self, server: usize, message: &ToServer, now: Millis) -> Millis {
+        let work = if let ToServer::Connect { .. } = message { self.handshake_time } else { 0 };
+        let busy_until = self.busy_until.entry(server).or_default();
+        *busy_until = now.max(*busy_until) + work;
+        *busy_until - now
+    }
+
+    fn next_response_delay(&mut self) -> Millis {
+        self.response_delays.pop_front().inspect(|delay| self.response_delays.push_back(*delay)).unwrap_or(0)
     }
 
     pub(crate) fn next_arrival(&self) -> Millis {
@@ -214,9 +242,18 @@ impl World {
     }
 
     fn send(&mut self, id: ConnectionId, message: Message, delay: Millis) {
-        let direction =
-            if let Message::ToServer(_) = message { Direction::ToServer } else { Direction::ToClient };
-        let sent = self.now() + delay;
+        let (now, server) = (self.now(), self.network.connections[id].server);
+        let (direction, wait) = match &message {
+            Message::ToServer(message) => {
+                self.traffic.count_sent(message);
+                (Direction::ToServer, self.network.queue(server, message, now))
+            }
+            Message::ToClient(message) => {
+                self.traffic.count_received(message);
+                (Direction::ToClient, self.network.next_response_delay())
+            }
+        };
+        let sent = now + delay + wait;
         let connection = &mut self.network.connections[id];
         let stalled = self.hosts[connection.host.0].stalled[connection.server][direction as usize];
         let last = &mut connection.last_arrival[direction as usize];

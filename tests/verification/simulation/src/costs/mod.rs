@@ -1,0 +1,50 @@
+//! Writes the tables of costs.md. The suite compares them with that file, so a change of cost shows in the diff.
+//!
+//! | file | content |
+//! | --- | --- |
+//! | `calls.rs` | the requests, round trips and bytes of ordinary calls |
+//! | `reconnects.rs` | a fleet that reconnects to slow servers, or beside a silent one |
+//! | `rates.rs` | the share of its limit that a rate limiter grants |
+
+mod calls;
+mod rates;
+pub mod reconnects;
+
+use zkcoord_ensemble::{Config, Ensemble};
+use zkcoord_world::{self as world, Detail, Host, Setup};
+
+use crate::run::on_virtual_time;
+
+/// Figures that depend on chance are the mean of these seeds.
+const SEEDS: [u64; 3] = [1, 2, 3];
+
+const FIRST_SERVER: &str = "127.0.0.1:1";
+
+pub fn print() {
+    println!(
+        "# Costs\n\n\
+         The simulator measures these figures on virtual time, and `make check` fails if they change. `make costs` rewrites this page.\n\
+         A commit that makes a figure worse must say why. [src/costs/](src/costs/) has the programs."
+    );
+    calls::print();
+    reconnects::print(100);
+    rates::print();
+}
+
+/// Runs a program on a host of a new world, in which each message takes 1 ms.
+fn measure<T: Send + 'static>(
+    servers: Config,
+    program: impl Future<Output = zkcoord::Result<T>> + Send + 'static,
+) -> T {
+    on_virtual_time(servers.seed, async move || {
+        world::begin(Setup { is_patched: true, latency: 1 }, Ensemble::new(servers), Detail::Nothing);
+        tokio::select! {
+            outcome = Host::start().spawn(program) => outcome.expect("no panic").expect("all calls succeed"),
+            () = world::sleep(3_600_000) => panic!("the program hangs"),
+        }
+    })
+}
+
+fn mean(figures: [usize; SEEDS.len()]) -> f64 {
+    figures.iter().sum::<usize>() as f64 / SEEDS.len() as f64
+}

@@ -1,0 +1,98 @@
+//! The cost of a reconnect for a fleet in which each client holds a lock.
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use zkcoord::{Client, Guard, Result, State};
+use zkcoord_ensemble::{Config, Millis};
+use zkcoord_world::balancer::{self, Policy};
+use zkcoord_world::network::{self, Direction};
+use zkcoord_world::{self as world, Host};
+
+use super::{FIRST_SERVER, SEEDS, mean, measure};
+
+const LIST: &str = "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3";
+const BALANCER: &str = "127.0.0.1:2181";
+const SERVERS: usize = 3;
+
+#[derive(Clone, Copy)]
+enum Trouble {
+    /// All connections are reset, and each handshake occupies its server for this time.
+    Reset(Millis),
+    /// The clients start together, with such handshakes.
+    Start(Millis),
+    /// The first server, at which all clients are, stops responding.
+    Silence,
+}
+
+pub fn print(clients: usize) {
+    // A larger fleet has more handshakes to get through.
+    let time = 200 * clients.max(100) as Millis;
+    println!(
+        "\n## Reconnects\n\n\
+         {clients} clients hold a lock each, with the default session timeout. A server does one handshake at a time. Mean of {} seeds.\n\n\
+         | event | connections per client | locks lost | offline after {} s |\n| --- | ---: | ---: | ---: |",
+        SEEDS.len(),
+        time / 1000
+    );
+    for (name, hosts, trouble) in [
+        ("reset, one server, 15 ms a handshake", FIRST_SERVER, Trouble::Reset(15)),
+        ("reset, one server, 40 ms a handshake", FIRST_SERVER, Trouble::Reset(40)),
+        ("reset, list of three, 45 ms a handshake", LIST, Trouble::Reset(45)),
+        ("first connect, one server, 15 ms a handshake", FIRST_SERVER, Trouble::Start(15)),
+        ("their server goes silent, list of three", LIST, Trouble::Silence),
+        ("their server goes silent, random balancer over three", BALANCER, Trouble::Silence),
+    ] {
+        let servers = |seed| Config { servers: SERVERS, seed, ..Config::default() };
+        let runs = SEEDS.map(|seed| measure(servers(seed), run(clients, hosts, trouble, time)));
+        let [connections, lost, offline] = [0, 1, 2].map(|column| mean(runs.map(|run| run[column])));
+        println!("| {name} | {:.1} | {lost:.1} | {offline:.1} |", connections / clients as f64);
+    }
+}
+
+/// Returns the new connections, the lost locks, and the clients that are offline at the end.
+async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis) -> Result<[usize; 3]> {
+    let fleet: Vec<Host> = (0..clients).map(|_| Host::start()).collect();
+    let connections = || fleet.iter().map(|host| network::connections_of(*host).0).sum::<usize>();
+    if let Trouble::Start(handshake) = trouble {
+        network::set_handshake_time(handshake);
+        let connect = move || Client::builder(hosts).connect_timeout(Duration::from_millis(time)).connect();
+        let started = fleet.iter().map(|host| host.spawn(async move { connect().await }));
+        let started = try_join_all(started).await.expect("no panic");
+        return Ok([connections(), 0, started.iter().filter(|client| client.is_err()).count()]);
+    }
+
+    balancer::rotate(Policy::Random, [0]);
+    let holders = try_join_all(fleet.iter().map(|host| host.spawn(hold(hosts, trouble)))).await;
+    let holders: Vec<_> = holders.expect("no panic").into_iter().collect::<Result<_>>()?;
+    balancer::rotate(Policy::Random, 0..SERVERS);
+    world::sleep(3000).await;
+
+    let before = connections();
+    if let Trouble::Reset(handshake) = trouble {
+        network::set_handshake_time(handshake);
+        fleet.iter().copied().for_each(network::reset);
+    } else {
+        fleet.iter().for_each(|host| network::stall(*host, 0, Direction::ToServer, time));
+    }
+    world::sleep(time).await;
+
+    let (mut lost, mut offline) = (0, 0);
+    for (host, (client, guard)) in fleet.iter().zip(&holders) {
+        lost += usize::from(!host.enter(|| guard.is_held()));
+        offline += usize::from(host.enter(|| client.state())? != State::Connected);
+    }
+    Ok([connections() - before, lost, offline])
+}
+
+async fn hold(hosts: &str, trouble: Trouble) -> Result<(Client, Guard)> {
+    let host = Host::current();
+    // The heartbeats of a real fleet are not in step.
+    world::sleep(fastrand::u64(..2500)).await;
+    if let Trouble::Silence = trouble {
+        (1..SERVERS).for_each(|server| network::stall(host, server, Direction::ToServer, 3000));
+    }
+    let client = Client::builder(hosts).identity("host").connect().await?;
+    let guard = client.mutex(format!("/locks/{host}")).acquire().await?;
+    Ok((client, guard))
+}
