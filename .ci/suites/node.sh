@@ -3,6 +3,7 @@
 #
 #     .ci/suites/node.sh                       all of that, with the debug build
 #     .ci/suites/node.sh quick|slow            the part of that for `make test`, or the rest
+#     .ci/suites/node.sh timed                 the tests of guards, with a bound on time that needs a quiet machine
 #     .ci/suites/node.sh check                 tests the types, packs the package, and tries the tarball
 #     .ci/suites/node.sh test mutex            only bindings-node/test/mutex.test.ts
 #     .ci/suites/node.sh test mutex timeout    of that file only the tests whose names match the pattern
@@ -60,6 +61,8 @@ rm -rf $package/dist-test
 tool tsc --project test
 if [ "${1:-}" = test ]; then
     run_tests ${3:+--test-name-pattern="$3"} "dist-test/$2.test.js"
+elif [ "${1:-}" = timed ]; then
+    ZKCOORD_TEST_ALONE=1 run_tests dist-test/guard.test.js
 else
     files=()
     for file in "$PWD/$package"/dist-test/*.test.js; do

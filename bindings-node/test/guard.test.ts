@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { type Guard, LockLostError } from 'zkcoord'
 
-import { aborted, eventually, FULL, proxied, SHORT_SESSION, scenario, TIMEOUT, timed } from './support.js'
+import { aborted, eventually, proxied, SHORT_SESSION, scenario, TIMEOUT, timed } from './support.js'
 
 scenario('a guard has the node, the token and the state of its lock', async ({ client, observer, chroot }) => {
   const guard = await (await client()).mutex('/lock').acquire()
@@ -87,8 +87,9 @@ scenario('the signal aborts at a loss right after the grant', async ({ client, o
   const guard = await (await client()).mutex('/lock').acquire()
   await observer.delete(chroot + guard.node)
   const took = await timed(async () => assert((await aborted(guard.signal)) instanceof LockLostError))
-  // Node always listens for a loss, which would otherwise be noticed after a second. A loaded machine blurs that difference.
-  if (FULL) assert(took < 900, `it took ${took} ms`)
+  // Node always listens for a loss, which would otherwise be noticed after a second.
+  // A loaded machine blurs that difference, so only `node.sh timed` checks it.
+  if (process.env.ZKCOORD_TEST_ALONE) assert(took < 900, `it took ${took} ms`)
 })
 
 scenario('a signal that is first read after a loss has aborted, also in a blocked loop', async ({ client }) => {

@@ -116,7 +116,8 @@ static void events_expire(void) {
 }
 
 static void clients_must_give_the_same_window(void) {
-    zkcoord_window_counter *mine = new_window(one, "/alike", 1000, 10), *theirs = new_window(two, "/alike", 2000, 10);
+    zkcoord_window_counter *mine = new_window(one, "/alike", 3600000, 10);
+    zkcoord_window_counter *theirs = new_window(two, "/alike", 7200000, 10);
     int64_t count = -1;
     OK(zkcoord_window_counter_add(mine, 3, TIMEOUT_MS, &count, &err));
     EXPECT(INVALID_ARGUMENT, zkcoord_window_counter_add(theirs, 3, TIMEOUT_MS, &count, &err));

@@ -116,15 +116,21 @@ async def test_a_value_that_arrives_during_a_cancellation_is_returned_by_the_nex
 
 
 async def test_a_cancelled_add_is_applied_at_most_once(client: aio.Client) -> None:
-    counter, known = client.counter("/n"), 0
-    for number in range(100):
-        adding = asyncio.create_task(counter.increment())
+    # Each add has its own digit in base 4, which shows how often it was applied.
+    counter, acknowledged = client.counter("/n"), []
+    for number in range(30):
+        adding = asyncio.create_task(counter.add(4**number))
         for _ in range(number % 5):
             await asyncio.sleep(0)
-        adding.cancel()
+        if number % 3 == 0:
+            await counter.get(stale=True)
+        if number % 10 != 9:
+            adding.cancel()
         try:
             await adding
-            known += 1
+            acknowledged.append(number)
         except asyncio.CancelledError:
             pass
-    assert known <= await counter.get() <= 100
+    total = await counter.get()
+    applied = [total // 4**number % 4 for number in range(30)]
+    assert max(applied) == 1 and all(applied[number] for number in acknowledged), applied
