@@ -35,11 +35,30 @@ PATH=$PWD/.build/venv/bin:$PWD/.build/bin:$PATH
 # For `zkcoord dev` and zkcoord.testing.
 export ZOOKEEPER_HOME=${ZOOKEEPER_HOME:-$PWD/.build/zookeeper}
 
+# The servers that the matrix runs by default. All other suites use 3.8.
+matrix_versions=(3.5.9 3.6.3 3.9.5 keeper-22 keeper-25 keeper-26)
+# These Rust tests must get through thousands of requests within a window or a short session, which they cannot do beside many others.
+scale='binary(idle) | binary(memory) | test(/^(load|counter_crowded)::|leaves_a_backlog|with_another_buffer|at_the_default_limit|keeps_no_more_records/)'
+
 passed=0
 failed=0
 
 # Succeeds in the full tier, which adds the long forms of tests and the optimized packages.
 is_full() { [ "${ZKCOORD_FULL:-}" = 1 ]; }
+
+# Prints git's hash of the sources, including changes and files that are not committed.
+source_tree() (
+    folder=$(mktemp -d)
+    trap 'rm -r "$folder"' EXIT
+    cp -p "$(git rev-parse --git-path index)" "$folder"
+    export GIT_INDEX_FILE=$folder/index
+    git add --all && git write-tree
+)
+
+# The seed of the long random tests follows from the sources, so that one commit always gets the same inputs.
+if is_full && [ -z "${ZKCOORD_TEST_LONG_SEED:-}" ]; then
+    export ZKCOORD_TEST_LONG_SEED=$((16#$(source_tree | cut -c 1-7)))
+fi
 
 # Reads lines "SECONDS TEST", and keeps them for the list of the slowest tests.
 note_times() { cat >>"${ZKCOORD_TEST_TIMES:-/dev/null}"; }
@@ -114,6 +133,15 @@ finish() {
 # workspace COMMAND ARGUMENT...: runs cargo for all packages. For another selection it would compile the core again, with other features
 # of its dependencies. The module for Python has the stable ABI, so it needs no interpreter.
 workspace() { PYO3_BUILD_EXTENSION_MODULE=1 PYO3_NO_PYTHON=1 cargo "$1" --workspace "${@:2}"; }
+
+# count_libtest LOG COMMAND...: runs Rust tests without nextest, and adds their results.
+count_libtest() {
+    local status=0 ok bad
+    "${@:2}" 2>&1 | tee "$1" || status=$?
+    read -r ok bad < <(awk '/^test result/ { ok += $4; bad += $6 } END { print ok + 0, bad + 0 }' "$1")
+    add "$ok" "$bad"
+    [ "$status" = 0 ] || [ "$bad" != 0 ] || count "${*:2}: exit code $status" false
+}
 
 # nextest WORKSPACE ARGUMENT...: runs Rust tests, and adds their results. Each has its own process, so the kit starts the shared servers.
 nextest() {

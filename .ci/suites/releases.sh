@@ -2,7 +2,11 @@
 # Checks that programs of every release (tests/distribution/releases/releases.txt) keep working with this build. tests/distribution/releases/README.md describes
 # the checks. The tests of a release in Rust, C and C++ are compiled only in the full tier.
 #
-#     .ci/suites/releases.sh [PART]...     PART is rust, c, python, node, formats or tests; by default all, but tests only in the full tier
+#     .ci/suites/releases.sh [PART]...     by default rust, c, python, node and formats
+#     .ci/suites/releases.sh tests         the last release's Python and Node tests
+#     .ci/suites/releases.sh rust_tests    its Rust tests, which need a quiet machine
+#
+# RELEASE=COMMIT checks only that release, as if it were the last.
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 PATH=$PWD/bindings-node/node_modules/.bin:$PATH
@@ -10,6 +14,7 @@ libraries=$target/debug
 headers=.build/releases/include
 link=(-L"$libraries" "-Wl,-rpath,$libraries" -lzkcoord)
 mapfile -t releases <tests/distribution/releases/releases.txt
+[ -z "${RELEASE:-}" ] || releases=("$RELEASE")
 
 # The functions below check the release whose sources are in $sources.
 
@@ -53,7 +58,8 @@ check_rust() {
     core=$(printf '%s\n' "${crates[@]}" | sed -n 's/^--extern=zkcoord=//p')
     count "$release: ffi compiles" rust_compiles "$sources/ffi/src/lib.rs" --extern zkcoord_core="$core" \
         --crate-type lib --emit metadata -o "$sources/libffi.rmeta"
-    is_full || return 0
+    # The part rust_tests builds those of the last release.
+    is_full && [ "$release" != "${releases[-1]}" ] || return 0
     # The tests need the kit of their own release.
     rust_compiles "$sources/tests/kit/src/lib.rs" --crate-type lib --crate-name zkcoord_testkit --emit metadata -o "$sources/libkit.rmeta"
     crates=("${crates[@]/#--extern=zkcoord_testkit=*/--extern=zkcoord_testkit=$sources/libkit.rmeta}")
@@ -158,7 +164,41 @@ check_node() {
 
 # The last release's tests ---------------------------------------------------------------------------------------------
 
-# They run in a copy of the release, in which the two packages are those of this build.
+prepare_rust_tests() { prepare_rust; }
+
+# rust_test_program NAME: builds it where the tests expect cargo to put it.
+rust_test_program() {
+    local file=$sources/core/tests/$1.rs
+    [ -e "$file" ] || file=${file%.rs}/main.rs
+    count "$file compiles" rust_compiles "$file" --test --crate-name "$1" -o "$sources/programs/deps/$1"
+}
+
+# run_rust_tests NAME ARGUMENT...
+run_rust_tests() {
+    local differences
+    mapfile -t differences < <(grep -sE '^\w+::' "tests/distribution/releases/differences/$release.txt")
+    count_libtest "$sources/tests.log" env --chdir "$sources/core" --unset ZKCOORD_FULL --unset ZKCOORD_HOSTS \
+        "$sources/programs/deps/$1" "${@:2}" "${differences[@]/#/--skip=}"
+}
+
+# Links the release's tests and its kit with the core of this build. `layers` is left out, because it only reads sources.
+check_rust_tests() {
+    [ "$release" = "${releases[-1]}" ] || return 0
+    local crates=("${crates[@]}") programs=$sources/programs names=(core faults limits interop processes storm idle memory) name
+    mkdir -p "$programs"/{deps,examples} "$sources/.build"
+    ln -sfn "$PWD"/.build/{bin,debian,jars,venv,zookeeper,zookeeper.jsa} "$sources/.build"
+    rust_compiles "$sources/tests/kit/src/lib.rs" --crate-type lib --crate-name zkcoord_testkit -o "$programs/libkit.rlib"
+    crates=("${crates[@]/#--extern=zkcoord_testkit=*/--extern=zkcoord_testkit=$programs/libkit.rlib}")
+    rust_compiles "$sources/core/tests/support/programs/main.rs" -o "$programs/examples/test-program"
+    rust_compiles "$sources/examples/lock.rs" -o "$programs/examples/lock"
+    side_by_side rust_test_program "${names[@]}"
+    for name in "${names[@]}"; do
+        run_rust_tests "$name" --test-threads 4
+        run_rust_tests "$name" --test-threads 2 --ignored ::timed_ --skip timed_long_
+    done
+}
+
+# The Python and Node tests run in a copy of the release, in which the two packages are those of this build.
 check_tests() {
     [ "$release" = "${releases[-1]}" ] || return 0
     local copy=$sources-tests list=tests/distribution/releases/differences/$release.txt shared python_tests node_tests
@@ -171,7 +211,7 @@ check_tests() {
     for shared in bindings-node/node_modules bindings-python/python .build/{venv,zookeeper}; do ln -s "$PWD/$shared" "$copy/$shared"; done
     ln -s ../bindings-node "$copy/node_modules/zkcoord"
     tsc --project "$copy/bindings-node/test"
-    mapfile -t python_tests < <(grep -s '^[^#]*::' "$list")
+    mapfile -t python_tests < <(grep -s '^[^#]*\.py::' "$list")
     node_tests=$(grep -sEv '^#|::|^$' "$list" | paste -sd '|' || true)
     # Timed tests need a quiet machine.
     count_report "$copy/python.xml" env --chdir "$copy" --unset ZKCOORD_FULL pytest --quiet --numprocesses 3 --dist loadfile \
@@ -197,8 +237,7 @@ check_formats() {
 
 # The script calls itself within the test kit, which provides a server.
 if [ "${1:-}" != --with-server ]; then
-    ! is_full || long=(tests)
-    [ $# -gt 0 ] || set -- rust c python node formats "${long[@]}"
+    [ $# -gt 0 ] || set -- rust c python node formats
     build
     exec "$kit" run -- bash .ci/suites/releases.sh --with-server "$@"
 fi
