@@ -182,6 +182,13 @@ NEXT = {
 CMAKE = "cmake_minimum_required(VERSION 3.16)\nproject(reader LANGUAGES C CXX)\nadd_executable(main {})\n"
 # A workspace of its own, whatever lies in the folders above.
 CARGO = '[workspace]\n\n[package]\nname = "reader"\nedition = "2024"\n\n'
+# The guide tests the commands. The suite `packages` tests the optimized code that ships.
+UNOPTIMIZED = {
+    "CARGO_PROFILE_RELEASE_OPT_LEVEL": "0",
+    "CARGO_PROFILE_RELEASE_CODEGEN_UNITS": "16",
+    "CARGO_PROFILE_RELEASE_LTO": "off",
+    "CARGO_PROFILE_LIBRARY_LTO": "off",
+}
 
 
 def copy_work_tree(folder: Path) -> None:
@@ -257,7 +264,7 @@ class Reader:
             print(self.server.stdout.readline(), end="")
         folder = folder or self.project
         # The installations from git share the compiled dependencies, apart from the builds of the checkout.
-        shared = {} if folder == ROOT else {"CARGO_TARGET_DIR": str(ROOT / ".build/guide")}
+        shared = {} if folder == ROOT else {"CARGO_TARGET_DIR": str(ROOT / ".build/guide"), **UNOPTIMIZED}
         return run(command, folder, self.environment | shared)
 
     def leaves(self) -> None:

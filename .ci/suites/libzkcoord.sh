@@ -34,8 +34,6 @@ quietly() { "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2 && return 1; }; }
 
 dynamic() { readelf --dynamic --wide "$library" | grep -qE "$1"; }
 exports() { nm --dynamic --defined-only --format=posix "$library" | cut -d ' ' -f 1 | diff - ffi/symbols.txt; }
-# report_size BUILD LIBRARY
-report_size() { echo "libzkcoord: $1 it has $(stat --dereference --format=%s "$2") bytes" >&2; }
 is_stripped() { ! readelf --sections --wide "$library" | grep -qE '\.(symtab|debug_info)'; }
 links_to() { [ "$(readlink "$prefix/lib/$1")" = "$2" ]; }
 
@@ -46,7 +44,7 @@ check_library() {
     count "libzkcoord.so.0" links_to libzkcoord.so.0 "libzkcoord.so.$(version)"
     count "it exports its functions and nothing else" exports
     count "it is stripped" is_stripped
-    report_size "with TLS" "$library"
+    echo "libzkcoord: it has $(stat --dereference --format=%s "$library") bytes" >&2
 }
 
 # The ABI --------------------------------------------------------------------------------------------------------------
@@ -200,7 +198,6 @@ leads_to() {
 
 check_without_tls() {
     root=$plain
-    report_size "without TLS" "$root/lib/libzkcoord.so.0"
     count "without TLS, pkg-config --static" with_pkg_config lock-static lock --static
     count "it runs" runs lock "$root.lock-static"
 }
@@ -230,7 +227,9 @@ else
     rm -rf "$work"
     mkdir -p "$work"
     if is_full; then
-        quietly make install TLS=no PREFIX="$plain" CARGO_TARGET_DIR="$target/without-tls"
+        # Unoptimized, because this copy only has to link and run.
+        CARGO_PROFILE_LIBRARY_OPT_LEVEL=0 CARGO_PROFILE_LIBRARY_LTO=off CARGO_PROFILE_LIBRARY_CODEGEN_UNITS=16 \
+            quietly make install TLS=no PREFIX="$plain" CARGO_TARGET_DIR="$target/without-tls"
     else
         export BUILT=$target/debug
     fi

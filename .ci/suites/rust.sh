@@ -9,8 +9,6 @@
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 searches='binary_id(/storm|conformance/) | test(/no_forged_answer_ends|^linearizability::histories|^exactly_once::every_add/)'
-# These must get through thousands of requests within a window or a short session, which they cannot do beside the other suites.
-scale='binary(idle) | binary(memory) | test(/^(load|counter_crowded)::|leaves_a_backlog|with_another_buffer|at_the_default_limit|keeps_no_more_records/)'
 usual="not (test(::timed_) | $searches | $scale)"
 # Most tests that start a JVM are in these modules and programs.
 own_servers=(containers group_commit lease new_paths placeholders sasl scenarios server_versions stored tls tls_files)
@@ -21,12 +19,7 @@ samples=(lost_guards:: reconnect:: counter_sessions:: eight_waiters_survive_the_
 slow="($slow) - test(/$(tr ' ' '|' <<<"${samples[*]}")/)"
 ! is_full || long=(--run-ignored all)
 
-# cargo_test ARGUMENT...: runs tests without nextest, and adds their results.
-cargo_test() {
-    local log=$logs/cargo-test.log
-    workspace test --locked --no-fail-fast "$@" --test-threads 8 2>&1 | tee "$log" || add 0 1
-    add "$(awk '/^test result/ { sum += $4 } END { print sum + 0 }' "$log")" 0
-}
+cargo_test() { count_libtest "$logs/cargo-test.log" workspace test --locked --no-fail-fast "$@" --test-threads 8; }
 
 quick_tests() {
     if command -v cargo-nextest >/dev/null; then
@@ -49,8 +42,7 @@ timed)
     nextest . --run-ignored all --test-threads 2 -E 'test(::timed_) - test(/^haproxy::/)' "${short[@]}"
     if is_full; then
         .ci/setup.sh haproxy
-        # Its 200 clients share one worker thread. Unoptimized, they use up their leases waiting for it after an election.
-        cargo_test --profile optimized --test faults -- --ignored --nocapture haproxy::
+        nextest . --run-ignored all --test-threads 1 -E 'test(/^haproxy::/)'
     fi
     ;;
 slow) nextest . -E "$usual & ($slow)" "${long[@]}" ;;

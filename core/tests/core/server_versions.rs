@@ -287,7 +287,7 @@ fn an_answer_that_no_request_expects_ends_the_connection_and_is_logged() {
     log::unset();
 }
 
-/// Prints which operations the server knows. `.ci/suites/matrix.sh` has a table of them for each version.
+/// Prints which operations the server knows.
 #[test]
 fn the_operations_of_the_server() {
     const UNIMPLEMENTED: i32 = -6;
