@@ -3,7 +3,7 @@
 suites := house rust rustdoc c headers libzkcoord python tooz node packages releases plain languages prometheus threads simulation
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test check test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix platforms simulate faults fuzz clean
+.PHONY: help setup demo test check test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix platforms simulate costs faults fuzz clean
 
 ##@ Start here
 help:         ## List the targets
@@ -16,8 +16,8 @@ test:         ## Run the quick tests in all languages; the last line is "N passe
 	@.ci/test.sh test
 check:        ## Run the slow tests, linters, type checkers and the simulator, and check documents, packages and compatibility
 	@.ci/test.sh check
-test-full: setup ## Both, with long runs, valgrind, the optimized packages, other servers and the guide
-	@.ci/test.sh full
+test-full: setup ## Both in their long forms, and more; resumes (PARTS="tests searches releases servers packages documents" SEED=)
+	@$(if $(SEED),ZKCOORD_TEST_LONG_SEED=$(SEED)) .ci/test.sh full $(PARTS)
 
 ##@ Source
 lint: setup   ## Check format, lints and types in all languages
@@ -67,13 +67,15 @@ bench-quick: setup ## Measure speed beside Curator, kazoo and the limit (BENCH="
 	@.ci/bench.sh $(BENCH)
 bench-counts: setup ## Count the instructions and allocations of each operation
 	@.ci/bench.sh counts
-matrix: setup ## Test against ZooKeeper 3.5, 3.6, 3.8, 3.9 and imitations of ClickHouse Keeper (VERSIONS="3.5.9 keeper-25" for some of it)
+matrix: setup ## Test against ZooKeeper 3.5, 3.6, 3.9 and imitations of ClickHouse Keeper (VERSIONS="3.5.9 keeper-25" for some of it)
 	@.ci/suites/matrix.sh $(VERSIONS)
 platforms:    ## Test Windows under Wine and free-threaded Python, and link for macOS (PLATFORMS="windows" for some of it)
 	@.ci/suites/platforms.sh $(PLATFORMS)
 simulate:     ## Search for faults on virtual time (MINUTES=30 WORKLOAD=), or print the history of one run (SEED= WORKLOAD= MESSAGES=yes)
 	@.ci/suites/simulation.sh $(if $(WORKLOAD),--workload $(WORKLOAD)) $(if $(MESSAGES),--messages) \
 		$(if $(SEED),--seed $(SEED),--from $$(date +%s)000 --seconds $$((60 * $(or $(MINUTES),30))))
+costs:        ## Rewrite the table of costs, tests/verification/simulation/costs.md
+	@.ci/suites/simulation.sh costs
 faults: setup ## Kill, pause and partition real servers under zkcoord, kazoo and Curator, and check the histories (MINUTES=30 SEED=)
 	@.ci/suites/campaign.sh --minutes $(or $(MINUTES),30) $(if $(SEED),--seed $(SEED))
 fuzz: setup   ## Run each fuzz target of the parsers (MINUTES=5, TARGETS="path job" for some of them)

@@ -4,10 +4,12 @@
 #     .ci/test.sh test     the quick tests of behaviour, in all languages, against real servers
 #     .ci/test.sh check    the other tests, the newest Python, linters, types, documents, the simulator, thread orders,
 #                          the installed library, the plain crate and the releases
-#     .ci/test.sh full     both in their long forms; also valgrind, the optimized packages, other servers, the guide and the site
+#     .ci/test.sh full [PART]...
+#                          both in their long forms, and more; the functions full_PART below are the parts
 #
 # Each suite writes to .build/logs, and ends with a line "<name>: N passed, M failed". One without that line has failed.
-[ "${1:-}" != full ] || { export ZKCOORD_FULL=1 && set -- test check full; }
+# The full tier records each suite that passes in .build/passed, and skips it while the sources and the seed stay the same.
+[ "${1:-}" != full ] || export ZKCOORD_FULL=1
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 # A suite is a script of .ci/suites with its arguments. Those with servers wait for much of their time, so they run side by side.
@@ -15,11 +17,14 @@ target_test() {
     suites 3 {python,rust,node,c,languages}" quick" demo
 }
 
-target_check() {
+slow_tests() {
     suites 3 "python newest" {rust,python,c,languages,node}" slow"
-    suites 1 "rust timed" "python timed"
-    # Two suites compare this build with the releases, which they take from the history.
-    [ "$(git rev-parse --is-shallow-repository)" != true ] || git fetch --quiet --unshallow --tags
+    suites 1 {rust,python,node}" timed"
+}
+
+# Each of these suites is in a part of the full tier too.
+target_check() {
+    slow_tests
     (
         renice -n 19 -p $BASHPID >/dev/null || true
         suites 1 headers house simulation
@@ -31,19 +36,51 @@ target_check() {
     wait
 }
 
-target_full() {
-    # Alone, because a program that waits for a processor under valgrind loses its leases.
-    suites 1 "c valgrind"
-    # Only suites without servers can wait for the processor time that the matrix leaves.
-    (
-        renice -n 10 -p $BASHPID >/dev/null || true
-        suites 2 fuzz docs
-    ) &
-    # The matrix runs the short forms.
-    ZKCOORD_FULL='' suites 1 matrix
-    wait
-    suites 2 guide packages campaign prometheus tooz
+parts=(tests searches releases servers packages documents)
+
+full_tests() {
+    target_test
+    slow_tests
 }
+
+full_searches() {
+    suites 1 "rust check"
+    # Alone, because a program that waits for a processor under valgrind loses its leases.
+    suites 1 "c valgrind" campaign
+    suites 2 simulation fuzz threads
+}
+
+full_releases() { suites 1 releases "releases tests" "releases rust_tests"; }
+
+full_servers() {
+    suites 1 "${matrix_versions[@]/#/matrix }"
+    suites 2 prometheus tooz
+}
+
+full_packages() { suites 2 packages libzkcoord plain "node check"; }
+
+full_documents() {
+    suites 2 lint "python check" rustdoc docs headers house
+    # It runs some of the same tests, in the same folders.
+    suites 1 guide
+}
+
+records=
+if [ "${1:-}" = full ]; then
+    shift
+    [ $# -gt 0 ] || set -- "${parts[@]}"
+    for part; do
+        [[ " ${parts[*]} " = *" $part "* ]] || { echo "there is no part \"$part\"; there are: ${parts[*]}" >&2 && exit 2; }
+    done
+    steps=("${@/#/full_}")
+    tree=$(source_tree)
+    records=.build/passed/$tree-$ZKCOORD_TEST_LONG_SEED
+    mkdir -p "$records"
+    echo "==> sources $tree, SEED=$ZKCOORD_TEST_LONG_SEED"
+else
+    [ $# -gt 0 ] || set -- test
+    steps=("${@/#/target_}")
+fi
 
 results=$logs/results
 limit=()
@@ -57,7 +94,12 @@ fi
 
 # run_suite "SCRIPT ARGUMENT...": runs it, and prints its results and adds them to the summary.
 run_suite() {
-    local name=${1// /-} words cpu shell=$BASHPID started=$SECONDS status=0 result='^[a-z]+: ([0-9]+) passed, ([0-9]+) failed'
+    local name=${1// /-} words cpu line shell=$BASHPID started=$SECONDS status=0 result='^[a-z]+: ([0-9]+) passed, ([0-9]+) failed'
+    if [ -n "$records" ] && [ -s "$records/$name" ]; then
+        sed '/^skipped: /d; s/$/ (earlier)/' "$records/$name" | tee -a "$results/summary"
+        grep '^skipped: ' "$records/$name" >>"$results/skipped" || true
+        return
+    fi
     read -ra words <<<"$1"
     ZKCOORD_TEST_TIMES=$results/$name.times "${limit[@]}" .ci/suites/"${words[0]}".sh "${words[@]:1}" \
         </dev/null >"$logs/$name.log" 2>&1 || status=$?
@@ -67,7 +109,12 @@ run_suite() {
     grep '^skipped: ' "$logs/$name.log" >>"$results/skipped" || true
     # The ticks of all children that this shell has waited for.
     cpu=$(awk '{ print int(($16 + $17) / 100) }' "/proc/$shell/stat")
-    printf '%-15s %5d passed, %d failed, %4d s, %4d s of CPU\n' "$1" "$passed" "$failed" $((SECONDS - started)) "$cpu" | tee -a "$results/summary"
+    printf -v line '%-19s %5d passed, %d failed, %4d s, %4d s of CPU' "$1" "$passed" "$failed" $((SECONDS - started)) "$cpu"
+    # After an edit during the run, it is unknown which sources have passed.
+    if [ -n "$records" ] && [ "$failed" = 0 ] && [ "$(source_tree)" = "$tree" ]; then
+        { echo "$line" && sed -n '/^skipped: /p' "$logs/$name.log"; } >"$records/$name"
+    fi
+    tee -a "$results/summary" <<<"$line"
 }
 
 # suites N SUITE...: runs N of them at a time.
@@ -87,6 +134,7 @@ report_failures() {
 }
 
 report_slowest() {
+    compgen -G "$results/*.times" >/dev/null || return 0
     echo "==> the slowest tests, in seconds"
     awk '{ suite = FILENAME; gsub(/.*\/|\.times$/, "", suite); $1 = sprintf("%6.1f %s:", $1, suite); print }' "$results"/*.times |
         sort -rn | sed -n 1,20p | cut -c 1-150
@@ -95,7 +143,11 @@ report_slowest() {
 rm -rf "$results"
 mkdir -p "$results"
 .ci/setup.sh
-[[ $* != *check* ]] || .ci/setup.sh newest-python check nextest
+if [ "${steps[*]}" != target_test ]; then
+    .ci/setup.sh newest-python check nextest
+    # Some suites compare this build with the releases, which they take from the history.
+    [ "$(git rev-parse --is-shallow-repository)" != true ] || git fetch --quiet --unshallow --tags
+fi
 
 echo "==> building"
 if ! .ci/build.sh --tests >"$logs/build.log" 2>&1; then
@@ -104,10 +156,14 @@ if ! .ci/build.sh --tests >"$logs/build.log" 2>&1; then
     exit 1
 fi
 export ZKCOORD_BUILT=yes
-printf '%-39s %4d s\n' build $SECONDS | tee "$results/summary"
+printf '%-43s %4d s\n' build $SECONDS | tee "$results/summary"
 
 echo "==> testing; the logs are in .build/logs"
-for name in "${@:-test}"; do "target_$name"; done
+for step in "${steps[@]}"; do
+    began=$SECONDS
+    "$step"
+    printf '%-43s %4d s\n' "==> ${step#*_}" $((SECONDS - began)) | tee -a "$results/summary"
+done
 
 echo
 [ ! -e "$results/broken" ] || report_failures

@@ -23,7 +23,7 @@ fuzz() {
     local log=$logs/fuzz-$1.log program=$target/$host/release/$1
     mkdir -p "$work/$1"
     if ZKCOORD_CORPUS=$work/$1 "$program" "$work/$1" -artifact_prefix="$work/$1-" -max_total_time="$seconds" -max_len=4096 \
-        -len_control=20 -timeout=20 -rss_limit_mb=512 >"$log" 2>&1; then
+        -seed="${ZKCOORD_TEST_LONG_SEED:-0}" -len_control=20 -timeout=20 -rss_limit_mb=512 >"$log" 2>&1; then
         echo "$1: $(grep '^Done ' "$log")"
     else
         tail -n 30 "$log"

@@ -4,10 +4,15 @@ on:
   push:
     branches: [main]
   pull_request:
-  # These two run the full tier.
+  # These three run the full tier.
   schedule:
     - cron: "23 2 * * *"
   workflow_dispatch:
+  workflow_call:
+    inputs:
+      full:
+        type: boolean
+        default: true
 
 permissions:
   contents: read
@@ -21,10 +26,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Together, test and check are `.ci/run`.
-        target: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["test", "check"]' || '["test-full"]') }}
+        # The parts of `make test-full`, or the two halves of `.ci/run`.
+        target: >-
+          ${{ fromJSON((inputs.full || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
+          && '["tests", "searches", "releases", "servers", "packages", "documents"]' || '["test", "check"]') }}
     runs-on: ubuntu-latest
-    timeout-minutes: 180
+    timeout-minutes: 90
     container:
       # Debian 12 with Rust and Python 3.11.
       image: rust:1.95-bookworm
@@ -59,15 +66,26 @@ jobs:
             .build/venv
             bindings-node/node_modules
           key: tools-${{ hashFiles('.ci/setup.sh', '.ci/tools/requirements*.txt', 'bindings-node/package-lock.json') }}
-      - run: make ${{ matrix.target }}
-      - if: matrix.target == 'test-full'
-        run: cargo install --locked cargo-deny@0.19.0 && cargo deny check
+      - if: matrix.target == 'test' || matrix.target == 'check'
+        run: make ${{ matrix.target }}
+      # The seed follows from the commit, except that each night tries a new one.
+      - if: matrix.target != 'test' && matrix.target != 'check'
+        run: make test-full PARTS=${{ matrix.target }} SEED=${{ github.event_name == 'schedule' && github.run_number || '' }}
       - if: always()
         uses: actions/upload-artifact@v4
         with:
           name: logs-${{ matrix.target }}
           path: .build/logs
           include-hidden-files: true
+
+  deny:
+    if: inputs.full || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: cargo install --locked cargo-deny@0.19.0 && cargo deny check
 
   # Shows that the simulator still finds each fault of mutants.toml.
   mutants:

@@ -1,4 +1,5 @@
-# A tag builds all packages, tries each on its own kind of machine, and publishes them. Started by hand, it publishes nothing.
+# A tag runs the full tier, builds all packages, tries each on its own kind of machine, and publishes them.
+# Started by hand, it publishes nothing.
 name: Release
 
 on:
@@ -10,6 +11,9 @@ permissions:
   contents: read
 
 jobs:
+  test-full:
+    uses: ./.github/workflows/ci.yml
+
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 180
@@ -26,7 +30,6 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(node --print "require('./package.json').version")"
       - id: targets
         run: echo "names=$(node --print "JSON.stringify(require('./packaging/targets.json').map(({ name }) => name))")" >>"$GITHUB_OUTPUT"
-      - run: cargo install --locked cargo-deny@0.19.0 && cargo deny check
       - run: cargo publish --dry-run --locked -p zkcoord-at-exit -p zkcoord-any-host-name -p zkcoord-sasl -p zkcoord-ensemble -p zkcoord-memory-server -p zkcoord
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends default-jdk-headless python3-venv
       - uses: taiki-e/install-action@v2
@@ -69,7 +72,7 @@ jobs:
   # It skips what is published already, so that it can be run again.
   publish:
     if: github.ref_type == 'tag'
-    needs: try
+    needs: [test-full, try]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     environment: release

@@ -13,7 +13,7 @@ type Method = (...args: unknown[]) => unknown
 
 // The calls of each method. fast-check prints the seed of a run that fails.
 const numRuns = FULL ? 100 : 12
-if (!FULL) fc.configureGlobal({ seed: 0 })
+fc.configureGlobal({ seed: FULL ? Number(process.env.ZKCOORD_TEST_LONG_SEED ?? 0) : 0 })
 
 const oneValue = fc.oneof(
   fc.constantFrom('/a', '/a/b', '/', '', 'a', '/a/../b', '/\0', '\ud800', 'curator', 'i32', 'shared', undefined, null),

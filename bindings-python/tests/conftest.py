@@ -26,8 +26,9 @@ import zkcoord_environment  # noqa: F401 (builds zkcoord)
 import zkcoord
 from zkcoord_testkit import Kit, Observer, Proxy, ZooKeeper
 
-# Whether tests take their long forms: all cases, more rounds, random seeds.
+# Whether tests take their long forms: all cases, more rounds, other seeds.
 FULL = os.environ.get("ZKCOORD_FULL") == "1"
+SEED = int(os.environ.get("ZKCOORD_TEST_LONG_SEED", "0")) if FULL else 0
 # So long that no stall of a loaded machine loses a lock.
 SESSION_TIMEOUT = 20.0
 # For the tests that wait for the end of a lease or of a session.

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from conftest import FULL, TIMEOUT, Sandbox
+from conftest import FULL, SEED, TIMEOUT, Sandbox
 from zkcoord import aio
 from zkcoord.aio import _bridge
 
@@ -127,8 +127,7 @@ async def test_many_cancellations_leave_nothing_behind(
     caplog: pytest.LogCaptureFixture,
     lock: str,
 ) -> None:
-    seed = random.randrange(2**32) if FULL else 0
-    chance = random.Random(seed)
+    chance = random.Random(SEED)
     granted = 0
 
     def acquire(number: int) -> aio.Awaiting[aio.Guard]:
@@ -168,7 +167,7 @@ async def test_many_cancellations_leave_nothing_behind(
     for _ in range(3):
         await storm()
     print_result(
-        f"{4 * CROWD} acquires of a {lock}: {granted} granted (seed {seed}); "
+        f"{4 * CROWD} acquires of a {lock}: {granted} granted (seed {SEED}); "
         f"{before} KiB before the last {3 * CROWD}, {resident()} KiB after"
     )
     paths = {"semaphore": ["/lock/leases", "/lock/locks"], "rw_lock": ["/lock"]}

@@ -14,9 +14,9 @@ pub(crate) fn setting<T: FromStr<Err: Debug>>(variable: &str, default: T) -> T {
     env::var(variable).map_or(default, |text| text.parse().expect(variable))
 }
 
-/// Returns and prints the seed of a random test. `ZKCOORD_TEST_SEED` sets it.
+/// Returns and prints the seed of a random test. `ZKCOORD_TEST_SEED` sets it, and .ci/common.sh chooses that of the long form.
 pub(crate) fn seed() -> u64 {
-    let seed = setting("ZKCOORD_TEST_SEED", size(1, fastrand::u32(..).into()));
+    let seed = setting("ZKCOORD_TEST_SEED", size(1, setting("ZKCOORD_TEST_LONG_SEED", 1)));
     eprintln!("ZKCOORD_TEST_SEED={seed}");
     seed
 }
