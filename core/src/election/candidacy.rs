@@ -3,12 +3,12 @@
 use std::convert::Infallible;
 use std::fmt::Debug;
 
-use tokio::time::sleep_until;
 use tracing::Instrument;
 
 use super::Election;
 use crate::error::{Error, Result};
 use crate::locks::Guard;
+use crate::util::time::sleep_until;
 use crate::work::{Backoff, Dispatcher, OnError, Recipe, RunLoop, future};
 
 impl Election {

@@ -11,7 +11,6 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::time::sleep_until;
 use tracing::Instrument;
 
 use super::begin::Call;
@@ -22,7 +21,7 @@ use crate::locks::Guard;
 use crate::metrics::labels::Run;
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
-use crate::util::time::Instant;
+use crate::util::time::{Instant, sleep_until};
 use crate::work::running::Running;
 use crate::work::{Backoff, Dispatcher, JobTurn, OnError, Recipe, RunLoop, future};
 

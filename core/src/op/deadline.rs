@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::sync::oneshot;
-use tokio::time::timeout_at;
 
 use super::Answer;
 use crate::error::{Error, Result};
 
 use crate::runtime::Runtime;
-use crate::util::time::Instant;
+use crate::util::time::{Instant, timeout_at};
 
 /// The time for which a call with timeout 0 waits for an answer if waiting is all that it does, like a close or a release.
 pub(crate) const ONE_ANSWER: Duration = Duration::from_millis(250);

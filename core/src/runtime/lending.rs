@@ -20,11 +20,10 @@ use std::time::Duration;
 
 use tokio::runtime::{Handle, Runtime as Tokio};
 use tokio::sync::{Notify, oneshot};
-use tokio::time::timeout_at;
 
 use super::callback::WaitingForbidden;
 use super::park::{PollFn, park_until};
-use crate::util::time::Instant;
+use crate::util::time::{Instant, timeout_at};
 
 /// A thread borrows the runtime if its last wait ended within this time.
 const MOMENT: Duration = Duration::from_millis(1);

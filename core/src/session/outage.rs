@@ -4,11 +4,11 @@ use std::future::pending;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout_at};
+use tokio::time::sleep;
 
 use super::connect::{Connector, Diagnosis};
 use crate::runtime::Runtime;
-use crate::util::time::Instant;
+use crate::util::time::{Instant, timeout_at};
 
 /// Most elections and restarts are over by then, and deserve no warning.
 const FIRST_DIAGNOSIS: Duration = Duration::from_secs(2);

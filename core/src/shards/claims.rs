@@ -7,14 +7,14 @@ use std::time::Duration;
 use futures_util::future::{AbortHandle, abortable};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::{Mutex, watch};
-use tokio::time::{sleep, sleep_until};
+use tokio::time::sleep;
 
 use super::{LOCKS, Shards, WORKERS, stalled};
 use crate::context::{Context, PerClient};
 use crate::error::Result;
 use crate::path::ZnodePath;
 use crate::session::Session;
-use crate::util::time::Instant;
+use crate::util::time::{Instant, sleep_until};
 use crate::util::weak_map::WeakMap;
 use crate::work::{Backoff, Dispatcher};
 

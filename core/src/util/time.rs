@@ -1,11 +1,37 @@
 //! The two clocks of the core. Nothing else in it asks the system for the time.
 //!
-//! [`Instant`] is tokio's, so it follows tokio's timers if a test pauses them. Otherwise it is the standard library's, and needs no
-//! runtime: any thread may read it, also in a child of fork().
+//! [`Instant`] is the standard library's, so any thread may read it, also in a child of fork() or at exit. tokio's would read the clock
+//! of the caller's runtime, which a test may have paused while our own runtime keeps running. Only the builds that run the whole core
+//! on virtual time use tokio's.
 
 use std::time::Duration;
 
-pub(crate) use tokio::time::Instant;
+#[cfg(any(simulation, threads))]
+pub(crate) use tokio::time::{Instant, interval_at, sleep_until, timeout_at};
+
+#[cfg(not(any(simulation, threads)))]
+pub(crate) use real::{Instant, interval_at, sleep_until, timeout_at};
+
+/// The real clock, and tokio's timers for its instants.
+#[cfg(not(any(simulation, threads)))]
+mod real {
+    use tokio::time::{self, Duration, Interval, Sleep, Timeout};
+
+    #[allow(clippy::disallowed_types, reason = "the one place that chooses the clock")]
+    pub(crate) type Instant = std::time::Instant;
+
+    pub(crate) fn sleep_until(end: Instant) -> Sleep {
+        time::sleep_until(end.into())
+    }
+
+    pub(crate) fn timeout_at<F: Future>(end: Instant, future: F) -> Timeout<F> {
+        time::timeout_at(end.into(), future)
+    }
+
+    pub(crate) fn interval_at(start: Instant, period: Duration) -> Interval {
+        time::interval_at(start.into(), period)
+    }
+}
 
 /// A point in time on a clock that also runs while the machine sleeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

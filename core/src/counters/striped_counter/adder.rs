@@ -15,7 +15,7 @@ use crate::metrics::Instruments;
 use crate::op::Answer;
 use crate::path::ZnodePath;
 use crate::runtime::{Task, restarted};
-use crate::util::time::Instant;
+use crate::util::time::{Instant, sleep_until};
 
 /// The time after which a failed write is tried again.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -264,7 +264,7 @@ impl Adder {
                 Next::WaitUntil(due) => {
                     let due = async {
                         match due {
-                            Some(due) => tokio::time::sleep_until(due).await,
+                            Some(due) => sleep_until(due).await,
                             None => future::pending().await,
                         }
                     };

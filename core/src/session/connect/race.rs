@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::future::{FutureExt, select_all};
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
 use tokio::sync::Mutex;
-use tokio::time::{sleep, sleep_until, timeout};
+use tokio::time::{sleep, timeout};
 
 use super::addresses::Candidate;
 use super::attempt::Attempt;
@@ -21,7 +21,7 @@ use super::{Backoff, ConnectFault, Connector, Outcome};
 use crate::session::link::Link;
 use crate::session::wire;
 use crate::util::random;
-use crate::util::time::Instant;
+use crate::util::time::{Instant, sleep_until};
 
 /// The longest head start of an attempt, as RFC 8305 recommends it.
 const STAGGER: Duration = Duration::from_millis(250);

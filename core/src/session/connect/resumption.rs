@@ -16,14 +16,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::time::timeout_at;
 
 use super::addresses::{Candidate, SAMPLES};
 use super::attempt::Attempt;
 use super::{ConnectFault, Connector, Outcome};
 use crate::session::link::Link;
 use crate::session::protocol::Fault;
-use crate::util::time::Instant;
+use crate::util::time::{Instant, timeout_at};
 
 /// The attempts of one reconnect.
 pub(super) struct Resumption<'a> {

@@ -47,7 +47,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::protocol::{Entry, Fault, Names};
 use crate::path::ZnodePath;
-use crate::util::time::Instant;
+use crate::util::time::{Instant, sleep_until};
 use transaction::Transaction;
 use write::Member;
 
@@ -195,7 +195,7 @@ impl GroupCommit {
     async fn deferral_ended(&self) {
         let since = self.waiting.lock().set_timer();
         match since {
-            Some(since) => tokio::time::sleep_until(since + MAX_DEFERRAL).await,
+            Some(since) => sleep_until(since + MAX_DEFERRAL).await,
             None => std::future::pending().await,
         }
     }

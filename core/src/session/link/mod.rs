@@ -46,7 +46,7 @@ use super::protocol::{Acl, Fault, LinkEnd, Operation, hexadecimal};
 use super::wire::{Client, SessionKey};
 use crate::metrics::RequestDurations;
 use crate::runtime::{OwnedTask, Task, guarded, spawn};
-use crate::util::time::Instant;
+use crate::util::time::{Instant, interval_at};
 use fences::Fences;
 use multi_read::MultiRead;
 use throttling::Throttling;
@@ -236,7 +236,7 @@ impl Link {
     async fn supervise(self: Arc<Link>, started: Instant, client_end: impl Future<Output = LinkEnd>) {
         tokio::pin!(client_end);
         let interval = self.lease.shortest_timeout() / CHECKS_PER_TIMEOUT;
-        let mut traffic_check = tokio::time::interval_at(started, interval.max(Duration::from_millis(1)));
+        let mut traffic_check = interval_at(started, interval.max(Duration::from_millis(1)));
         // A process that was stopped makes no checks in quick succession.
         traffic_check.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut checks = Checks::default();

@@ -4,6 +4,7 @@
 mod support;
 
 mod lagging_server;
+mod paused_clock;
 #[path = "../../../../core/tests/faults/restores.rs"]
 mod restores;
 mod sample;
