@@ -9,8 +9,14 @@ use crate::error::{Error, Result};
 pub(crate) const SWEEP_PIN: &str = "_zkcoord-sweep";
 
 /// An absolute path below the client's chroot, checked by ZooKeeper's rules before anything is sent.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct ZnodePath(Arc<str>);
+
+impl std::fmt::Debug for ZnodePath {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        std::fmt::Debug::fmt(&self.0, f)
+    }
+}
 
 /// The maximal length of a path. ZooKeeper itself has no limit but its packet size. A path that long is a mistake, and
 /// every watch of it would cost as much memory on client and server.

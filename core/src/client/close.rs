@@ -14,6 +14,7 @@ use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op};
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::Supervisor;
+use crate::util::debug::debug_fields;
 use crate::work::current_owners;
 use crate::work::running::{Kind, Running};
 
@@ -27,10 +28,12 @@ use crate::work::running::{Kind, Running};
 /// }
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct WeakClient {
     parts: Arc<ProcessBound<Parts>>,
 }
+
+debug_fields!(WeakClient);
 
 #[derive(Debug)]
 struct Parts {

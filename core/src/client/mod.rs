@@ -53,9 +53,19 @@ pub use shutdown::{close_at_exit, drain_at_exit, hold_back_at_exit, shutdown};
 /// client.close().await?;
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Client {
     context: SharedContext,
+}
+
+impl std::fmt::Debug for Client {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let mut fields = f.debug_struct("Client");
+        if let (Ok(context), Ok(state)) = (self.context.get(), self.state()) {
+            fields.field("identity", &context.options().identity).field("state", &state);
+        }
+        fields.finish_non_exhaustive()
+    }
 }
 
 impl Client {

@@ -25,6 +25,7 @@ use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
 use crate::runtime::{ProcessBound, Subscription};
 use crate::session::{Loss, Tenant};
+use crate::util::debug::debug_fields;
 use crate::work::Loops;
 
 pub use watch::LeaderWatch;
@@ -48,7 +49,7 @@ pub use watch::LeaderWatch;
 /// }
 /// # }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Election {
     context: SharedContext,
     path: Result<ZnodePath>,
@@ -57,6 +58,8 @@ pub struct Election {
     led_by: Arc<ProcessBound<Lock<Weak<Hold>>>>,
     loops: Arc<ProcessBound<Loops>>,
 }
+
+debug_fields!(Election, path);
 
 impl Election {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>, mutex: Mutex) -> Election {

@@ -16,6 +16,7 @@ use crate::error::Result;
 use crate::op::Op;
 use crate::path::ZnodePath;
 use crate::runtime::Subscription;
+use crate::util::debug::debug_fields;
 
 pub use member::Member;
 pub(crate) use member::is_reserved;
@@ -37,11 +38,13 @@ pub use watch::GroupWatch;
 /// membership.leave().await?;
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Group {
     context: SharedContext,
     path: Result<ZnodePath>,
 }
+
+debug_fields!(Group, path);
 
 impl Group {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>) -> Group {

@@ -27,6 +27,7 @@ use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
 use crate::session::sequential_bytes;
 use crate::stats::{Call, Meters, WaitStats};
+use crate::util::debug::debug_fields;
 
 /// Several mutexes acquired as one. Made by [`Client::multi_mutex`](crate::Client::multi_mutex), without any request.
 ///
@@ -41,7 +42,7 @@ use crate::stats::{Call, Meters, WaitStats};
 /// both.release().await?;
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct MultiMutex {
     context: SharedContext,
     paths: Result<Vec<ZnodePath>>,
@@ -50,6 +51,8 @@ pub struct MultiMutex {
     requester: Requester,
     meters: Arc<Meters>,
 }
+
+debug_fields!(MultiMutex, paths);
 
 impl MultiMutex {
     pub(crate) fn new(context: SharedContext, paths: Result<Vec<ZnodePath>>) -> MultiMutex {

@@ -27,6 +27,7 @@ use crate::path::ZnodePath;
 use crate::ranges;
 use crate::runtime::ProcessBound;
 use crate::stats::{Call, Meters, WaitStats};
+use crate::util::debug::debug_fields;
 
 /// A mutual exclusion lock at a path. Made by [`Client::mutex`](crate::Client::mutex), without any request.
 ///
@@ -46,7 +47,7 @@ use crate::stats::{Call, Meters, WaitStats};
 /// }
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Mutex {
     context: SharedContext,
     path: Result<ZnodePath>,
@@ -60,6 +61,8 @@ pub struct Mutex {
     local_queue: OnceLock<Arc<ProcessBound<Arc<LocalQueue>>>>,
     meters: Arc<Meters>,
 }
+
+debug_fields!(Mutex, path, scheme, role);
 
 impl Mutex {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>, role: Role) -> Mutex {

@@ -9,16 +9,19 @@ use parking_lot::Mutex;
 
 use crate::context::{Context, PerClient};
 use crate::error::{Error, Result};
+use crate::util::debug::debug_fields;
 
 const MAX_BYTES: usize = 1000;
 
 /// A cron expression that names at least one time.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) struct Expression {
     /// In croner's dialect, so that every release reads the stored text alike.
     pub(super) text: Arc<str>,
     pub(super) cron: Arc<Cron>,
 }
+
+debug_fields!(Expression, text);
 
 impl Expression {
     /// # Errors

@@ -46,6 +46,7 @@ use crate::metrics::{Instruments, Kind};
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
+use crate::util::debug::debug_fields;
 use crate::work::Loops;
 use crate::work::running::ClosedDelay;
 
@@ -85,7 +86,7 @@ pub use status::JobStatus;
 /// }
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Once {
     context: SharedContext,
     path: Result<ZnodePath>,
@@ -99,6 +100,8 @@ pub struct Once {
     instruments: Arc<Instruments>,
     loops: Arc<ProcessBound<Loops>>,
 }
+
+debug_fields!(Once, path, every, schedule, counted);
 
 /// The answer to a client that asked to run a job.
 #[derive(Debug)]

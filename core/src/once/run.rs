@@ -14,6 +14,7 @@ use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op};
 use crate::runtime::ProcessBound;
 use crate::stats::Held;
+use crate::util::debug::debug_fields;
 use crate::util::time::BootInstant;
 use crate::work::running::{Kind, Registration, Running};
 
@@ -33,13 +34,14 @@ use crate::work::running::{Kind, Registration, Running};
 /// # Ok(()) }
 /// ```
 #[must_use = "a run that is dropped has failed"]
-#[derive(Debug)]
 pub struct OnceRun {
     /// The report keeps it too.
     guard: Arc<Guard>,
     /// Taken by the report.
     report: ProcessBound<parking_lot::Mutex<Option<Box<Report>>>>,
 }
+
+debug_fields!(OnceRun, guard);
 
 /// The data that is written when a run begins.
 #[derive(Clone, Debug)]

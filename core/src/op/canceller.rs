@@ -7,6 +7,7 @@ use tokio::sync::Notify;
 
 use crate::error::Result;
 use crate::runtime::ProcessBound;
+use crate::util::debug::debug_fields;
 
 /// Cancels an operation that was started with [`Op::on_done`](crate::Op::on_done). Dropping it lets the operation go on.
 ///
@@ -17,10 +18,12 @@ use crate::runtime::ProcessBound;
 /// canceller.cancel(); // the callback gets `CANCELLED`, unless the lock was acquired first
 /// # }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Canceller {
     cancel: Arc<ProcessBound<Cancel>>,
 }
+
+debug_fields!(Canceller);
 
 #[derive(Debug, Default)]
 pub(super) struct Cancel {

@@ -11,6 +11,7 @@ use tokio::task::AbortHandle;
 use super::monitor::Monitor;
 use super::{ProcessBound, Runtime, callback};
 use crate::error::{Error, ErrorCode, Result};
+use crate::util::debug::debug_fields;
 use crate::util::time::Instant;
 
 /// A registered callback. Dropping it ends the calls: none begins after that. [`wait`](Subscription::wait) also waits for a call
@@ -23,13 +24,14 @@ use crate::util::time::Instant;
 /// drop(subscription); // no further calls
 /// # Ok(()) }
 /// ```
-#[derive(Debug)]
 #[must_use = "a subscription that is dropped ends the calls"]
 pub struct Subscription {
     task: ProcessBound<AbortHandle>,
     calls: Arc<Calls>,
     detached: bool,
 }
+
+debug_fields!(Subscription, detached);
 
 /// The calls of one subscription. They are under way when the task that asks for them can no longer be aborted.
 #[derive(Debug, Default)]

@@ -43,6 +43,7 @@ use crate::metrics::Kind;
 use crate::op::Op;
 use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
+use crate::util::debug::debug_fields;
 use crate::work::{Loops, OnError, RunLoop, WorkOutcome, future};
 
 use plan::MAX_COUNT;
@@ -75,7 +76,7 @@ const LOCKS: &str = "locks";
 /// client.shards("/orders/partitions", 64).run(work).await
 /// # }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Shards {
     context: SharedContext,
     path: Result<ZnodePath>,
@@ -84,6 +85,8 @@ pub struct Shards {
     mutex: Mutex,
     loops: Arc<ProcessBound<Loops>>,
 }
+
+debug_fields!(Shards, path, count);
 
 impl Shards {
     pub(crate) fn new(context: SharedContext, mut path: Result<ZnodePath>, count: u32) -> Shards {

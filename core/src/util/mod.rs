@@ -1,5 +1,6 @@
 //! Small tools that know nothing of ZooKeeper.
 
+pub(crate) mod debug;
 pub(crate) mod few;
 pub(crate) mod hash;
 pub(crate) mod random;

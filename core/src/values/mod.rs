@@ -24,6 +24,7 @@ use crate::op::Op;
 use crate::path::ZnodePath;
 use crate::runtime::Subscription;
 use crate::session::{Entry, check_data};
+use crate::util::debug::debug_fields;
 
 use call::Call;
 pub(crate) use node::Node;
@@ -44,11 +45,13 @@ use write::Condition;
 /// assert_eq!(primary.get().await?.unwrap().data, b"db-2:5432");
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Value {
     context: SharedContext,
     path: Result<ZnodePath>,
 }
+
+debug_fields!(Value, path);
 
 /// The content of a value's node. Returned by [`Value::get`].
 ///

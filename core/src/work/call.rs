@@ -15,6 +15,7 @@ use crate::locks::held::hold::{Attachment, Hold};
 use crate::op::Op;
 use crate::runtime::{ProcessBound, callback};
 use crate::session::{Loss, Tenant};
+use crate::util::debug::debug_fields;
 use crate::util::time::Instant;
 
 /// How long the end of a function waits for the servers to confirm the release, which then goes on in the background.
@@ -54,11 +55,12 @@ impl Control {
 /// One call of a function that a [`RunLoop`](crate::RunLoop) asks for: [`start`](Work::start) it, call the function, and
 /// [`complete`](Work::complete) it. Work that is dropped along with its guard is offered again.
 #[must_use = "work that is dropped is offered again"]
-#[derive(Debug)]
 pub struct Work {
     shard: Option<u32>,
     call: ProcessBound<Mutex<Option<Call>>>,
 }
+
+debug_fields!(Work, shard);
 
 #[derive(Debug)]
 pub(super) struct Call {

@@ -19,6 +19,7 @@ mod counter_reads;
 mod counter_recreated;
 mod counter_watch;
 mod counter_without_children;
+mod debug;
 mod election;
 mod errors;
 mod exit;

@@ -26,6 +26,7 @@ use crate::op::{Op, Retry};
 use crate::path::ZnodePath;
 use crate::runtime::Subscription;
 use crate::stats::{Recorder, WaitStats};
+use crate::util::debug::debug_fields;
 use crate::values::stream_of;
 
 use change::{Bounds, Change, CounterReply, Update};
@@ -56,7 +57,7 @@ pub use watch::CounterWatch;
 /// println!("{number} jobs are queued");
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Counter {
     context: SharedContext,
     /// The error is boxed, because a program may have a counter for each user.
@@ -69,6 +70,8 @@ pub struct Counter {
     /// Found at the first operation.
     ledger: OnceLock<Arc<Ledger<CounterFormat>>>,
 }
+
+debug_fields!(Counter, path);
 
 /// A counter's value, and the version of the node that held it. Returned by [`Counter::versioned`].
 ///

@@ -28,9 +28,19 @@ use crate::runtime::ProcessBound;
 /// println!("order {}", ids.next().await?);
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct UniqueNumbers {
     source: Arc<ProcessBound<Arc<Source>>>,
+}
+
+impl std::fmt::Debug for UniqueNumbers {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let mut fields = f.debug_struct("UniqueNumbers");
+        if let Ok(source) = self.source.get() {
+            fields.field("counter", &source.counter).field("block", &source.size);
+        }
+        fields.finish_non_exhaustive()
+    }
 }
 
 #[derive(Debug)]

@@ -38,6 +38,7 @@ use crate::error::{Error, Result};
 use crate::metrics::{Instruments, Kind};
 use crate::op::Op;
 use crate::path::ZnodePath;
+use crate::util::debug::debug_fields;
 
 use adder::Adder;
 pub(crate) use adders::Adders;
@@ -71,12 +72,14 @@ pub(crate) use adders::Adders;
 /// assert!(requests.sum().await? >= 1000);
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct StripedCounter {
     handle: Arc<Handle>,
     flush_interval: Duration,
     instruments: Arc<Instruments>,
 }
+
+debug_fields!(StripedCounter, path = Self::path, flush_interval);
 
 /// The state that clones of a striped counter share.
 #[derive(Debug)]

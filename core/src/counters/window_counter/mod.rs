@@ -19,6 +19,7 @@ use crate::metrics::{Instruments, Kind};
 use crate::op::Op;
 use crate::op::{Deadline, Retry, spawned};
 use crate::path::ZnodePath;
+use crate::util::debug::debug_fields;
 
 pub(crate) use bytes::{describe, expiry};
 use events::Change;
@@ -55,12 +56,14 @@ pub(crate) use events::Window;
 /// }
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct WindowCounter {
     context: SharedContext,
     node: Result<(ZnodePath, Window)>,
     instruments: Arc<Instruments>,
 }
+
+debug_fields!(WindowCounter, path = Self::path);
 
 impl WindowCounter {
     pub(crate) fn new(

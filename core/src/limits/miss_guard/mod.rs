@@ -63,6 +63,7 @@ use crate::metrics::labels::Decision;
 use crate::metrics::{Instruments, Kind};
 use crate::op::Op;
 use crate::path::ZnodePath;
+use crate::util::debug::debug_fields;
 
 use idle_keys::IdleKeys;
 use key::Key;
@@ -134,7 +135,7 @@ impl PerClient for MissGuardState {
 /// }
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct MissGuard {
     context: SharedContext,
     path: Result<ZnodePath>,
@@ -142,6 +143,8 @@ pub struct MissGuard {
     loads: LoadOptions,
     instruments: Arc<Instruments>,
 }
+
+debug_fields!(MissGuard, path);
 
 /// The answer of [`MissGuard::begin`] for a key.
 ///

@@ -11,6 +11,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Answer, Deadline, Op, spawned};
 use crate::runtime::ProcessBound;
+use crate::util::debug::debug_fields;
 use crate::util::time::Instant;
 
 /// The longest time for which a [`report`](LoadTurn::report) delays a value that was loaded.
@@ -33,12 +34,13 @@ const REPORT_LIMIT: Duration = Duration::from_secs(1);
 /// # }
 /// ```
 #[must_use = "dropping a turn releases it without a verdict"]
-#[derive(Debug)]
 pub struct LoadTurn {
     /// The lock is only taken in the process that made the turn: in a child of fork() it could be held by a thread that does not
     /// exist there.
     turn: ProcessBound<Turn>,
 }
+
+debug_fields!(LoadTurn, is_held = Self::is_held);
 
 #[derive(Debug)]
 struct Turn {

@@ -101,7 +101,7 @@ const NOT_CONNECTED: &str =
 /// }
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct RateLimiter {
     context: SharedContext,
     parts: Result<(ZnodePath, Limit)>,
@@ -113,6 +113,17 @@ pub struct RateLimiter {
     offered: OnceLock<()>,
     waits: Arc<Recorder>,
     instruments: Arc<Instruments>,
+}
+
+impl std::fmt::Debug for RateLimiter {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let mut fields = f.debug_struct("RateLimiter");
+        fields.field("path", &self.path());
+        if let Ok((_, limit)) = &self.parts {
+            fields.field("permits", &limit.permits).field("per", &limit.per()).field("burst", &limit.burst);
+        }
+        fields.finish_non_exhaustive()
+    }
 }
 
 impl RateLimiter {

@@ -9,14 +9,16 @@ use crate::locks::held::HeldNode;
 use crate::locks::held::hold::Hold;
 use crate::runtime::ProcessBound;
 use crate::session::{Loss, Tenant};
+use crate::util::debug::debug_fields;
 
 /// Stands for a callback of a guard's loss that has not returned. Until it is dropped, the nodes of the lost lock stay, for the
 /// grace period at most. For bindings that run such callbacks in an event loop.
 #[doc(hidden)]
-#[derive(Debug)]
 pub struct LossHandler {
     _nodes: ProcessBound<HandledNodes>,
 }
+
+debug_fields!(LossHandler);
 
 #[derive(Debug)]
 struct HandledNodes(Vec<Arc<HeldNode>>);

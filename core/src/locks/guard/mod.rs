@@ -18,6 +18,7 @@ use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{Loss, Session, Tenant};
 use crate::stats::Held;
+use crate::util::debug::debug_fields;
 use crate::util::few::Few;
 
 pub use loss_handler::LossHandler;
@@ -45,12 +46,13 @@ pub(crate) use release::delete;
 /// # Ok(()) }
 /// ```
 #[must_use = "a guard that is dropped releases its lock; keep it, as in `let guard = ...`, not `let _ = ...`"]
-#[derive(Debug)]
 pub struct Guard {
     token: u64,
     node: Arc<str>,
     state: ProcessBound<GuardState>,
 }
+
+debug_fields!(Guard, node, token);
 
 #[derive(Debug)]
 struct GuardState {

@@ -19,6 +19,7 @@ use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
 use crate::ranges;
 use crate::stats::{Call, Meters, WaitStats};
+use crate::util::debug::debug_fields;
 
 use attempt::PermitAttempt;
 use count::MAX_AT_ONCE;
@@ -43,7 +44,7 @@ use count::MAX_AT_ONCE;
 /// slot.release().await?;
 /// # Ok(()) }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Semaphore {
     context: SharedContext,
     path: Result<ZnodePath>,
@@ -51,6 +52,8 @@ pub struct Semaphore {
     labels: Labels,
     meters: Arc<Meters>,
 }
+
+debug_fields!(Semaphore, path, permits);
 
 impl Semaphore {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>, permits: usize) -> Semaphore {
