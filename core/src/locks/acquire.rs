@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::guard::Guard;
+use crate::locks::wait_reason::WaitReason;
 use crate::metrics::labels::Acquire;
 use crate::op::{AcquireOptions, CallOptions, Deadline, OneAcquire, Op, Retry};
 use crate::path::ZnodePath;
@@ -22,10 +23,6 @@ pub(crate) const LEAVE_LIMIT: Duration = Duration::from_millis(250);
 
 /// A call that tries once waits for the server's answer for the session timeout divided by this, unless it has a timeout.
 pub(crate) const TRIES_PER_SESSION_TIMEOUT: u32 = 4;
-
-/// The reasons of a timeout that no contender has caused.
-pub(crate) const NOT_CONNECTED: &str = "not connected";
-pub(crate) const NO_ANSWER: &str = "the server did not answer";
 
 /// The description of what an attempt waits for, once the servers have been asked for it.
 pub(crate) type Explanation = Pin<Box<dyn Future<Output = Option<String>> + Send>>;
@@ -44,7 +41,7 @@ pub(crate) trait Attempt: Send + 'static {
 
     /// Returns why the lock is not acquired yet, for the message of a timeout: `held by web-2:4711`. An attempt that tries only once
     /// keeps the reason; otherwise it must be asked before [`leave`](Attempt::leave).
-    fn wait_reason(&self) -> String;
+    fn wait_reason(&self) -> WaitReason;
 
     /// Returns how many contenders were ahead when the attempt queued, for its span.
     fn first_position(&self) -> usize;
@@ -241,7 +238,7 @@ async fn leave_after_timeout(attempt: &mut impl Attempt) -> Error {
         }
     };
     let (explained, ()) = join(explained, leave(attempt)).await;
-    timed_out(&attempt.subject(), &explained.unwrap_or(reason))
+    timed_out(&attempt.subject(), &explained.map_or(reason, WaitReason::contended))
 }
 
 /// Returns the name of the lock at `path` for messages.
@@ -250,14 +247,9 @@ pub(crate) fn lock_name(path: &ZnodePath) -> String {
 }
 
 /// Returns the error of a call whose deadline passed while it waited for `subject`.
-pub(crate) fn timed_out(subject: &str, reason: &str) -> Error {
+pub(crate) fn timed_out(subject: &str, reason: &WaitReason) -> Error {
     Error::new(ErrorCode::Timeout, format!("timed out acquiring {subject}: {reason}"))
-        .unreachable_if(is_outage(reason))
-}
-
-/// Returns whether the reason of a timeout is that no server responded.
-pub(crate) fn is_outage(reason: &str) -> bool {
-    reason.starts_with(NOT_CONNECTED) || reason.starts_with(NO_ANSWER)
+        .unreachable_if(reason.is_unreachable())
 }
 
 /// Returns the error of a call that tries once and got no answer in time.

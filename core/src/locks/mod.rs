@@ -8,6 +8,7 @@
 //! | `owner/` | the holds of each owner, and what it may acquire beside them |
 //! | `queue/` | the queue in a lock's directory |
 //! | `acquire.rs` | the part of acquiring that all locks share: the deadline, a single try or a wait, the cleanup |
+//! | `wait_reason.rs` | the cause of a timeout |
 //! | `succession.rs` | passing a mutex from one attempt of a client to the next, through the server |
 //! | `labels.rs` | the identity of a lock |
 //! | `guard/` | the public guard of a held lock |
@@ -27,6 +28,7 @@ pub(crate) mod reentrant_mutex;
 pub(crate) mod rw_lock;
 pub(crate) mod semaphore;
 pub(crate) mod succession;
+pub(crate) mod wait_reason;
 
 pub use guard::{Guard, LossHandler};
 pub use multi_mutex::MultiMutex;

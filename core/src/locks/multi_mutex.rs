@@ -22,6 +22,7 @@ use crate::locks::owner::{
     role::{Requester, Role},
 };
 use crate::locks::queue::node_name::{self, Scheme};
+use crate::locks::wait_reason::WaitReason;
 use crate::metrics::Kind;
 use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
@@ -333,10 +334,12 @@ impl Attempt for MultiLockAttempt {
         format!("locks {}", Joined(&self.paths))
     }
 
-    fn wait_reason(&self) -> String {
+    fn wait_reason(&self) -> WaitReason {
         match (&self.current, self.paths.get(self.acquired.len())) {
-            (Some(current), Some(path)) => format!("at {}, {}", path.as_str(), current.wait_reason()),
-            _ => "not started".into(),
+            (Some(current), Some(path)) => {
+                current.wait_reason().map_text(|reason| format!("at {}, {reason}", path.as_str()))
+            }
+            _ => WaitReason::contended("not started"),
         }
     }
 

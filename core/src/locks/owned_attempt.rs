@@ -24,6 +24,7 @@ use crate::locks::owner::role::{Requester, Role};
 use crate::locks::owner::{self, Entry, Owners, Route};
 use crate::locks::queue::LockAttempt;
 use crate::locks::queue::node_name::Scheme;
+use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, Retry};
 use crate::path::ZnodePath;
 
@@ -174,13 +175,13 @@ impl Attempt for OwnedLockAttempt {
         self.attempt.subject()
     }
 
-    fn wait_reason(&self) -> String {
+    fn wait_reason(&self) -> WaitReason {
         let waits_for_turn = self.turn.is_none() && self.role.is_reentrant();
         if waits_for_turn && matches!(self.requester, Requester::Owning(_)) {
-            return "another attempt of the same owner has not ended".into();
+            return WaitReason::contended("another attempt of the same owner has not ended");
         }
         if self.is_behind_local_queue() {
-            return HELD_IN_PROCESS.into();
+            return WaitReason::contended(HELD_IN_PROCESS);
         }
         self.attempt.wait_reason()
     }

@@ -17,6 +17,7 @@ use crate::locks::acquire::{self, Attempt, LEAVE_LIMIT};
 use crate::locks::guard::Guard;
 use crate::locks::queue::LockAttempt;
 use crate::locks::queue::node_name::{Kind, Scheme};
+use crate::locks::wait_reason::WaitReason;
 use crate::op::{Deadline, Retry};
 use crate::session::{Fault, Refusal};
 use crate::util::time::Instant;
@@ -29,7 +30,7 @@ pub(super) struct Search {
     /// `Never` if the lookup does not wait for others or for a connection.
     retry: Retry,
     /// The reason of a timeout, for its message. `None` if `attempt` knows the reason.
-    wait_reason: Option<&'static str>,
+    wait_reason: Option<WaitReason>,
     attempt: LockAttempt,
     /// Notified when others are ahead in the queue.
     behind: Arc<Notify>,
@@ -44,7 +45,7 @@ impl Search {
             others.notify_one();
             Ok(())
         });
-        let wait_reason = Some(acquire::NO_ANSWER);
+        let wait_reason = Some(WaitReason::NO_ANSWER);
         Search { key, rules, options, retry, wait_reason, attempt, behind }
     }
 
@@ -77,7 +78,7 @@ impl Search {
         }
         let lookups = &self.key.context.shared::<MissGuardState>().local_lookups;
         let local = lookups.register(&self.key.node, &self.options.within)?;
-        self.wait_reason = Some("another task of this client is looking it up");
+        self.wait_reason = Some(WaitReason::contended("another task of this client is looking it up"));
         let local_lock = match self.retry.is_never() {
             true => local.try_lock().ok_or_else(|| self.timed_out())?,
             false => match local.lock(&first_read, self.options.takes).await {
@@ -167,9 +168,9 @@ impl Search {
 
     /// Returns the error of a lookup whose deadline has passed. To be called before the attempt leaves its queue.
     fn timed_out(&self) -> Error {
-        let reason = self.wait_reason.map_or_else(|| self.attempt.wait_reason(), str::to_owned);
+        let reason = self.wait_reason.clone().unwrap_or_else(|| self.attempt.wait_reason());
         let message = format!("timed out looking up {}: {reason}", self.key.path());
-        Error::new(ErrorCode::Timeout, message).unreachable_if(acquire::is_outage(&reason))
+        Error::new(ErrorCode::Timeout, message).unreachable_if(reason.is_unreachable())
     }
 }
 

@@ -1,18 +1,22 @@
 //! The answers to a limiter's calls: how long each waits for the servers, and how it fails without them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::sync::oneshot;
 
 use super::decision::Decision;
-use super::local::{Caller, Driver};
+use super::local::{Caller, Driver, timed_out};
 use super::shared::{Limit, WaitLimit};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::limits::on_unreachable::{OnUnreachable, then, unreachable};
 use crate::locks::acquire::{try_once, try_while_connected};
 use crate::op::{Answer, Deadline, answered, spawned};
+
+/// A request that has been pending this long explains a timeout of any length.
+const OVERDUE: Duration = Duration::from_secs(1);
 
 pub(super) fn peek(
     driver: Arc<Driver>,
@@ -83,6 +87,32 @@ pub(super) fn while_reachable(context: Arc<Context>, verdict: Answer<()>) -> Ans
     })
 }
 
-pub(super) fn no_server() -> Error {
+/// Returns the error of an acquire that has waited for its whole `budget`. `choice` later replaces a `CONNECTION_LOST`.
+pub(super) fn at_deadline(
+    driver: &Driver,
+    context: &Context,
+    budget: Duration,
+    choice: OnUnreachable,
+) -> Error {
+    let Some(link) = context.connected_now().ok().and_then(|session| session.linked_now()) else {
+        let message =
+            "timed out acquiring permits: not connected to a server at the deadline, and none were acquired";
+        return if choice == OnUnreachable::Raise { Error::unanswered(message) } else { no_server() };
+    };
+    // A busy limiter often has a young request pending, and a contended one an old request that is backing off.
+    let is_silent = driver.has_asked_for((budget / 2).min(OVERDUE)) && link.awaits_response();
+    match choice {
+        _ if !is_silent => timed_out(),
+        OnUnreachable::Deny => no_server(),
+        // The server may only be slow, which must not lift the limit.
+        OnUnreachable::Raise | OnUnreachable::Allow => no_response(),
+    }
+}
+
+pub(super) fn no_response() -> Error {
+    Error::unanswered("timed out acquiring permits: no server responded, and none were acquired")
+}
+
+fn no_server() -> Error {
     Error::new(ErrorCode::ConnectionLost, "no server could be reached; no permits were acquired")
 }

@@ -42,7 +42,7 @@ use tokio::sync::oneshot;
 
 use super::on_unreachable::{OnUnreachable, note_degraded, then};
 use crate::context::{Context, SharedContext};
-use crate::error::{Error, ErrorCode, Result};
+use crate::error::{ErrorCode, Result};
 use crate::metrics::{Instruments, Kind, labels};
 use crate::op::{Answer, Deadline, Op, spawned};
 use crate::path::ZnodePath;
@@ -50,14 +50,11 @@ use crate::ranges;
 use crate::stats::{Recorder, WaitStats};
 use crate::util::time::Instant;
 
-use answers::{no_server, peek, tried, try_acquire, while_reachable};
+use answers::{at_deadline, no_response, peek, tried, try_acquire, while_reachable};
 pub use decision::Decision;
-use local::{Caller, Driver, Drivers, timed_out};
+use local::{Caller, Driver, Drivers};
 use shared::{Limit, WaitLimit};
 pub(crate) use shared::{describe, expiry};
-
-const NOT_CONNECTED: &str =
-    "timed out acquiring permits: not connected to a server at the deadline, and none were acquired";
 
 /// A rate limiter at a path, for all its clients together. Returned by [`Client::rate_limiter`](crate::Client::rate_limiter),
 /// which sends no request. The first acquire creates the node.
@@ -297,7 +294,13 @@ impl RateLimiter {
     /// ```
     pub fn acquire(&self, permits: u64) -> Op<()> {
         let (waits, choice) = (self.waits.clone(), self.on_unreachable);
-        let otherwise = |allowed| if allowed { Ok(()) } else { Err(timed_out()) };
+        let otherwise = |allowed| if allowed { Ok(()) } else { Err(no_response()) };
+        let count: fn(&Instruments, &Result<()>) = match choice {
+            OnUnreachable::Deny => |counts, outcome| count_acquire(counts, outcome, true),
+            OnUnreachable::Raise | OnUnreachable::Allow => {
+                |counts, outcome| count_acquire(counts, outcome, false)
+            }
+        };
         self.limit(permits, otherwise, move |driver, context, deadline| {
             let wait_limit = match deadline {
                 Deadline::Never => WaitLimit::Endless,
@@ -319,11 +322,7 @@ impl RateLimiter {
                 Deadline::Once => return Ok(tried(context, deadline, choice, verdict)),
                 Deadline::Never | Deadline::At(_) => deadline.race(context.runtime(), verdict, move || {
                     waits.timeout(budget);
-                    match (given.connected_now(), choice) {
-                        (Ok(_), _) => timed_out(),
-                        (Err(_), OnUnreachable::Raise) => Error::unanswered(NOT_CONNECTED),
-                        (Err(_), OnUnreachable::Allow | OnUnreachable::Deny) => no_server(),
-                    }
+                    at_deadline(&driver, &given, budget, choice)
                 }),
             };
             Ok(match choice {
@@ -331,16 +330,7 @@ impl RateLimiter {
                 OnUnreachable::Allow | OnUnreachable::Deny => while_reachable(context, verdict),
             })
         })
-        .counted(&self.instruments, |counts, outcome| {
-            counts.count_decision(match outcome {
-                Err(error)
-                    if error.code() == ErrorCode::Timeout && !error.message().starts_with(NOT_CONNECTED) =>
-                {
-                    labels::Decision::Denied
-                }
-                outcome => labels::Decision::of(outcome, |()| true),
-            });
-        })
+        .counted(&self.instruments, count)
     }
 
     /// Returns the durations of the waits in [`acquire`](RateLimiter::acquire), of this handle and its clones. Costs no round trip.
@@ -417,4 +407,16 @@ impl RateLimiter {
         let driver = self.driver.get_or_init(|| context.shared::<Drivers>().driver(path, *limit));
         Ok((context, driver, *limit))
     }
+}
+
+/// Counts an acquire. A timeout for lack of a response is an error, unless the caller has chosen to be denied then.
+fn count_acquire(counts: &Instruments, outcome: &Result<()>, denies_unreachable: bool) {
+    counts.count_decision(match outcome {
+        Err(error)
+            if error.code() == ErrorCode::Timeout && (denies_unreachable || !error.is_unreachable()) =>
+        {
+            labels::Decision::Denied
+        }
+        outcome => labels::Decision::of(outcome, |()| true),
+    });
 }

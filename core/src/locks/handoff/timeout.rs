@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 
 use super::{HELD_IN_PROCESS, LocalQueue};
 use crate::locks::acquire::{self, LEAVE_LIMIT, lock_name};
+use crate::locks::wait_reason::WaitReason;
 use crate::op::Deadline;
 
 impl LocalQueue {
@@ -28,7 +29,7 @@ impl LocalQueue {
             let Some((waiter, ahead)) = state.waiters.remove(number) else { return };
             let reason = match (&state.held_node, &state.client) {
                 (None, Some(context)) => state.blocker.reason(context),
-                _ => HELD_IN_PROCESS.to_owned(),
+                _ => WaitReason::contended(HELD_IN_PROCESS),
             };
             (waiter, ahead, reason, state.held_node.is_none() && !state.waiters.any_waits())
         };
@@ -43,8 +44,8 @@ impl LocalQueue {
         }
         let reason = match ahead {
             0 => reason,
-            1 => format!("{reason}, 1 waiter ahead"),
-            _ => format!("{reason}, {ahead} waiters ahead"),
+            1 => reason.map_text(|reason| format!("{reason}, 1 waiter ahead")),
+            _ => reason.map_text(|reason| format!("{reason}, {ahead} waiters ahead")),
         };
         waiter.fail(acquire::timed_out(&lock_name(&self.path), &reason));
     }

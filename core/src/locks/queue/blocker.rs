@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use super::node_name::ContenderName;
 use crate::context::Context;
-use crate::locks::acquire::{NO_ANSWER, NOT_CONNECTED};
+use crate::locks::wait_reason::WaitReason;
 use crate::session::REVOCATIONS;
 
 /// The number of characters that are kept of an identity: any program may write a node's data, and a thousand attempts may wait.
@@ -96,24 +96,28 @@ impl Blocker {
     }
 
     /// Returns why the attempt waits: `held by web-2:4711` if the predecessor is the only contender ahead.
-    pub(crate) fn reason(&self, context: &Context) -> String {
+    pub(crate) fn reason(&self, context: &Context) -> WaitReason {
         self.describe(context, true)
     }
 
     /// Returns why the attempt waits, for a lock that only orders the callers that wait for something else, like permits. Its
     /// holder waits too, so it is reported as a contender in the queue.
-    pub(crate) fn queue_reason(&self, context: &Context) -> String {
+    pub(crate) fn queue_reason(&self, context: &Context) -> WaitReason {
         self.describe(context, false)
     }
 
-    fn describe(&self, context: &Context, name_holder: bool) -> String {
+    fn describe(&self, context: &Context, name_holder: bool) -> WaitReason {
         if !is_connected(context) {
-            return NOT_CONNECTED.into();
+            return WaitReason::NOT_CONNECTED;
         }
         match &*self.predecessor.lock() {
-            None => NO_ANSWER.into(),
-            Some(Predecessor { name, is_holder: true, .. }) if name_holder => format!("held by {name}"),
-            Some(Predecessor { name, ahead, .. }) => format!("queued behind {name} ({ahead} ahead)"),
+            None => WaitReason::NO_ANSWER,
+            Some(Predecessor { name, is_holder: true, .. }) if name_holder => {
+                WaitReason::contended(format!("held by {name}"))
+            }
+            Some(Predecessor { name, ahead, .. }) => {
+                WaitReason::contended(format!("queued behind {name} ({ahead} ahead)"))
+            }
         }
     }
 }

@@ -54,6 +54,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::locks::acquire::{self, Attempt};
 use crate::locks::guard::Guard;
 use crate::locks::succession::{DelegatedWork, GrantReceiver, OwnPosition};
+use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, Retry};
 use crate::path::{ZnodePath, name_of};
 use crate::session::{Fault, Names, Refusal, Search, Session, SharedListing, Waiting};
@@ -306,7 +307,7 @@ impl Attempt for LockAttempt {
         acquire::lock_name(&self.directory)
     }
 
-    fn wait_reason(&self) -> String {
+    fn wait_reason(&self) -> WaitReason {
         self.blocker.reason(&self.context)
     }
 

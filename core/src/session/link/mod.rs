@@ -265,6 +265,11 @@ impl Link {
         self.finish(end);
     }
 
+    /// Returns whether a request is in flight.
+    pub(crate) fn awaits_response(&self) -> bool {
+        self.traffic.awaits_response()
+    }
+
     /// Makes the checks that are due at regular intervals.
     fn check(&self, checks: &mut Checks) -> Flow {
         self.lease.note_run();

@@ -53,6 +53,10 @@ impl Traffic {
         PendingRequest { traffic: self, number: self.sent.fetch_add(1, Ordering::AcqRel) + 1 }
     }
 
+    pub(super) fn awaits_response(&self) -> bool {
+        self.answered.load(Ordering::Acquire) < self.sent.load(Ordering::Acquire)
+    }
+
     pub(super) fn note_write(&self, latency: Duration) {
         self.write_latency.store((latency.as_nanos() as u64).max(1), Ordering::Relaxed);
     }

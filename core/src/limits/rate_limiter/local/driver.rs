@@ -48,6 +48,11 @@ impl Driver {
         self.ledger.is_idle()
     }
 
+    /// Returns whether a request has been pending for at least `time`.
+    pub(crate) fn has_asked_for(&self, time: Duration) -> bool {
+        self.scheduler.lock().asking_since().is_some_and(|since| since.elapsed() >= time)
+    }
+
     /// Returns what to keep when this driver is dropped, if anything.
     pub(super) fn idle_state(&self) -> Option<IdleState> {
         self.scheduler.lock().idle_state(Instant::now())

@@ -32,10 +32,11 @@ use super::count;
 use super::tries::Place;
 use crate::context::Context;
 use crate::error::Result;
-use crate::locks::acquire::{Attempt, Explanation, NOT_CONNECTED};
+use crate::locks::acquire::{Attempt, Explanation};
 use crate::locks::guard::Guard;
 use crate::locks::queue::node_name::{Kind, Scheme};
 use crate::locks::queue::{LockAttempt, ReadAhead, is_connected};
+use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, OneAcquire, Retry};
 use crate::path::ZnodePath;
 use crate::session::{Search, Watch};
@@ -122,10 +123,10 @@ impl Attempt for PermitAttempt {
         count::subject(&self.path, self.wish.total, self.wish.wanted)
     }
 
-    fn wait_reason(&self) -> String {
+    fn wait_reason(&self) -> WaitReason {
         match self.counted {
-            Some(_) if !is_connected(&self.context) => NOT_CONNECTED.into(),
-            Some(counted) => count::held(counted, self.wish.total),
+            Some(_) if !is_connected(&self.context) => WaitReason::NOT_CONNECTED,
+            Some(counted) => WaitReason::contended(count::held(counted, self.wish.total)),
             None => self.gate_attempt.blocker().queue_reason(&self.context),
         }
     }

@@ -120,8 +120,10 @@ impl Scheduler {
 
     /// Returns whether more permits than the `spare` ones should be reserved for callers still to come, and can be.
     pub(super) fn needs_prefetch(&self, now: Now, spare: u64) -> bool {
-        let known =
-            now.leader.zip(self.known_state(now.instant)).filter(|_| !self.asking && !self.is_closing);
+        let known = now
+            .leader
+            .zip(self.known_state(now.instant))
+            .filter(|_| self.asking_since.is_none() && !self.is_closing);
         let Some((leader, reservations)) = known else { return false };
         let is_short_of = |amount| spare * 2 < amount;
         if reservations.free_from(1) <= leader.latest {

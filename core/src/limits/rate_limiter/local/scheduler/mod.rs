@@ -92,8 +92,8 @@ pub(super) struct Scheduler {
     next_ticket: u64,
     /// The time at which permits were reserved last.
     served: Option<Instant>,
-    /// `true` while a request is under way.
-    asking: bool,
+    /// The start of the request that is under way.
+    asking_since: Option<Instant>,
     has_driver: bool,
     /// The client is being closed, so all permits go back.
     is_closing: bool,
@@ -118,7 +118,7 @@ impl Scheduler {
             lookahead: horizon(&limit),
             next_ticket: 0,
             served: None,
-            asking: false,
+            asking_since: None,
             has_driver: false,
             is_closing: false,
             clock: None,
@@ -129,6 +129,10 @@ impl Scheduler {
     /// Returns the limit in force, as far as it is known.
     pub(super) fn limit(&self) -> Limit {
         self.limit
+    }
+
+    pub(super) fn asking_since(&self) -> Option<Instant> {
+        self.asking_since
     }
 
     /// Returns the offer of this client, if a caller has asked for permits.
@@ -218,7 +222,7 @@ impl Scheduler {
             self.has_driver = waits || needs_prefetch || (held > 0 && now.leader.is_some());
             return self.has_driver.then_some(Wake::Start);
         }
-        let may_ask = waits && !self.asking && held * 2 <= self.quota();
+        let may_ask = waits && self.asking_since.is_none() && held * 2 <= self.quota();
         (may_ask || needs_prefetch).then_some(Wake::Notify)
     }
 
@@ -236,10 +240,13 @@ impl Scheduler {
                 self.refuse(|waiter| waiter.wait_limit == WaitLimit::None, &mut verdicts);
             }
         }
-        let request = if self.asking { None } else { self.next_request(now, clients, &mut verdicts) };
-        self.asking |= request.is_some();
+        let request =
+            if self.asking_since.is_some() { None } else { self.next_request(now, clients, &mut verdicts) };
+        if request.is_some() {
+            self.asking_since = Some(now.instant);
+        }
         let wake_after = now.leader.and_then(|leader| self.next_change(leader));
-        let is_idle = self.waiters.is_empty() && !self.asking && wake_after.is_none();
+        let is_idle = self.waiters.is_empty() && self.asking_since.is_none() && wake_after.is_none();
         self.has_driver = !is_idle;
         Step { verdicts, request, wake_after, is_idle }
     }
@@ -261,7 +268,7 @@ impl Scheduler {
         instant: Instant,
         random: f64,
     ) -> Vec<(Caller, Verdict)> {
-        self.asking = false;
+        self.asking_since = None;
         let mut verdicts = Vec::new();
         match outcome {
             Ok(reservation) => {
@@ -294,7 +301,7 @@ impl Scheduler {
 
     /// Fails all waiters, because the driver stops and no answer will come.
     pub(super) fn close(&mut self, error: &Error) -> Vec<(Caller, Verdict)> {
-        (self.asking, self.has_driver) = (false, false);
+        (self.asking_since, self.has_driver) = (None, false);
         self.waiters.drain(..).map(|waiter| (waiter.caller, Verdict::Failed(error.clone()))).collect()
     }
 
