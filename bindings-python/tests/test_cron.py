@@ -1,7 +1,7 @@
 """Cron expressions, compared with cronsim, an independent implementation of Debian's cron.
 
-Two differences are deliberate. A weekday like ``1/2`` ends on Saturday, as in Kubernetes. A range with a step follows
-the clock when daylight saving time changes, as ``*/2`` does.
+Two differences are deliberate. A weekday like ``1/2`` ends on Saturday, as in Kubernetes. When daylight saving time
+changes, the values of a field count and its spelling does not, so ``0-23/2`` follows the clock as ``*/2`` does.
 """
 
 import random

@@ -7,6 +7,7 @@ use croner::Cron;
 use croner::parser::{CronParser, FixedTimeRule, Year};
 use parking_lot::Mutex;
 
+use super::fields::{FIELDS, explain};
 use crate::context::{Context, PerClient};
 use crate::error::{Error, Result};
 use crate::util::debug::debug_fields;
@@ -27,20 +28,26 @@ impl Expression {
     /// # Errors
     /// `INVALID_ARGUMENT` if the text is no cron expression, or names a day that does not exist.
     pub(super) fn parse(given: &str) -> Result<Expression> {
-        const FIELDS: &str =
+        const SYNTAX: &str =
             "must be minute, hour, day of the month, month and weekday, like \"30 2 * * MON-FRI\"";
         let refuse = |problem: String| Error::invalid_argument("schedule", given, problem);
         let text =
             (given.len() <= MAX_BYTES).then(|| translate(given)).filter(|text| text.len() <= MAX_BYTES);
         let text = text.ok_or_else(|| refuse(format!("must be at most {MAX_BYTES} bytes long")))?;
         if !matches!(text.split(' ').count(), 5 | 6) && !text.starts_with('@') {
-            return Err(refuse(FIELDS.into()));
+            return Err(refuse(SYNTAX.into()));
         }
-        // The rule for changes of daylight saving time that is closest to that of Vixie cron.
-        let parser = CronParser::builder().year(Year::Disallowed).fixed_time_rule(FixedTimeRule::NoWildcard);
-        let cron = parser.build().parse(&text).map_err(|error| {
-            refuse(format!("{FIELDS} ({:.200})", error.to_string().replace(char::is_control, "?")))
-        })?;
+        let parse = |rule| {
+            let parser = CronParser::builder().year(Year::Disallowed).fixed_time_rule(rule).build();
+            parser.parse(&text).map_err(|error| {
+                refuse(explain(given, |alone| parser.parse(&translate(alone)).is_ok()).unwrap_or_else(|| {
+                    format!("{SYNTAX} ({:.200})", error.to_string().replace(char::is_control, "?"))
+                }))
+            })
+        };
+        // croner's own rules look at the spelling. `All` forces fixed times, and `SingleValue` an interval if there are several.
+        let fixed = parse(FixedTimeRule::All)?;
+        let cron = if is_interval(&fixed) { parse(FixedTimeRule::SingleValue)? } else { fixed };
         // The search for a time ends with the year 5000. Leap years and weekdays have repeated within 40 years.
         match cron.find_next_occurrence(&jiff::civil::date(4950, 1, 1).at(0, 0, 0, 0), true) {
             Ok(_) => Ok(Expression { text: text.into(), cron: Arc::new(cron) }),
@@ -76,11 +83,25 @@ pub fn schedule_ambiguity(expression: &str) -> Option<String> {
     Expression::parse(expression).ok()?.ambiguity()
 }
 
+/// Returns whether the job follows the clock when daylight saving time changes, instead of running once for each time of day.
+///
+/// Vixie cron asks whether the minutes or the hours start with a star. We ask whether they could be written that way.
+fn is_interval(cron: &Cron) -> bool {
+    let is_star = |values: Vec<u16>, end: u16| match values[..] {
+        [0, step, _, ..] | [0, step @ 30] => values.into_iter().eq((0..end).step_by(step.into())),
+        // Any other pair, such as midnight and noon, is two fixed times.
+        _ => false,
+    };
+    let times = &cron.pattern;
+    is_star(times.seconds.values(), 60)
+        || is_star(times.minutes.values(), 60)
+        || is_star(times.hours.values(), 24)
+}
+
 /// Spells out what croner would refuse, or read differently from a crontab.
 fn translate(text: &str) -> String {
-    const MAXIMA: [u8; 6] = [59, 59, 23, 31, 12, 6];
     let mut fields: Vec<_> = text.split_whitespace().map(str::to_owned).collect();
-    for (field, max) in fields.iter_mut().rev().zip(MAXIMA.into_iter().rev()) {
+    for (field, max) in fields.iter_mut().rev().zip(FIELDS.iter().rev().map(|field| field.last)) {
         let with_range = |item: &str| match item.split_once('/') {
             Some((first, step)) if first.starts_with(char::is_alphanumeric) && !first.contains('-') => {
                 format!("{first}-{max}/{step}")
@@ -149,6 +170,29 @@ impl Warnings {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_refusal_names_the_field_and_a_spelling_that_works() {
+        for (template, given, field, advised) in [
+            ("0 9 * * _", "FRI-MON", "weekday", "FRI,SAT,SUN,MON"),
+            ("0 0 9 ? * _", "wed,6-1", "weekday", "wed,SAT,SUN,MON"),
+            ("0 9 1 * _", "+sat-mon", "weekday", "+SAT,SUN,MON"),
+            ("0 9 1 _ *", "NOV-FEB", "month", "NOV,DEC,JAN,FEB"),
+            ("0 9 _ * *", "28-3", "day of the month", "28-31,1-3"),
+            ("0 _ * * *", "22-2", "hour", "22-23,0-2"),
+            ("0 _ * * *", "23-0", "hour", "23-23,0-0"),
+            ("0 _ * * *", "21-4/2", "hour", "21,23,1,3"),
+            ("0 _ * * *", "22-2/0", "hour", "9-17"),
+            ("0 _ * * *", "24", "hour", "9-17"),
+            ("_ * * * * *", "60", "second", "*/15"),
+            ("0 9 * * _", "Montag", "weekday", "MON-FRI"),
+        ] {
+            let error = Expression::parse(&template.replace('_', given)).unwrap_err();
+            assert!(error.message().contains(&format!("the {field} field")), "{error}");
+            assert!(error.message().ends_with(&format!("{advised:?}")), "{error}");
+            Expression::parse(&template.replace('_', advised)).unwrap();
+        }
+    }
 
     #[test]
     fn only_expressions_that_quartz_or_spring_read_differently_get_advice() {

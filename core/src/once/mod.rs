@@ -7,13 +7,14 @@
 //! | `run.rs` | the turn to run the job, and its end |
 //! | `function.rs`, `serve.rs` | a function as the job, for one run or for all |
 //! | `status.rs` | the past and the next run |
-//! | `policy.rs`, `recurrence.rs`, `schedule.rs`, `expression.rs` | when a run is due |
+//! | `policy.rs`, `recurrence.rs`, `schedule.rs`, `expression.rs`, `fields.rs` | when a run is due |
 //! | `nodes.rs`, `record_node.rs` | the requests without the mutex, and the writes under it |
 //! | `record.rs`, `history.rs`, `adoptions.rs`, `key.rs` | what is stored |
 
 mod adoptions;
 mod begin;
 mod expression;
+mod fields;
 mod function;
 mod history;
 mod key;

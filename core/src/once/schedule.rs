@@ -157,6 +157,33 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn spellings_of_the_same_times_agree_when_the_clocks_change() {
+        let spellings: [(&[&str], _); 7] = [
+            (&["0 *", "0 */1", "0 0/1", "0 0-23", "0 0-11,12-23", "0 0 0/1"], [23, 25]),
+            (&["0 */2", "0 0/2", "0 0,2,4,6,8,10,12,14,16,18,20,22"], [11, 13]),
+            (&["* 1-3", "0-59 1-3", "0/1 1,2,3"], [120, 240]),
+            (&["*/15 1-3", "0,15,30,45 1-3"], [8, 16]),
+            (&["*/30 1-3", "0,30 1-3"], [4, 8]),
+            (&["30 2,14", "30 2/12"], [2, 2]),
+            (&["0 2", "0 2-3/2"], [1, 1]),
+        ];
+        let days =
+            [("2027-03-28T00:00+01", "2027-03-29T00:00+02"), ("2027-10-31T00:00+02", "2027-11-01T00:00+01")];
+        for (spellings, expected) in spellings {
+            for spelling in spellings {
+                let schedule = Schedule::decode(&format!("Europe/Berlin {spelling} * * *")).unwrap();
+                let runs = days.map(|(start, end)| {
+                    let times =
+                        std::iter::successors(schedule.next(at(start) - 1), |time| schedule.next(*time));
+                    times.take_while(|time| *time < at(end)).count()
+                });
+                assert_eq!(runs, expected, "{spelling}");
+            }
+        }
+        assert_eq!(Schedule::decode("UTC 0 0/1 * * *").unwrap().encode(), "UTC 0 0-23/1 * * *");
+    }
+
+    #[test]
     fn zones_are_known_on_a_system_without_their_rules() {
         let zone = Zone::named_in("/nonexistent", "Europe/Berlin").unwrap();
         let schedule = Schedule { expression: Expression::parse("0 2 1 * *").unwrap(), zone };
@@ -170,10 +197,10 @@ pub(super) mod tests {
             ("", "must be minute"),
             ("0 2 * *", "must be minute"),
             ("0 0 2 * * * 2027", "must be minute"),
-            ("60 * * * *", "must be minute"),
-            ("*/0 * * * *", "must be minute"),
-            ("0 2 * * * ./report", "must be minute"),
-            ("ß ü 路 * *", "must be minute"),
+            ("60 * * * *", "the minute field"),
+            ("*/0 * * * *", "the minute field"),
+            ("0 2 * * * ./report", "the weekday field"),
+            ("ß ü 路 * *", "the minute field"),
             ("@reboot", "not supported"),
             ("0 0 30 2 *", "no day"),
             (long.as_str(), "1000 bytes"),
