@@ -55,3 +55,19 @@ def test_degraded_decisions_are_visible(proxied: Proxied, caplog: pytest.LogCapt
     assert eventually(lambda: "node=/misses" in caplog.text)
     assert caplog.text.count("on_unreachable decided") == 2
     proxied.proxy.refuse(False)
+
+
+def test_two_limits_on_one_path_get_one_warning(client: Client, caplog: pytest.LogCaptureFixture) -> None:
+    def use(path: str, **limit: int) -> None:
+        client.rate_limiter(path, **limit).try_acquire(timeout=TIMEOUT)
+
+    use("/same", permits=5, per=60)
+    use("/same", permits=5, per=60, burst=5)
+    use("/same")
+    for path in ("/users/7", "/users/7", "/users/8"):
+        use(path, permits=3, per=60)
+        use(path, permits=100, per=1)
+    use("/other", permits=8, per=60)
+    use("/other", permits=9, per=60)
+    assert eventually(lambda: "node=/other" in caplog.text)
+    assert re.findall(r"use two paths.*node=([/\w]+)", caplog.text) == ["/users/7", "/other"]

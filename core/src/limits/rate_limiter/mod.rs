@@ -84,7 +84,8 @@ pub(crate) use shared::{describe, expiry};
 /// **Changes.** The limit is stored in the node. If clients give different ones, that of the client which connected last applies to
 /// all, so a new version of a program brings its limit with it while old processes still run. These log a warning, and
 /// [`Decision::limit`] tells the limit in force. A client that asks for permits through a new handle with another limit counts as
-/// connected at that moment. A limit lapses when no client has asked for permits with it for 20 seconds, so that of a removed canary
+/// connected at that moment, and logs a warning: two limits need two paths.
+/// A limit lapses when no client has asked for permits with it for 20 seconds, so that of a removed canary
 /// does not stay. [`update`](RateLimiter::update) sets a limit for all clients, whatever their programs give.
 ///
 /// # Examples
@@ -369,8 +370,8 @@ impl RateLimiter {
         enter: impl FnOnce(Arc<Driver>, Arc<Context>, Deadline) -> Result<Answer<T>> + Send + 'static,
     ) -> Op<T> {
         let (choice, otherwise) = (self.on_unreachable, self.degraded(otherwise));
-        if let Ok((_, driver, limit)) = self.driver() {
-            self.offered.get_or_init(|| driver.offer(limit, self.prefers_stored));
+        if let Ok((context, driver, limit)) = self.driver() {
+            self.offered.get_or_init(|| driver.offer(context, limit, self.prefers_stored));
         }
         self.start(permits, move |driver, context, deadline, _| {
             let answer = enter(driver.clone(), context.clone(), deadline);

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use super::caller::{Caller, Verdict};
+use super::collisions::Collisions;
 use super::scheduler::{IdleState, Now, Scheduler, Step, Wake};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
@@ -59,10 +60,13 @@ impl Driver {
     }
 
     /// Makes the limit of a handle that of this client, or only its fallback.
-    pub(crate) fn offer(&self, limit: Limit, is_fallback: bool) {
-        match is_fallback {
-            true => self.scheduler.lock().set_fallback(limit),
-            false => self.scheduler.lock().set_offer(limit, BootInstant::now()),
+    pub(crate) fn offer(&self, context: &Context, limit: Limit, is_fallback: bool) {
+        if is_fallback {
+            return self.scheduler.lock().set_fallback(limit);
+        }
+        let replaced = self.scheduler.lock().set_offer(limit, BootInstant::now());
+        if let Some(replaced) = replaced {
+            context.shared::<Collisions>().warn(&self.path, replaced, limit);
         }
     }
 

@@ -1,6 +1,7 @@
 //! One client's side of a rate limiter: its callers, the permits that it has, and the task that asks for more.
 
 mod caller;
+mod collisions;
 mod driver;
 mod drivers;
 mod permit_cache;

@@ -151,20 +151,21 @@ impl Scheduler {
         if permits > max { Err(self.too_many(permits, max)) } else { Ok(()) }
     }
 
-    /// Offers this limit from now on. If the client has offered another one, it counts as made `now`.
-    pub(super) fn set_offer(&mut self, limit: Limit, now: BootInstant) {
+    /// Offers this limit from now on. If the client has offered another one, it returns that, and this one counts as made `now`.
+    pub(super) fn set_offer(&mut self, limit: Limit, now: BootInstant) -> Option<Limit> {
         let before = self.offer().map(|offer| offer.limit);
         if before == Some(limit) {
-            return;
+            return None;
         }
         if before.is_none() && self.last_known.is_none() {
             self.set_limit(limit);
         }
-        let is_other = before.is_some_and(|before| !before.is_same(&limit));
-        self.offer = Offer { limit, made: if is_other { now } else { self.offer.made } };
+        let replaced = before.filter(|before| !before.is_same(&limit));
+        self.offer = Offer { limit, made: if replaced.is_some() { now } else { self.offer.made } };
         self.has_offered = true;
         // Only the node tells whether it is in force.
         self.last_known = None;
+        replaced
     }
 
     /// Sets the limit for a node that has none, unless this client makes an offer.
