@@ -61,7 +61,7 @@ export interface Decision {
   readonly degraded: boolean
   /**
    * Returns `RateLimit-Limit`, `RateLimit-Remaining`, `RateLimit-Reset` and, if refused, `Retry-After`. Times are rounded up to
-   * whole seconds. A degraded decision has no `RateLimit` headers.
+   * whole seconds, and are equal in a refusal. A degraded decision has no `RateLimit` headers.
    */
   headers(): Record<string, string>
 }
@@ -71,8 +71,8 @@ function withHeaders(decision: Omit<Decision, 'headers'>): Decision {
   const headers: Decision['headers'] = () => ({
     ...(!decision.degraded && {
       'RateLimit-Limit': String(decision.limit),
-      'RateLimit-Remaining': String(decision.remaining),
-      'RateLimit-Reset': seconds(decision.resetAfter),
+      'RateLimit-Remaining': String(Math.min(decision.remaining, decision.limit)),
+      'RateLimit-Reset': seconds(decision.allowed ? decision.resetAfter : decision.retryAfter),
     }),
     ...(!decision.allowed && { 'Retry-After': seconds(decision.retryAfter) }),
   })

@@ -37,3 +37,14 @@ scenario('a decision has headers, and remains plain data', async ({ client }) =>
   const degraded = await offline.rateLimiter('/limit', { permits: 1, onUnreachable: 'deny' }).check({ timeout: 10 })
   assert.deepEqual(degraded.headers(), { 'Retry-After': '1' })
 })
+
+scenario('the headers of a decision agree with each other', async ({ client }) => {
+  const own = await client()
+  const large = own.rateLimiter('/large', { permits: 2, per: 3_600_000, burst: 10 })
+  assert.equal((await large.check({ timeout: TIMEOUT })).headers()['RateLimit-Remaining'], '2')
+
+  const small = own.rateLimiter('/small', { permits: 2, per: 3_600_000, burst: 1 })
+  await small.check({ timeout: TIMEOUT })
+  const refused = (await small.check({ timeout: TIMEOUT })).headers()
+  assert.equal(refused['RateLimit-Reset'], refused['Retry-After'])
+})

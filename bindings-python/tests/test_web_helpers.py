@@ -26,7 +26,9 @@ def test_a_bad_key_is_refused(key):
 def test_headers_have_whole_seconds_and_no_guesses():
     limits = {"RateLimit-Limit": "5", "RateLimit-Remaining": "2", "RateLimit-Reset": "60"}
     assert zkcoord.Decision(True, 5, 2, 0, 59.1, 60).headers() == limits
-    assert zkcoord.Decision(False, 5, 2, 0.001, 60, 60).headers() == {**limits, "Retry-After": "1"}
+    assert zkcoord.Decision(True, 5, 49, 0, 60, 60).headers() == {**limits, "RateLimit-Remaining": "5"}
+    refused = {**limits, "RateLimit-Reset": "1", "Retry-After": "1"}
+    assert zkcoord.Decision(False, 5, 2, 0.001, 60, 60).headers() == refused
     assert zkcoord.Decision(True, 5, 0, 0, 0, 60, degraded=True).headers() == {}
     assert zkcoord.Decision(False, 5, 0, 1, 1, 60, degraded=True).headers() == {"Retry-After": "1"}
 

@@ -39,13 +39,15 @@ class Decision:
     def headers(self) -> dict[str, str]:
         """Returns ``RateLimit-Limit``, ``RateLimit-Remaining``, ``RateLimit-Reset`` and, if refused, ``Retry-After``.
 
-        Times are rounded up to whole seconds. A degraded decision has no ``RateLimit`` headers.
+        Times are rounded up to whole seconds, and are equal in a refusal.
+        A degraded decision has no ``RateLimit`` headers.
         """
         headers = {}
         if not self.degraded:
             headers["RateLimit-Limit"] = str(self.limit)
-            headers["RateLimit-Remaining"] = str(self.remaining)
-            headers["RateLimit-Reset"] = str(math.ceil(self.reset_after))
+            headers["RateLimit-Remaining"] = str(min(self.remaining, self.limit))
+            reset = self.reset_after if self.allowed else self.retry_after
+            headers["RateLimit-Reset"] = str(math.ceil(reset))
         if not self.allowed:
             headers["Retry-After"] = str(math.ceil(self.retry_after))
         return headers

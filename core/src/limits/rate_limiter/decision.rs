@@ -12,7 +12,7 @@ const UNKNOWN_RETRY: Duration = Duration::from_secs(1);
 
 /// The answer of [`RateLimiter::check`](crate::RateLimiter::check) and [`RateLimiter::peek`](crate::RateLimiter::peek), with what
 /// HTTP servers put into the headers `Retry-After`, `RateLimit-Limit`, `RateLimit-Remaining` and `RateLimit-Reset`. These are whole
-/// seconds: round up.
+/// seconds: round up. For a refusal, send `retry_after` as both times, and never send more remaining permits than `limit`.
 ///
 /// The numbers are those of the node when this client last saw it, at most a few seconds ago, and after its own calls.
 ///

@@ -138,16 +138,22 @@ impl Scheduler {
         };
         let held = self.held(now);
         let free = if self.waiters.is_empty() { known.free_at(leader.earliest) } else { 0 };
+        let (most, retry_after) = match allowed {
+            true => (self.limit.burst, Duration::ZERO),
+            // Permits may have become free since the refusal.
+            false => (
+                self.limit.burst.min(permits - 1),
+                after(known.free_from(permits.saturating_sub(held))).max(MIN_RETRY),
+            ),
+        };
         Decision {
             allowed,
             limit: self.limit.permits,
             per: self.limit.per(),
-            remaining: (held + free).min(self.limit.burst),
-            retry_after: match allowed {
-                true => Duration::ZERO,
-                false => after(known.free_from(permits.saturating_sub(held))).max(MIN_RETRY),
-            },
-            reset_after: known.idle_from().map_or(Duration::ZERO, after),
+            remaining: (held + free).min(most),
+            retry_after,
+            // The windows do not count the far end of the queue.
+            reset_after: known.idle_from().map_or(Duration::ZERO, after).max(retry_after),
             degraded: false,
         }
     }

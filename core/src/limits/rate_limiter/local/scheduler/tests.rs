@@ -385,3 +385,12 @@ fn a_slot_is_void_after_a_limit_was_changed_and_changed_back() {
     }
     assert_eq!((granted(&mut overtaking), granted(&mut waiting)), (Some(true), None));
 }
+
+#[test]
+fn the_numbers_of_a_refusal_agree_with_it() {
+    let mut simulation = Simulation::new(1);
+    simulation.call(1, WaitLimit::None);
+    simulation.run_at(1100);
+    let refusal = simulation.scheduler.decision(1, false, simulation.now());
+    assert!(refusal.remaining == 0 && refusal.retry_after <= refusal.reset_after, "{refusal:?}");
+}
