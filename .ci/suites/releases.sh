@@ -34,9 +34,9 @@ prepare_rust() {
     mapfile -t crates < <(sed -nE 's#.*"([^"]*/lib(\w+)-[0-9a-f]+)\.rmeta".*#--extern=\2=\1.rlib#p' "$artifacts" | sort -u -t = -k 2,2)
 }
 
-# rust_compiles FILE OPTION...
+# [crate=FOLDER] rust_compiles FILE OPTION...
 rust_compiles() {
-    CARGO=cargo CARGO_MANIFEST_DIR=$sources/core CARGO_PKG_VERSION=0.0.0 CARGO_TARGET_TMPDIR=$sources \
+    CARGO=cargo CARGO_MANIFEST_DIR=$sources/${crate:-core} CARGO_PKG_VERSION=0.0.0 CARGO_TARGET_TMPDIR=$sources \
         nice rustc --edition 2024 --cap-lints allow --cfg 'feature="tls"' -L "$libraries/deps" "${crates[@]}" "$@"
 }
 
@@ -187,7 +187,7 @@ check_rust_tests() {
     local crates=("${crates[@]}") programs=$sources/programs names=(core faults limits interop processes storm idle memory) name
     mkdir -p "$programs"/{deps,examples} "$sources/.build"
     ln -sfn "$PWD"/.build/{bin,debian,jars,venv,zookeeper,zookeeper.jsa} "$sources/.build"
-    rust_compiles "$sources/tests/kit/src/lib.rs" --crate-type lib --crate-name zkcoord_testkit -o "$programs/libkit.rlib"
+    crate=tests/kit rust_compiles "$sources/tests/kit/src/lib.rs" --crate-type lib --crate-name zkcoord_testkit -o "$programs/libkit.rlib"
     crates=("${crates[@]/#--extern=zkcoord_testkit=*/--extern=zkcoord_testkit=$programs/libkit.rlib}")
     rust_compiles "$sources/core/tests/support/programs/main.rs" -o "$programs/examples/test-program"
     rust_compiles "$sources/examples/lock.rs" -o "$programs/examples/lock"
