@@ -1,4 +1,4 @@
-"""Checks that a release and this build share a rate limiter, a counter and a lock, as in a rolling upgrade.
+"""Checks that a release and this build share a rate limiter, a counter, a lock and a value, as in a rolling upgrade.
 
 zkcoord-testkit run -- python upgrade.py PACKAGES    PACKAGES is the folder with the release's built Python package
 """
@@ -62,3 +62,14 @@ with zkcoord.connect(HOSTS) as client:
         assert client.rate_limiter("/live").check(timeout=30).remaining == 200 - 2 * STAGE - 1
         with client.mutex("/lock"):
             assert released("client.mutex('/lock').try_acquire(timeout=30)") == "None"
+        # A fixture cannot hold a placeholder, which only its stat tells from an empty value.
+        released("client.mutex('/order/lock').acquire().release()")
+        for path in ("/lock", "/order/lock"):
+            value, theirs = client.value(path), f"client.value({path!r})"
+            value.set(b"first")
+            assert released(f"{theirs}.delete()") == "True"
+            assert value.get() is None
+            value.set(b"second")
+            assert released(f"{theirs}.get().data") == "b'second'"
+            assert value.delete()
+            assert released(f"{theirs}.get()") == "None"
