@@ -6,7 +6,7 @@ import threading
 
 import pytest
 import zkcoord
-from conftest import REFUSING, Sandbox
+from conftest import REFUSING, Sandbox, eventually
 from zkcoord import Client
 from zkcoord_command import Ran, call
 from zkcoord_testkit import Kit
@@ -147,3 +147,38 @@ def test_the_session_timeout_that_survives_a_silent_leader_is_named(kit: Kit) ->
         )
     assert (short["failover"]["status"], enough["failover"]["status"]) == ("warn", "ok")
     assert "session timeout of 24 s" in short["failover"]["advice"]
+
+
+@pytest.mark.slow
+@pytest.mark.unix("pausing a server")
+def test_a_server_that_is_frozen_or_has_no_quorum_is_named(kit: Kit) -> None:
+    with kit.zookeeper(nodes=3, tick_ms=2000) as servers:
+        leader = servers.leader()
+        frozen, last = (node for node in range(3) if node != leader)
+        servers.pause(frozen)
+        ran = call(None, "--hosts", servers.hosts, "doctor", "/lock")
+        assert ran.code == 0
+        assert f"warn  server       {servers.host(frozen)} is silent" in ran.out
+        assert "warn  ensemble     2 of 3 addresses" in ran.out
+        servers.kill(frozen)
+        servers.kill(leader)
+        assert eventually(lambda: servers.mode(last) is None)
+        ran = call(None, "--hosts", servers.hosts, "--connect-timeout", "0.2", "doctor", "/lock")
+        assert ran.code == 1
+        assert f"warn  server       {servers.host(last)} serves no requests: it has no quorum" in ran.out
+        assert not any(line.startswith("ok") for line in ran.out.splitlines())
+
+
+@pytest.mark.parametrize("response", [b"", b"HTTP/1.1 400 Bad Request\r\n", b"Mode: read-only\n"])
+def test_an_address_that_shows_no_quorum_is_named(response: bytes) -> None:
+    def answer(connection: socket.socket, *_: object) -> None:
+        if connection.recv(4096) == b"srvr":
+            connection.sendall(response)
+
+    with socketserver.TCPServer(("127.0.0.1", 0), answer) as server:
+        server.socket.listen(32)
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        address = f"127.0.0.1:{server.server_address[1]}"
+        ran = call(None, "--hosts", f"{address},{REFUSING}", "--connect-timeout", "0.1", "doctor", "/lock")
+        server.shutdown()
+    assert any(line.startswith("warn") and address in line for line in ran.out.splitlines())

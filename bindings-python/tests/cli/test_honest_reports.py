@@ -3,6 +3,7 @@
 import pytest
 from conftest import Sandbox
 from kazoo.client import KazooClient
+from zkcoord import Client
 from zkcoord_command import call
 
 READS = [
@@ -60,3 +61,27 @@ def test_doctor_warns_of_many_empty_directories(sandbox: Sandbox, monkeypatch, d
         kazoo.close()
     report = call(sandbox, "doctor", "/orders/99/lock").out
     assert ("about 30 nodes in /orders" in report and "maxPerMinute" in report) == warns
+
+
+@pytest.mark.parametrize(
+    ("command", "code"),
+    [("inspect", 0), ("once --status", 1), ("once --status --key a", 1), ("once --status --every 1d", 1)],
+)
+def test_a_missing_path_is_told_from_an_idle_one(sandbox: Sandbox, command: str, code: int) -> None:
+    sandbox.observer.create_all(sandbox.root + "/idle")
+    for path, missing in (("/idle", False), ("/typo", True)):
+        ran = call(sandbox, *command.split(), path)
+        assert (ran.code, "does not exist" in ran.out, ran.err) == (code, missing, "")
+        assert call(sandbox, *command.split(), "--json", path).json().get("missing", False) is missing
+
+
+def test_a_job_with_keys_is_not_overdue(sandbox: Sandbox, client: Client) -> None:
+    for key in ("a", "b/c"):
+        client.once("/job", key=key).run(lambda: None)
+    status = ["once", "--status", "/job"]
+    ran, found = call(sandbox, *status), call(sandbox, *status, "--json").json()
+    assert (ran.code, "pass --key" in ran.out, found["overdue"], found["keys"]) == (0, True, False, 2)
+    assert [call(sandbox, *status, more).code for more in ("--key=a", "--key=new", "--every=1d")] == [0, 1, 1]
+    with pytest.raises(ZeroDivisionError):
+        client.once("/job").run(lambda: 1 / 0)
+    assert call(sandbox, *status).code == 1

@@ -11,6 +11,7 @@ KEYS = {"node", "identity", "session_id", "role", "mode", "library", "waiting_si
 
 
 def test_an_empty_queue_is_listed(sandbox: Sandbox) -> None:
+    sandbox.observer.create_all(sandbox.root + "/lock")
     assert call(sandbox, "inspect", "/lock") == (0, "/lock\nnobody holds it or waits for it\n", "")
     empty = {"path": "/lock", "contenders": [], "warnings": []}
     assert call(sandbox, "inspect", "--json", "/lock").json() == empty

@@ -161,32 +161,41 @@ def _check_servers(servers: list[Server]) -> Iterator[Check]:
         yield Check("version", "warn", message, "upgrade to 3.9.4 or later")
     modes = sorted({server.mode for server in answering if server.mode})
     # A server reports these modes only while it has a leader, which a balancer may never show.
-    has_quorum = not {"leader", "follower", "observer"}.isdisjoint(modes)
-    if "standalone" in modes and has_quorum:
+    in_quorum = {server.name for server in servers if server.mode in ("leader", "follower", "observer")}
+    if "standalone" in modes and in_quorum:
         message = "a standalone server answers beside the ensemble: new clients there acquire locks that others hold"
         yield Check("ensemble", "fail", message, "take it out of rotation until it has joined the ensemble")
     elif "standalone" in modes:
         message = "a standalone server: without it no lock can be acquired, and its disk is the only copy"
         yield Check("ensemble", "warn", message, "run three or five servers in production")
-    elif modes and all(server.mode for server in servers) and not has_quorum:
+    elif modes and all(server.mode for server in servers) and not in_quorum:
         advice = "check whether more than half of the ensemble is running"
         yield Check("ensemble", "fail", "no server is the leader", advice)
     elif modes:
-        reached = {server.name for server in answering}
-        message = f"{len(reached)} of {len(names)} addresses answer: {', '.join(modes)}"
-        yield Check("ensemble", "ok", message)
+        message = f"{len(in_quorum)} of {len(names)} addresses report a quorum"
+        if others := [name for name in names if name not in in_quorum]:
+            advice = "restore those servers before you restart any other"
+            yield Check("ensemble", "warn", f"{message}; missing: {', '.join(others)}", advice)
+        else:
+            yield Check("ensemble", "ok", f"{message}: {', '.join(modes)}")
 
 
 def _check_address(samples: list[Server], *, any_answers: bool) -> Check:
-    name, errors = samples[0].name, [server.error for server in samples if server.error]
-    found = {f"{it.mode or 'it does not report its mode'}{_version(it)}" for it in samples if not it.error}
-    if not found:
+    name = samples[0].name
+    if all(server.error for server in samples):
         advice = "start it, or remove it from --hosts; if it runs, check firewalls"
-        return Check("server", "warn" if any_answers else "fail", f"{name}: {errors[0]}", advice)
+        return Check("server", "warn" if any_answers else "fail", f"{name}: {samples[0].error}", advice)
+    found = {f"{server.mode}{_version(server)}" for server in samples if server.mode}
+    if not found:
+        # Not a failure: a proxy may drop srvr and still pass sessions, which step 2 finds out.
+        problem = next(server.problem for server in samples if server.problem)
+        return Check(
+            "server", "warn", f"{name} {problem}", "check its log, and whether it can reach the other servers"
+        )
     message = f"{name} answers: {'; '.join(sorted(found))}"
-    if not errors and len({server.mode is None for server in samples}) == 1:
+    failed = sum(server.mode is None for server in samples)
+    if not failed:
         return Check("server", "ok", message)
-    failed = len(errors) or sum(server.mode is None for server in samples)
     advice = "if the address leads to several servers, check each of them; otherwise check maxClientCnxns"
     return Check("server", "warn", f"{message}; {failed} of {len(samples)} connections failed", advice)
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 import argparse
 import time
 
-from zkcoord.cli import exit_codes, options, queues
+from zkcoord.cli import exit_codes, kinds, options, queues
 from zkcoord.cli.console import Console, printable
+from zkcoord.client import Client
 from zkcoord.contender import Contender, Queue
 from zkcoord.errors import AcquireTimeout, BadData, ConnectionLost, SessionExpired
 
@@ -50,35 +51,47 @@ def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
     with options.session(given, out) as client:
         if not given.watch:
-            queue = queues.read(client, given.path, given.timeout)
-            out.result(_as_json(given.path, queue), _as_text(given.path, queue, out))
+            queue, missing = _read(given, client)
+            out.result(_as_json(given.path, queue, missing), _as_text(given.path, queue, missing, out))
             return exit_codes.OK
         shown: object = None
         while True:
             try:
-                queue = queues.read(client, given.path, given.timeout)
+                queue, missing = _read(given, client)
             except BadData:
                 if shown is None:
                     raise
-                queue = Queue()  # the lock is free, which leaves only the data at its path
+                queue, missing = Queue(), False  # the lock is free, which leaves only the data at its path
             except (AcquireTimeout, ConnectionLost, SessionExpired) as error:
                 out.event("unanswered", str(error), code=error.code)
                 time.sleep(given.interval)
                 continue
             if shown != (list(queue), queue.warnings):
                 shown = (list(queue), queue.warnings)
-                out.result(_as_json(given.path, queue), out.clear_screen() + _as_text(given.path, queue, out))
+                text = out.clear_screen() + _as_text(given.path, queue, missing, out)
+                out.result(_as_json(given.path, queue, missing), text)
             time.sleep(given.interval)
 
 
-def _as_json(path: str, queue: Queue) -> dict[str, object]:
-    return {"path": path, "contenders": list(map(queues.as_json, queue)), "warnings": queue.warnings}
+def _read(given: argparse.Namespace, client: Client) -> tuple[Queue, bool]:
+    """Returns the queue, and whether its path is missing."""
+    queue = queues.read(client, given.path, given.timeout)
+    return queue, not queue and kinds.is_missing(client, given.path, given.timeout)
 
 
-def _as_text(path: str, queue: Queue, out: Console) -> str:
+def _as_json(path: str, queue: Queue, missing: bool) -> dict[str, object]:
+    contenders = list(map(queues.as_json, queue))
+    # Not a warning, on which scripts may alert: the servers delete the directory of every idle lock.
+    extra = {"missing": True} if missing else {}
+    return {"path": path, "contenders": contenders, "warnings": queue.warnings, **extra}
+
+
+def _as_text(path: str, queue: Queue, missing: bool, out: Console) -> str:
     lines = [out.style(path, "bold")]
     if not queue:
         lines.append("nobody holds it or waits for it")
+    if missing:
+        lines.append("the path does not exist: it is misspelled, or the lock has not been used lately")
     rows = [_row(each) for each in queue]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for each, row in zip(queue, rows, strict=True):

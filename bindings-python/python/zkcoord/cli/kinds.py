@@ -42,6 +42,13 @@ def at(client: Client, path: str, timeout: float | None) -> list[ObjectInfo]:
     ]
 
 
+def is_missing(client: Client, path: str, timeout: float | None) -> bool:
+    """Returns whether there is no node at the path."""
+    node = client.value(path)
+    # A deleted value reads as missing, even while its node is the directory of something else.
+    return node.get(timeout=timeout) is None and not node.children(timeout=timeout)
+
+
 def expect(found: list[ObjectInfo], noun: str, kinds: Collection[str]) -> ObjectInfo | None:
     """Returns the object that has one of these kinds, or ``None`` if the path is vacant.
 

@@ -213,10 +213,26 @@ def _administer(given: argparse.Namespace, out: Console) -> int:
                 raise
             out.error("NOT_FOUND", f"{given.path} has never run")
             return exit_codes.PROBLEMS_FOUND
-    fields = dataclasses.asdict(status)
+        return _print_status(given, client, out, status, timeout)
+
+
+def _print_status(
+    given: argparse.Namespace, client: Client, out: Console, status: JobStatus, timeout: float
+) -> int:
+    text, fields = _describe(status, out), dataclasses.asdict(status)
+    if status.by is None:  # no run is recorded, so say why if the ACL lets us find out
+        with suppress(NotAuthorized):
+            if kinds.is_missing(client, given.path, timeout):
+                fields.update(missing=True)
+                text = f"{given.path} does not exist: it is misspelled, or no run is recorded\n{text}"
+            elif given.key is None and status.next_due is None:
+                names = client.value(given.path).children(timeout=timeout)
+                if keys := sum(bool(kinds.JOB_KEY.match(f"/{name}")) for name in names):
+                    fields.update(keys=keys, overdue=False)
+                    text = f"{given.path} has a status for each key: pass --key, or list them with zkcoord ls"
     times = {name: value.isoformat() for name, value in fields.items() if isinstance(value, datetime)}
-    out.result({"path": given.path, **fields, **times}, _describe(status, out))
-    return exit_codes.PROBLEMS_FOUND if status.overdue else exit_codes.OK
+    out.result({"path": given.path, **fields, **times}, text)
+    return exit_codes.PROBLEMS_FOUND if fields["overdue"] else exit_codes.OK
 
 
 def _forget(given: argparse.Namespace, client: Client, out: Console, timeout: float) -> None:

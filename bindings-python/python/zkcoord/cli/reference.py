@@ -119,6 +119,10 @@ once --status, where all but path, running and overdue may be null:
    "last_failure": null, "duration": 5.4, "by": "web-2:4711", "running":
    false, "next_due": "2026-02-01T00:00:00+00:00", "overdue": false}
 
+inspect and once --status add "missing": true if the path does not exist. For
+a job that has only runs with keys, once --status without --key adds their
+number as keys; the other fields then say nothing about those runs.
+
 limit, with times in seconds, and with null for all numbers while the limiter
 is not in use:
 

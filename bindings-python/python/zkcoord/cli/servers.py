@@ -11,6 +11,11 @@ from zkcoord.tls import Tls
 
 _PORT = 2181
 _HOST = r"(?:\[([\w:.%]+)\]|([\w.-]+))"
+_NO_QUORUM = "serves no requests: it has no quorum, or is still starting"
+
+
+class _NoAnswer(Exception):
+    """The server accepted the connection, but nothing was received from it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,7 +24,8 @@ class Server:
 
     Attributes:
         name: Its address.
-        error: The reason why it does not answer; ``None`` if it does.
+        error: The reason why the connection failed; ``None`` if it did not.
+        problem: The reason why a server that accepted the connection reported no mode.
         mode: ``"leader"``, ``"follower"``, ``"standalone"``...; ``None`` if it does not report it.
         version: The version, like ``"3.8.0"``; ``None`` if it does not report it.
         is_keeper: Whether it calls itself ClickHouse Keeper.
@@ -28,6 +34,7 @@ class Server:
 
     name: str
     error: str | None = None
+    problem: str | None = None
     mode: str | None = None
     version: str | None = None
     is_keeper: bool = False
@@ -52,18 +59,25 @@ def ask(address: tuple[str, int], timeout: float, tls: Tls | None = None) -> Ser
     name = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
     try:
         answer = _send(b"srvr", address, timeout, tls)
+    except _NoAnswer as reason:
+        return Server(name, problem=str(reason))
     except (OSError, OverflowError, UnicodeError) as error:
         return Server(name, error=str(getattr(error, "strerror", None) or error))
     mode, version = _find(r"^Mode: (\S+)", answer), _find(r"version: v?([\d.]+\d)", answer)
     sync_limit = _sync_limit(address, timeout, tls) if mode in ("leader", "follower") else None
     is_keeper = "ClickHouse Keeper" in answer
-    return Server(name, mode=mode, version=version, is_keeper=is_keeper, sync_limit=sync_limit)
+    problem = (
+        None if mode else _NO_QUORUM if "not currently serving" in answer else "does not report its mode"
+    )
+    return Server(
+        name, problem=problem, mode=mode, version=version, is_keeper=is_keeper, sync_limit=sync_limit
+    )
 
 
 def _sync_limit(address: tuple[str, int], timeout: float, tls: Tls | None) -> float | None:
     try:
         settings = _send(b"conf", address, timeout, tls)
-    except OSError:
+    except (OSError, _NoAnswer):
         return None
     tick, ticks = (_find(rf"^{name}=(\d{{1,9}})$", settings) for name in ("tickTime", "syncLimit"))
     return int(tick) * int(ticks) / 1000 if tick and ticks else None
@@ -76,7 +90,7 @@ def _send(command: bytes, address: tuple[str, int], timeout: float, tls: Tls | N
         if context := _context(tls):
             with context.wrap_socket(connection, server_hostname=address[0]) as encrypted:
                 return _answer(command, encrypted)
-    return ""
+    raise _NoAnswer("was not checked, because Python cannot read the TLS files")
 
 
 def _context(tls: Tls) -> ssl.SSLContext | None:
@@ -95,14 +109,16 @@ def _context(tls: Tls) -> ssl.SSLContext | None:
 
 
 def _answer(command: bytes, connection: socket.socket) -> str:
-    """Returns the answer, which is empty if the server does not answer such commands, as a port that expects TLS."""
     received = b""
     try:
         connection.sendall(command)
         while len(received) < 65536 and (more := connection.recv(4096)):
             received += more
     except TimeoutError:
-        pass
+        if not received:
+            raise _NoAnswer("is silent: it is frozen or overloaded, or expects --tls") from None
+    if not received:
+        raise _NoAnswer("closes the connection without an answer")
     return received.decode(errors="replace")
 
 
