@@ -80,6 +80,14 @@ unix(scenario)('NestJS injects the client', async (context) => {
   assert.deepEqual(await context.children('/locks/orders/7'), [])
 })
 
+// Routes that both frameworks accept.
+const ROUTES = `console.error = () => {}
+app.get('/own', (_request, response) => void (response.hijack?.().raw ?? response).end('hello'))
+app.get('/denied', () => Promise.reject(Object.assign(new Error(), { statusCode: 403 })))
+app.get('/crash', () => Promise.reject(new Error()))
+app.get('/strict', (_request, response) => response.status(429).header('RateLimit-Remaining', '0').send())
+`
+
 for (const framework of ['Express', 'Fastify']) {
   const recipe = example(`middleware/${framework.toLowerCase()}_limit.mjs`)
 
@@ -99,6 +107,27 @@ for (const framework of ['Express', 'Fastify']) {
     child.kill('SIGTERM')
     assert.deepEqual(remaining, ['9', '8', '9', '9', '9'])
     assert.equal((await ended).code, 0)
+  })
+
+  unix(scenario)(`${framework} limits every kind of route, and ignores the caller's port`, async (context) => {
+    const code = recipe.replace('timeout: 500', 'timeout: 30_000').replace("app.get('/',", `${ROUTES}$&`)
+    await serve(write(`routes-${framework}.mjs`, code), context, async (address) => {
+      for (const [path, caller, status, remaining] of [
+        ['/own', '203.0.113.7', 200, '9'],
+        ['/denied', '203.0.113.7:4711', 403, '8'],
+        ['/crash', 'forged, 203.0.113.7:4712', 500, '7'],
+        ['/unknown', '203.0.113.7', 404, '6'],
+        ['/strict', '203.0.113.7', 429, '0'],
+        ['/', '2001:db8::7', 200, '9'],
+        ['/', '[2001:db8::7]:4711', 200, '8'],
+        ['/', '[2001:db8::7]', 200, '7'],
+        ['/', '2001:db8::8', 200, '9'],
+      ] as const) {
+        const response = await fetch(address + path, { headers: { connection: 'close', 'x-forwarded-for': caller } })
+        const seen = [response.status, response.headers.get('ratelimit-remaining')]
+        assert.deepEqual(seen, [status, remaining], `${path} from ${caller}`)
+      }
+    })
   })
 
   unix(scenario)(`${framework} starts and serves during an outage`, async (context) => {

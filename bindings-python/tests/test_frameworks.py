@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
@@ -257,7 +258,7 @@ def assert_limited(answer: Callable[[dict[str, str]], Any], is_proxy: bool) -> N
 def test_fastapi_limits_an_address(load: Callable[..., dict[str, Any]], peer: str, is_proxy: bool) -> None:
     from fastapi.testclient import TestClient
 
-    with TestClient(load("Depends(limited)")["app"], client=(peer, 1) if peer else None) as http:
+    with TestClient(load("add_middleware(limit)")["app"], client=(peer, 1) if peer else None) as http:
         assert_limited(lambda headers: http.get("/", headers=headers), is_proxy)
 
 
@@ -269,7 +270,7 @@ def test_fastapi_starts_and_serves_during_an_outage(
     monkeypatch.setenv("ZKCOORD_HOSTS", proxied.hosts)
     proxied.proxy.refuse()
     names: dict[str, Any] = {}
-    exec(recipe("python", "Depends(limited)"), names)
+    exec(recipe("python", "add_middleware(limit)"), names)
     with TestClient(names["app"]) as http:
         response = http.get("/")
         assert (response.json(), response.headers.get("RateLimit-Limit")) == ("hello", None)
@@ -303,3 +304,79 @@ def test_django_starts_and_serves_during_an_outage(proxied: Proxied, monkeypatch
     with names["client"]():
         response = names["limit"](lambda _: HttpResponse())(RequestFactory().get("/"))
     assert (response.status_code, response.get("RateLimit-Limit")) == (200, None)
+
+
+def assert_fits_an_application(get: Callable[..., Any]) -> None:
+    """Checks a server behind a proxy, whose routes succeed, refuse, crash, or have their own limit."""
+    answers = [get(path) for path in ("/own", "/denied", "/crash", "/unknown", "/strict")]
+    assert [each.status_code for each in answers] == [200, 403, 500, 404, 429]
+    assert [each.headers.get("RateLimit-Remaining") for each in answers] == ["9", "8", "7", "6", "0"]
+    for spellings in (
+        ["203.0.113.7", "203.0.113.7:4711", "forged, 203.0.113.7:4712"],
+        ["2001:db8::7", "[2001:db8::7]:4711", "[2001:db8::7]"],
+        ["2001:db8::8"] * 3,
+    ):
+        answers = [get("/own", headers={"X-Forwarded-For": caller}) for caller in spellings]
+        assert [each.headers["RateLimit-Remaining"] for each in answers] == ["9", "8", "7"]
+
+
+def test_fastapi_limits_every_kind_of_route(load: Callable[..., dict[str, Any]]) -> None:
+    from fastapi import HTTPException, Response
+    from fastapi.testclient import TestClient
+
+    def denied() -> None:
+        raise HTTPException(403)
+
+    app, reused = load("add_middleware(limit)")["app"], Response()
+    app.get("/own")(lambda: reused)
+    app.get("/denied")(denied)
+    app.get("/crash")(lambda: 1 / 0)
+    app.get("/strict")(lambda: Response(status_code=429, headers={"RateLimit-Remaining": "0"}))
+    with TestClient(app, client=("127.0.0.1", 1), raise_server_exceptions=False) as http:
+        assert_fits_an_application(http.get)
+
+
+def test_fastapi_counts_a_websocket_as_one_request(load: Callable[..., dict[str, Any]]) -> None:
+    from fastapi import WebSocket, WebSocketDisconnect
+    from fastapi.testclient import TestClient
+
+    async def echo(socket: WebSocket) -> None:
+        await socket.accept()
+        await socket.send_text(await socket.receive_text())
+
+    app = load("add_middleware(limit)")["app"]
+    app.websocket("/echo")(echo)
+    with TestClient(app) as http:
+        for _ in range(10):
+            with http.websocket_connect("/echo") as socket:
+                socket.send_text("hello")
+                assert socket.receive_text() == "hello"
+        with pytest.raises(WebSocketDisconnect), http.websocket_connect("/echo"):
+            pass
+
+
+@pytest.mark.usefixtures("django")
+def test_django_limits_every_kind_of_view(
+    load: Callable[..., dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    from django import setup, test
+    from django.core.exceptions import PermissionDenied
+    from django.http import HttpResponse, StreamingHttpResponse
+    from django.urls import path
+
+    def denied(_request: object) -> None:
+        raise PermissionDenied
+
+    site = ModuleType("shop")
+    vars(site).update(load("get_response"))
+    site.urlpatterns = [
+        path("own", lambda _: StreamingHttpResponse(["hello"])),
+        path("denied", denied),
+        path("crash", lambda _: 1 / 0),
+        path("strict", lambda _: HttpResponse(status=429, headers={"RateLimit-Remaining": "0"})),
+    ]
+    monkeypatch.setitem(sys.modules, "shop", site)
+    with test.override_settings(ROOT_URLCONF="shop", MIDDLEWARE=["shop.limit"], LOGGING_CONFIG=None):
+        setup()
+        assert_fits_an_application(test.Client(raise_request_exception=False).get)
+    site.client().close()

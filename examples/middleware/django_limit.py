@@ -1,5 +1,6 @@
 """Allows each address ten requests a minute across all hosts. See docs/frameworks.md."""
 
+import re
 from collections.abc import Callable
 
 import zkcoord
@@ -9,6 +10,8 @@ from django.http import HttpRequest, HttpResponse
 View = Callable[[HttpRequest], HttpResponse]
 
 PROXIES = {"", "127.0.0.1", "::1"}
+# Some proxies append the caller's port, as in 203.0.113.7:4711 or [2001:db8::7]:4711.
+WITH_PORT = re.compile(r"^(?:([\d.]+)|\[(.+)\])(?::\d+)?$")
 
 
 def client() -> zkcoord.Client:
@@ -17,17 +20,17 @@ def client() -> zkcoord.Client:
 
 
 def limit(get_response: View) -> View:
-    """Returns the middleware. Add this function to your MIDDLEWARE setting."""
+    """Returns the middleware. Add this function to your MIDDLEWARE setting, before any cache."""
 
     def middleware(request: HttpRequest) -> HttpResponse:
         address = request.META.get("REMOTE_ADDR", "")
         if address in PROXIES:
             address = request.headers.get("X-Forwarded-For", "").split(",")[-1].strip()
-        path = zkcoord.key_path("/limits/api", f"ip-{address}")
+        path = zkcoord.key_path("/limits/api", "ip-" + WITH_PORT.sub(r"\1\2", address))
         decision = client().rate_limiter(path, permits=10, per=60, on_unreachable="allow").check(timeout=0.5)
         response = get_response(request) if decision else HttpResponse("too many requests", status=429)
         for name, value in decision.headers().items():
-            response[name] = value
+            response.setdefault(name, value)  # a view with its own limit keeps its headers
         return response
 
     return middleware

@@ -4,14 +4,17 @@ import fastify from 'fastify'
 import { connect, keyPath } from 'zkcoord'
 
 const PROXIES = [undefined, '127.0.0.1', '::1', '::ffff:127.0.0.1']
+// Some proxies append the caller's port, as in 203.0.113.7:4711 or [2001:db8::7]:4711.
+const WITH_PORT = /^(?:([\d.]+)|\[(.+)\])(?::\d+)?$/
 const client = await connect(process.env.ZKCOORD_HOSTS ?? 'localhost:2181', { wait: false })
 
 const app = fastify({ trustProxy: (address, hop) => hop === 0 && PROXIES.includes(address) })
 app.addHook('onRequest', async (request, reply) => {
-  const path = keyPath('/limits/api', `ip-${request.ip}`)
+  const path = keyPath('/limits/api', `ip-${request.ip?.replace(WITH_PORT, '$1$2')}`)
   const limiter = client.rateLimiter(path, { permits: 10, per: 60_000, onUnreachable: 'allow' })
   const decision = await limiter.check({ timeout: 500 })
-  reply.headers(decision.headers())
+  // Unlike reply.headers(), this also covers a route that writes to reply.raw, such as an event stream.
+  for (const [name, value] of Object.entries(decision.headers())) reply.raw.setHeader(name, value)
   if (decision.allowed) return
   return reply.code(429).send('too many requests\n')
 })
