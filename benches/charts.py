@@ -211,11 +211,11 @@ def fleet(part: Result) -> str:
     labels = ("zkcoord", "Curator", "kazoo")
     lines = []
     for workload in part["workloads"]:
-        cells = {
-            row["label"]: ", ".join(f"{mean:.1f}" for mean in row["round_trips"]) for row in workload["rows"]
-        }
-        lines.append([workload["title"], *(cells.get(label, "") for label in labels)])
-    return table(["call", *labels], lines)
+        rows = by_label(workload)
+        for index, keys in enumerate(("returning", "mixed", "new")):
+            means = (f"{rows[label]['round_trips'][index]:.1f}" if label in rows else "" for label in labels)
+            lines.append([workload["title"], keys, *means])
+    return table(["call", "keys", *labels], lines)
 
 
 def setups(parts: dict[str, Result]) -> str:
@@ -263,22 +263,26 @@ def counts(part: Result) -> str:
 
 
 def origins(parts: dict[str, Result]) -> str:
-    """Returns the machine and its software, and a table of the parts that were measured on each commit."""
+    """Returns the machine and its software."""
     machines = dict.fromkeys(part["machine"] for part in parts.values())
     versions = dict.fromkeys(one for part in parts.values() for one in part["versions"].split(", "))
-    commits: dict[str, list[str]] = {}
-    for name, part in sorted(parts.items(), key=lambda item: item[1]["date"], reverse=True):
-        commits.setdefault(part["commit"], []).append(f"`{name}`")
     stolen = max(part.get("stolen", 0) for part in parts.values())
-    lines = [[commit, ", ".join(names)] for commit, names in commits.items()]
-    setup = f"- Machine: {'; '.join(machines)}; at most {stolen:.0%} steal time\n- Software: {', '.join(versions)}"
-    return f"{setup}\n\n{table(['commit', 'parts'], lines)}"
+    return f"- Machine: {'; '.join(machines)}; at most {stolen:.0%} steal time\n- Software: {', '.join(versions)}"
+
+
+def commits(parts: dict[str, Result]) -> str:
+    """Returns a table of the parts that were measured on each commit."""
+    measured: dict[str, list[str]] = {}
+    for name, part in sorted(parts.items(), key=lambda item: item[1]["date"], reverse=True):
+        measured.setdefault(part["commit"], []).append(f"`{name}`")
+    return table(["commit", "parts"], [[commit, ", ".join(names)] for commit, names in measured.items()])
 
 
 def page(text: str, parts: dict[str, Result]) -> str:
     """Returns the page with its tables filled in, each between a line `<!-- NAME -->` and `<!-- end -->`."""
     tables = {
         "origins": origins(parts),
+        "commits": commits(parts),
         "peers": peers([parts["locks"], parts["counters"]], PEERS),
         "paths": peers([parts["paths"]], ("Curator", "kazoo", "Redis, limits", "limit, record", "limit")),
         "fleet": fleet(parts["fleet"]),

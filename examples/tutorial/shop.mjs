@@ -37,7 +37,7 @@ export function pay(shop, order) {
     const receipt = claimed.receipt ?? (await shop.charge(order))
     return shop.sql(SAVE, receipt, order, guard.token).length ? receipt : null
   }
-  return shop.client.mutex(`/orders/${order}`).run(work, { timeout: shop.timeout })
+  return shop.client.mutex(`/locks/orders/${order}`).run(work, { timeout: shop.timeout })
 }
 
 /** Takes one of the user's permits. */

@@ -44,7 +44,7 @@ class Shop:
 
 def pay(shop: Shop, order: int) -> str | None:
     """Returns the order's receipt, or None if a later holder has taken over."""
-    with shop.client.mutex(f"/orders/{order}").acquire(timeout=shop.timeout) as guard:
+    with shop.client.mutex(f"/locks/orders/{order}").acquire(timeout=shop.timeout) as guard:
         claimed = shop.sql(CLAIM, order, guard.token)
         if not claimed:
             return None
