@@ -235,7 +235,9 @@ class Reader:
     def types(self, block: Block) -> bool:
         """Runs a command or builds a project, and runs the first program of the page with the result."""
         program = self.write_program(block.guide or TRIED_WITH.get(block.page, block.page))
-        code = block.code.replace("/path/to/", f"{self.home}/")
+        code = block.code.replace("REPOSITORY", "file:///path/to/zkcoord").replace(
+            "/path/to/", f"{self.home}/"
+        )
         if block.language == "toml":
             (self.project / "Cargo.toml").write_text(CARGO + code)
             return self.runs("cargo run")

@@ -3,9 +3,17 @@
 # documents refer to. Needs no server, and takes a few seconds. Prints `house: N passed, M failed` at the end.
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
-# Fails if a document tells its readers to install from a registry that does not have the package yet.
-claims_no_published_package() {
-    ! git grep -nE '(pip|npm|yarn|pnpm|cargo|uv) (install|i|add) (-[^ ]+ )*zkcoord\b' -- '*.md' '*.rs' '*.py' '*.ts' '*.toml' '*.json'
+# A registry keeps the README that was uploaded with a version.
+package_readmes_suit_registries() {
+    ! grep -nE 'file:///|not (published|on crates.io)' {core,bindings-python,bindings-node}/README.md
+}
+
+# Cargo packs only the crate's own folder.
+published_crates_have_the_licence() {
+    local manifest
+    for manifest in $(git grep -L '^publish = false' -- '*/Cargo.toml'); do
+        cmp LICENSE "${manifest%/*}/LICENSE" || return
+    done
 }
 
 check python3 .ci/api/parity.py --check
@@ -14,6 +22,7 @@ check python3 .ci/docs/names.py
 check python3 .ci/docs/guide.py --check
 check python3 .ci/api/troubleshooting.py --check
 check python3 benches/charts.py --check
-check claims_no_published_package
+check package_readmes_suit_registries
+check published_crates_have_the_licence
 
 finish house
