@@ -74,8 +74,8 @@ async fn count_empty(link: &Link, parent: &str, above: usize) -> Result<usize, F
 async fn is_empty(link: &Link, mut path: String) -> Result<bool, Fault> {
     loop {
         let entry = link.get(&path).await?;
-        if !entry.is_directory() || entry.children.count != 1 {
-            return Ok(entry.is_directory() && entry.children.count == 0);
+        if !entry.stat().is_directory() || entry.children.count != 1 {
+            return Ok(entry.stat().is_directory() && entry.children.count == 0);
         }
         let Some(name) = link.children(&path).await?.pop() else { return Ok(true) };
         path = format!("{path}/{name}");

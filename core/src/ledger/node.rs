@@ -112,7 +112,7 @@ impl<M: Model> Node<M> {
             czxid: Some(czxid),
             children: Some(children),
             may_be_container,
-            is_placeholder: entry.is_placeholder(),
+            is_placeholder: entry.stat().is_placeholder(),
         }
     }
 

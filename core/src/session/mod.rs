@@ -62,8 +62,8 @@ pub(crate) use lost_nodes::LossHandlers;
 pub use protocol::Acl;
 pub(crate) use protocol::limits::check_data;
 pub(crate) use protocol::{
-    Children, Created, Entry, Fault, Found, Listing, MultiFault, Names, NodeMode, Read, Refusal,
-    SharedListing, Watch, WatchEvent, Write, Written,
+    Children, Created, Entry, Fault, Found, Listing, MultiFault, Names, NodeAcl, NodeMode, Read, Refusal,
+    SharedListing, Stat, Watch, WatchEvent, Write, Written,
 };
 pub use state::State;
 pub(crate) use supervisor::Supervisor;

@@ -8,9 +8,9 @@ use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use futures_util::future::join3;
+use futures_util::future::join;
 
-use super::Node;
+use super::{Attempt, Node};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::{Deadline, Retry};
@@ -55,20 +55,12 @@ impl Call {
         self.read(|link| async move { link.get(self.path.as_str()).await }).await
     }
 
-    /// Returns the sorted names of the children as they are now, without placeholders and the one that keeps a container.
+    /// Returns the sorted names of the children as they are now, without the one that keeps a container.
     pub(super) async fn children(&self) -> Result<Vec<String>> {
         let list = |link: Arc<Connection>| async move {
             let fence = link.send_fence().await;
-            let path = self.path.as_str();
-            let (fenced, names, created) =
-                join3(fence.answer(), link.children(path), link.next_number(path)).await;
-            let mut names = fenced.and(names)?;
-            // Otherwise no child was ever deleted.
-            if created? != u32::try_from(names.len()).ok() {
-                let mut are_placeholders = link.are_placeholders(path, &names).await?.into_iter();
-                names.retain(|_| are_placeholders.next() == Some(false));
-            }
-            Ok(names)
+            let (fenced, names) = join(fence.answer(), link.children(self.path.as_str())).await;
+            fenced.and(names)
         };
         let mut names = self.read(list).await?.unwrap_or_default();
         names.retain(|name| name != KEPT);
@@ -100,7 +92,12 @@ impl Call {
     }
 
     /// Does [`Node::apply`].
-    pub(super) async fn write(&self, link: &Link, node: &Node<'_>, write: &Write<'_>) -> Result<bool, Fault> {
+    pub(super) async fn write(
+        &self,
+        link: &Link,
+        node: &Node<'_>,
+        write: &Write<'_>,
+    ) -> Result<Attempt, Fault> {
         let was_in_doubt = self.is_in_doubt.swap(true, Ordering::Relaxed);
         let outcome = node.apply(link, &[], write).await.map_err(|refused| refused.fault);
         match &outcome {

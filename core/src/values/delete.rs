@@ -5,8 +5,8 @@
 //! 3. If the response is lost, fail with `INDETERMINATE`. A missing node does not tell who deleted it. And if a second delete were applied,
 //!    the first one, which a paused server may still have, could hit the next node at this path.
 
-use super::Node;
 use super::call::Call;
+use super::{Attempt, Node};
 use crate::error::{Error, Result};
 use crate::session::{Fault, Refusal, Write};
 
@@ -16,12 +16,12 @@ pub(super) async fn run(call: &Call, version: Option<i32>, may_be_container: boo
     loop {
         let node = match may_be_container {
             true => call.node(|link| async move { Node::read_if_allowed(&link, path).await }).await?,
-            false => Node::plain(path),
+            false => Node::unread(path),
         };
         let link = call.link().await?;
         match call.write(&link, &node, &Write::Delete { path, version }).await {
-            Ok(true) => return Ok(true),
-            Ok(false) => {}
+            Ok(Attempt::ReadAgain) => {}
+            Ok(_) => return Ok(true),
             Err(Fault::Unknown) => return Err(call.indeterminate("the response to a delete was lost")),
             Err(Fault::Gone) => call.leave(&link, &Fault::Gone)?,
             Err(Fault::Refused(Refusal::NoNode | Refusal::BadVersion)) => return Ok(false),

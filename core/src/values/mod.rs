@@ -27,7 +27,7 @@ use crate::session::{Entry, check_data};
 use crate::util::debug::debug_fields;
 
 use call::Call;
-pub(crate) use node::Node;
+pub(crate) use node::{Attempt, Node, UNMARKED};
 pub use watch::ValueWatch;
 pub(crate) use watcher::{Watcher, stream_of};
 use write::Condition;
@@ -74,7 +74,7 @@ pub struct Stored {
 
 impl Stored {
     fn of(entry: Entry) -> Option<Stored> {
-        (!entry.is_placeholder()).then_some(Stored { data: entry.data, version: entry.version })
+        (!entry.stat().is_placeholder()).then_some(Stored { data: entry.data, version: entry.version })
     }
 }
 

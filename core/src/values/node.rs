@@ -2,69 +2,113 @@
 
 use std::sync::Arc;
 
+use futures_util::future::{OptionFuture, join};
+
 use crate::session::containers::{KEPT, Placeholder};
-use crate::session::{Entry, Fault, Link, MultiFault, NodeMode, Refusal, Write, Written};
+use crate::session::{Fault, Link, MultiFault, NodeAcl, NodeMode, Refusal, Stat, Write, Written};
+
+/// Explains [`Attempt::Unmarked`].
+pub(crate) const UNMARKED: &str = "it was an empty directory that the servers may delete, and it has vanished or its quota allows no marker";
 
 /// What was found at a path that is about to be written.
 #[derive(Debug)]
 pub(crate) struct Node<'a> {
     path: &'a str,
     kind: Kind,
-    /// `None` if the node counts as missing, or was not read.
-    pub(super) entry: Option<Entry>,
+    /// `None` if the node is missing, or was not read.
+    found: Option<NodeAcl>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
+    Unread,
     Missing,
     Placeholder,
+    /// Its data needs the child [`KEPT`].
     Directory,
-    /// It has the child [`KEPT`].
+    /// It has that child.
     Kept,
     Plain,
 }
 
+/// The outcome of a write that has not failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Attempt {
+    Applied,
+    /// The write was not applied, because the node has changed since it was read.
+    ReadAgain,
+    /// The write was applied, but the servers may delete the data or have done so.
+    Unmarked,
+}
+
 impl<'a> Node<'a> {
-    /// Returns a node that is written exactly as the caller says.
-    pub(crate) fn plain(path: &'a str) -> Node<'a> {
-        Node { path, kind: Kind::Plain, entry: None }
+    pub(crate) fn unread(path: &'a str) -> Node<'a> {
+        Node { path, kind: Kind::Unread, found: None }
     }
 
-    /// Reads the node behind a fence.
+    /// Reads the node behind a fence, without its data.
     pub(super) async fn read(link: &Arc<Link>, path: &'a str) -> Result<Node<'a>, Fault> {
-        let entry = match link.get_fenced(path).await {
+        let (fenced, mut found) = join(link.send_fence().await.answer(), link.acl(path)).await;
+        fenced?;
+        let mut marker = Ok(None);
+        if found.as_ref().is_ok_and(|found| found.stat.children.count > 0) {
+            // The node is read again, because a missing marker may have been deleted with it.
+            (marker, found) = join(link.next_number(&format!("{path}/{KEPT}")), link.acl(path)).await;
+        }
+        let found = match found {
             Err(Fault::Refused(Refusal::NoNode)) => {
-                return Ok(Node { path, kind: Kind::Missing, entry: None });
+                return Ok(Node { path, kind: Kind::Missing, found: None });
             }
-            entry => entry?,
+            found => found?,
         };
-        let kind = if entry.is_placeholder() {
-            return Ok(Node { path, kind: Kind::Placeholder, entry: None });
-        } else if entry.children.count > 0 && link.next_number(&format!("{path}/{KEPT}")).await?.is_some() {
+        let kind = if found.stat.is_placeholder() {
+            Kind::Placeholder
+        } else if marker?.is_some() {
             Kind::Kept
-        } else if entry.is_directory() && link.may_have_containers() {
+        } else if found.needs_marker() && link.may_have_containers() {
             Kind::Directory
         } else {
             Kind::Plain
         };
-        Ok(Node { path, kind, entry: Some(entry) })
+        Ok(Node { path, kind, found: Some(found) })
     }
 
     /// Like [`read`](Node::read), for a write that needs no permission to read.
     pub(crate) async fn read_if_allowed(link: &Arc<Link>, path: &'a str) -> Result<Node<'a>, Fault> {
         match Node::read(link, path).await {
-            Err(Fault::Refused(Refusal::NotAuthorized)) => Ok(Node::plain(path)),
+            Err(Fault::Refused(Refusal::NotAuthorized)) => Ok(Node::unread(path)),
             node => node,
         }
     }
 
-    /// Applies a write to the node, in one transaction behind `checks`. Returns `false` if the node has to be read again first.
+    /// Returns `None` if the node counts as missing, or was not read.
+    pub(crate) fn stat(&self) -> Option<Stat> {
+        self.found.as_ref().map(|found| found.stat).filter(|_| !self.is_placeholder())
+    }
+
+    pub(crate) fn is_placeholder(&self) -> bool {
+        self.kind == Kind::Placeholder
+    }
+
+    /// Returns whether the first transaction of [`apply`](Node::apply) is expected to decide the outcome.
+    pub(crate) fn is_plain(&self) -> bool {
+        let has_children = self.stat().is_some_and(|stat| stat.children.count > 0);
+        !(has_children || self.is_placeholder() || self.kind == Kind::Kept || self.may_be_container())
+    }
+
+    pub(crate) fn may_be_container(&self) -> bool {
+        // A semaphore writes its number of permits into its directory, once, and lets the servers delete both.
+        let is_semaphore = |it: Stat| it.version == 1 && it.data_length == 4 && it.children.created() > 0;
+        matches!(self.kind, Kind::Directory | Kind::Kept) || self.stat().is_some_and(is_semaphore)
+    }
+
+    /// Applies a write to the node, in one transaction behind `checks`, which the first poll sends.
     pub(crate) async fn apply(
         &self,
         link: &Link,
         checks: &[Write<'_>],
         write: &Write<'_>,
-    ) -> Result<bool, MultiFault> {
+    ) -> Result<Attempt, MultiFault> {
         let (kept, placeholder) = (format!("{}/{KEPT}", self.path), Placeholder::at(self.path));
         let keep = Write::Create { path: &kept, data: b"", mode: NodeMode::Persistent };
         let (before, after) = match (write, self.kind) {
@@ -74,10 +118,7 @@ impl<'a> Node<'a> {
             (Write::Delete { .. }, Kind::Kept) => {
                 (vec![Write::Delete { path: &kept, version: None }], vec![])
             }
-            (Write::Delete { .. }, Kind::Plain | Kind::Directory) if self.was_replaced(link).await? => {
-                return Ok(false);
-            }
-            (Write::Set { .. } | Write::Delete { .. }, Kind::Missing | Kind::Placeholder) => {
+            (Write::Delete { .. }, Kind::Missing | Kind::Placeholder) => {
                 link.multi(checks).await?;
                 return Err(MultiFault {
                     fault: Fault::Refused(Refusal::NoNode),
@@ -90,12 +131,12 @@ impl<'a> Node<'a> {
         let own = checks.len() + before.len();
         let outcome = match write {
             Write::Delete { .. } => link.delete_stored(self.path, self.may_be_container(), &writes).await,
-            _ => match link.multi(&writes).await {
-                Ok(written) => return self.keep_replacement(link, &kept, written.last()).await,
-                Err(fault) => Err(fault),
-            },
+            Write::Set { .. } if after.is_empty() && link.may_have_containers() => {
+                return self.set_then_mark(link, &writes).await;
+            }
+            _ => link.multi(&writes).await.map(drop),
         };
-        let Err(fault) = outcome else { return Ok(true) };
+        let Err(fault) = outcome else { return Ok(Attempt::Applied) };
         let Some((refusal, member)) = fault.refusal().filter(|(_, member)| *member >= checks.len()) else {
             return Err(fault);
         };
@@ -103,53 +144,72 @@ impl<'a> Node<'a> {
             (Refusal::NotEmpty, Write::Delete { .. })
                 if member == own && self.delete_placeholders(link).await? =>
             {
-                Ok(false)
+                Ok(Attempt::ReadAgain)
             }
             (Refusal::NotEmpty, Write::Delete { .. }) => Err(fault),
             _ if member == own => Err(fault),
-            (Refusal::NoNode | Refusal::NodeExists | Refusal::BadVersion | Refusal::NotEmpty, _) => Ok(false),
+            (Refusal::NoNode | Refusal::NodeExists | Refusal::BadVersion | Refusal::NotEmpty, _) => {
+                Ok(Attempt::ReadAgain)
+            }
             // The ACL forbids children.
-            (Refusal::NotAuthorized, Write::Set { .. }) => link.multi(&writes[..=own]).await.map(|_| true),
+            (Refusal::NotAuthorized, Write::Set { .. }) => {
+                link.multi(&writes[..=own]).await.map(|_| Attempt::Applied)
+            }
             _ => Err(fault),
         }
     }
 
-    /// Returns whether a node that was read with children has been deleted since. [`read`](Node::read) looks for [`KEPT`] in a second
-    /// request, and misses it if a delete comes in between. A second delete would then hit the placeholder that the first has left.
-    async fn was_replaced(&self, link: &Link) -> Result<bool, MultiFault> {
-        let Some(read) = self.entry.as_ref().filter(|read| read.children.count > 0) else { return Ok(false) };
-        match link.get(self.path).await {
-            Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok(true),
-            now => Ok(now.map_err(MultiFault::whole)?.czxid != read.czxid),
-        }
-    }
-
-    fn may_be_container(&self) -> bool {
-        // A semaphore writes its number of permits into its directory, once, and lets the servers delete both.
-        let is_semaphore = |node: &Entry| {
-            node.version == 1 && matches!(node.data[..], [0, _, _, _]) && node.children.created() > 0
+    /// Applies `writes`, which end with a set, and then adds the marker if the node turns out to need one.
+    async fn set_then_mark(&self, link: &Link, writes: &[Write<'_>]) -> Result<Attempt, MultiFault> {
+        let read = OptionFuture::from(self.found.is_none().then(|| link.acl(self.path)));
+        let (read, written) = join(read, link.multi(writes)).await;
+        let Some(&Written::Set { version, czxid, children, .. }) = written?.last() else {
+            return Ok(Attempt::Applied);
         };
-        self.kind != Kind::Plain || self.entry.as_ref().is_some_and(is_semaphore)
+        if children.created() == 0 || matches!(read, Some(Err(Fault::Refused(Refusal::NotAuthorized)))) {
+            return Ok(Attempt::Applied);
+        }
+        // The read may show an earlier node at the path. If it was throttled, it shows this write already.
+        let read = read.and_then(Result::ok);
+        let before = read.as_ref().or(self.found.as_ref());
+        let before = before.filter(|it| it.stat.czxid == czxid && it.stat.version < version);
+        let protect = async {
+            let needs_marker = match before {
+                Some(before) => before.stat.is_unwritten(),
+                None => version == 1,
+            };
+            if needs_marker { self.mark(link, czxid, version).await } else { Ok(Attempt::Applied) }
+        };
+        // The data is written, so no error may say that it is not.
+        match protect.await {
+            Ok(attempt) => Ok(attempt),
+            // The ACL forbids children, so the node was not created as a parent.
+            Err(Fault::Refused(Refusal::NotAuthorized)) => Ok(Attempt::Applied),
+            Err(Fault::Refused(_) | Fault::Gone) => Ok(Attempt::Unmarked),
+            Err(Fault::Unknown) => Err(MultiFault::whole(Fault::Unknown)),
+        }
     }
 
-    /// Protects a directory that took the place of a plain node between the read and a set. Returns `false` if that came too late.
-    async fn keep_replacement(
-        &self,
-        link: &Link,
-        kept: &str,
-        last: Option<&Written>,
-    ) -> Result<bool, MultiFault> {
-        if let (Some(Written::Set { czxid, children, .. }), Some(read)) = (last, &self.entry)
-            && *czxid != read.czxid
-            && children.created() > 0
-        {
-            return match link.create(kept, b"", NodeMode::Persistent).await {
-                Err(Fault::Refused(Refusal::NoNode)) => Ok(false),
-                Ok(_) | Err(Fault::Refused(_)) => Ok(true),
-                Err(Fault::Unknown | Fault::Gone) => Err(MultiFault::whole(Fault::Unknown)),
-            };
+    /// Adds the marker to the node that was just written.
+    async fn mark(&self, link: &Link, czxid: i64, version: i32) -> Result<Attempt, Fault> {
+        let kept = format!("{}/{KEPT}", self.path);
+        // Without the check, the marker could turn the placeholder of a concurrent delete into an empty value.
+        let mut writes = vec![
+            Write::Create { path: &kept, data: b"", mode: NodeMode::Persistent },
+            Write::CheckVersion { path: self.path, version },
+        ];
+        loop {
+            let (marked, now) = join(link.multi(&writes), link.acl(self.path)).await;
+            if now?.stat.czxid != czxid {
+                return Ok(Attempt::Unmarked);
+            }
+            match marked.map_err(|refused| refused.fault) {
+                Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => return Ok(Attempt::Applied),
+                // A stream of writes would fail every check.
+                Err(Fault::Refused(Refusal::BadVersion)) if writes.len() > 1 => writes.truncate(1),
+                Err(fault) => return Err(fault),
+            }
         }
-        Ok(true)
     }
 
     /// Clears the way for a delete if all children count as missing. Returns whether they do.
@@ -159,7 +219,7 @@ impl<'a> Node<'a> {
             names => names.map_err(MultiFault::whole)?,
         };
         // Only a node that is read before each attempt can be deleted with this child.
-        names.retain(|name| name != KEPT || self.entry.is_none());
+        names.retain(|name| name != KEPT || self.found.is_none());
         link.delete_placeholders(self.path, &names).await.map_err(MultiFault::whole)
     }
 }

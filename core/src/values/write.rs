@@ -13,8 +13,8 @@
 //!    - Otherwise fail with `INDETERMINATE`. That includes a node that is still missing: if a second create were applied, the next delete
 //!      would let the first one through, which a paused server may still have.
 
-use super::Node;
 use super::call::Call;
+use super::{Attempt, Node, UNMARKED};
 use crate::error::Result;
 use crate::session::parents::{ParentsError, make_persistent_parents};
 use crate::session::{Fault, NodeMode, Refusal, Write};
@@ -33,7 +33,7 @@ pub(super) async fn run(call: &Call, condition: Condition, data: &[u8]) -> Resul
     let mut is_contended = false;
     loop {
         let before = call.node(|link| async move { Node::read(&link, path).await }).await?;
-        let version = before.entry.as_ref().map(|before| before.version);
+        let version = before.stat().map(|before| before.version);
         if ![Condition::Always, Condition::Version(version)].contains(&condition) {
             return Ok(false);
         }
@@ -44,8 +44,9 @@ pub(super) async fn run(call: &Call, condition: Condition, data: &[u8]) -> Resul
             Some(_) => Write::Set { path, data, version: version.filter(|it| !is_contended && *it != -1) },
         };
         let fault = match call.write(&link, &before, &write).await {
-            Ok(true) => return Ok(true),
-            Ok(false) => continue,
+            Ok(Attempt::Applied) => return Ok(true),
+            Ok(Attempt::Unmarked) => return Err(call.indeterminate(UNMARKED)),
+            Ok(Attempt::ReadAgain) => continue,
             Err(fault) => fault,
         };
         match fault {
@@ -80,25 +81,21 @@ async fn resolve(
         return unknown("other clients write the node too");
     }
     loop {
-        let Some(now) = call.get().await?.filter(|now| !now.is_placeholder()) else {
+        let Some(now) = call.get().await?.filter(|now| !now.stat().is_placeholder()) else {
             return unknown("the node is missing");
         };
-        if before
-            .entry
-            .as_ref()
-            .is_none_or(|before| (before.czxid, before.version) != (now.czxid, now.version))
-        {
+        if before.stat().is_none_or(|before| (before.czxid, before.version) != (now.czxid, now.version)) {
             return match condition {
                 _ if now.data != data => unknown("another client has written the node"),
                 // An unwritten node may be a container that another client has created.
-                Condition::Always if !now.is_unwritten() => Ok(()),
+                Condition::Always if !now.stat().is_unwritten() => Ok(()),
                 _ => unknown("the node holds its bytes, which another client may have written too"),
             };
         }
         let link = call.link().await?;
         match call.write(&link, before, write).await {
-            Ok(true) => return Ok(()),
-            Ok(false) => return unknown("another client has changed the node"),
+            Ok(Attempt::Applied) => return Ok(()),
+            Ok(_) => return unknown("another client has changed the node"),
             Err(Fault::Refused(Refusal::BadVersion | Refusal::NoNode)) => {}
             Err(fault @ Fault::Refused(_)) => return Err(fault.into_error(&call.action("writing"))),
             Err(fault) => call.leave(&link, &fault)?,

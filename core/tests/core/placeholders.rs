@@ -14,6 +14,10 @@ fn cycle(client: &Client, path: &str) {
     done(done(client.mutex(path).acquire()).release());
 }
 
+fn server_that_keeps_containers() -> ZooKeeper {
+    ZooKeeper::builder().java_option("-Dznode.container.checkIntervalMs=3600000").start().unwrap()
+}
+
 /// Ways of storing data at the path of a directory.
 const WAYS: [fn(&Client, &Guard, &str); 8] = [
     |client, _, path| {
@@ -81,7 +85,8 @@ fn data_survives_the_deletion_of_the_directory_that_it_replaced() {
 
 #[test]
 fn a_deleted_directory_counts_as_missing() {
-    let sandbox = Sandbox::new();
+    let zookeeper = server_that_keeps_containers();
+    let sandbox = Sandbox::on(&zookeeper);
     let client = sandbox.client();
     let guard = done(client.mutex("/guard").acquire());
     let (parent, value) = (client.value("/orders"), client.value("/orders/1"));
@@ -94,11 +99,10 @@ fn a_deleted_directory_counts_as_missing() {
 
     assert_eq!([done(value.get()), done(value.get_stale()), done(watch.next())], [None, None, None]);
     assert!(!done(value.delete(None)) && !done(value.compare_and_set(Some(0), "late")));
-    assert!(done(parent.children()).is_empty());
+    assert_eq!(done(parent.children()), ["1"]);
     assert_eq!(done(client.counter("/orders/1").versioned()).version, -1);
-    for write in [guard.set_data("/orders/1", "late", None), guard.delete("/orders/1", None)] {
-        assert_eq!(write.timeout(TIMEOUT).wait().unwrap_err().code(), ErrorCode::InvalidArgument);
-    }
+    let delete = guard.delete("/orders/1", None).timeout(TIMEOUT).wait();
+    assert_eq!(delete.unwrap_err().code(), ErrorCode::InvalidArgument);
 
     let rivals = all_at_once((0..8).map(|_| value.compare_and_set(None, "")).collect());
     assert_eq!(rivals.into_iter().filter(|has_won| *has_won).count(), 1);
@@ -109,8 +113,7 @@ fn a_deleted_directory_counts_as_missing() {
 
 #[test]
 fn the_slower_of_two_deletes_leaves_the_placeholder() {
-    let builder = ZooKeeper::builder().java_option("-Dznode.container.checkIntervalMs=3600000");
-    let zookeeper = builder.start().unwrap();
+    let zookeeper = server_that_keeps_containers();
     let sandbox = Sandbox::on(&zookeeper);
     let proxy = sandbox.proxy();
     let (fast, slow) = (sandbox.client(), sandbox.client_through(&proxy));
@@ -125,10 +128,10 @@ fn the_slower_of_two_deletes_leaves_the_placeholder() {
         start();
         assert!(proxy.wait_for(TIMEOUT, |frames| {
             let read = frames.iter().find(|it| {
-                it.is_request(Request::GetData) && it.path.as_ref().is_some_and(|it| it.ends_with(path))
+                it.is_request(Request::GetAcl) && it.path.as_ref().is_some_and(|it| it.ends_with(path))
             });
             read.is_some_and(|read| {
-                frames.iter().any(|it| it.is_reply(Request::GetData) && it.xid == read.xid)
+                frames.iter().any(|it| it.is_reply(Request::GetAcl) && it.xid == read.xid)
             })
         }));
         assert!(done(fast.value(path).delete(None)));

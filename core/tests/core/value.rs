@@ -83,10 +83,7 @@ fn too_large_a_value_is_not_sent() {
     assert_eq!(code(value.compare_and_set(None, vec![7; 1_000_001])), Err(ErrorCode::InvalidArgument));
     assert_eq!(requests(&proxy, Request::Any), requests(&proxy, Request::Ping));
     done(value.set(vec![7; 1_000_000]));
-    assert_eq!(
-        [Request::Delete, Request::GetData, Request::Multi].map(|kind| requests(&proxy, kind)),
-        [1; 3]
-    );
+    assert_eq!([Request::Delete, Request::GetAcl, Request::Multi].map(|kind| requests(&proxy, kind)), [1; 3]);
     assert_eq!(done(value.get()).unwrap().data.len(), 1_000_000);
 }
 
@@ -114,4 +111,26 @@ fn a_watch_follows_bytes_and_versions() {
     }
     done(value.delete(None));
     assert_eq!(done(watch.next()), None);
+}
+
+#[test]
+fn children_are_listed_as_of_one_moment() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let releases = sandbox.client_through(&proxy).value("/releases");
+    let path = |release: u8| sandbox.path(&format!("/releases/{release}"));
+    let publish = |release| {
+        sandbox.observer.create_all(&path(release)).unwrap();
+        sandbox.observer.delete(&path(release - 1)).unwrap();
+    };
+    sandbox.observer.create_all(&path(0)).unwrap();
+    publish(1);
+    proxy.clear_frames();
+    proxy.hold_replies(true);
+    let mut listing = releases.children();
+    assert!(listing.wait_for(std::time::Duration::ZERO).is_none());
+    assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|it| it.is_reply(Request::GetChildren))));
+    publish(2);
+    proxy.hold_replies(false);
+    assert_eq!(done(listing), ["1"]);
 }

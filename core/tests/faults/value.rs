@@ -111,7 +111,7 @@ fn a_lost_change_is_not_repeated_on_the_next_node_at_its_path() {
 fn a_timeout_says_whether_the_write_was_sent() {
     let case = Case::new();
     let set = |data| case.value.set(data).timeout(DEADLINE).wait().map_err(|error| error.code());
-    let _read = case.proxy.swallow_reply(Request::GetData, 1);
+    let _read = case.proxy.swallow_reply(Request::GetAcl, 1);
     case.proxy.refuse_new();
     assert_eq!(set("a"), Err(Timeout));
     case.proxy.cut();

@@ -157,7 +157,7 @@ impl Deletion {
             Err(Fault::Refused(Refusal::NoNode)) => return Ok(Attempt::Deleted),
             node => node?,
         };
-        if *self.czxid.get_or_insert(node.czxid) != node.czxid || node.is_placeholder() {
+        if *self.czxid.get_or_insert(node.czxid) != node.czxid || node.stat().is_placeholder() {
             return Ok(Attempt::Deleted);
         }
         if let Err(error) = self.encoding.decode(path, &node) {
@@ -210,7 +210,7 @@ impl Deletion {
         writes.push(Write::Delete { path: self.path.as_str(), version });
         // kazoo's counters start empty, so they have that child too. kazoo would write into their placeholder, and lose the value with it.
         let may_be_container =
-            node.is_directory() || names.iter().any(|name| name == KEPT) && !holds_text(node);
+            node.stat().is_directory() || names.iter().any(|name| name == KEPT) && !holds_text(node);
         let was_in_doubt = std::mem::replace(&mut self.is_in_doubt, true);
         let Err(fault) = link.delete_stored(self.path.as_str(), may_be_container, &writes).await else {
             pin.into_iter().for_each(NodePin::forget);

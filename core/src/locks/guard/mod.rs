@@ -4,7 +4,7 @@ mod loss_handler;
 mod release;
 mod write;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::select_all;
@@ -14,6 +14,7 @@ use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::held::HeldNode;
 use crate::locks::held::hold::{Callback, Hold};
+use crate::locks::held::write_order::WriteOrder;
 use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{Loss, Session, Tenant};
@@ -59,6 +60,8 @@ struct GuardState {
     context: Arc<Context>,
     /// One for each node: a guard of several locks, or of several permits, has several.
     holds: Few<Arc<Hold>>,
+    /// Most guards never write.
+    writes: OnceLock<Arc<WriteOrder>>,
 }
 
 impl Guard {
@@ -68,7 +71,7 @@ impl Guard {
 
     /// Returns the guard of several nodes.
     pub(crate) fn of_holds(context: Arc<Context>, holds: Few<Arc<Hold>>) -> Guard {
-        Guard::of(GuardState { context, holds })
+        Guard::of(GuardState { context, holds, writes: OnceLock::new() })
     }
 
     /// Returns the session in which the (first) lock is held. Returns `None` in a child of fork().
@@ -137,7 +140,9 @@ impl Guard {
         for mut state in guards.into_iter().filter_map(|guard| guard.state.into_inner()) {
             let holds = std::mem::take(&mut state.holds);
             match &mut all {
-                None => all = Some(GuardState { context: state.context.clone(), holds }),
+                None => {
+                    all = Some(GuardState { context: state.context.clone(), holds, writes: OnceLock::new() })
+                }
                 Some(all) => all.holds.extend(holds),
             }
         }

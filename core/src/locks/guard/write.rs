@@ -1,5 +1,7 @@
 //! Writes that take effect only while the guard's locks are held.
 
+use std::sync::Arc;
+
 use super::Guard;
 use crate::error::Error;
 use crate::locks::held::fenced_write::{self, FencedWrite};
@@ -11,10 +13,13 @@ impl Guard {
     /// node is at that version. After [`Loss::Resigned`](crate::Loss::Resigned) the write still succeeds until the guard is released or
     /// the grace period ends, so the holder can store its last checkpoint.
     ///
+    /// The writes of one guard are sent in the order in which they were started, so several can be awaited together.
+    ///
     /// # Errors
     /// `LOCK_LOST` if the lock's node is gone; nothing was written. `INVALID_ARGUMENT` if the node does not exist or is at
     /// another version; nothing was written. `INDETERMINATE` if the connection was lost, or the timeout passed, after the write
-    /// was sent. `TIMEOUT`, `NOT_AUTHORIZED`, `QUOTA`, `FORKED`.
+    /// was sent, or if the node may be a container and could not be protected from the servers' cleanup.
+    /// `TIMEOUT`, `NOT_AUTHORIZED`, `QUOTA`, `FORKED`.
     ///
     /// # Cancel safety
     /// Not safe: a cancelled write may or may not be applied.
@@ -83,9 +88,10 @@ impl Guard {
             let Some(session) = self.session() else {
                 return Err(Error::closed());
             };
-            let holds = state.holds.clone();
-            Ok(Op::new(state.context.runtime(), |deadline| async move {
-                fenced_write::run(&session, &holds, &path, write, deadline).await
+            let (holds, order) = (state.holds.clone(), state.writes.get_or_init(Arc::default).clone());
+            Ok(Op::new(state.context.runtime(), move |deadline| {
+                let ticket = order.start(path.as_str());
+                async move { fenced_write::run(&session, &holds, &path, write, ticket, deadline).await }
             }))
         })
     }

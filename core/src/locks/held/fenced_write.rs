@@ -5,17 +5,22 @@
 //! 2. If the lock's node is gone, the write fails with `LOCK_LOST`, and nothing was written. The same holds after a reported loss, when the
 //!    node may still exist for a moment. The exception is a planned hand-over: the next holder waits for the node, so step 1 alone decides.
 //! 3. If the connection is lost, the write may have been applied. It fails with `INDETERMINATE` and is not tried again.
-//!
-//! The node is read before step 1 if it may be a container (`values/node.rs`).
+//! 4. The writes of one guard are sent in order (`write_order.rs`). A set or a create waits for no response first, so it reaches the
+//!    server even if its caller is cancelled a moment later.
+//! 5. A delete first reads the node (`values/node.rs`), once the earlier writes in its subtree have ended. If it may need several
+//!    transactions, later writes wait for its end.
+//! 6. A create that finds its path taken reads the node, and is sent again if that is a placeholder. Later writes can overtake it then,
+//!    so it reads first if it has waited for a delete that may have left one.
 
 use std::sync::Arc;
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::held::hold::Hold;
+use crate::locks::held::write_order::Ticket;
 use crate::op::Deadline;
 use crate::path::ZnodePath;
 use crate::session::{Fault, Loss, MultiFault, NodeMode, Refusal, Session, Tenant, Write, check_data};
-use crate::values::Node;
+use crate::values::{Attempt, Node, UNMARKED};
 
 /// A write that takes effect only while a lock is held.
 #[derive(Debug)]
@@ -59,6 +64,7 @@ pub(crate) async fn run(
     holds: &[Arc<Hold>],
     path: &ZnodePath,
     write: FencedWrite,
+    ticket: Ticket,
     deadline: Deadline,
 ) -> Result<()> {
     let path = path.as_str();
@@ -74,9 +80,10 @@ pub(crate) async fn run(
         Err(Error::new(ErrorCode::Indeterminate, format!("{path} may or may not be written: {why}")))
     };
     let checks: Vec<_> = holds.iter().map(|hold| Write::Check { path: hold.held_node().node() }).collect();
-    // A create needs the read only if its path is taken, and a node that has been written is no directory.
-    let mut reads =
-        !matches!(write, FencedWrite::Create { .. } | FencedWrite::Set { version: Some(1..), .. });
+    let request = write.request(path);
+    let is_create = matches!(write, FencedWrite::Create { .. });
+    let mut reads = matches!(write, FencedWrite::Delete { .. });
+    let mut is_overtaken = false;
     // An overloaded server can put off even the request of a call that tries once, again and again.
     let end = deadline.once_within(session.timeout());
     let (link, fault) = loop {
@@ -90,10 +97,19 @@ pub(crate) async fn run(
                 .ok_or_else(timed_out)?
                 .ok_or_else(|| lost(0))?,
         };
-        let read = match reads {
-            true => end.run(Node::read_if_allowed(&link, path)).await.ok_or_else(timed_out)?,
-            false => Ok(Node::plain(path)),
+        let prepare = async {
+            let mut read = Ok(Node::unread(path));
+            if reads {
+                ticket.wait_for_subtree().await;
+                read = Node::read_if_allowed(&link, path).await;
+            }
+            ticket.turn().await;
+            if is_create && !reads && ticket.is_behind_placeholder() {
+                read = Node::read_if_allowed(&link, path).await;
+            }
+            if link.has_ended() { Err(Fault::Unknown) } else { read }
         };
+        let read = end.run(prepare).await.ok_or_else(timed_out)?;
         // The loss may have been reported while there was no connection.
         holds.iter().try_for_each(|hold| hold.check_writable())?;
         let node = match read {
@@ -105,12 +121,28 @@ pub(crate) async fn run(
             }
             Err(fault) => break (link, MultiFault::whole(fault)),
         };
-        match end.run(node.apply(&link, &checks, &write.request(path))).await {
+        if is_create && reads && !node.is_placeholder() && (is_overtaken || node.stat().is_some()) {
+            return Err(refused(&Refusal::NodeExists, path, None));
+        }
+        let apply = node.apply(&link, &checks, &request);
+        let outcome = match node.is_plain() {
+            true => end.run(ticket.pass(apply)).await,
+            false => end.run(apply).await,
+        };
+        if node.may_be_container() && !is_create {
+            ticket.note_placeholder();
+        }
+        match outcome {
             None => return unknown("the timeout passed before the server answered"),
-            Some(Ok(true)) => return Ok(()),
-            Some(Ok(false)) => {}
+            Some(Ok(Attempt::Applied)) => return Ok(()),
+            Some(Ok(Attempt::Unmarked)) => return unknown(UNMARKED),
+            // Another client has added a child since the read, and a second attempt would be out of order.
+            Some(Ok(Attempt::ReadAgain)) if node.is_plain() && !ticket.reclaim() => {
+                return Err(refused(&Refusal::NotEmpty, path, None));
+            }
+            Some(Ok(Attempt::ReadAgain)) => (reads, is_overtaken) = (true, false),
             Some(Err(MultiFault { fault: Fault::Refused(Refusal::NodeExists), .. })) if !reads => {
-                reads = true;
+                (reads, is_overtaken) = (true, !ticket.reclaim());
             }
             Some(Err(fault)) => break (link, fault),
         }

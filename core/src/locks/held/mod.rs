@@ -12,6 +12,7 @@
 pub(crate) mod fenced_write;
 mod grace;
 pub(crate) mod hold;
+pub(crate) mod write_order;
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};

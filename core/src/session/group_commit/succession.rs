@@ -13,7 +13,7 @@ impl Connection {
     /// both or neither.
     pub(crate) async fn release_to_successor(&self, node: &str, next: &str) -> Result<(), MultiFault> {
         let delete = Write::Delete { path: node, version: None };
-        let check = Write::CheckUnwritten { path: next };
+        let check = Write::CheckVersion { path: next, version: 0 };
         if let Some(create) = self.group_commit.take_deferred(directory_of(node)) {
             create.note_sent();
             // Its `mzxid` is the number of the transaction, and so the token of the new node.

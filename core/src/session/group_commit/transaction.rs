@@ -96,7 +96,7 @@ enum OwnedWrite {
     Set(Box<str>, Box<[u8]>, Option<i32>),
     Delete(Box<str>, Option<i32>),
     Check(Box<str>),
-    CheckUnwritten(Box<str>),
+    CheckVersion(Box<str>, i32),
 }
 
 impl OwnedWrite {
@@ -106,7 +106,7 @@ impl OwnedWrite {
             Write::Set { path, data, version } => OwnedWrite::Set(path.into(), data.into(), version),
             Write::Delete { path, version } => OwnedWrite::Delete(path.into(), version),
             Write::Check { path } => OwnedWrite::Check(path.into()),
-            Write::CheckUnwritten { path } => OwnedWrite::CheckUnwritten(path.into()),
+            Write::CheckVersion { path, version } => OwnedWrite::CheckVersion(path.into(), version),
         }
     }
 
@@ -116,7 +116,7 @@ impl OwnedWrite {
             OwnedWrite::Set(path, data, version) => Write::Set { path, data, version: *version },
             OwnedWrite::Delete(path, version) => Write::Delete { path, version: *version },
             OwnedWrite::Check(path) => Write::Check { path },
-            OwnedWrite::CheckUnwritten(path) => Write::CheckUnwritten { path },
+            OwnedWrite::CheckVersion(path, version) => Write::CheckVersion { path, version: *version },
         }
     }
 }

@@ -18,15 +18,15 @@ use futures_util::future::try_join_all;
 
 use super::Link;
 use crate::session::protocol::limits::MAX_MEMBERS;
-use crate::session::protocol::{Entry, Fault, MultiFault, NodeMode, Refusal, Write};
+use crate::session::protocol::{Fault, MultiFault, NodeAcl, NodeMode, Refusal, Stat, Write};
 
 /// The name of the child of step 1. It looks like a ledger's record, so that a counter deletes it with its node.
 pub(crate) const KEPT: &str = "_zkcoord-00000000000000000000000000000002-0";
 
-impl Entry {
+impl Stat {
     /// Returns whether the node is as the recipes of all libraries create their parents.
     pub(crate) fn is_unwritten(&self) -> bool {
-        self.version == 0 && self.data.is_empty()
+        self.version == 0 && self.data_length == 0
     }
 
     /// See step 1.
@@ -38,6 +38,13 @@ impl Entry {
     pub(crate) fn is_placeholder(&self) -> bool {
         let children = self.children;
         self.is_unwritten() && (children.count, children.deleted, children.pzxid) == (0, 1, self.czxid)
+    }
+}
+
+impl NodeAcl {
+    /// See step 1.
+    pub(crate) fn needs_marker(&self) -> bool {
+        self.stat.is_directory()
     }
 }
 
@@ -111,7 +118,9 @@ impl Link {
     /// Clears the way for a delete of `parent` if all these children are placeholders. Returns whether they are gone.
     pub(crate) async fn delete_placeholders(&self, parent: &str, names: &[String]) -> Result<bool, Fault> {
         for names in names.chunks(MAX_MEMBERS) {
-            if self.are_placeholders(parent, names).await?.contains(&false) {
+            let checks: Vec<_> =
+                names.iter().map(|name| self.is_placeholder(format!("{parent}/{name}"))).collect();
+            if try_join_all(checks).await?.contains(&false) {
                 return Ok(false);
             }
         }
@@ -126,26 +135,11 @@ impl Link {
         Ok(true)
     }
 
-    /// Returns which of the children of `parent` are placeholders, in their order.
-    pub(crate) async fn are_placeholders(&self, parent: &str, names: &[String]) -> Result<Vec<bool>, Fault> {
-        let mut found = Vec::with_capacity(names.len());
-        for names in names.chunks(MAX_MEMBERS) {
-            let checks: Vec<_> =
-                names.iter().map(|name| self.is_placeholder(format!("{parent}/{name}"))).collect();
-            found.extend(try_join_all(checks).await?);
-        }
-        Ok(found)
-    }
-
     /// A listed node that is gone by now may have been one, so it counts too.
     async fn is_placeholder(&self, path: String) -> Result<bool, Fault> {
-        // The number rules out most nodes without a read of their data, which may be large.
-        if self.next_number(&path).await?.is_some_and(|number| number != 1) {
-            return Ok(false);
-        }
-        match self.get(&path).await {
+        match self.acl(&path).await {
             Err(Fault::Refused(refusal)) => Ok(refusal == Refusal::NoNode),
-            entry => Ok(entry?.is_placeholder()),
+            found => Ok(found?.stat.is_placeholder()),
         }
     }
 }

@@ -198,7 +198,8 @@ impl Link {
     }
 
     pub(crate) async fn acl(&self, path: &str) -> Result<NodeAcl, Fault> {
-        self.request(Kind::Read, async |client: Arc<Client>| client.acl(path).await).await
+        let acl = self.request(Kind::Read, async |client: Arc<Client>| client.acl(path).await).await;
+        acl.inspect(|NodeAcl { stat, .. }| self.seen.note(path, stat.mzxid.max(stat.children.pzxid)))
     }
 
     /// Returns the number that the next sequential child of a node gets, which is the number of children created so far.

@@ -1,5 +1,6 @@
 //! The permissions of the nodes that a client creates.
 
+use super::Stat;
 use crate::error::{Error, Result};
 
 /// The access control list of the nodes that a client creates.
@@ -48,12 +49,13 @@ impl Acl {
     }
 }
 
-/// The ACL of an existing node.
+/// The ACL of an existing node, and the metadata that comes with it.
 #[derive(Debug)]
 pub(crate) struct NodeAcl {
     pub(crate) entries: Vec<AclEntry>,
     /// It was set after the node was created, which zkcoord never does.
     pub(crate) was_changed: bool,
+    pub(crate) stat: Stat,
 }
 
 /// The permissions of one identity.

@@ -13,5 +13,5 @@ pub(crate) use acl::{AclEntry, NodeAcl};
 pub(crate) use fault::{Fault, LinkEnd, MultiFault, Refusal, hexadecimal};
 pub(crate) use listing::{Listing, Names, SharedListing};
 pub(crate) use operations::{Operation, Operations};
-pub(crate) use request::{Children, Created, Entry, Found, NodeMode, Read, Write, Written};
+pub(crate) use request::{Children, Created, Entry, Found, NodeMode, Read, Stat, Write, Written};
 pub(crate) use watch::{Notification, Watch, WatchEvent};

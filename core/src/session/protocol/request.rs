@@ -52,6 +52,23 @@ pub(crate) struct Entry {
     pub(crate) children: Children,
 }
 
+impl Entry {
+    pub(crate) fn stat(&self) -> Stat {
+        let Entry { version, czxid, mzxid, children, .. } = *self;
+        Stat { version, czxid, mzxid, data_length: self.data.len(), children }
+    }
+}
+
+/// The metadata of a node.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Stat {
+    pub(crate) version: i32,
+    pub(crate) czxid: i64,
+    pub(crate) mzxid: i64,
+    pub(crate) data_length: usize,
+    pub(crate) children: Children,
+}
+
 /// The children of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Children {
@@ -125,9 +142,10 @@ pub(crate) enum Write<'a> {
     Check {
         path: &'a str,
     },
-    /// Changes nothing. It is refused if the node does not exist, or was written to after its creation.
-    CheckUnwritten {
+    /// Changes nothing. It is refused if the node does not exist, or is at another version.
+    CheckVersion {
         path: &'a str,
+        version: i32,
     },
 }
 
@@ -140,7 +158,7 @@ impl Write<'_> {
             Write::Create { path, data, .. } | Write::Set { path, data, .. } => {
                 path.len() + data.len() + REST
             }
-            Write::Delete { path, .. } | Write::Check { path } | Write::CheckUnwritten { path } => {
+            Write::Delete { path, .. } | Write::Check { path } | Write::CheckVersion { path, .. } => {
                 path.len() + REST
             }
         }

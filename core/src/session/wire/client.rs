@@ -113,7 +113,7 @@ impl Client {
                 Write::Set { path, data, version } => writer.add_set_data(path, data, version),
                 Write::Delete { path, version } => writer.add_delete(path, version),
                 Write::Check { path } => writer.add_check_version(path, -1),
-                Write::CheckUnwritten { path } => writer.add_check_version(path, 0),
+                Write::CheckVersion { path, version } => writer.add_check_version(path, version),
             }?;
         }
         Ok(writer.commit().await?.into_iter().map(Written::from).collect())
@@ -139,7 +139,11 @@ impl Client {
 
     pub(crate) async fn acl(&self, path: &str) -> Result<NodeAcl, Error> {
         let (entries, stat) = self.zk.get_acl(path).await?;
-        Ok(NodeAcl { entries: entries.iter().map(Into::into).collect(), was_changed: stat.aversion != 0 })
+        Ok(NodeAcl {
+            entries: entries.iter().map(Into::into).collect(),
+            was_changed: stat.aversion != 0,
+            stat: (&stat).into(),
+        })
     }
 
     pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Error> {

@@ -7,7 +7,7 @@ use zookeeper_client as zk;
 
 use super::error::Error;
 use crate::session::protocol::{
-    Acl, AclEntry, Children, Entry, Fault, Found, NodeMode, Notification, WatchEvent, Written,
+    Acl, AclEntry, Children, Entry, Fault, Found, NodeMode, Notification, Stat, WatchEvent, Written,
 };
 
 pub(super) fn acl_entries(acl: Acl) -> Vec<zk::Acl> {
@@ -68,6 +68,13 @@ impl From<&zk::Stat> for Children {
         let deleted = stat.cversion.wrapping_sub(stat.num_children) as u32 / 2;
         let changed_last = stat.pzxid > stat.mzxid;
         Children { count: stat.num_children.max(0) as usize, deleted, changed_last, pzxid: stat.pzxid }
+    }
+}
+
+impl From<&zk::Stat> for Stat {
+    fn from(stat: &zk::Stat) -> Stat {
+        let zk::Stat { version, czxid, mzxid, data_length, .. } = *stat;
+        Stat { version, czxid, mzxid, data_length: data_length.max(0) as usize, children: stat.into() }
     }
 }
 

@@ -20,6 +20,8 @@ pub enum Op {
     Exists,
     /// Read a node's data.
     GetData,
+    /// Read a node's ACL and stat.
+    GetAcl,
     /// Write a node's data.
     SetData,
     /// List a node's children, with or without stat.
@@ -38,13 +40,14 @@ pub enum Op {
     Any,
 }
 
-const NAMES: [(&str, Op); 14] = [
+const NAMES: [(&str, Op); 15] = [
     ("connect", Op::Connect),
     ("create", Op::Create),
     ("delete", Op::Delete),
     ("heartbeat", Op::Heartbeat),
     ("exists", Op::Exists),
     ("get_data", Op::GetData),
+    ("get_acl", Op::GetAcl),
     ("set_data", Op::SetData),
     ("get_children", Op::GetChildren),
     ("sync", Op::Sync),
@@ -66,6 +69,7 @@ impl Op {
             Op::Heartbeat => code == code::HEARTBEAT,
             Op::Exists => code == code::EXISTS,
             Op::GetData => code == code::GET_DATA,
+            Op::GetAcl => code == code::GET_ACL,
             Op::SetData => code == code::SET_DATA,
             Op::GetChildren => [code::GET_CHILDREN, 12].contains(&code),
             Op::Sync => code == code::SYNC,

@@ -222,7 +222,10 @@ impl Client {
             return Err(MISMATCH);
         };
         let entry = |model::Grant { permissions, scheme, id }| AclEntry { permissions, scheme, id };
-        Ok(NodeAcl { entries: grants.into_iter().map(entry).collect(), was_changed: stat.aversion != 0 })
+        let Stat { version, czxid, mzxid, aversion, .. } = stat;
+        let (data_length, children) = (stat.data_length as usize, children(&stat));
+        let stat = super::protocol::Stat { version, czxid, mzxid, data_length, children };
+        Ok(NodeAcl { entries: grants.into_iter().map(entry).collect(), was_changed: aversion != 0, stat })
     }
 
     pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Error> {
@@ -296,7 +299,9 @@ impl Client {
             }
             Write::Delete { path, version } => model::Write::Delete { path: self.full(path), version },
             Write::Check { path } => model::Write::Check { path: self.full(path), version: None },
-            Write::CheckUnwritten { path } => model::Write::Check { path: self.full(path), version: Some(0) },
+            Write::CheckVersion { path, version } => {
+                model::Write::Check { path: self.full(path), version: Some(version) }
+            }
         }
     }
 
