@@ -33,10 +33,6 @@ impl Value {
         Op::new(self.core.delete(version), timeout, |deleted| deleted)
     }
 
-    fn delete_persistent(&self, timeout: Option<f64>) -> Op {
-        Op::new(self.core.delete_persistent(), timeout, |deleted| deleted)
-    }
-
     fn watch(&self) -> ValueWatch {
         ValueWatch { core: self.core.watch() }
     }

@@ -203,13 +203,14 @@ async fn delete_unchanged(
         return Err(Fault::Refused(Refusal::NotEmpty));
     }
     let (pin, entry) = NodePin::create(context, link, &node.path).await?;
-    if !node.matches(&entry) || !context.options().can_recreate(&link.acl(&node.path).await?) {
+    let acl = link.acl(&node.path).await?;
+    if !node.matches(&entry) || !context.options().can_recreate(&acl) {
         return Ok(());
     }
     let mut writes = vec![pin.delete()];
     writes.extend(is_kept.then_some(Write::Delete { path: &kept, version: None }));
     writes.push(Write::Delete { path: &node.path, version: Some(entry.version) });
-    link.delete_stored(&node.path, is_kept, &writes).await.map_err(|fault| fault.fault)?;
+    link.delete_stored(&node.path, Some(&acl), &writes).await.map_err(|fault| fault.fault)?;
     pin.forget();
     Ok(())
 }

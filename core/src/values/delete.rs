@@ -1,6 +1,6 @@
 //! Deletes a value.
 //!
-//! 1. Read the node, to learn whether it may be a container (`node.rs`).
+//! 1. Read the node, to learn whether it has a label or a marker (`node.rs`).
 //! 2. Delete it, on condition of the caller's version if there is one. Children are an error.
 //! 3. If the response is lost, fail with `INDETERMINATE`. A missing node does not tell who deleted it. And if a second delete were applied,
 //!    the first one, which a paused server may still have, could hit the next node at this path.
@@ -11,13 +11,10 @@ use crate::error::{Error, Result};
 use crate::session::{Fault, Refusal, Write};
 
 /// Deletes the node if it is at `version`, and returns whether it did.
-pub(super) async fn run(call: &Call, version: Option<i32>, may_be_container: bool) -> Result<bool> {
+pub(super) async fn run(call: &Call, version: Option<i32>) -> Result<bool> {
     let path = call.path.as_str();
     loop {
-        let node = match may_be_container {
-            true => call.node(|link| async move { Node::read_if_allowed(&link, path).await }).await?,
-            false => Node::unread(path),
-        };
+        let node = call.node(|link| async move { Node::read_if_allowed(&link, path).await }).await?;
         let link = call.link().await?;
         match call.write(&link, &node, &Write::Delete { path, version }).await {
             Ok(Attempt::ReadAgain) => {}

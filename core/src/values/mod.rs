@@ -198,7 +198,8 @@ impl Value {
     /// Deletes the node, and returns whether it did: `false` if the node is missing or not at `version`. `None` and -1 stand for any
     /// version. Two round trips.
     ///
-    /// If the node has been a directory, other libraries see an empty node in its place until the servers remove that.
+    /// If zkcoord created the node as the directory of another object, an empty node stays until the servers remove it. It reads as
+    /// missing, but [`children`](Value::children) lists it, and other libraries see it.
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if the node has children, `INDETERMINATE` if the response is lost; otherwise those of [`set`](Value::set).
@@ -215,14 +216,8 @@ impl Value {
     pub fn delete(&self, version: Option<i32>) -> Op<bool> {
         Op::attempt(|| {
             let version = checked_version(version)?;
-            Ok(self.op(move |call| async move { delete::run(&call, version, true).await }))
+            Ok(self.op(move |call| async move { delete::run(&call, version).await }))
         })
-    }
-
-    /// Deletes a node that the caller knows is no container, so that other libraries see it gone at once. For the tooz driver.
-    #[doc(hidden)]
-    pub fn delete_persistent(&self) -> Op<bool> {
-        self.op(move |call| async move { delete::run(&call, None, false).await })
     }
 
     /// Returns a [`ValueWatch`], which follows the value. It makes no request before the first [`next`](ValueWatch::next).

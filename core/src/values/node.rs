@@ -8,7 +8,8 @@ use crate::session::containers::{KEPT, Placeholder};
 use crate::session::{Fault, Link, MultiFault, NodeAcl, NodeMode, Refusal, Stat, Write, Written};
 
 /// Explains [`Attempt::Unmarked`].
-pub(crate) const UNMARKED: &str = "it was an empty directory that the servers may delete, and it has vanished or its quota allows no marker";
+pub(crate) const UNMARKED: &str =
+    "it is a directory that the servers may delete, and it has vanished or its quota allows no marker";
 
 /// What was found at a path that is about to be written.
 #[derive(Debug)]
@@ -93,13 +94,11 @@ impl<'a> Node<'a> {
     /// Returns whether the first transaction of [`apply`](Node::apply) is expected to decide the outcome.
     pub(crate) fn is_plain(&self) -> bool {
         let has_children = self.stat().is_some_and(|stat| stat.children.count > 0);
-        !(has_children || self.is_placeholder() || self.kind == Kind::Kept || self.may_be_container())
+        !(has_children || self.is_placeholder() || self.kind == Kind::Kept || self.is_labelled())
     }
 
-    pub(crate) fn may_be_container(&self) -> bool {
-        // A semaphore writes its number of permits into its directory, once, and lets the servers delete both.
-        let is_semaphore = |it: Stat| it.version == 1 && it.data_length == 4 && it.children.created() > 0;
-        matches!(self.kind, Kind::Directory | Kind::Kept) || self.stat().is_some_and(is_semaphore)
+    pub(crate) fn is_labelled(&self) -> bool {
+        self.found.as_ref().is_some_and(NodeAcl::is_labelled)
     }
 
     /// Applies a write to the node, in one transaction behind `checks`, which the first poll sends.
@@ -127,10 +126,16 @@ impl<'a> Node<'a> {
             }
             _ => (vec![], vec![]),
         };
-        let writes = [checks, &before, std::slice::from_ref(write), &after].concat();
+        let mut writes = [checks, &before, std::slice::from_ref(write), &after].concat();
         let own = checks.len() + before.len();
+        if let Write::Create { mode, .. } = &mut writes[own]
+            && self.is_placeholder()
+            && self.is_labelled()
+        {
+            *mode = NodeMode::Labelled;
+        }
         let outcome = match write {
-            Write::Delete { .. } => link.delete_stored(self.path, self.may_be_container(), &writes).await,
+            Write::Delete { .. } => link.delete_stored(self.path, self.found.as_ref(), &writes).await,
             Write::Set { .. } if after.is_empty() && link.may_have_containers() => {
                 return self.set_then_mark(link, &writes).await;
             }
@@ -175,8 +180,14 @@ impl<'a> Node<'a> {
         let before = before.filter(|it| it.stat.czxid == czxid && it.stat.version < version);
         let protect = async {
             let needs_marker = match before {
-                Some(before) => before.stat.is_unwritten(),
-                None => version == 1,
+                Some(before) => before.is_labelled() || before.stat.is_unwritten(),
+                None => {
+                    let now = link.acl(self.path).await?;
+                    if now.stat.czxid != czxid {
+                        return Ok(Attempt::Unmarked);
+                    }
+                    now.is_labelled() || version == 1
+                }
             };
             if needs_marker { self.mark(link, czxid, version).await } else { Ok(Attempt::Applied) }
         };

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, all_at_once};
+use crate::support::{Sandbox, TIMEOUT, all_at_once, started};
 use zkcoord::{Acl, Client, CounterFormat, ErrorCode, Guard, Op, SweepOptions};
-use zkcoord_testkit::{Observer, Op as Request, ZooKeeper, eventually};
+use zkcoord_testkit::{Imitation, Observer, Op as Request, Proxy, ZooKeeper, eventually};
 
 fn done<T: Send + 'static>(op: Op<T>) -> T {
     op.timeout(TIMEOUT).wait().unwrap()
@@ -19,7 +19,17 @@ fn server_that_keeps_containers() -> ZooKeeper {
 }
 
 /// Ways of storing data at the path of a directory.
-const WAYS: [fn(&Client, &Guard, &str); 8] = [
+const WAYS: [fn(&Client, &Guard, &str); 10] = [
+    |client, _, path| {
+        done(done(client.semaphore(path, 2).acquire(1)).release());
+        done(client.value(path).set("paid"));
+    },
+    |client, _, path| {
+        for _ in 0..2 {
+            done(client.value(path).delete(None));
+            done(client.value(path).set("paid"));
+        }
+    },
     |client, _, path| {
         // A copy has no record of its writer, so a sweep deletes it as soon as it has expired.
         done(client.window_counter("/window", Duration::from_millis(20), 2).add(1));
@@ -209,4 +219,125 @@ fn a_counter_above_a_deleted_directory_is_deleted() {
     counters.iter().for_each(|counter| assert_eq!(done(counter.add(1)), 1));
     counters.iter().for_each(|counter| done(counter.delete()));
     assert_eq!(done(client.value("/event").get()), None);
+}
+
+#[test]
+fn only_containers_are_labelled_and_never_on_keeper() {
+    let sandbox = Sandbox::new();
+    let permissions = |path: &str| sandbox.observer.permissions(&sandbox.path(path)).unwrap().unwrap();
+    let client = sandbox.client();
+    let guard = done(client.mutex("/locks/one").acquire());
+    done(client.counter("/hits/ada").add(1));
+    done(client.value("/config/one").set(""));
+    assert_eq!(["/locks", "/locks/one", "/hits"].map(permissions), [[31, 0]; 3]);
+    assert_eq!([guard.node(), "/hits/ada", "/config", "/config/one"].map(permissions), [[31]; 4]);
+
+    for generation in Imitation::KEEPERS {
+        let (proxy, path) = (sandbox.proxy(), format!("/{generation:?}"));
+        proxy.imitate(generation);
+        let client = sandbox.client_through(&proxy);
+        let guard = done(client.mutex(&path).acquire());
+        done(guard.set_data(&path, "open", None));
+        assert_eq!(permissions(&path), [31]);
+        done(guard.release());
+        assert!(done(client.value(&path).delete(None)));
+        assert_eq!(sandbox.observer.exists(&sandbox.path(&path)).unwrap(), None);
+    }
+}
+
+#[test]
+fn the_label_grants_nothing_and_does_not_stop_a_sweep() {
+    let zookeeper = server_that_keeps_containers();
+    let sandbox = Sandbox::on(&zookeeper);
+    let (hosts, stranger) = (format!("{}{}", zookeeper.hosts(), sandbox.path("")), sandbox.client());
+    for acl in [Acl::Open, Acl::Read, Acl::Creator] {
+        let owner = done(Client::builder(&hosts).auth("digest", "owner:secret").acl(acl).connect());
+        let (parent, path) = (format!("/{acl:?}"), format!("/{acl:?}/lock"));
+        cycle(&owner, &path);
+        let access = done(stranger.access(&path));
+        assert_eq!((access.list.is_ok(), access.create.is_ok()), (acl != Acl::Creator, acl == Acl::Open));
+        assert!(done(owner.value(&path).delete(None)));
+        assert_eq!(done(owner.value(&parent).children()), ["lock"]);
+        assert_eq!(done(owner.sweep(&parent, SweepOptions::new().empty_directories(true))).deleted, 1);
+    }
+}
+
+#[test]
+fn counters_and_sweeps_leave_nothing_in_place_of_a_persistent_parent() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    for path in ["/counted/child", "/unused/child", "/swept/child"] {
+        sandbox.observer.create_all(&sandbox.path(path)).unwrap();
+        sandbox.observer.delete(&sandbox.path(path)).unwrap();
+    }
+    done(client.counter("/counted").add(1));
+    all_at_once(vec![client.counter("/counted").delete(), client.counter("/unused").delete()]);
+    done(client.window_counter("/window", Duration::from_millis(20), 2).add(1));
+    done(client.value("/swept").set(done(client.value("/window").get()).unwrap().data));
+    assert!(eventually(TIMEOUT, || done(client.sweep("/swept", SweepOptions::new())).deleted == 1));
+    assert_eq!(sandbox.children(""), ["window"]);
+}
+
+/// Runs `meanwhile` between the transaction of a guarded set and its marker.
+fn before_the_marker(proxy: &Proxy, set: Op<()>, meanwhile: impl FnOnce()) -> Result<(), ErrorCode> {
+    proxy.clear_frames();
+    proxy.hold_replies(true);
+    let mut set = started([set]).remove(0);
+    assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|it| it.is_reply(Request::Multi))));
+    meanwhile();
+    proxy.hold_replies(false);
+    set.wait_for(TIMEOUT).unwrap().map_err(|error| error.code())
+}
+
+#[test]
+fn a_guarded_set_in_a_directory_is_acknowledged_only_with_its_marker() {
+    let zookeeper = server_that_keeps_containers();
+    let sandbox = Sandbox::on(&zookeeper);
+    let (proxy, other) = (sandbox.proxy(), sandbox.client());
+    let guard = done(sandbox.client_through(&proxy).mutex("/guard").acquire());
+    let set = |path: &str, meanwhile: &dyn Fn(&str)| {
+        cycle(&other, path);
+        let outcome = before_the_marker(&proxy, guard.set_data(path, "paid", None), || meanwhile(path));
+        (outcome, sandbox.children(path).len())
+    };
+    let unmarked = (Err(ErrorCode::Indeterminate), 0);
+    assert_eq!(set("/written", &|path| sandbox.observer.set(&sandbox.path(path), b"").unwrap()), (Ok(()), 1));
+    assert_eq!(set("/vanished", &|path| sandbox.observer.delete(&sandbox.path(path)).unwrap()), unmarked);
+    assert_eq!(set("/replaced", &|path| assert!(done(other.value(path).delete(None)))), unmarked);
+    assert_eq!(set("/interrupted", &|_| drop(proxy.swallow_request(Request::Multi, 1))), unmarked);
+    done(guard.set_data("/interrupted", "paid", Some(1)));
+    assert_eq!(sandbox.children("/interrupted").len(), 1);
+}
+
+#[test]
+fn a_full_quota_leaves_room_for_neither_marker_nor_placeholder() {
+    let builder = ZooKeeper::builder().java_option("-Dznode.container.checkIntervalMs=3600000");
+    let zookeeper = builder.java_option("-Dzookeeper.enforceQuota=true").start().unwrap();
+    let observer = Observer::connect(&zookeeper.hosts()).unwrap();
+    let client = done(Client::builder(zookeeper.hosts()).session_timeout(Duration::from_secs(20)).connect());
+    cycle(&client, "/top/lock");
+    observer.create_all("/zookeeper/quota/top").unwrap();
+    observer.create("/zookeeper/quota/top/zookeeper_limits", b"count=-1,bytes=-1=;countHardLimit=2").unwrap();
+    observer.create("/zookeeper/quota/top/zookeeper_stats", b"count=0,bytes=0").unwrap();
+    let guard = done(client.mutex("/guard").acquire());
+    let set = guard.set_data("/top/lock", "paid", None).timeout(TIMEOUT).wait();
+    assert_eq!(set.unwrap_err().code(), ErrorCode::Indeterminate);
+    done(guard.delete("/top/lock", None));
+    assert_eq!(observer.exists("/top/lock").unwrap(), None);
+}
+
+#[test]
+fn a_lost_first_add_is_repeated_in_a_directory_that_was_created_meanwhile() {
+    let sandbox = Sandbox::new();
+    let (proxy, other) = (sandbox.proxy(), sandbox.client());
+    let client = sandbox.client_through(&proxy);
+    let rule = proxy.swallow_request(Request::Multi, 1);
+    proxy.refuse_new();
+    let add = started([client.counter("/hits").add(1)]);
+    assert!(rule.wait_fired(TIMEOUT));
+    proxy.refuse(true);
+    done(other.counter("/hits/today").add(1));
+    done(other.counter("/hits").add(1));
+    proxy.refuse(false);
+    assert_eq!(all_at_once(add), [2]);
 }

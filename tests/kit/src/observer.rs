@@ -63,6 +63,21 @@ impl Observer {
         Decoder(&answer).stat().ok_or_else(garbled).map(Some)
     }
 
+    /// Returns the permission bits of each entry of a node's ACL, or `None` if the node is missing.
+    pub fn permissions(&self, path: &str) -> Result<Option<Vec<i32>>, Error> {
+        self.sync(path)?;
+        let Some(answer) = self.read(code::GET_ACL, "getACL", path, &Encoder::default().text(path).0)? else {
+            return Ok(None);
+        };
+        let mut answer = Decoder(&answer);
+        let count = answer.int().ok_or_else(garbled)?;
+        let entries = (0..count).map(|_| {
+            let (permissions, _scheme, _id) = (answer.int()?, answer.text()?, answer.text()?);
+            Some(permissions)
+        });
+        entries.collect::<Option<_>>().ok_or_else(garbled).map(Some)
+    }
+
     /// Creates a persistent node.
     pub fn create(&self, path: &str, data: &[u8]) -> Result<(), Error> {
         self.create_for(0x1f, path, data)

@@ -47,11 +47,9 @@ class Groups:
         """Deletes a group that has neither a member nor a leader."""
         if self.members(group_id):
             raise coordination.GroupNotEmpty(group_id)
-        leader, group = self._value(group_id, LEADER), self._value(group_id)
         try:
-            # Both drivers create persistent nodes here, and the other one would take a placeholder for a group.
-            leader._native.delete_persistent(self._timeout).wait()
-            is_deleted = group._native.delete_persistent(self._timeout).wait()
+            self._value(group_id, LEADER).delete(timeout=self._timeout)
+            is_deleted = self._value(group_id).delete(timeout=self._timeout)
         except zkcoord.InvalidArgument as has_children:
             raise coordination.GroupNotEmpty(group_id) from has_children
         if not is_deleted:

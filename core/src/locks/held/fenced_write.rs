@@ -129,7 +129,7 @@ pub(crate) async fn run(
             true => end.run(ticket.pass(apply)).await,
             false => end.run(apply).await,
         };
-        if node.may_be_container() && !is_create {
+        if node.is_labelled() && !is_create {
             ticket.note_placeholder();
         }
         match outcome {

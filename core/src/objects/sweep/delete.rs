@@ -95,13 +95,11 @@ async fn pin_and_delete(
     }
 
     let unchanged: Vec<_> = (0..pins.len()).filter(|index| outcomes[*index].is_ok()).collect();
-    let placeholders: Vec<_> = garbage
-        .iter()
-        .map(|node| (node.is_kept() && link.may_have_containers()).then(|| Placeholder::at(&node.path)))
-        .collect();
+    let placeholders: Vec<_> =
+        garbage.iter().map(|node| node.leaves_placeholder.then(|| Placeholder::at(&node.path))).collect();
     let deletes: Vec<_> = unchanged
         .iter()
-        .map(|&index| deletes(&garbage[index], pins[index].as_deref(), placeholders[index].as_ref()))
+        .map(|&index| deletes(link, &garbage[index], pins[index].as_deref(), placeholders[index].as_ref()))
         .collect();
     for (index, deleted) in unchanged.into_iter().zip(requests::write(link, &deletes).await?) {
         outcomes[index] = deleted;
@@ -115,6 +113,7 @@ async fn pin_and_delete(
 
 /// Returns the writes of step 3.
 fn deletes<'a>(
+    link: &Link,
     node: &'a Garbage,
     pin: Option<&'a str>,
     placeholder: Option<&'a Placeholder<'a>>,
@@ -125,7 +124,7 @@ fn deletes<'a>(
     pin.map(unpin)
         .into_iter()
         .chain(deletes)
-        .chain(placeholder.into_iter().flat_map(Placeholder::create))
+        .chain(placeholder.into_iter().flat_map(|placeholder| placeholder.create(link)))
         .collect()
 }
 

@@ -54,13 +54,8 @@ pub(super) struct Garbage {
     pub(super) czxid: i64,
     pub(super) version: i32,
     pub(super) parts: Vec<Versioned>,
-}
-
-impl Garbage {
-    /// Returns whether its delete leaves a placeholder (`session/link/containers.rs`).
-    pub(super) fn is_kept(&self) -> bool {
-        self.parts.iter().any(|(path, ..)| name_of(path) == KEPT)
-    }
+    /// Known once its ACL has been read.
+    pub(super) leaves_placeholder: bool,
 }
 
 impl Content {
@@ -140,6 +135,6 @@ impl Node {
 
     pub(super) fn into_garbage(self, kind: Kind) -> Garbage {
         let Node { path, czxid, version, parts, .. } = self;
-        Garbage { kind, path, czxid, version, parts }
+        Garbage { kind, path, czxid, version, parts, leaves_placeholder: false }
     }
 }

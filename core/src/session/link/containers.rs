@@ -4,15 +4,16 @@
 //! long. It spares only a node that has children or is ephemeral, whatever has become of the container (`ContainerManager`,
 //! `PrepRequestProcessor`). Clients see neither the list, nor whether a node is a container. So:
 //!
-//! 1. A node that is empty, was never written and has had children is a *directory*, and may be a container. When it gets data, it
-//!    also gets the child [`KEPT`].
-//! 2. **Only the servers vacate the path of a container.** The transaction that deletes a directory, or a node with [`KEPT`], creates
-//!    a [`Placeholder`] there. That is a directory too, so the next data at the path is protected by step 1, even by earlier releases.
-//! 3. A placeholder counts as missing until it gets a child.
+//! 1. Our containers are *labelled*: their ACL repeats its last entry without permissions, which grants and denies nothing. ClickHouse
+//!    Keeper gets no label. It drops an entry that allows everyone everything, so the label alone would lock everyone out (`fixupACL`).
+//! 2. Data in a labelled node gets the child [`KEPT`], the *marker*, before it is acknowledged. So does data in a *directory*: a node that
+//!    is empty, was never written and has had children, and so may be another library's container.
+//! 3. **Only the servers vacate the path of a labelled node.** The transaction that deletes one creates a [`Placeholder`] there. That is
+//!    a directory, so even earlier releases mark the next data at the path. Any other node is simply deleted.
+//! 4. A placeholder reads as missing until it gets data or a child. A node that replaces it keeps the label.
 //!
-//! Step 2 is needless where only zkcoord's containers can ever be: at the keys of miss guards and jobs. It is impossible if the parent is
-//! deleted too, if an ACL or a quota forbids the create, or if a sweep is asked to remove empty directories (docs/guarantees.md). It
-//! would do harm if the node has another ACL than this client gives, or is a counter of kazoo's.
+//! Step 3 is needless where only zkcoord's containers can ever be: at the keys of miss guards and jobs. It is impossible if the parent is
+//! deleted too, if an ACL or a quota forbids the create, or if a sweep is asked to remove empty directories (docs/znodes.md).
 
 use futures_util::future::try_join_all;
 
@@ -20,7 +21,7 @@ use super::Link;
 use crate::session::protocol::limits::MAX_MEMBERS;
 use crate::session::protocol::{Fault, MultiFault, NodeAcl, NodeMode, Refusal, Stat, Write};
 
-/// The name of the child of step 1. It looks like a ledger's record, so that a counter deletes it with its node.
+/// The name of the child of step 2. It looks like a ledger's record, so that a counter deletes it with its node.
 pub(crate) const KEPT: &str = "_zkcoord-00000000000000000000000000000002-0";
 
 impl Stat {
@@ -29,7 +30,7 @@ impl Stat {
         self.version == 0 && self.data_length == 0
     }
 
-    /// See step 1.
+    /// See step 2.
     pub(crate) fn is_directory(&self) -> bool {
         self.is_unwritten() && self.children.created() > 0
     }
@@ -43,8 +44,13 @@ impl Stat {
 
 impl NodeAcl {
     /// See step 1.
+    pub(crate) fn is_labelled(&self) -> bool {
+        self.entries.iter().any(|entry| self.is_label(entry))
+    }
+
+    /// See step 2.
     pub(crate) fn needs_marker(&self) -> bool {
-        self.stat.is_directory()
+        self.is_labelled() || self.stat.is_directory()
     }
 }
 
@@ -65,9 +71,11 @@ impl<'a> Placeholder<'a> {
     }
 
     /// Returns the writes that create it.
-    pub(crate) fn create(&self) -> [Write<'_>; 3] {
+    pub(crate) fn create(&self, link: &Link) -> [Write<'_>; 3] {
+        // A client that is wrong about its servers must not lose the label; see `may_have_containers`.
+        let mode = if link.has_containers() { NodeMode::Container } else { NodeMode::Labelled };
         [
-            Write::Create { path: self.path, data: b"", mode: NodeMode::Container },
+            Write::Create { path: self.path, data: b"", mode },
             Write::Create { path: &self.child, data: b"", mode: NodeMode::Persistent },
             Write::Delete { path: &self.child, version: None },
         ]
@@ -90,29 +98,27 @@ impl Link {
         self.has_containers() || self.resumes_sessions()
     }
 
-    /// Applies `writes`, which delete the node at `path`, and does step 2.
+    /// Returns whether deleting this node leaves a placeholder (step 3).
+    pub(crate) fn leaves_placeholder(&self, node: &NodeAcl) -> bool {
+        // A placeholder gets this client's ACL, and passes it on to the next counter or lock at its path.
+        node.is_labelled() && self.acl.is_as_open_as(node) && self.may_have_containers()
+    }
+
+    /// Applies `writes`, which delete the node at `path`, and does step 3. `node` is `None` if this client may not read it.
     pub(crate) async fn delete_stored(
         &self,
         path: &str,
-        may_be_container: bool,
+        node: Option<&NodeAcl>,
         writes: &[Write<'_>],
     ) -> Result<(), MultiFault> {
-        if may_be_container && self.may_have_containers() && self.has_own_acl(path).await? {
-            match self.multi(&[writes, &Placeholder::at(path).create()].concat()).await {
+        if node.is_some_and(|node| self.leaves_placeholder(node)) {
+            match self.multi(&[writes, &Placeholder::at(path).create(self)].concat()).await {
                 // Deleting is the way out of a full quota, so it must not fail there.
                 Err(fault) if fault.refusal().is_some_and(|(_, member)| member >= writes.len()) => {}
                 outcome => return outcome.map(drop),
             }
         }
         self.multi(writes).await.map(drop)
-    }
-
-    /// A placeholder gets this client's ACL, and passes it on to the next counter or lock at its path.
-    async fn has_own_acl(&self, path: &str) -> Result<bool, MultiFault> {
-        match self.acl(path).await {
-            Err(Fault::Refused(refusal)) => Ok(refusal != Refusal::NotAuthorized),
-            acl => Ok(self.acl.is_as_open_as(&acl.map_err(MultiFault::whole)?)),
-        }
     }
 
     /// Clears the way for a delete of `parent` if all these children are placeholders. Returns whether they are gone.

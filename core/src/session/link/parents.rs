@@ -56,7 +56,7 @@ async fn make_chain(link: &Link, chain: &[&str], mode: NodeMode) -> Result<(), P
         let (path, data) = (chain[depth], &b""[..]);
         let (placeholder, create) = (Placeholder::at(path), Write::Create { path, data, mode });
         let writes = match mode {
-            NodeMode::Container if link.has_containers() => placeholder.create().to_vec(),
+            NodeMode::Container if link.has_containers() => placeholder.create(link).to_vec(),
             NodeMode::Container => vec![create],
             _ => vec![create, Write::Set { path, data, version: None }],
         };

@@ -58,6 +58,15 @@ pub(crate) struct NodeAcl {
     pub(crate) stat: Stat,
 }
 
+impl NodeAcl {
+    /// Returns whether an entry repeats another one without permissions (`link/containers.rs`).
+    pub(crate) fn is_label(&self, entry: &AclEntry) -> bool {
+        let is_original =
+            |it: &AclEntry| it.permissions != 0 && it.scheme == entry.scheme && it.id == entry.id;
+        entry.permissions == 0 && self.entries.iter().any(is_original)
+    }
+}
+
 /// The permissions of one identity.
 #[derive(Debug)]
 pub(crate) struct AclEntry {

@@ -92,12 +92,8 @@ pub fn value<T>(outcome: Option<Result<T>>, expected: &[ErrorCode]) -> Option<T>
 pub fn has_raced_to_create(period: Period, path: &str) -> bool {
     let directory = &path[..path.rfind('/').unwrap_or(0)];
     let near = [period.nodes(directory), period.children(directory), period.children(path)];
-    let nodes = period.nodes(path);
-    // A parent loses its first child in the transaction that creates both, and the journal omits such children.
-    let is_new_parent =
-        nodes.iter().any(|node| node.created.time >= period.from && node.contents[0].is_empty());
-    !nodes.iter().any(|node| node.is_lasting)
-        && (is_new_parent || near.iter().flatten().any(|node| node.deleted.is_some()))
+    !period.nodes(path).iter().any(|node| node.is_lasting)
+        && near.iter().flatten().any(|node| node.deleted.is_some())
 }
 
 /// Makes a change that is applied exactly once. Before its deadline, it may be `INDETERMINATE` only if there `is_cause` for that.
