@@ -279,7 +279,8 @@ impl Scheduler {
                 self.learn(reservations, decided, &mut verdicts);
                 self.refuse(|waiter| refused.binary_search(&waiter.ticket).is_ok(), &mut verdicts);
                 self.lookahead = (horizon(&self.limit) as f64 * (1.0 + random) / 2.0) as i64;
-                self.fit_slots(instant.saturating_duration_since(decided));
+                let needed = Slot::shortest(instant.saturating_duration_since(decided));
+                self.slot_length = (self.slot_length * 31 / 32).max(self.limit.slot_length()).max(needed);
             }
             // The permits are lost, if any were reserved.
             Err(error) if error.code() == ErrorCode::Indeterminate => {}
@@ -306,21 +307,12 @@ impl Scheduler {
         self.waiters.drain(..).map(|waiter| (waiter.caller, Verdict::Failed(error.clone()))).collect()
     }
 
-    /// Makes the next slots outlast this round trip. They shrink slowly, in case another slow response follows.
-    fn fit_slots(&mut self, round_trip: Duration) {
-        let mut length = self.slot_length * 31 / 32;
-        if self.limit.burst < self.limit.permits {
-            // Permits whose slots overlap can be used at once, which defeats the burst.
-            length = length.min(longest_slot(&self.limit));
-        }
-        self.slot_length = length.max(self.limit.slot_length()).max(Slot::shortest(round_trip));
-    }
-
     fn expire(&mut self, now: Moment, instant: Instant) {
         let lost = self.permit_cache.expire(now);
         if lost > 0 {
             // This machine may be too slow. A longer slot costs little if its permits are used early, because that is reported.
-            self.slot_length = (self.slot_length * 2).min(longest_slot(&self.limit)).max(self.slot_length);
+            let longest = Duration::from_micros(self.limit.length() as u64 / 8).min(LONGEST_SLOT);
+            self.slot_length = (self.slot_length * 2).min(longest).max(self.slot_length);
             self.prefetch.note_lost(lost, instant);
         }
     }
@@ -370,11 +362,6 @@ impl Scheduler {
 fn new_prefetch(limit: &Limit) -> Prefetch {
     let period = Duration::from_micros(limit.length() as u64).min(MAX_HORIZON);
     Prefetch::new(limit.slot_length(), limit.max_prefetch(), period)
-}
-
-/// Returns how long a slot may grow, unless the round trip requires more.
-fn longest_slot(limit: &Limit) -> Duration {
-    Duration::from_micros(limit.length() as u64 / 8).min(LONGEST_SLOT)
 }
 
 /// Returns how far ahead permits are reserved for callers still to come, in microseconds.

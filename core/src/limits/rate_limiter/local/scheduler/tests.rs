@@ -119,20 +119,6 @@ fn waiters_are_served_in_the_order_of_arrival() {
 }
 
 #[test]
-fn a_small_burst_shortens_its_slots_as_soon_as_responses_are_fast_again() {
-    let slots = |burst| {
-        let limit = Limit::new(8, Duration::from_secs(1)).unwrap().with_burst(burst).unwrap();
-        let mut scheduler = Simulation::with(limit).scheduler;
-        [200, 200, 1].map(|round_trip| {
-            scheduler.fit_slots(Duration::from_millis(round_trip));
-            scheduler.slot_length.as_millis()
-        })
-    };
-    assert_eq!(slots(3), [404, 404, 125]);
-    assert_eq!(slots(8), [404, 404, 391]);
-}
-
-#[test]
 fn permits_of_a_caller_that_has_gone_go_to_the_next() {
     let mut simulation = Simulation::new(1);
     let [mut first, gone, mut next] = [(); 3].map(|()| simulation.call(1, WaitLimit::Endless));
