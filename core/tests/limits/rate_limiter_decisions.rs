@@ -159,6 +159,20 @@ fn a_refund_serves_a_waiter() {
 }
 
 #[test]
+fn one_refund_serves_several_callers_while_permits_are_spread() {
+    let sandbox = Sandbox::new();
+    let limiter = sandbox.client().rate_limiter("/limit", 10, HOUR);
+    assert!(check(&limiter, 10).allowed);
+    let mut waiting = limiter.acquire(1);
+    assert!(waiting.wait_for(Duration::from_millis(100)).is_none());
+    limiter.refund(1).timeout(TIMEOUT).wait().unwrap();
+    waiting.wait_for(TIMEOUT).unwrap().unwrap();
+
+    limiter.refund(5).timeout(TIMEOUT).wait().unwrap();
+    assert_eq!((0..10).filter(|_| check(&limiter, 1).allowed).count(), 5);
+}
+
+#[test]
 fn a_change_that_was_sent_and_not_answered_is_indeterminate() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();

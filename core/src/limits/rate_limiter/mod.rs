@@ -246,8 +246,10 @@ impl RateLimiter {
 
     /// Returns permits that were acquired through this client and are not needed, so that others can use them at once.
     ///
-    /// It has no effect on permits that are free again anyway, because their period is over or by a reset, nor on those of other clients.
-    /// Callers that wait in other processes keep their times. The latest permits are returned first; those that were granted without a
+    /// It returns this client's latest permits, whichever call acquired them. So refund within the period of the acquire: a later
+    /// refund frees newer permits that are in use, and the limit can be exceeded.
+    ///
+    /// Permits of other clients are not affected, and callers that wait there keep their times. Permits that were granted without a
     /// server, by [`on_unreachable`](RateLimiter::on_unreachable), were never taken there, so no others become free for them.
     ///
     /// # Errors

@@ -31,7 +31,8 @@ impl RateLimiter {
     ///
     /// With fewer than `permits`, also at most `burst` are granted in any `per * burst / permits`: 100 per second with a burst
     /// of 10 means at most 10 in any tenth of a second, and at most 100 in any second. A shorter window that is itself shorter
-    /// than about a hundred round trips is kept to within a few of them.
+    /// than about a hundred round trips is kept to within a few of them. Slow responses can stretch a burst by the permits of
+    /// half a second, but never beyond `permits`.
     ///
     /// With more than `permits`, at most `burst` are granted in any `per * burst / permits`: after a pause more than `permits`
     /// may be granted at once, and the rate in the long run is the same. With 10 per second and a burst of 100, callers that

@@ -233,8 +233,8 @@ impl Reservations {
             let earlier = end.saturating_sub(limit.pace(unused));
             let has_places = earlier > room_from.max(now.latest.saturating_add(limit.reach()));
             let is_awaited = has_places || self.reserved_for_later(now) > 0;
-            self.paced_from =
-                Some(end.min(if is_awaited { earlier.max(now.earliest) } else { now.earliest }));
+            // This may lie in the past: stopping at the present would let only one caller use all that was returned.
+            self.paced_from = Some(if is_awaited { earlier } else { earlier.min(now.earliest) }.max(1));
         }
         changed || unused > 0
     }
