@@ -76,6 +76,8 @@ checks! {
     // rate_limiter.rs
     DecisionIsConsistent, DecisionNamesTheLimitInForce, RefusedPermitsAreTaken, BurstIsKept,
     IdleLimiterGrantsABurst, RetryAfterSuffices, ResetFreesPermits, LimitIsKept,
+    // rates.rs
+    WaitersReachTheRate, SaturatedLimitIsKept,
     // rollouts.rs
     NewestLiveLimitIsInForce,
     // run_loops.rs

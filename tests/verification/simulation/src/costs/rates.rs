@@ -18,6 +18,8 @@ struct Load {
     period: Millis,
     burst: Option<u64>,
     response_delays: &'static [Millis],
+    /// The workers are spread over the clients.
+    clients: usize,
     workers: usize,
     /// A worker acquires `used + refunded` permits, works for `step`, and then refunds.
     used: u64,
@@ -31,6 +33,7 @@ pub fn print() {
         period: 1000,
         burst: Some(10),
         response_delays: &[],
+        clients: 1,
         workers: 1,
         used: 1,
         refunded: 0,
@@ -45,6 +48,7 @@ pub fn print() {
         ("that link without a burst", Load { burst: None, ..uneven }),
         ("1,000 in 5 s, five workers that take 20 for 250 ms of work", tokens),
         ("the same, but they take 100 and refund 80", Load { refunded: 80, ..tokens }),
+        ("the same, with a client for each worker", Load { refunded: 80, clients: 5, ..tokens }),
     ] {
         let used =
             mean(SEEDS.map(|seed| measure(Config { servers: 1, seed, ..Config::default() }, run(load))));
@@ -54,12 +58,16 @@ pub fn print() {
 
 /// Returns the permits that were used.
 async fn run(load: Load) -> Result<usize> {
-    let client = Client::builder(FIRST_SERVER).identity("host").connect().await?;
-    let limiter = client.rate_limiter("/limit", load.limit, Duration::from_millis(load.period));
-    let limiter = load.burst.into_iter().fold(limiter, RateLimiter::burst);
+    let mut limiters = Vec::new();
+    for _ in 0..load.clients {
+        let client = Client::builder(FIRST_SERVER).identity("host").connect().await?;
+        let limiter = client.rate_limiter("/limit", load.limit, Duration::from_millis(load.period));
+        limiters.push(load.burst.into_iter().fold(limiter, RateLimiter::burst));
+    }
     network::delay_responses(load.response_delays.iter().copied());
     world::sleep(fastrand::u64(..load.period)).await;
-    let used = try_join_all((0..load.workers).map(|_| work(&limiter, load))).await?;
+    let used =
+        try_join_all(limiters.iter().cycle().take(load.workers).map(|limiter| work(limiter, load))).await?;
     Ok(used.iter().sum::<u64>() as usize)
 }
 

@@ -18,6 +18,7 @@ mod once;
 mod permits;
 mod queues;
 mod rate_limiter;
+mod rates;
 mod reconnects;
 mod rollouts;
 mod run_loops;

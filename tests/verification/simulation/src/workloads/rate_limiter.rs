@@ -227,7 +227,7 @@ impl RateLimiters {
     }
 
     /// Checks that a small burst spreads the permits. Each may be used up to an eighth of the period late, or two round trips.
-    /// A fault lengthens the round trips, but excuses only the slots that began while it lasted.
+    /// A fault lengthens the round trips, and slots shrink only with further responses, however much later those come.
     fn check_burst(&self, limit: Limit, round_trip: u64) {
         let length = limit.per / 8;
         let slot = |round_trip: u64| length.max(2 * round_trip + 4);
@@ -237,9 +237,10 @@ impl RateLimiters {
         };
         let (usual, longest) = (slot(round_trip), slot(round_trip.max(SLOWEST_RESPONSE)));
         if most(usual) < limit.permits {
-            let excess = self.permits.lock().excess(length, |from, until| {
-                most(if outages::overlap(from.saturating_sub(longest), until) { longest } else { usual })
-            });
+            let excess = self
+                .permits
+                .lock()
+                .excess(length, |_, until| most(if outages::overlap(0, until) { longest } else { usual }));
             check!(BurstIsKept, excess.is_none(), "{limit:?}: {excess:?}");
         }
     }
@@ -303,6 +304,9 @@ impl Workload for RateLimiters {
             self.check_free(caller, limit).await;
             if chance(0.3) {
                 super::rollouts::check(caller).await;
+            }
+            if chance(0.3) {
+                super::rates::check(caller).await;
             }
         }
         .boxed()
