@@ -87,7 +87,7 @@ class RateLimiter(RateLimiterOperations):
     def refund(self, permits: int = 1, timeout: float | timedelta | None = None) -> None:
         """Returns permits that were used through this client and are not needed. Others can use them at once.
 
-        Has no effect on permits that are free again because their period is over.
+        The client's latest permits are returned, so a refund after their period frees newer ones that are in use.
         """
         self._refund(permits, timeout).wait()
 
