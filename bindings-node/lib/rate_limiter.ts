@@ -172,8 +172,8 @@ export class RateLimiter {
   }
 
   /**
-   * Returns permits that were used through this client and are not needed. Others can use them at once. Has no effect on
-   * permits that are available again because their interval is over.
+   * Returns permits that were used through this client and are not needed. Others can use them at once. The client's latest
+   * permits are returned, so a refund after their interval frees newer ones that are in use.
    *
    * @param permits - how many; default 1
    * @param options - `timeout` in milliseconds, and `signal`
