@@ -1,7 +1,7 @@
 """Compiles and runs the C, C++ and Rust of the documents, and checks the results: run.py LANGUAGE...
 
 Needs the debug build, and a server in ZKCOORD_HOSTS. Each example runs in its own chroot, and must have an entry in
-expected.toml. One without a `main` is placed in the template of its language.
+expected.toml. One without a `main` or a test is placed in the template of its language.
 """
 
 import json
@@ -25,6 +25,7 @@ TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 BUILT = TARGET / "debug"
 EXPECTED = tomllib.loads((HERE / "expected.toml").read_text())
 SUFFIXES = {"c": "c", "cpp": "cpp", "rust": "rs"}
+RUST_TEST = "#[tokio::test]"
 TIMEOUT = 60
 
 
@@ -48,7 +49,7 @@ def examples(language: str) -> Iterator[Example]:
 def program(example: Example, expected: dict[str, Any], hosts: str) -> str:
     """Returns a whole program, which uses the test's server and runs nightly jobs every second."""
     code = re.sub(r'"[^"\s]*:2181[^"\s]*"', f'"{hosts}"', example.code).replace("0 2 * * *", "* * * * * *")
-    if " main(" in code:
+    if " main(" in code or RUST_TEST in code:
         return code
     definitions, statements = (code, expected["call"]) if "call" in expected else ("", code)
     template = (HERE / f"template.{SUFFIXES[example.language]}").read_text()
@@ -71,6 +72,7 @@ def compiler(language: str, source: Path) -> list[str]:
             "-Cstrip=debuginfo",
             f"-Ldependency={BUILT}/deps",
             *crates,
+            *(["--test"] if RUST_TEST in source.read_text() else []),
             str(source),
         ]
     start = ["gcc", "-std=c11"] if language == "c" else ["g++", "-std=c++17"]
