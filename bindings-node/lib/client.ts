@@ -5,6 +5,7 @@ import native from '../native.cjs'
 import { type Access, toAccess } from './access.js'
 import { advise } from './advice.js'
 import * as check from './arguments.js'
+import { trackClose } from './closing.js'
 import { Counter, type CounterOptions } from './counter.js'
 import { Election, type ElectionOptions } from './election.js'
 import { subscribe } from './events.js'
@@ -517,6 +518,7 @@ export class Client {
   async close(options?: CallOptions): Promise<void> {
     const { timeout, signal } = callbackOptions(options)
     const pending = this.#native.close(enclosingFunctions(), timeout)
+    trackClose(pending)
     await settle(() => pending, signal)
   }
 

@@ -2,6 +2,7 @@
 
 import type { LossHandler, Guard as NativeGuard, Pending } from '../native.cjs'
 import * as check from './arguments.js'
+import { throwAfterClose } from './closing.js'
 import { defer } from './defer.js'
 import { AcquireTimeoutError, LockLostError } from './error.js'
 import { listen, unlisten } from './events.js'
@@ -399,7 +400,7 @@ export function acquireGuard<N extends NativeGuard | null>(
 ): Promise<N extends null ? null : Guard> {
   // Not an async function, which would add a frame to the stacks of errors.
   const acquired = settle(() => start(timeout), signal, releaseAborted)
-  return acquired.then((native) => (native && new Guard(native)) as never)
+  return acquired.then((native) => (native && new Guard(native)) as never, throwAfterClose)
 }
 
 async function releaseAborted(guard: NativeGuard | null): Promise<void> {

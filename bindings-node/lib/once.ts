@@ -3,6 +3,7 @@
 import type { Once as NativeOnce, OnceRun, OtherRun } from '../native.cjs'
 import { advise } from './advice.js'
 import * as check from './arguments.js'
+import { throwAfterClose } from './closing.js'
 import { argumentError } from './error.js'
 import { enclosingFunctions } from './function_scope.js'
 import { Guard, UNDO_TIMEOUT } from './guard.js'
@@ -171,7 +172,7 @@ export class Once {
   }
 
   #begin({ timeout, signal }: CheckedCallOptions): Promise<OnceRun | OtherRun> {
-    return settle(() => this.#native.begin(enclosingFunctions(), timeout), signal, passOn)
+    return settle(() => this.#native.begin(enclosingFunctions(), timeout), signal, passOn).catch(throwAfterClose)
   }
 
   /**

@@ -1,6 +1,7 @@
 // Functions that run while a lock is held.
 
 import * as check from './arguments.js'
+import { throwAfterClose } from './closing.js'
 import { enclosingFunctions, inFunctionScope } from './function_scope.js'
 import { Guard } from './guard.js'
 import { newOwner } from './owner.js'
@@ -19,18 +20,20 @@ export async function runHolding<T>(
   start = (owner: number) => Guard.start(guard, enclosingFunctions(), owner),
 ): Promise<T> {
   held.add(guard)
-  let hasFailed = false
+  const release = () => {
+    held.delete(guard)
+    return guard[Symbol.asyncDispose]()
+  }
+  let result: T
   try {
     const owner = newOwner()
     start(owner)
-    return check.finished('fn', await inFunctionScope(owner, () => fn(guard)))
+    result = check.finished('fn', await inFunctionScope(owner, () => fn(guard)))
   } catch (error) {
-    hasFailed = true
-    throw error
-  } finally {
-    held.delete(guard)
-    const released = guard[Symbol.asyncDispose]()
     // The core logs a failed release, which must not hide the function's error.
-    await (hasFailed ? released.catch(() => {}) : released)
+    await release().catch(() => {})
+    return await throwAfterClose(error)
   }
+  await release()
+  return result
 }

@@ -153,3 +153,32 @@ unix(scenario)('the SIGTERM handler of the manual lets all functions finish', as
   const { code, output } = await service.ended
   assert.deepEqual([code, output.match(/finished/g)?.length], [0, 4])
 })
+
+for (const [name, step] of Object.entries({
+  'one lock': 'mutex.run(batch)',
+  'several locks': 'client.mutex(path).run(batch)',
+  'Web Locks': 'client.locks.request("outbox", batch)',
+  jobs: 'client.once(path, { key: String(Math.random()) }).run(batch, { timeout: 30_000 })',
+})) {
+  scenario(`workers that loop over ${name} do not crash before their close resolves`, async ({ hosts }) => {
+    const code = `
+      import { setTimeout as sleep } from 'node:timers/promises'
+      let stop
+      new Promise((resolve) => (stop = resolve)).then(() => client.close()).finally(() => process.exit())
+      async function work(path, batch) {
+        for (;;) await ${step}
+      }
+      const last = () => sleep(300, stop()).then(() => console.log('finished'))
+      Promise.all([work('/short', () => sleep(1)), work('/long', last)]).catch(() => process.exit(1))`
+    assert.deepEqual(await run(hosts, code).ended, endsWith('finished\n'))
+  })
+}
+
+scenario('a nested call that a close refuses fails while the outer lock is still held', async ({ client }) => {
+  const zk = await client(LONG_SESSION)
+  await zk.mutex('/lock').run(async (guard) => {
+    void zk.close()
+    await assert.rejects(zk.once('/job').begin({ timeout: TIMEOUT }), ClosedError)
+    await guard.create('/checkpoint', '')
+  })
+})
