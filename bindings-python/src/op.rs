@@ -134,7 +134,7 @@ impl Op {
     }
 
     /// Blocks this thread until the operation is done.
-    fn block(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
+    pub(crate) fn block(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
         let stage = mem::replace(&mut *self.stage(), Stage::Over);
         let mut pending = match stage {
             Stage::Pending(pending) => pending,

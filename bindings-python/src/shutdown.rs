@@ -22,11 +22,17 @@ pub(crate) fn drain(callers: Vec<u64>) -> Option<Op> {
     zkcoord::drain_at_exit(&callers).map(|draining| Op::new(draining, None, none))
 }
 
-/// Closes all clients because the interpreter exits, and waits for the servers as long as the end of any process does.
+/// Closes all clients because the interpreter exits, and waits for the servers as long as the end of any process does. The exception
+/// of a signal handler, such as that of Ctrl-C, ends the grace period.
 #[pyfunction]
-pub(crate) fn shut_down(py: Python<'_>) {
+pub(crate) fn shut_down(py: Python<'_>) -> PyResult<()> {
     HAS_BEGUN.store(true, Ordering::Relaxed);
+    let drained = drain(vec![zkcoord::thread_owner()]).map(|draining| draining.block(py)).transpose();
+    if drained.is_err() {
+        let _finished_below = py.detach(|| zkcoord::shutdown().timeout(Duration::ZERO).wait());
+    }
     py.detach(|| zkcoord::close_at_exit(None));
+    drained.map(drop)
 }
 
 /// The delay in seconds before this thread raises the error that its client is closed.

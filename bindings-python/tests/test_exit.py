@@ -169,3 +169,20 @@ def test_an_exit_within_a_function_that_has_a_guard_prints_nothing(sandbox: Sand
         main()
     """)
     assert (process.communicate(timeout=TIMEOUT), process.returncode) == (("", ""), 3)
+
+
+@pytest.mark.unix("signals")
+def test_ctrl_c_ends_the_grace_period_of_an_exit(sandbox: Sandbox) -> None:
+    program = sandbox.run_python("""
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        client, started = zkcoord.connect(hosts, session_timeout=60, grace_period=3600), threading.Event()
+        def lead(guard):
+            started.set()
+            guard.lost.wait()
+            os.kill(os.getpid(), signal.SIGINT)
+            time.sleep(3600)
+        threading.Thread(target=client.election("/leader").run, args=[lead], daemon=True).start()
+        started.wait()
+    """)
+    assert "KeyboardInterrupt" in program.communicate(timeout=TIMEOUT)[1]
+    sandbox.await_children("/leader", 0)

@@ -109,11 +109,13 @@ pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
     );
 }
 
-/// Gives the running functions of all clients their grace period, except those that were started with these owners. For exit handlers
-/// that can let other functions of their thread continue while they wait, such as greenlets. Returns `None` if none is running.
+/// Gives the running functions of all clients their grace period, except those of these owners or threads. For exit handlers that
+/// handle signals or run greenlets while they wait. Returns `None` if none is running.
 #[doc(hidden)]
 pub fn drain_at_exit(owners: &[u64]) -> Option<Op<()>> {
-    let (draining, _) = draining(&CLIENTS.load_full()?, |function| owners.contains(&function.owner))?;
+    let is_blocked =
+        |it: &Function| owners.iter().any(|&owner| it.owner == owner || it.thread == Some(owner));
+    let (draining, _) = draining(&CLIENTS.load_full()?, is_blocked)?;
     Some(draining)
 }
 
