@@ -698,7 +698,8 @@ zkcoord_status zkcoord_client_request_revoke_async(const zkcoord_client *client,
  * The client must still be freed.
  *
  * First it ends the run loops, and waits for the functions that other threads have announced with zkcoord_work_start()
- * or zkcoord_turn_start(), for the grace period at most.
+ * or zkcoord_turn_start(), for the grace period at most. If the calling thread has announced one, the call returns with
+ * the locks still held, and the session ends with that function, with the grace period, or at exit().
  *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
  */
@@ -724,7 +725,8 @@ ZKCOORD_API void zkcoord_client_free(zkcoord_client *client);
 
 /**
  * Closes all clients of the process at the same time, as zkcoord_client_close() does, and blocks until the servers have
- * confirmed it. They must still be freed. New clients may be connected afterwards.
+ * confirmed it. They must still be freed. New clients may be connected afterwards. On a thread that has started work or
+ * a turn, it returns while that client is still open.
  *
  * A process that returns from main() or calls exit() does so by itself, after the destructors of static objects, and
  * waits for the servers for half a second at most. Call this function to wait longer, or before the process ends in

@@ -138,7 +138,8 @@ exported! {
     /// The client must still be freed.
     ///
     /// First it ends the run loops, and waits for the functions that other threads have announced with zkcoord_work_start()
-    /// or zkcoord_turn_start(), for the grace period at most.
+    /// or zkcoord_turn_start(), for the grace period at most. If the calling thread has announced one, the call returns with
+    /// the locks still held, and the session ends with that function, with the grace period, or at exit().
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
     fn zkcoord_client_close(client: *mut zkcoord_client, timeout_ms: i64) {
@@ -156,7 +157,8 @@ pub extern "C" fn zkcoord_client_free(client: Option<Box<zkcoord_client>>) {
 }
 
 /// Closes all clients of the process at the same time, as zkcoord_client_close() does, and blocks until the servers have
-/// confirmed it. They must still be freed. New clients may be connected afterwards.
+/// confirmed it. They must still be freed. New clients may be connected afterwards. On a thread that has started work or
+/// a turn, it returns while that client is still open.
 ///
 /// A process that returns from main() or calls exit() does so by itself, after the destructors of static objects, and
 /// waits for the servers for half a second at most. Call this function to wait longer, or before the process ends in

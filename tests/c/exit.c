@@ -92,6 +92,18 @@ static int shut_down(void) {
     _exit(0);
 }
 
+static int shut_down_while_leading(void) {
+    zkcoord_election *election = NULL;
+    zkcoord_run_loop *loop = NULL;
+    zkcoord_work *term = NULL;
+    hold();
+    MUST(!zkcoord_election_new(client, "/leader", &election, NULL));
+    MUST(!zkcoord_election_run_loop(election, true, &loop, NULL));
+    MUST(!zkcoord_run_loop_next(loop, TIMEOUT_MS, &term, NULL) && zkcoord_work_start(term));
+    MUST(zkcoord_shutdown(10000) == ZKCOORD_STATUS_OK);
+    return 0;
+}
+
 static int end_a_child(void) {
     int status = 0;
     hold();
@@ -115,6 +127,7 @@ static const struct {
     {"leave_a_working_thread", leave_a_working_thread},
     {"use_locks_in_an_exit_handler", use_locks_in_an_exit_handler},
     {"shut_down", shut_down},
+    {"shut_down_while_leading", shut_down_while_leading},
     {"end_a_child", end_a_child},
 };
 enum { WAYS = sizeof ways / sizeof *ways };

@@ -58,7 +58,8 @@ pub(super) fn register(client: WeakClient) {
 /// Closes all clients of the process at the same time, as [`Client::close`](crate::Client::close) does.
 ///
 /// A program that returns from `main` or calls [`std::process::exit`] does so by itself, and waits half a second at most for the servers.
-/// Call this function to wait longer, to learn of errors, or before the process ends in another way.
+/// Call this function to wait longer, to learn of errors, or before the process ends in another way. Inside the function of a leader,
+/// shard or job, it returns while that client is still open, and the session ends with the function or at the exit.
 ///
 /// # Errors
 /// Those of [`Client::close`](crate::Client::close). All clients are closed in any case.
@@ -75,7 +76,8 @@ pub(super) fn register(client: WeakClient) {
 /// }
 /// ```
 pub fn shutdown() -> Op<()> {
-    close_all(take_open())
+    // The clients stay registered: if the caller is a running function, the exit may have to finish their close.
+    close_all(CLIENTS.load().iter().flat_map(|clients| clients.iter()).filter(|it| it.is_open()).cloned())
 }
 
 /// Closes these clients, or all clients of the process, and blocks as long as the end of a process may take. For exit handlers of
