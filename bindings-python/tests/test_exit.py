@@ -186,3 +186,18 @@ def test_ctrl_c_ends_the_grace_period_of_an_exit(sandbox: Sandbox) -> None:
     """)
     assert "KeyboardInterrupt" in program.communicate(timeout=TIMEOUT)[1]
     sandbox.await_children("/leader", 0)
+
+
+@pytest.mark.parametrize("loss", ["guard.delete(guard.node)", "guard.max_hold(0.001)"])
+def test_an_exit_does_not_wait_for_a_function_that_has_lost_its_lock(sandbox: Sandbox, loss: str) -> None:
+    program = sandbox.run_python(f"""
+        client, lost = zkcoord.connect(hosts, session_timeout=60), threading.Event()
+        def lead(guard):
+            guard.on_lost(lost.set)
+            {loss}
+            time.sleep(15)  # less than the grace period
+            print("still leading", flush=True)
+        threading.Thread(target=client.election("/leader").run, args=[lead], daemon=True).start()
+        lost.wait()
+    """)
+    assert (program.communicate(timeout=TIMEOUT)[0], program.returncode) == ("", 0)

@@ -2,7 +2,8 @@
 //!
 //! 1. Every client registers here when it has connected.
 //! 2. When the process ends, no further callback begins: what it would use may be destroyed.
-//! 3. Running functions get their grace period (`work/running.rs`), except those of the exiting thread, which will never continue.
+//! 3. Running functions get their grace period (`work/running.rs`), except those of the exiting thread, which will never continue,
+//!    and those that have lost their lock, which must not.
 //! 4. All clients are closed at the same time. That includes those that are out of use, whose close is under way.
 //! 5. The process waits for that, but no longer than half a second. Half of this time is left for the release of the locks if the
 //!    flush of striped counters takes longer.
@@ -124,7 +125,8 @@ pub fn drain_at_exit(owners: &[u64]) -> Option<Op<()>> {
 /// Begins step 3. Returns the wait and its longest time, unless there is nothing to wait for.
 fn draining(clients: &[WeakClient], is_blocked: impl Fn(&Function) -> bool) -> Option<(Op<()>, Duration)> {
     let mut busy: Vec<_> = clients.iter().filter_map(WeakClient::context).collect();
-    busy.retain(|context| context.shared::<Running>().begin_drain(context, &is_blocked));
+    let is_exempt = |function: &Function| is_blocked(function) || function.has_lost_its_lock();
+    busy.retain(|context| context.shared::<Running>().begin_drain(context, is_exempt));
     let slowest = busy.iter().max_by_key(|context| grace(context))?.clone();
     let draining = Op::new(slowest.runtime(), |_| async move {
         join_all(busy.iter().map(|context| drain(context, grace(context)))).await;

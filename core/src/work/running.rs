@@ -22,8 +22,8 @@ use super::scope::current_owners;
 use super::stderr;
 use crate::context::{Context, PerClient};
 use crate::error::{Error, ErrorCode, Result};
-use crate::locks::held::HeldNode;
 use crate::locks::held::hold::Hold;
+use crate::locks::held::{HeldNode, HoldState};
 use crate::locks::{thread_owner, unique_owner};
 use crate::runtime::callback;
 use crate::session::Tenant;
@@ -115,6 +115,12 @@ impl Function {
     /// joins too, because its start cannot hold an error back (step 4).
     fn may_join(&self, other: &Function) -> bool {
         self.callers.contains(&other.owner) || !other.is_plain() || !self.is_plain()
+    }
+
+    /// Returns whether it has suffered an unplanned loss, so that another client may hold its lock.
+    pub(crate) fn has_lost_its_lock(&self) -> bool {
+        let node = self.node();
+        !node.is_certain() && !node.is_handing_over() && node.state() != HoldState::Released
     }
 
     fn is_plain(&self) -> bool {
