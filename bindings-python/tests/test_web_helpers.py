@@ -3,6 +3,7 @@
 import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -43,8 +44,15 @@ def test_threads_share_a_client_until_it_is_closed(sandbox):
     for count in (1, 2):
         with ThreadPoolExecutor(8) as pool:
             (client,) = set(pool.map(get, range(8)))
-        with client:
+        with closing(client):
             assert client.counter("/runs").add(1, timeout=TIMEOUT) == count
+
+
+def test_a_with_block_leaves_a_shared_client_open(sandbox):
+    with closing(zkcoord.shared_client(sandbox.hosts)) as client, client.mutex("/lock") as guard:
+        with zkcoord.shared_client(sandbox.hosts) as same:
+            assert same is client
+        guard.check()
 
 
 def test_equal_arguments_share_a_client_without_waiting_for_a_server():
@@ -53,7 +61,7 @@ def test_equal_arguments_share_a_client_without_waiting_for_a_server():
             REFUSING, sasl=zkcoord.Sasl.digest("ann", password), auth=[("digest", "a:b")]
         )
 
-    with get("one") as one, get("two") as two:
+    with closing(get("one")) as one, closing(get("two")) as two:
         assert get("one") is one is not two
 
 

@@ -124,6 +124,8 @@ class Client(
     exits. If it and everything made from it become unreachable before, it is closed with a :class:`ResourceWarning`.
     """
 
+    _is_shared = False
+
     _locks = LockClasses(Mutex, ReentrantMutex, RwLock, Semaphore, MultiMutex)
     _group_class = Group
     _counters = CounterClasses(Counter, StripedCounter, WindowCounter, RateLimiter, MissGuard)
@@ -299,5 +301,6 @@ class Client(
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        with exiting_block(kind):
-            self.close()
+        if not self._is_shared:
+            with exiting_block(kind):
+                self.close()

@@ -36,8 +36,10 @@ _locks: dict[int, "threading.RLock"] = {}
 def shared_client(hosts: str, **options: Unpack[_Options]) -> Client:
     """Returns this process's client for these arguments, and connects on first use.
 
-    Call it wherever you need the client. It is safe under threads, gevent and ``fork()``. The client is closed when the
-    interpreter exits; if you close it earlier, the next call replaces it.
+    Call it wherever you need the client. It is safe under threads, gevent and ``fork()``. The client belongs to the
+    process, so the end of a ``with`` block leaves it open. It is closed when the interpreter exits; if you call
+    ``close()`` earlier, the next call replaces it. Celery's children and uvicorn skip exit handlers, so close it in
+    their shutdown hooks.
 
     Args:
         hosts: The servers, as for :func:`connect`.
@@ -62,6 +64,7 @@ def shared_client(hosts: str, **options: Unpack[_Options]) -> Client:
         if client := _find(arguments):
             new.close()
             return client
+        new._is_shared = True
         _clients[:] = [*(entry for entry in _clients if _is_open(entry[1])), (arguments, new)]
         return new
 
