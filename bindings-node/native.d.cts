@@ -169,7 +169,7 @@ export declare class Guard {
   get isLost(): Outcome<boolean>
   /** Core's `Guard::relay_loss`, with the message of the error. */
   onLost(listener: number): Outcome<void>
-  /** Core's `Guard::start_function`. */
+  /** Core's `Guard::start_block`. */
   start(callers: Array<number>, owner: number): Outcome<void>
   /** Core's `Guard::loss_handler`. */
   lossHandler(): LossHandler

@@ -509,7 +509,8 @@ export class Client {
    * be called again.
    *
    * First it waits for the function of every `run`, `serve` and `locks.request`, for `gracePeriod` at most. Their signals abort at once,
-   * those of jobs after two thirds of that time. If such a function calls this, the session ends when the function does.
+   * those of jobs after two thirds of that time. If a leader, shard or job calls this, the session ends when its function does.
+   * Do not await it inside a lock's `run`: it would wait for that function for the whole grace period.
    *
    * @param options - `timeout` in milliseconds, of which running functions get three quarters at most, and `signal`. The client is
    *   still closed, in the background, even if the signal was aborted before the call

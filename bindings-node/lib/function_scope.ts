@@ -1,4 +1,4 @@
-// The running functions that the current code is a part of. Its `close()` must not wait for them.
+// The running functions that the current code is a part of. During a close, only nested code may still take a lock.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 

@@ -120,10 +120,11 @@ impl Guard {
         Ok(Outcome(self.0.relay_loss(notify)))
     }
 
-    /// Core's `Guard::start_function`.
+    /// Core's `Guard::start_block`.
     #[napi(catch_unwind, ts_return_type = "Outcome<void>")]
     pub fn start(&self, callers: Vec<f64>, owner: f64) -> Outcome<()> {
-        Outcome(within(callers, || self.0.start_function(owner as u64, true)))
+        // JavaScript has no tasks, so no caller of `close` is known to be the one that entered the block.
+        Outcome(within(callers, || self.0.start_block(owner as u64, zkcoord::unique_owner())))
     }
 
     /// Core's `Guard::loss_handler`.

@@ -99,6 +99,11 @@ scenario('a close waits for other functions, but not for those around it', async
   assert(took < GRACE)
 })
 
+scenario('a run that awaits its own close gets it back with the lock free', async ({ client, children }) => {
+  const zk = await client({ ...LONG_SESSION, gracePeriod: 500 })
+  assert.deepEqual(await zk.mutex('/lock').run(() => zk.close().then(() => children('/lock'))), [])
+})
+
 scenario('a function that outlasts a close is logged', async ({ client }) => {
   const zk = await client({ ...LONG_SESSION, gracePeriod: 100 })
   await new Promise((started) => zk.election('/overrun').run(() => new Promise(started)))
@@ -181,4 +186,15 @@ scenario('a nested call that a close refuses fails while the outer lock is still
     await assert.rejects(zk.once('/job').begin({ timeout: TIMEOUT }), ClosedError)
     await guard.create('/checkpoint', '')
   })
+})
+
+scenario('a close waits for the run that started it, whose cleanup may take a lock', async ({ client, children }) => {
+  const zk = await client(LONG_SESSION)
+  let closed: Promise<string> | undefined
+  await zk.mutex('/lock').run(async (guard) => {
+    closed = zk.close().then(() => zk.state)
+    await aborted(guard.signal)
+    await zk.mutex('/cleanup').run((inner) => inner.create('/checkpoint', ''))
+  })
+  assert.deepEqual([await closed, await children('/lock')], ['closed', []])
 })

@@ -161,3 +161,15 @@ async def test_a_close_does_not_wait_for_a_generator_that_its_caller_has_suspend
         await anext(suspended)
         await client.close()
         assert client.state == "closed"
+
+
+async def test_a_close_waits_for_the_block_that_started_its_task(sandbox, client):
+    async def close():
+        await client.close()
+        return client.state, sandbox.children("/lock")
+
+    async with client.mutex("/lock") as guard:
+        closing = asyncio.create_task(close())
+        assert await guard.lost.wait(TIMEOUT)
+        await guard.create("/checkpoint", b"last")
+    assert await closing == ("closed", [])

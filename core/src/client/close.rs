@@ -131,7 +131,7 @@ impl Client {
     }
 }
 
-/// Closes a client. If `callers` run under its locks, this waits at most for other code, and the close finishes when they have ended.
+/// Closes a client. If `callers` include a running function, this waits at most for other code, and the close finishes when it has ended.
 pub(super) fn closing(
     context: Arc<Context>,
     callers: &[u64],
@@ -141,7 +141,7 @@ pub(super) fn closing(
     let running = context.shared::<Running>();
     running.begin_drain(&context, |code| matches!(code.kind, Kind::Block(by) if callers.contains(&by)));
     let finish = finishing(context.clone(), deadline);
-    if !running.includes(callers) {
+    if !running.includes_function(callers) {
         return Box::pin(finish);
     }
     context.spawn(async move {

@@ -254,6 +254,13 @@ impl Running {
         self.entries.borrow().values().flatten().any(|function| owners.contains(&function.owner))
     }
 
+    /// Like [`includes`](Running::includes), but ignores blocks. A block often surrounds a whole program, so having inherited its async
+    /// context does not mean that it is waiting for the caller.
+    pub(crate) fn includes_function(&self, owners: &[u64]) -> bool {
+        let is_caller = |it: &Function| owners.contains(&it.owner) && !matches!(it.kind, Kind::Block(_));
+        self.entries.borrow().values().flatten().any(is_caller)
+    }
+
     /// Waits until all code that still runs has called `close`, as that of `callers` does now.
     pub(crate) async fn others_ended(&self, callers: &[u64]) {
         self.entries.send_modify(|entries| {

@@ -24,7 +24,11 @@ function describe(language, what, who, calls, when) {
     isJob: what === 'once' || what === 'serve',
     hasGuard: !(['python', 'asyncio'].includes(language) && ['locked', 'once'].includes(what)),
     // Python runs a signal handler on top of the function, unless that has a thread of its own.
-    isFromInside: isRunning && (who === 'itself' || (who === 'signal' && language === 'python' && what !== 'shards')),
+    // To a close, a lock's `run` in Node is never the caller.
+    isFromInside:
+      isRunning &&
+      what !== 'mutex' &&
+      (who === 'itself' || (who === 'signal' && language === 'python' && what !== 'shards')),
   }
 }
 

@@ -40,7 +40,9 @@ async function work(guard) {
   guard.signal.addEventListener('abort', () => say('told'))
   try {
     if (when === 'on_error') throw new Error('failure')
-    if (who === 'itself' || who === 'max_hold') await stop(guard)
+    // That close waits for this function.
+    if (who === 'itself' && what === 'mutex') stop()
+    else if (who === 'itself' || who === 'max_hold') await stop(guard)
     if (when === 'write') {
       await waitFor('write')
       say('writing')
