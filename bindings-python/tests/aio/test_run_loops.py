@@ -78,7 +78,7 @@ async def test_a_cancelled_close_still_gives_the_grace_period(sandbox, client):
 async def test_a_close_in_a_child_task_does_not_wait_for_its_job(client):
     async with client.once("/job") as turn:
         await asyncio.create_task(client.close())
-        turn.guard.check()
+        await turn.guard.create("/checkpoint", b"last")
 
 
 @pytest.mark.parametrize("is_planned", [True, False])

@@ -144,6 +144,7 @@ pub(super) fn closing(
     if !running.includes_function(callers) {
         return Box::pin(finish);
     }
+    running.stop(|code| code.kind == Kind::Work && callers.contains(&code.owner));
     context.spawn(async move {
         if let Err(error) = finish.await {
             tracing::warn!(%error, "a close failed after it had returned to the function that called it");

@@ -3,7 +3,8 @@
 //! 1. The close begins with a drain: no further work starts, and running code loses its guards, which tells it to stop. The client still
 //!    serves all other calls, so a function can store its last checkpoint. A loop's function or a job may depend on a plain
 //!    lock of any thread, so those are told only once no such work is running.
-//! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too.
+//! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too. A job
+//!    that calls `close` is told at once, because it is probably about to stop early.
 //! 3. The drain ends when no code runs, or with the grace period. It does not wait for code that has overrun the grace period of an
 //!    earlier loss.
 //! 4. A loop or a job that step 1 has ended fails with `CLOSED` only after the close, because that error may well end the process. One
@@ -227,7 +228,7 @@ impl Running {
     }
 
     /// Tells the chosen code to stop, except for the plain locks that work may depend on.
-    fn stop(&self, is_chosen: fn(&Function) -> bool) {
+    pub(crate) fn stop(&self, is_chosen: impl Fn(&Function) -> bool) {
         let entries = self.entries.borrow();
         let functions = || entries.values().flatten();
         let has_work = functions().any(|it| !it.is_plain() && !it.has_called_close);

@@ -133,10 +133,11 @@ export class Trial {
     if (this.isRunning || this.who === 'nobody') await this.proxy.refuse(false)
   }
 
-  /** A job keeps its guard while it can finish, and so does a function that could not notice the loss. */
+  /** A job keeps its guard unless it closes the client, and so does a function that could not notice the loss. */
   get #isTold() {
     if (this.who === 'max_hold' || (this.who === 'cancel' && this.language !== 'node')) return true
-    return !this.isJob && (this.hasGuard || this.language === 'asyncio')
+    const keepsGuard = this.isJob && !(this.isFromInside && this.calls.includes('close'))
+    return !keepsGuard && (this.hasGuard || this.language === 'asyncio')
   }
 
   async #judgeRunningCode() {
