@@ -1,5 +1,6 @@
 """How a close treats jobs, blocks and bare guards that run side by side."""
 
+import contextlib
 import contextvars
 import threading
 
@@ -20,3 +21,28 @@ def test_a_job_that_closes_its_client_counts_unless_it_checks_its_guard(sandbox,
 
     client.once("/job", every=86400).serve(job)
     assert (sandbox.client().once("/job").status().last_success is None) == checks_guard
+
+
+@pytest.mark.parametrize("block", ["stops", "finishes", "is refused"])
+def test_a_long_job_counts_unless_the_close_cuts_a_block_short(sandbox, block):
+    client = zkcoord.connect(sandbox.hosts, session_timeout=60, grace_period=9)
+    started = threading.Barrier(2)
+
+    def step():
+        # The guard of this other job is lost at two thirds of the grace period.
+        clock = client.once("/clock").begin(TIMEOUT)
+        with contextlib.suppress(zkcoord.LockLost), clock, client.mutex("/ledger") as guard:
+            started.wait(TIMEOUT)
+            assert (guard if block == "stops" else clock.guard).lost.wait(TIMEOUT)
+            guard.create("/checkpoint", b"")
+        if block == "is refused":
+            with pytest.raises(zkcoord.ClosedError), client.mutex("/ledger"):
+                pass
+
+    job = elsewhere(lambda: client.once("/job").run(lambda: elsewhere(step).finish(), TIMEOUT))
+    started.wait(TIMEOUT)
+    client.close()
+    with contextlib.nullcontext() if block == "finishes" else pytest.raises(zkcoord.LockLost):
+        job.finish()
+    assert "checkpoint" in sandbox.children("")
+    assert (sandbox.client().once("/job").status().last_success is not None) == (block == "finishes")

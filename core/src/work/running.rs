@@ -2,9 +2,10 @@
 //!
 //! 1. The close begins with a drain: no further work starts, and running code loses its guards, which tells it to stop. The client still
 //!    serves all other calls, so a function can store its last checkpoint. A loop's function or a job may depend on a plain
-//!    lock of any thread, so those are told only once no such work is running.
+//!    lock of any thread, so those are told only once no such work is running, or in step 2.
 //! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too. A job
-//!    that calls `close` is told at once, because it is probably about to stop early.
+//!    that calls `close` is told at once, because it is probably about to stop early. Plain locks are told at two thirds in any
+//!    case, and only nested ones start afterwards. A job may depend on the code that this stops, so it then does not count.
 //! 3. The drain ends when no code runs, or with the grace period. It does not wait for code that has overrun the grace period of an
 //!    earlier loss.
 //! 4. A loop or a job that step 1 has ended fails with `CLOSED` only after the close, because that error may well end the process. One
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -41,6 +43,8 @@ pub(crate) struct Running {
     entries: watch::Sender<Entries>,
     is_draining: watch::Sender<bool>,
     is_exiting: AtomicBool,
+    /// The plain locks that step 2 has told or refused. `None` until two thirds of the grace period have passed.
+    interrupted: Mutex<Option<Vec<Arc<HeldNode>>>>,
 }
 
 /// What runs under a lock.
@@ -98,9 +102,7 @@ impl Function {
         let (running, key, mut admitted) = (context.shared::<Running>(), unique_owner(), Ok(()));
         // Checked under the lock, so that a drain either sees the function or refuses it.
         running.entries.send_modify(|entries| {
-            admitted = running.check_open().or_else(|closed| {
-                entries.values().flatten().any(|other| self.may_join(other)).then_some(()).ok_or(closed)
-            });
+            admitted = running.check_open().or_else(|_| running.admit(&self, entries));
             if admitted.is_ok() {
                 let function = entries.entry(key).or_default().insert(self);
                 // A plain lock may be held for microseconds, so it gets its task only in a drain.
@@ -114,8 +116,8 @@ impl Function {
 
     /// Running code may need a further lock to finish, and a loop's function or a job may take it on any thread. A job that has its turn
     /// joins too, because its start cannot hold an error back (step 4).
-    fn may_join(&self, other: &Function) -> bool {
-        self.callers.contains(&other.owner) || !other.is_plain() || !self.is_plain()
+    fn may_join(&self, other: &Function, is_late: bool) -> bool {
+        self.callers.contains(&other.owner) || (!other.is_plain() && !is_late) || !self.is_plain()
     }
 
     /// Returns whether it has suffered an unplanned loss, so that another client may hold its lock.
@@ -198,6 +200,19 @@ impl Running {
         if *self.is_draining.borrow() { Err(Error::closed()) } else { Ok(()) }
     }
 
+    /// Decides whether `new` may start during the drain.
+    fn admit(&self, new: &Function, entries: &Entries) -> Result<()> {
+        let mut interrupted = self.interrupted.lock();
+        if entries.values().flatten().any(|other| new.may_join(other, interrupted.is_some())) {
+            return Ok(());
+        }
+        if let Some(interrupted) = &mut *interrupted {
+            new.node().note_heeded();
+            interrupted.push(new.node().clone());
+        }
+        Err(Error::closed())
+    }
+
     /// Waits until the drain begins.
     pub(super) async fn draining(&self) {
         drop(self.is_draining.subscribe().wait_for(|is_draining| *is_draining).await);
@@ -227,22 +242,33 @@ impl Running {
         !self.is_idle()
     }
 
-    /// Tells the chosen code to stop, except for the plain locks that work may depend on.
+    /// Tells the chosen code to stop, except for the plain locks that work may depend on before step 2.
     pub(crate) fn stop(&self, is_chosen: impl Fn(&Function) -> bool) {
         let entries = self.entries.borrow();
         let functions = || entries.values().flatten();
         let has_work = functions().any(|it| !it.is_plain() && !it.has_called_close);
-        let chosen = functions().filter(|it| it.can_stop && is_chosen(it) && !(it.is_plain() && has_work));
-        let holds: Vec<_> = chosen.map(|function| function.hold.clone()).collect();
-        drop(entries);
+        let mut interrupted = self.interrupted.lock();
+        let spares_plain = has_work && interrupted.is_none();
+        let chosen =
+            || functions().filter(|it| it.can_stop && is_chosen(it) && !(it.is_plain() && spares_plain));
+        if let Some(interrupted) = &mut *interrupted {
+            let told = chosen().filter(|it| it.is_plain() && it.node().is_current());
+            interrupted.extend(told.map(|it| it.node().clone()));
+        }
+        let holds: Vec<_> = chosen().map(|function| function.hold.clone()).collect();
+        drop((interrupted, entries));
         holds.iter().filter(|hold| !hold.has_ended()).for_each(|hold| hold.held_node().resign());
     }
 
-    /// Forgets the job that has run under `node`, which stays held while the run is recorded.
+    /// Forgets the job that has run under `node`, which stays held while the run is recorded, unless step 2 forbids that.
     pub(crate) fn end_work(&self, node: &Arc<HeldNode>) {
         let is_it = |it: &Function| !it.is_plain() && Arc::ptr_eq(it.node(), node);
         let key =
             self.entries.borrow().iter().find_map(|(key, it)| it.as_ref().is_some_and(is_it).then_some(*key));
+        if key.is_some() && self.interrupted.lock().iter().flatten().any(|lock| lock.is_heeded()) {
+            node.resign();
+            node.note_heeded();
+        }
         drop(key.map(|key| self.remove(key)));
     }
 
@@ -279,6 +305,7 @@ impl Running {
         if self.is_idle_within(grace * 2 / 3).await {
             return;
         }
+        self.interrupted.lock().get_or_insert_default();
         self.stop(|_| true);
         if !self.is_idle_within(grace / 3).await {
             self.entries.send_replace(BTreeMap::new()).values().flatten().for_each(Function::report_overrun);

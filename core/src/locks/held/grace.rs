@@ -85,9 +85,13 @@ impl HeldNode {
         self.grace.is_heeded.store(true, Ordering::Release);
     }
 
+    pub(crate) fn is_heeded(&self) -> bool {
+        self.grace.is_heeded.load(Ordering::Acquire)
+    }
+
     /// Returns a new hold on a node that is being handed over, unless its holder may have noticed that.
     pub(crate) fn join_unheeded(self: &Arc<HeldNode>) -> Option<Arc<Hold>> {
-        let is_unheeded = self.is_handing_over() && !self.grace.is_heeded.load(Ordering::Acquire);
+        let is_unheeded = self.is_handing_over() && !self.is_heeded();
         is_unheeded.then(|| self.add_hold(&mut self.holds.lock())).inspect(|hold| hold.keep_after_loss())
     }
 }
