@@ -9,7 +9,23 @@
 //!    it finishes, so it keeps its lock.
 //!
 //! `call.rs` has steps 2 to 4 for one function, and `future.rs` is the binding for Rust's futures. Code under a plain lock has only
-//! step 2 (`locked.rs`). docs/shutdown.md states the rules.
+//! step 2 (`locked.rs`).
+//!
+//! # The rules of stopping
+//! When in doubt, a close waits: a needless wait costs one grace period, whereas returning early loses work.
+//!
+//! 1. While the session is healthy, a lock outlives the code that runs under it, for up to the grace period. If a function calls
+//!    `close`, the call returns, and the session ends when the function does. The caller's own block is released at once.
+//! 2. The code is told at once, by the loss of its guard. Only a planned stop lets a cleanup finish. Jobs, and the plain locks that
+//!    work may depend on, are told later (`running.rs`).
+//! 3. A loop holds or claims only what it can run now. A candidate does not campaign during its error handler, and another worker
+//!    serves a shard whose call hangs.
+//! 4. An outage ends no loop, and neither a stop nor an exit crashes one. An error is attributed to an outage if the lease has ended, or
+//!    if an unanswered call is among its causes.
+//! 5. No failure is silent: it reaches the caller, the error handler or stderr, and a back-off follows. Exceeding `max_hold` is a
+//!    failure. A planned hand-over prints nothing.
+//! 6. The caller's timeout wins, and no call waits for something that can no longer matter.
+//! 7. A job that returns while it still has its node is recorded, unless a loss may have made it stop early.
 
 mod call;
 pub(crate) mod future;

@@ -1,4 +1,4 @@
-// Plays one combination beside a rival, and judges it by the rules of docs/shutdown.md. Each assertion names its rule.
+// Plays one combination beside a rival, and judges it by the rules in core/src/work. Each assertion names its rule.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'

@@ -1,4 +1,4 @@
-//! Stops one loop in an unusual way once the faults are over, while a rival waits. Without faults, the rules of docs/shutdown.md give
+//! Stops one loop in an unusual way once the faults are over, while a rival waits. Without faults, the rules in core/src/work give
 //! exact times.
 
 use futures_util::future::join;
