@@ -173,3 +173,21 @@ async def test_a_close_waits_for_the_block_that_started_its_task(sandbox, client
         assert await guard.lost.wait(TIMEOUT)
         await guard.create("/checkpoint", b"last")
     assert await closing == ("closed", [])
+
+
+@pytest.mark.parametrize("is_block", [True, False])
+async def test_a_close_does_not_cancel_a_cleanup_again(client, is_block):
+    flushed = []
+
+    async def serve():
+        guard = await client.mutex("/lock").acquire()
+        async with guard if is_block else contextlib.nullcontext(), guard.cancel_on_loss():
+            asyncio.current_task().cancel()
+            try:
+                await asyncio.Future()
+            finally:
+                await client.close()
+                flushed.append(await asyncio.sleep(0.6, "all"))
+
+    await asyncio.wait([asyncio.create_task(serve())], timeout=TIMEOUT)
+    assert flushed == ["all"]

@@ -23,7 +23,7 @@ class CancelOnLoss:
 
     1. On entering, record how many others have cancelled the task.
     2. On the loss, cancel the task. Only a planned stop spares a task that is cleaning up after a cancellation, and
-       only until the lock is really lost.
+       only until an unplanned loss follows. Closing the client is a planned stop.
     3. After the grace period, cancel it until it ends. ``asyncio.wait_for`` and others can swallow a cancellation.
     4. On leaving, take these cancellations back. If nobody else has cancelled the task in the meantime, its
        ``CancelledError`` comes from here, and becomes a ``LockLost``.

@@ -33,7 +33,7 @@ impl Guard {
     /// Returns whether the guard is lost only because of a planned stop, so that a cleanup may finish.
     #[doc(hidden)]
     pub fn is_handing_over(&self) -> bool {
-        self.hold().is_ok_and(|hold| hold.held_node().is_handing_over())
+        self.hold().is_ok_and(|hold| hold.held_node().is_loss_planned())
     }
 
     /// Like [`on_lost`](Guard::on_lost), for a binding that listens whether or not the program does.

@@ -43,6 +43,12 @@ impl HeldNode {
             && self.session.is_alive()
     }
 
+    /// Returns whether the node is being handed over, or was lost only because its own client was closed.
+    pub(crate) fn is_loss_planned(&self) -> bool {
+        let is_requested = matches!(self.state(), HoldState::Lost(loss) if self.reason_of(loss).is_none());
+        self.is_handing_over() || (is_requested && self.session.is_closed())
+    }
+
     /// Returns the length of the grace period, as far as it is known now.
     pub(crate) fn grace(&self) -> Duration {
         if self.is_handing_over() { self.session.grace() } else { self.session.reserve() }
