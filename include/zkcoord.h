@@ -2510,6 +2510,8 @@ ZKCOORD_API ZKCOORD_MUST_USE bool zkcoord_work_start(const zkcoord_work *work);
  * a failure for the log, and may be NULL. Later calls have no effect, and return ZKCOORD_VERDICT_CONTINUE. In a child
  * of fork() the verdict ends the loop.
  *
+ * If a zkcoord call caused the failure, include its zkcoord_error_message(), so that an outage does not end the loop.
+ *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `outcome` is not a zkcoord_work_outcome.
  */
 ZKCOORD_API

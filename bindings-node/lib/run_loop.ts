@@ -21,6 +21,9 @@ interface DriveOptions extends Options<(shard: number, error: unknown) => unknow
   isLeaving?: () => boolean
 }
 
+/** Ends a chain of causes that getters make up as it is read. */
+const MAX_CAUSES = 100
+
 /** Keeps the garbage collector from releasing the lock of a function that never ends. */
 const retained = new Map<Work, [RunLoop, Guard]>()
 
@@ -95,6 +98,19 @@ export async function drive<T>(
   return outcome.result
 }
 
+/** Returns the text of an error and of its causes, among which the core looks for an outage. */
+function withCauses(thrown: unknown): string {
+  const chain = new Set([thrown])
+  for (const error of chain) {
+    const { cause, errors, suppressed } = Object(error)
+    for (const inner of [cause, errors, suppressed].flat()) {
+      if (typeof inner?.message === 'string' && chain.size < MAX_CAUSES) chain.add(inner)
+    }
+  }
+  const [, ...causes] = chain
+  return [String(thrown), ...causes.map((cause) => (cause as Error).message)].join('; caused by ')
+}
+
 /** Returns the text of an error for the log, and whether it only reports a loss, a close or an abort. */
 function describe(thrown: unknown, signal: AbortSignal | undefined): [string, boolean] {
   const isInterruption = (error: unknown, wrappers: unknown[]): boolean => {
@@ -107,7 +123,7 @@ function describe(thrown: unknown, signal: AbortSignal | undefined): [string, bo
     return name === 'AbortError' || wrapped.every((inner) => isInterruption(inner, [...wrappers, error]))
   }
   try {
-    return [String(thrown), isInterruption(thrown, [])]
+    return [withCauses(thrown), isInterruption(thrown, [])]
   } catch {
     // Any value can be thrown, and its work must still be completed.
     return ['a value that cannot be printed', false]

@@ -8,7 +8,7 @@ import { ClosedError, type Guard, type LogMessage } from 'zkcoord'
 
 import * as page from './page.js'
 import { endsWith, run } from './process.js'
-import { aborted, eventually, scenario, TIMEOUT, timed, unix } from './support.js'
+import { aborted, eventually, proxied, scenario, TIMEOUT, timed, unix } from './support.js'
 
 /** The grace period of the session of `run`, and of `LONG_SESSION`. A close that waits in vain takes this long. */
 const GRACE = 22_500
@@ -197,4 +197,22 @@ scenario('a close waits for the run that started it, whose cleanup may take a lo
     await zk.mutex('/cleanup').run((inner) => inner.create('/checkpoint', ''))
   })
   assert.deepEqual([await closed, await children('/lock')], ['closed', []])
+})
+
+proxied('only an error that an outage caused is retried', async ({ client, proxy }) => {
+  const zk = await client(LONG_SESSION)
+  const [election, visits] = [zk.election('/leader'), zk.counter('/visits')]
+  const survives = (wrap: (cause: unknown) => unknown) => {
+    let terms = 0
+    const lead = async () => {
+      if (terms++ > 0) return true
+      await proxy.holdReplies()
+      const error = await visits.get({ timeout: 50 }).catch(wrap)
+      await proxy.holdReplies(false)
+      throw error
+    }
+    return election.run(lead).catch(() => false)
+  }
+  assert.equal(await survives((cause) => new AggregateError([new Error('wrapped', { cause })])), true)
+  assert.equal(await survives(() => new Error('a bad row')), false)
 })

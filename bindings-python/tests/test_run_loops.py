@@ -257,3 +257,26 @@ def test_a_job_that_returns_during_an_outage_has_not_overrun(proxied, caplog):
         client.once("/returned").run(proxied.proxy.hold_requests, TIMEOUT)
     client.close()
     assert not [line for line in warnings(caplog) if "grace period" in line and "/returned" in line]
+
+
+@pytest.mark.parametrize("recipe", ["election", "shards"])
+@pytest.mark.parametrize("link", ["__cause__", "__context__", "group", "quoted", "unrelated"])
+def test_only_an_error_that_an_outage_caused_is_retried(proxied, recipe, link):
+    client, calls = proxied.client(), []
+    loop = client.election("/leader") if recipe == "election" else client.shards("/shards", 1)
+
+    def work(*_):
+        calls.append(None)
+        if len(calls) > 1:
+            raise ValueError("a bad row")
+        proxied.proxy.hold_replies()
+        with pytest.raises(zkcoord.AcquireTimeout) as outage:
+            client.counter("/visits").get(timeout=0.05)
+        proxied.proxy.hold_replies(False)
+        error = ValueError(f"no visits: {outage.value}" if link == "quoted" else "a bad row")
+        setattr(error, link, outage.value)
+        raise ExceptionGroup("a batch", [outage.value]) if link == "group" else error
+
+    with pytest.raises(ValueError, match="a bad row"):
+        loop.run(work)
+    assert len(calls) == (1 if link == "unrelated" else 2)

@@ -216,6 +216,11 @@ impl Error {
         &self.message
     }
 
+    /// Returns the message that all clones of this error share.
+    pub(crate) fn shared_message(&self) -> &Arc<str> {
+        &self.message
+    }
+
     /// Returns the argument at fault, if the code is `INVALID_ARGUMENT` and it is known. Its name begins the message.
     ///
     /// # Examples

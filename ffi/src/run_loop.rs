@@ -125,6 +125,8 @@ exported! {
     /// a failure for the log, and may be NULL. Later calls have no effect, and return ZKCOORD_VERDICT_CONTINUE. In a child
     /// of fork() the verdict ends the loop.
     ///
+    /// If a zkcoord call caused the failure, include its zkcoord_error_message(), so that an outage does not end the loop.
+    ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `outcome` is not a zkcoord_work_outcome.
     fn zkcoord_work_complete(work: Option<&zkcoord_work>, outcome: i32, message: *const c_char) -> zkcoord_verdict {
         let work = &given("work", work)?.work;

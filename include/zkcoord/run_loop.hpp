@@ -45,6 +45,18 @@ inline std::string message_of(const std::exception_ptr &thrown) {
     }
 }
 
+/** Returns the messages of an exception and of those nested in it, among which the library looks for an outage. */
+inline std::string message_with_causes(const std::exception_ptr &thrown) {
+    try {
+        std::rethrow_exception(thrown);
+    } catch (const std::nested_exception &wrapper) {
+        const auto cause = wrapper.nested_ptr();
+        return message_of(thrown) + (cause ? "; caused by " + message_with_causes(cause) : "");
+    } catch (...) {
+        return message_of(thrown);
+    }
+}
+
 /** The error handler of a job that is served without one. */
 inline void print_job_failure(const std::exception_ptr &thrown) {
     std::fprintf(stderr, "zkcoord: a job failed: %s\n", message_of(thrown).c_str());
@@ -84,7 +96,7 @@ private:
         // pthread_exit() and pthread_cancel() unwind without an exception object, and must not be stopped.
         if (!thrown) return complete(ZKCOORD_WORK_OUTCOME_ABORTED, nullptr);
         const auto outcome = is_interruption(thrown) ? ZKCOORD_WORK_OUTCOME_INTERRUPTED : ZKCOORD_WORK_OUTCOME_FAILED;
-        return complete(outcome, message_of(thrown).c_str());
+        return complete(outcome, message_with_causes(thrown).c_str());
     }
 };
 

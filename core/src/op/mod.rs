@@ -255,8 +255,10 @@ impl<T: Send + 'static> Op<T> {
 
     fn ended(&mut self, outcome: Result<T>) -> Outcome<T> {
         let outcome = outcome.map_err(|error| error.during(self.runtime.as_ref().and_then(Runtime::outage)));
-        if outcome.as_ref().is_err_and(Error::is_outage) {
-            self.runtime.iter().for_each(Runtime::note_unanswered);
+        if let (Err(error), Some(runtime)) = (&outcome, &self.runtime)
+            && error.is_outage()
+        {
+            runtime.note_outage_error(error);
         }
         if let Some((instruments, count)) = self.count.take() {
             count(&instruments, &outcome);

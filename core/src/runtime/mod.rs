@@ -16,6 +16,7 @@ mod guarded;
 mod lending;
 pub mod log;
 mod monitor;
+mod outage_errors;
 mod owned_task;
 mod park;
 mod process;
@@ -25,7 +26,7 @@ pub(crate) mod urgent;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, mpsc};
+use std::sync::{Arc, OnceLock, Weak, mpsc};
 use std::thread;
 
 use arc_swap::ArcSwapOption;
@@ -42,6 +43,7 @@ pub(crate) use computation::try_compute;
 #[cfg(test)]
 pub(crate) use guarded::panic_all;
 pub(crate) use guarded::{Task, guarded, restarted};
+pub(crate) use outage_errors::OutageErrors;
 pub(crate) use owned_task::OwnedTask;
 pub(crate) use process::{Process, ProcessBound};
 pub use subscription::Subscription;
@@ -58,8 +60,8 @@ struct Shared {
     clients: AtomicU64,
     /// The clients without a connection, by their numbers. Kept here, so that an operation needs no counted reference to its client.
     outages: Mutex<BTreeMap<u64, String>>,
-    /// When a call of each client last failed for lack of a response.
-    unanswered: Mutex<BTreeMap<u64, Instant>>,
+    /// The outage errors of the clients that are running a function, likewise.
+    outage_errors: Mutex<BTreeMap<u64, Weak<OutageErrors>>>,
 }
 
 impl Shared {
@@ -107,7 +109,7 @@ impl Runtime {
             handle: OnceLock::new(),
             clients: AtomicU64::new(0),
             outages: Mutex::default(),
-            unanswered: Mutex::default(),
+            outage_errors: Mutex::default(),
         });
         // The thread is started before others can see the runtime, so that nobody waits for a thread that does not exist.
         let (start, started) = mpsc::channel::<Arc<Shared>>();
@@ -154,18 +156,24 @@ impl Runtime {
         };
     }
 
-    /// Notes that a call of the handle's client has failed for lack of a response. That is remembered for at least a minute.
-    pub(crate) fn note_unanswered(&self) {
-        if self.0.process.is_current() {
-            let mut unanswered = self.0.unanswered.lock();
-            if unanswered.insert(self.1, Instant::now()).is_none() {
-                unanswered.retain(|_, time| time.elapsed().as_secs() < 60);
-            }
-        }
+    /// Collects the outage errors of the handle's client for as long as the result is kept.
+    pub(crate) fn outage_errors(&self) -> Arc<OutageErrors> {
+        let mut clients = self.0.outage_errors.lock();
+        clients.get(&self.1).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let errors = Arc::default();
+            clients.retain(|_, errors| errors.strong_count() > 0);
+            clients.insert(self.1, Arc::downgrade(&errors));
+            errors
+        })
     }
 
-    pub(crate) fn last_unanswered(&self) -> Option<Instant> {
-        self.0.unanswered.lock().get(&self.1).copied()
+    /// Notes that a call of the handle's client has failed for lack of a response.
+    pub(crate) fn note_outage_error(&self, error: &Error) {
+        if self.0.process.is_current()
+            && let Some(errors) = self.0.outage_errors.lock().get(&self.1).and_then(Weak::upgrade)
+        {
+            errors.add(error);
+        }
     }
 
     /// Returns the process that the runtime belongs to.

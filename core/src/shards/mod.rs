@@ -44,7 +44,7 @@ use crate::op::Op;
 use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
 use crate::util::debug::debug_fields;
-use crate::work::{Loops, OnError, RunLoop, WorkOutcome, future};
+use crate::work::{Loops, OnError, RunLoop, future};
 
 use plan::MAX_COUNT;
 pub(crate) use plan::{describe, is_plan};
@@ -183,8 +183,7 @@ impl Shards {
         E: From<Error>,
     {
         // `E` need not be printable, so the log can only name its type, and any error after a loss may be the loss itself.
-        let classify = |_: &E, _: &Guard| WorkOutcome::Interrupted(std::any::type_name::<E>().to_owned());
-        future::run(self.run_loop(OnError::Stop)?, work, classify, |_, _| ()).await.map(drop)
+        future::run(self.run_loop(OnError::Stop)?, work, |_, _| None, |_, _| ()).await.map(drop)
     }
 
     /// Like [`run`](Shards::run), but an error of the work goes to `on_error(shard, error)`. That shard is retried after a

@@ -13,16 +13,13 @@ use crate::context::Context;
 use crate::locks::Guard;
 use crate::locks::held::hold::{Attachment, Hold};
 use crate::op::Op;
-use crate::runtime::{ProcessBound, callback};
+use crate::runtime::{OutageErrors, ProcessBound, callback};
 use crate::session::{Loss, Tenant};
 use crate::util::debug::debug_fields;
 use crate::util::time::Instant;
 
 /// How long the end of a function waits for the servers to confirm the release, which then goes on in the background.
 pub(crate) const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// How long a function may take to clean up and fail after a call that no server answered.
-const UNWIND_TIME: Duration = Duration::from_secs(10);
 
 /// The most characters of an error that go into the log.
 const MAX_LOGGED_CHARS: usize = 1000;
@@ -72,6 +69,7 @@ pub(super) struct Call {
     pub(super) _kept: Attachment,
     pub(super) turn: Option<Box<dyn JobTurn>>,
     pub(super) offered: Instant,
+    pub(super) outage_errors: Arc<OutageErrors>,
     pub(super) has_failed: oneshot::Sender<bool>,
 }
 
@@ -80,14 +78,18 @@ impl Call {
         self.hold.loss().is_some() || *self.control.is_leaving.borrow()
     }
 
-    /// Errors are wrapped in too many ways to recognize an outage by them, so this asks the lock and the client.
-    fn circumstances(&self) -> Circumstances {
-        let (loss, unanswered) = (self.hold.loss(), self.context.runtime().last_unanswered());
+    fn circumstances(&self, outcome: &WorkOutcome) -> Circumstances {
+        let loss = self.hold.loss();
+        let is_caused_by_outage = match outcome {
+            WorkOutcome::Failed(error) | WorkOutcome::Interrupted(error) => {
+                self.outage_errors.is_any_quoted(self.offered, error)
+            }
+            WorkOutcome::Returned | WorkOutcome::Aborted => false,
+        };
         Circumstances {
             was_stopped: self.is_stopped(),
             was_overdue: loss == Some(Loss::HeldTooLong),
-            was_cut_off: matches!(loss, Some(Loss::LeaseEnded | Loss::SessionGone))
-                || unanswered.is_some_and(|time| time >= self.offered && time.elapsed() < UNWIND_TIME),
+            was_cut_off: matches!(loss, Some(Loss::LeaseEnded | Loss::SessionGone)) || is_caused_by_outage,
         }
     }
 
@@ -181,13 +183,19 @@ impl Work {
         self.complete_with(outcome, false)
     }
 
+    /// Returns whether an error that cannot be printed may contain one that an outage has caused.
+    pub(super) fn may_wrap_outage(&self) -> bool {
+        let is_any_alive = |call: &Call| call.outage_errors.is_any_alive(call.offered);
+        self.call.get().is_ok_and(|slot| slot.lock().as_ref().is_some_and(is_any_alive))
+    }
+
     /// An error that `may_be_loss` is treated like one in an outage: it is reported, but does not end the loop.
     pub(super) fn complete_with(&self, outcome: WorkOutcome, may_be_loss: bool) -> Verdict {
         let Ok(slot) = self.call.get() else {
             return if outcome == WorkOutcome::Returned { Verdict::Return } else { Verdict::Raise };
         };
         let Some(mut call) = slot.lock().take() else { return Verdict::Continue };
-        let mut at_end = call.circumstances();
+        let mut at_end = call.circumstances(&outcome);
         at_end.was_cut_off |= may_be_loss;
         let Ruling { verdict, has_failed } =
             Ruling::of(call.control.recipe, call.control.on_error, &outcome, at_end);

@@ -1,5 +1,6 @@
 //! Calls functions that return futures: the part of `run` that is specific to Rust.
 
+use std::any::type_name;
 use std::fmt::Debug;
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -87,20 +88,20 @@ impl<F: Future> Called<F> {
 /// No trait leads from every error type to its source: `anyhow::Error` and `Box<dyn Error>` do not implement `Error`. But wrappers
 /// print their source, and each `LOCK_LOST` names its node, which is unique. The guard alone could not tell that error from a
 /// failed cleanup. It does keep an opaque wrapper from ending the loop, in [`run`].
-pub(crate) fn classify<E: Debug>(error: &E, guard: &Guard) -> WorkOutcome {
+pub(crate) fn classify<E: Debug>(error: &E, guard: &Guard) -> Option<WorkOutcome> {
     let text = format!("{error:?}");
     if text.contains(name_of(guard.node())) {
-        WorkOutcome::Interrupted(text)
+        Some(WorkOutcome::Interrupted(text))
     } else {
-        WorkOutcome::Failed(text)
+        Some(WorkOutcome::Failed(text))
     }
 }
 
-/// Runs all functions of a loop within this future.
+/// Runs all functions of a loop within this future. `classify` returns `None` for an error that cannot be printed.
 pub(crate) async fn run<F, T, E>(
     run_loop: RunLoop,
     mut function: impl FnMut(u32, Guard) -> F,
-    classify: fn(&E, &Guard) -> WorkOutcome,
+    classify: fn(&E, &Guard) -> Option<WorkOutcome>,
     mut on_error: impl FnMut(u32, E),
 ) -> Result<Option<T>, E>
 where
@@ -131,10 +132,13 @@ where
                         let result = called.finish().await;
                         let outcome = match &result {
                             Some(Err(error)) => classify(error, &guard),
-                            _ => WorkOutcome::Returned,
+                            _ => Some(WorkOutcome::Returned),
                         };
                         let loss = guard.hold().ok().and_then(|hold| hold.loss());
-                        let may_be_loss = loss.is_some_and(|loss| loss != Loss::Resigned);
+                        let may_be_loss = loss.is_some_and(|loss| loss != Loss::Resigned)
+                            || (outcome.is_none() && work.may_wrap_outage());
+                        let outcome =
+                            outcome.unwrap_or_else(|| WorkOutcome::Interrupted(type_name::<E>().into()));
                         (shard, work.complete_with(outcome, may_be_loss), result)
                     });
                 }

@@ -273,7 +273,18 @@ impl Dispatcher {
             (guard.hold()?.clone(), oneshot::channel(), Instant::now());
         let (context, control, node) =
             (self.context.clone(), self.state.control.clone(), hold.held_node().clone());
-        let call = Call { context, control, hold, started: None, _kept: kept, turn, offered, has_failed };
+        let outage_errors = context.runtime().outage_errors();
+        let call = Call {
+            context,
+            control,
+            hold,
+            started: None,
+            _kept: kept,
+            turn,
+            offered,
+            outage_errors,
+            has_failed,
+        };
         drop(self.offers.send((Work::new(shard, call), guard)));
         let has_failed = completed.await.unwrap_or(false);
         node.ended().await;

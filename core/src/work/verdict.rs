@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-/// How the function of a [`Work`](crate::Work) ended. The error itself stays with the caller; the texts are for the log.
+/// How the function of a [`Work`](crate::Work) ended. The error itself stays with the caller; the texts describe it and its
+/// causes. They are logged, and a failure is attributed to an outage if its text quotes the [`Error`](crate::Error) of an unanswered call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WorkOutcome {
     /// It returned.
@@ -32,7 +33,7 @@ pub enum Verdict {
 /// What a [`RunLoop`](crate::RunLoop) does when a function fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnError {
-    /// The loop ends, unless the function failed in an outage. That error goes to stderr, and the work is retried.
+    /// The loop ends, unless an outage caused the failure. That error goes to stderr, and the work is retried.
     #[default]
     Stop,
     /// The loop goes on, and retries the work after 1 s. The pause doubles with each failure in a row, up to 30 s.

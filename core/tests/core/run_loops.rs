@@ -275,3 +275,23 @@ fn no_call_of_a_guard_waits_beyond_its_lease() {
         );
     });
 }
+
+#[tokio::test]
+async fn only_an_error_that_an_outage_caused_is_retried() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let (client, calls) = (sandbox.client_through(&proxy), std::cell::Cell::new(0));
+    let work = async || -> Result<(), Box<dyn std::error::Error>> {
+        proxy.hold_replies(true);
+        let outage = client.counter("/visits").get().timeout(Duration::from_millis(50)).await.unwrap_err();
+        proxy.hold_replies(false);
+        match calls.replace(calls.get() + 1) {
+            0 => Err(outage.into()),
+            1 => Err("a bad row".into()),
+            _ => panic!("the function's own error was retried"),
+        }
+    };
+    assert_eq!(client.election("/leader").run(|_| work()).await.unwrap_err().to_string(), "a bad row");
+    calls.set(0);
+    assert_eq!(client.shards("/shards", 1).run(|_, _| work()).await.unwrap_err().to_string(), "a bad row");
+}

@@ -45,7 +45,11 @@ struct Program {
         if (when == "write") {
             wait_for("write");
             say("writing");
-            guard.set_data(path + "-progress", "1");
+            try {
+                guard.set_data(path + "-progress", "1");
+            } catch (...) {
+                std::throw_with_nested(std::runtime_error("no checkpoint"));
+            }
         }
         while (guard.is_held() && !is_cued("finish")) std::this_thread::sleep_for(20ms);
         if (!guard.is_held()) say("told");

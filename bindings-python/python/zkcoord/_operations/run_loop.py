@@ -124,6 +124,14 @@ def _is_interruption(error: BaseException | None, depth: int = 16) -> bool:
 
 
 def _describe(error: BaseException) -> str:
+    """Returns the text of an error and of its causes, among which the core looks for an outage."""
+    errors, seen = [error], {id(error)}
+    for outer in errors:
+        cause = outer.__cause__ if outer.__suppress_context__ else outer.__context__
+        for inner in (cause, *(outer.exceptions if isinstance(outer, BaseExceptionGroup) else ())):
+            if inner is not None and id(inner) not in seen:
+                seen.add(id(inner))
+                errors.append(inner)
     # Unlike str(), this survives a broken __str__. The core takes no lone surrogates.
-    text = "".join(traceback.format_exception_only(error)).strip()
+    text = "; caused by ".join("".join(traceback.format_exception_only(each)).strip() for each in errors)
     return text.encode(errors="backslashreplace").decode()

@@ -6,6 +6,8 @@ mod guarded;
 pub mod log;
 #[path = "../../../../core/src/runtime/monitor.rs"]
 mod monitor;
+#[path = "../../../../core/src/runtime/outage_errors.rs"]
+mod outage_errors;
 #[path = "../../../../core/src/runtime/owned_task.rs"]
 mod owned_task;
 #[path = "../../../../core/src/runtime/process.rs"]
@@ -20,16 +22,17 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use zkcoord_world::Host;
 
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::util::time::Instant;
 
 pub(crate) use guarded::{Task, guarded, restarted};
+pub(crate) use outage_errors::OutageErrors;
 pub(crate) use owned_task::OwnedTask;
 pub(crate) use process::{Process, ProcessBound};
 pub use subscription::Subscription;
 
 #[derive(Clone)]
-pub(crate) struct Runtime(Host, Process, Arc<Mutex<Option<String>>>, Arc<Mutex<Option<Instant>>>);
+pub(crate) struct Runtime(Host, Process, Arc<Mutex<Option<String>>>, Arc<OutageErrors>);
 
 impl Runtime {
     pub(crate) fn get() -> Result<Runtime> {
@@ -52,12 +55,12 @@ impl Runtime {
         *self.2.lock() = cause;
     }
 
-    pub(crate) fn note_unanswered(&self) {
-        *self.3.lock() = Some(Instant::now());
+    pub(crate) fn outage_errors(&self) -> Arc<OutageErrors> {
+        self.3.clone()
     }
 
-    pub(crate) fn last_unanswered(&self) -> Option<Instant> {
-        *self.3.lock()
+    pub(crate) fn note_outage_error(&self, error: &Error) {
+        self.3.add(error);
     }
 
     pub(crate) fn process(&self) -> &Process {

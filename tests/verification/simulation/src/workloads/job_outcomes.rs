@@ -72,6 +72,7 @@ impl JobOutcomes {
         let progress = *progress.lock();
         world::note(format_args!("job {key} is {progress:?}: {result:?}"));
         let is_right = match &result {
+            Some(Err(Failure::Outage(..))) => false,
             None => return progress,
             Some(Ok(returned)) => progress == Progress::Finished && *returned == Some(key),
             Some(Err(Failure::Own(_))) => progress == Progress::Failed,

@@ -60,6 +60,8 @@ pub struct RunLoops {
 pub enum Failure {
     /// The function with this number has failed.
     Own(u64),
+    /// The same, because of an outage.
+    Outage(u64, #[expect(dead_code, reason = "the core finds it in the error")] zkcoord::Error),
     Core(zkcoord::Error),
 }
 
@@ -250,8 +252,12 @@ impl Run<'_> {
             // The close must not wait for this function.
             drop(running);
             workload.functions.close(caller).await;
-        } else if chance(0.3) && self.write_in_outage(&guard).await {
-            return self.end(number, &guard, Err(Failure::Own(id)), true);
+        } else if chance(0.3)
+            && let Some(cause) = self.write_in_outage(&guard).await
+        {
+            return self
+                .end(number, &guard, Err(Failure::Own(id)), true)
+                .map_err(|_| Failure::Outage(id, cause));
         }
         let is_lost = guard.loss().is_ok_and(|loss| loss.is_some_and(|loss| loss != Loss::Resigned));
         let is_quiet =
@@ -259,19 +265,21 @@ impl Run<'_> {
         let result = match fastrand::u8(..3) {
             0 => Ok(id),
             1 if loss.is_some() => guard.check().map(|()| id).map_err(Failure::Core),
-            _ if workload.retries || is_lost || is_quiet => Err(Failure::Own(id)),
-            // It is not known whether an error would be put down to an outage.
+            _ if workload.retries || is_lost || is_quiet || workload.recipe == Recipe::Election => {
+                Err(Failure::Own(id))
+            }
+            // `Shards::run` cannot look into an error, and may take another shard's outage for its cause.
             _ => Ok(id),
         };
         world::note(format_args!("[{id}] ends with {result:?}"));
         self.end(number, &guard, result, is_lost)
     }
 
-    /// Returns whether a guarded write has failed because no server responded.
-    async fn write_in_outage(&self, guard: &Guard) -> bool {
+    /// Returns the error of a guarded write that has failed because no server responded.
+    async fn write_in_outage(&self, guard: &Guard) -> Option<zkcoord::Error> {
         let write = guard.create(format!("/checkpoint-{}", world::order()), "so far");
         let written = self.caller.call_with("checkpoint", write, Patience::Unlimited).await;
-        matches!(written, Some(Err(error)) if error.code() == ErrorCode::Indeterminate)
+        written?.err().filter(|error| error.code() == ErrorCode::Indeterminate)
     }
 
     /// Stores a checkpoint, and goes on for a while.
@@ -319,14 +327,14 @@ impl Run<'_> {
             }
             Err(Failure::Own(_)) if is_cut_off => {}
             Err(Failure::Own(id)) => state.end = Some(Err(id)),
-            Ok(_) | Err(Failure::Core(_)) => {}
+            Ok(_) | Err(Failure::Core(_) | Failure::Outage(..)) => {}
         }
         result
     }
 
     fn report(&self, error: Failure) {
         *self.workload.last_report.lock() = world::now();
-        let is_expected = matches!(error, Failure::Own(id) if self.state.lock().unreported.remove(&id));
+        let is_expected = matches!(error, Failure::Own(id) | Failure::Outage(id, _) if self.state.lock().unreported.remove(&id));
         check!(OnlyFailuresAreReported, is_expected, "{error:?}");
     }
 

@@ -1,0 +1,52 @@
+//! Recognizes an outage among the causes of a function's error.
+//!
+//! The error itself never reaches the core: C has none, and Rust's is of any type. So while a client runs functions, it keeps the errors
+//! that an outage has caused, and compares a failure with them.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+
+use crate::error::Error;
+use crate::util::time::Instant;
+
+/// Bounds the memory, and leaves room for the writes of thousands of shards that fail together.
+const CAPACITY: usize = 8192;
+
+/// The latest errors of a client's calls that no server answered.
+#[derive(Debug, Default)]
+pub(crate) struct OutageErrors(Mutex<VecDeque<Entry>>);
+
+#[derive(Debug)]
+struct Entry {
+    time: Instant,
+    message: String,
+    /// Alive for as long as the error or a clone of it is.
+    original: Weak<str>,
+}
+
+impl OutageErrors {
+    pub(crate) fn add(&self, error: &Error) {
+        let (message, mut entries) = (error.shared_message(), self.0.lock());
+        entries.truncate(CAPACITY - 1);
+        let original = Arc::downgrade(message);
+        entries.push_front(Entry { time: Instant::now(), message: message.to_string(), original });
+    }
+
+    /// Returns whether the description of a failure quotes one of the errors since `start`, plainly or as `Debug` does.
+    pub(crate) fn is_any_quoted(&self, start: Instant, description: &str) -> bool {
+        self.any(start, |Entry { message, .. }| {
+            description.contains(message) || description.contains(&format!("{message:?}"))
+        })
+    }
+
+    /// Returns whether the program still owns one of the errors since `start`. For a failure that cannot be printed.
+    pub(crate) fn is_any_alive(&self, start: Instant) -> bool {
+        self.any(start, |entry| entry.original.strong_count() > 0)
+    }
+
+    fn any(&self, start: Instant, matches: impl Fn(&Entry) -> bool) -> bool {
+        self.0.lock().iter().take_while(|entry| entry.time >= start).any(matches)
+    }
+}
