@@ -216,3 +216,14 @@ proxied('only an error that an outage caused is retried', async ({ client, proxy
   assert.equal(await survives((cause) => new AggregateError([new Error('wrapped', { cause })])), true)
   assert.equal(await survives(() => new Error('a bad row')), false)
 })
+
+scenario('process.exit does not wait for a guard that was granted during a close', async ({ hosts }) => {
+  const code = `
+    const patient = await connect(hosts, { sessionTimeout: 60_000, gracePeriod: 3_600_000 })
+    await patient.mutex('/lock').run(async () => {
+      patient.close()
+      const guard = await patient.mutex('/bare').acquire()
+      process.exit(guard.isHeld ? 7 : 1)
+    })`
+  assert.deepEqual(await run(hosts, code).ended, endsWith('', 7))
+})

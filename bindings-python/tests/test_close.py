@@ -46,3 +46,27 @@ def test_a_long_job_counts_unless_the_close_cuts_a_block_short(sandbox, block):
         job.finish()
     assert "checkpoint" in sandbox.children("")
     assert (sandbox.client().once("/job").status().last_success is not None) == (block == "finishes")
+
+
+ACQUIRE = {
+    "mutex": lambda client, path: client.mutex(path).acquire(TIMEOUT),
+    "try": lambda client, path: client.mutex(path).try_acquire(),
+    "handoff": lambda client, path: client.mutex(path, handoff=8).acquire(TIMEOUT),
+    "semaphore": lambda client, path: client.semaphore(path, 2).acquire(timeout=TIMEOUT),
+    "multi": lambda client, path: client.multi_mutex([path, f"{path}-2"]).acquire(TIMEOUT),
+}
+
+
+@pytest.mark.parametrize("acquire", ACQUIRE.values(), ids=ACQUIRE)
+def test_a_close_waits_for_a_guard_that_it_granted_but_not_for_a_chain_of_them(sandbox, acquire):
+    client = zkcoord.connect(sandbox.hosts, session_timeout=60, grace_period=3600)
+    with client.mutex("/cache") as block:
+        closing = elsewhere(client.close)
+        assert block.lost.wait(TIMEOUT)
+        guard = acquire(client, "/order")
+    with pytest.raises(zkcoord.ClosedError):
+        acquire(client, "/next")
+    sandbox.client().mutex("/next").acquire(TIMEOUT).release()
+    guard.create("/charged", b"")
+    guard.release()
+    closing.finish()

@@ -25,7 +25,7 @@ use crate::locks::thread_owner;
 use crate::op::Op;
 use crate::runtime::{Runtime, callback};
 use crate::util::time::Instant;
-use crate::work::running::{EXIT_DELAY, Function, Running};
+use crate::work::running::{EXIT_DELAY, Function, Kind, Running};
 
 /// The time that the end of a process waits until the servers have released its locks.
 const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -125,7 +125,8 @@ pub fn drain_at_exit(owners: &[u64]) -> Option<Op<()>> {
 /// Begins step 3. Returns the wait and its longest time, unless there is nothing to wait for.
 fn draining(clients: &[WeakClient], is_blocked: impl Fn(&Function) -> bool) -> Option<(Op<()>, Duration)> {
     let mut busy: Vec<_> = clients.iter().filter_map(WeakClient::context).collect();
-    let is_exempt = |function: &Function| is_blocked(function) || function.has_lost_its_lock();
+    // A bare guard that an earlier close has granted may belong to the exiting thread.
+    let is_exempt = |it: &Function| is_blocked(it) || it.has_lost_its_lock() || it.kind == Kind::Bare;
     busy.retain(|context| context.shared::<Running>().begin_drain(context, is_exempt));
     let slowest = busy.iter().max_by_key(|context| grace(context))?.clone();
     let draining = Op::new(slowest.runtime(), |_| async move {

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
-use crate::locks::guard::Guard;
+use crate::locks::guard::{Admission, Guard};
 use crate::locks::wait_reason::WaitReason;
 use crate::metrics::labels::Acquire;
 use crate::op::{AcquireOptions, CallOptions, Deadline, OneAcquire, Op, Retry};
@@ -279,7 +279,10 @@ async fn run(
         (Retry::UntilDone, _) => Box::pin(deadline.run(acquiring)).await.transpose()?,
     };
     Ok(match acquired {
-        Some(Some(guard)) => Outcome::Acquired(guard),
+        Some(Some(guard)) => {
+            context.shared::<Admission>().check(&guard)?;
+            Outcome::Acquired(guard)
+        }
         Some(None) => Outcome::Taken,
         None if retry.is_never() && attempt.is_behind() => Outcome::Taken,
         None => Outcome::TimedOut,

@@ -2,7 +2,7 @@
 
 use super::running::{Function, Kind};
 use crate::error::Result;
-use crate::locks::Guard;
+use crate::locks::{Guard, unique_owner};
 
 impl Guard {
     /// Announces a function, so that a close waits until this guard is released. The arguments are those of
@@ -22,6 +22,15 @@ impl Guard {
     #[doc(hidden)]
     pub fn start_block(&self, owner: u64, entered_by: u64) -> Result<()> {
         self.start(Kind::Block(entered_by), owner, true)
+    }
+
+    /// Announces a guard that is granted during a close, before its caller gets it.
+    pub(super) fn start_bare(&self) -> Result<()> {
+        let hold = self.hold()?;
+        let mut code = Function::new(Kind::Bare, hold, unique_owner(), true);
+        code.thread = None;
+        hold.attach(Box::new(code.register(self.context()?)?));
+        Ok(())
     }
 
     pub(crate) fn start(&self, kind: Kind, owner: u64, can_stop: bool) -> Result<()> {

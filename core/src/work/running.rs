@@ -2,7 +2,8 @@
 //!
 //! 1. The close begins with a drain: no further work starts, and running code loses its guards, which tells it to stop. The client still
 //!    serves all other calls, so a function can store its last checkpoint. A loop's function or a job may depend on a plain
-//!    lock of any thread, so those are told only once no such work is running, or in step 2.
+//!    lock of any thread, so those are told only once no such work is running, or in step 2. A guard that is granted now
+//!    counts as running code, and is told in step 2.
 //! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too. A job
 //!    that calls `close` is told at once, because it is probably about to stop early. Plain locks are told at two thirds in any
 //!    case, and only nested ones start afterwards. A job may depend on the code that this stops, so it then does not count.
@@ -25,9 +26,10 @@ use super::scope::current_owners;
 use super::stderr;
 use crate::context::{Context, PerClient};
 use crate::error::{Error, ErrorCode, Result};
+use crate::locks::guard::Admission;
 use crate::locks::held::hold::Hold;
 use crate::locks::held::{HeldNode, HoldState};
-use crate::locks::{thread_owner, unique_owner};
+use crate::locks::{Guard, thread_owner, unique_owner};
 use crate::runtime::callback;
 use crate::session::Tenant;
 
@@ -56,6 +58,8 @@ pub(crate) enum Kind {
     Locked,
     /// A block that the thread or task with this number has entered.
     Block(u64),
+    /// Unknown code, whose guard was granted during the drain.
+    Bare,
 }
 
 /// A function or a block that runs under a lock.
@@ -117,6 +121,10 @@ impl Function {
     /// Running code may need a further lock to finish, and a loop's function or a job may take it on any thread. A job that has its turn
     /// joins too, because its start cannot hold an error back (step 4).
     fn may_join(&self, other: &Function, is_late: bool) -> bool {
+        if self.kind == Kind::Bare {
+            // Any code may have asked for it. But threads that take turns with bare guards must not prolong the drain.
+            return other.kind != Kind::Bare;
+        }
         self.callers.contains(&other.owner) || (!other.is_plain() && !is_late) || !self.is_plain()
     }
 
@@ -200,8 +208,10 @@ impl Running {
         if *self.is_draining.borrow() { Err(Error::closed()) } else { Ok(()) }
     }
 
-    /// Decides whether `new` may start during the drain.
-    fn admit(&self, new: &Function, entries: &Entries) -> Result<()> {
+    /// Decides whether `new` may start during the drain. Its guard is no longer bare.
+    fn admit(&self, new: &Function, entries: &mut Entries) -> Result<()> {
+        let is_replaced = |it: &Function| it.kind == Kind::Bare && Arc::ptr_eq(&it.hold, &new.hold);
+        entries.retain(|_, entry| !entry.as_ref().is_some_and(is_replaced));
         let mut interrupted = self.interrupted.lock();
         if entries.values().flatten().any(|other| new.may_join(other, interrupted.is_some())) {
             return Ok(());
@@ -226,6 +236,7 @@ impl Running {
     /// Does step 1, and forgets the code that `is_exempt`. Returns whether anything is left to wait for.
     pub(crate) fn begin_drain(&self, context: &Context, is_exempt: impl Fn(&Function) -> bool) -> bool {
         let is_first = !self.is_draining.send_replace(true);
+        context.shared::<Admission>().require(Guard::start_bare);
         self.entries.send_modify(|entries| {
             entries.retain(|key, entry| match entry {
                 Some(function) if is_exempt(function) => false,
@@ -248,9 +259,9 @@ impl Running {
         let functions = || entries.values().flatten();
         let has_work = functions().any(|it| !it.is_plain() && !it.has_called_close);
         let mut interrupted = self.interrupted.lock();
-        let spares_plain = has_work && interrupted.is_none();
-        let chosen =
-            || functions().filter(|it| it.can_stop && is_chosen(it) && !(it.is_plain() && spares_plain));
+        let is_early = interrupted.is_none();
+        let is_spared = |it: &Function| is_early && (it.kind == Kind::Bare || (it.is_plain() && has_work));
+        let chosen = || functions().filter(|it| it.can_stop && is_chosen(it) && !is_spared(it));
         if let Some(interrupted) = &mut *interrupted {
             let told = chosen().filter(|it| it.is_plain() && it.node().is_current());
             interrupted.extend(told.map(|it| it.node().clone()));

@@ -1,5 +1,6 @@
 //! The public guard of a held lock.
 
+mod admission;
 mod loss_handler;
 mod release;
 mod write;
@@ -22,6 +23,7 @@ use crate::stats::Held;
 use crate::util::debug::debug_fields;
 use crate::util::few::Few;
 
+pub(crate) use admission::Admission;
 pub use loss_handler::LossHandler;
 pub(crate) use release::delete;
 

@@ -19,8 +19,8 @@ mod waiters;
 use std::fmt;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
@@ -73,6 +73,7 @@ impl LocalQueues {
             left_server: Notify::new(),
             became_idle: Notify::new(),
             handovers: AtomicU32::new(0),
+            admission: OnceLock::new(),
         })
     }
 
@@ -113,6 +114,7 @@ pub(crate) struct LocalQueue {
     became_idle: Notify,
     /// The number of hand-overs since the server granted the lock.
     handovers: AtomicU32,
+    admission: OnceLock<Arc<guard::Admission>>,
 }
 
 #[derive(Default)]
@@ -190,6 +192,11 @@ impl LocalQueue {
             };
             hold.set_successor(self.clone(), waiter.handoff);
             let guard = Guard::new(context.clone(), hold);
+            if let Err(closed) = self.admission.get_or_init(|| context.shared()).check(&guard) {
+                drop(guard.into_held_node());
+                waiter.fail(closed);
+                continue;
+            }
             if let Requester::Owning(owner) = waiter.requester {
                 context.shared::<Owners>().entry(&self.path, owner).record(Role::Mutex, guard.holds());
             }
