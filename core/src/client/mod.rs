@@ -3,20 +3,16 @@
 mod access;
 mod builder;
 mod close;
-#[cfg(test)]
-mod deletes;
 mod diagnostics;
 #[cfg(feature = "testing")]
 pub(crate) mod expiry;
 mod inspection;
-#[cfg(test)]
-mod late_losses;
 mod metrics;
-#[cfg(test)]
-mod panics;
 mod recipes;
 mod revoke;
 mod shutdown;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;

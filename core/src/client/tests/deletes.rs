@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures_util::poll;
 use zkcoord_testkit::{Observer, Op as Request, Proxy, shared};
 
-use super::Client;
 use super::panics::ALONE;
+use crate::client::Client;
 use crate::op::Op;
 
 /// A call that is given up while it leaves the queue goes on in the background, and deletes its node a second time there.

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use zkcoord_testkit::{Proxy, eventually, shared};
 
-use super::Client;
 use super::panics::ALONE;
+use crate::client::Client;
 use crate::runtime::Runtime;
 use crate::session::Loss;
 

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use zkcoord_testkit::{eventually, shared};
 
-use super::Client;
+use crate::client::Client;
 use crate::context::Context;
 use crate::error::Result;
 use crate::ledger::{Ledgers, Model};
