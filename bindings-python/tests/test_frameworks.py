@@ -8,6 +8,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable
+from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
 from types import ModuleType
@@ -125,10 +126,17 @@ def test_celery_runs_a_task_once_though_every_host_has_a_beat(
     assert written == ["report"]
 
 
+def test_celery_closes_the_client_of_a_child(load: Callable[[str], dict[str, Any]], client: Client) -> None:
+    names = load("celery")
+    names["client"]().striped_counter("/tasks", flush_interval=3600).add(3)
+    names["worker_process_shutdown"].send(sender=None, pid=1, exitcode=0)
+    assert client.striped_counter("/tasks").sum() == 3
+
+
 def test_celery_retries_a_failed_run(load: Callable[[str], dict[str, Any]]) -> None:
     names = load("celery")
     names["write_report"] = Mock(side_effect=[OSError, None])
-    with names["client"]():
+    with closing(names["client"]()):
         assert names["report"].apply().successful()
     assert names["write_report"].call_count == 2
 
@@ -208,6 +216,7 @@ def test_fastapi_leads_and_locks(
     with TestClient(load("/services/reminders")["app"]) as http:
         assert eventually(lambda: len(written) == 1)
         assert client.election("/services/reminders").leader() is not None
+        assert http.get("/health").status_code == 200
         assert http.post("/orders/7/payment").json() == {"order": 7, "fenced": True}
     assert client.election("/services/reminders").leader() is None
 
@@ -222,6 +231,20 @@ def test_fastapi_leads_again_after_an_error(
     with TestClient(names["app"]):
         assert eventually(lambda: names["send_reminders"].call_count == 2)
     assert "sending the reminders failed" in caplog.text
+
+
+def test_fastapi_reports_an_election_that_is_denied(
+    load: Callable[[str], dict[str, Any]], sandbox: Sandbox, caplog: pytest.LogCaptureFixture
+) -> None:
+    from fastapi.testclient import TestClient
+
+    with (
+        connect(sandbox.hosts, auth=("digest", "other:secret"), acl="creator") as other,
+        other.mutex("/services/reminders"),
+        TestClient(load("/services/reminders")["app"]) as http,
+    ):
+        assert eventually(lambda: http.get("/health").status_code == 503)
+        assert "NotAuthorized" in caplog.text
 
 
 def test_fastapi_tells_a_busy_order_from_an_outage(
@@ -301,7 +324,7 @@ def test_django_starts_and_serves_during_an_outage(proxied: Proxied, monkeypatch
     names: dict[str, Any] = {}
     exec(recipe("python", "get_response"), names)
     monkeypatch.setattr(names["settings"], "ZKCOORD_HOSTS", proxied.hosts)
-    with names["client"]():
+    with closing(names["client"]()):
         response = names["limit"](lambda _: HttpResponse())(RequestFactory().get("/"))
     assert (response.status_code, response.get("RateLimit-Limit")) == (200, None)
 
