@@ -1,4 +1,4 @@
-// Delays the error of a lock that a close has refused. Uncaught, it would end the process before the close has finished.
+// Delays the errors that a close causes. Uncaught, they would end the process before the close has finished.
 
 import * as timers from 'node:timers/promises'
 
@@ -22,11 +22,20 @@ export function trackClose(pending: PromiseLike<unknown>): void {
 }
 
 /**
- * Throws `error`. A `ClosedError` waits for the closes in progress, except in a function that they may be waiting for.
+ * Returns whether a close is in progress on this thread.
  *
  * @internal
  */
-export async function throwAfterClose(error: unknown): Promise<never> {
-  if (error instanceof ClosedError && enclosingFunctions().length === 0) await Promise.all(closes)
+export function isClosing(): boolean {
+  return closes.size > 0
+}
+
+/**
+ * Throws `error`. One that `isCausedByClose` waits for the closes in progress, except in a function that they may be waiting for.
+ *
+ * @internal
+ */
+export async function throwAfterClose(error: unknown, isCausedByClose = error instanceof ClosedError): Promise<never> {
+  if (isCausedByClose && enclosingFunctions().length === 0) await Promise.all(closes)
   throw error
 }

@@ -3,6 +3,7 @@
 import type { Failure, Outcome, Pending } from '../native.cjs'
 import native from '../native.cjs'
 import { onAbort } from './abort.js'
+import { isClosing, throwAfterClose } from './closing.js'
 import { argumentError, errorClasses, InternalError, InvalidArgumentError, type ZkcoordError } from './error.js'
 import type { CheckedCallOptions } from './options.js'
 
@@ -30,6 +31,7 @@ export async function settle<T>(
   undo?: (value: T) => Promise<unknown>,
 ): Promise<T> {
   signal?.throwIfAborted()
+  const beganDuringClose = isClosing()
   const pending = start()
   const unsubscribe = signal && onAbort(signal, () => native.cancel(pending.number))
   const outcome = await pending
@@ -39,7 +41,9 @@ export async function settle<T>(
     throw signal.reason
   }
   if ('value' in outcome) return outcome.value
-  throw toError(outcome, settle)
+  const error = toError(outcome, settle)
+  if (beganDuringClose) await throwAfterClose(error)
+  throw error
 }
 
 /**

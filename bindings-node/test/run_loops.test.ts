@@ -162,6 +162,9 @@ unix(scenario)('the SIGTERM handler of the manual lets all functions finish', as
 for (const [name, step] of Object.entries({
   'one lock': 'mutex.run(batch)',
   'several locks': 'client.mutex(path).run(batch)',
+  'a checked lock': 'mutex.run(batch, { throwOnLoss: true })',
+  'an aborted step': 'mutex.run(({ signal }) => batch().then(() => sleep(1, null, { signal })))',
+  'a lock and a counter': 'mutex.run(batch).then(() => client.counter(path).increment())',
   'Web Locks': 'client.locks.request("outbox", batch)',
   jobs: 'client.once(path, { key: String(Math.random()) }).run(batch, { timeout: 30_000 })',
 })) {
