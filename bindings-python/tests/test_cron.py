@@ -1,7 +1,8 @@
 """Cron expressions, compared with cronsim, an independent implementation of Debian's cron.
 
 Two differences are deliberate. A weekday like ``1/2`` ends on Saturday, as in Kubernetes. When daylight saving time
-changes, the values of a field count and its spelling does not, so ``0-23/2`` follows the clock as ``*/2`` does.
+changes, the values of a field count and its spelling does not, so ``0-23/2`` follows the clock as ``*/2`` does,
+and ``*/30 2`` keeps its times as ``0,30 2`` does.
 """
 
 import random
@@ -46,14 +47,17 @@ def test_special_days_are_the_same(days):
     assert_same_times(f"0 9 {days}", "Asia/Tokyo", datetime(2027, 1, 1, tzinfo=UTC))
 
 
-@pytest.mark.parametrize("time", ["30 2", "0 1-3", "15,45 2", "30 *", "*/20 *", "0 */2", "*/30 2", "0/20 *"])
+@pytest.mark.parametrize(
+    "time", ["30 2", "0 1-3", "15,45 2", "30 *", "*/20 *", "0 */2", "*/30 1-3", "0/20 *"]
+)
 @pytest.mark.parametrize("eve", [(3, 27), (10, 30)])
 def test_daylight_saving_time_has_the_same_effect(time, eve):
     assert_same_times(f"{time} * * *", "Europe/Berlin", datetime(2027, *eve, 23, tzinfo=UTC))
 
 
 @pytest.mark.parametrize(
-    ("ours", "same"), [("0 9 * * 1/2", "0 9 * * 1,3,5"), ("0 0-23/2 * * *", "0 */2 * * *")]
+    ("ours", "same"),
+    [("0 9 * * 1/2", "0 9 * * 1,3,5"), ("0 0-23/2 * * *", "0 */2 * * *"), ("*/30 2 * * *", "0,30 2 * * *")],
 )
 def test_the_deliberate_differences(ours, same):
     rest = ("Europe/Berlin", datetime(2027, 3, 27, 23, tzinfo=UTC), 12)

@@ -93,9 +93,11 @@ fn is_interval(cron: &Cron) -> bool {
         _ => false,
     };
     let times = &cron.pattern;
-    is_star(times.seconds.values(), 60)
-        || is_star(times.minutes.values(), 60)
-        || is_star(times.hours.values(), 24)
+    // A job that is confined to one hour would lose all of a day's runs when that hour is skipped.
+    times.hours.values().len() > 1
+        && (is_star(times.seconds.values(), 60)
+            || is_star(times.minutes.values(), 60)
+            || is_star(times.hours.values(), 24))
 }
 
 /// Spells out what croner would refuse, or read differently from a crontab.
