@@ -122,7 +122,7 @@ exported! {
 
 exported! {
     /// Returns `permits` permits that were acquired through this client and are not needed, so that others can use them at
-    /// once. Has no effect on those that are free again because their period is over.
+    /// once. The latest are returned, so a refund after their period frees newer permits that are in use.
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `permits` is not positive, with ZKCOORD_STATUS_TIMEOUT if nothing was sent
     /// in time, and with ZKCOORD_STATUS_INDETERMINATE if it was sent and not answered: the permits may be returned.
