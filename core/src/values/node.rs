@@ -9,7 +9,7 @@ use crate::session::{Fault, Link, MultiFault, NodeAcl, NodeMode, Refusal, Stat, 
 
 /// Explains [`Attempt::Unmarked`].
 pub(crate) const UNMARKED: &str =
-    "it is a directory that the servers may delete, and it has vanished or its quota allows no marker";
+    "it may be a container, and it or the session ended before its data was protected";
 
 /// What was found at a path that is about to be written.
 #[derive(Debug)]
@@ -174,35 +174,46 @@ impl<'a> Node<'a> {
         if children.created() == 0 || matches!(read, Some(Err(Fault::Refused(Refusal::NotAuthorized)))) {
             return Ok(Attempt::Applied);
         }
-        // The read may show an earlier node at the path. If it was throttled, it shows this write already.
         let read = read.and_then(Result::ok);
-        let before = read.as_ref().or(self.found.as_ref());
-        let before = before.filter(|it| it.stat.czxid == czxid && it.stat.version < version);
+        let mut is_unlabelled = false;
         let protect = async {
-            let needs_marker = match before {
-                Some(before) => before.is_labelled() || before.stat.is_unwritten(),
+            let reread;
+            // A lagging server may have shown an earlier node at the path, or none.
+            let found = match read.as_ref().or(self.found.as_ref()).filter(|it| it.stat.czxid == czxid) {
+                Some(found) => found,
                 None => {
-                    let now = link.acl(self.path).await?;
-                    if now.stat.czxid != czxid {
-                        return Ok(Attempt::Unmarked);
-                    }
-                    now.is_labelled() || version == 1
+                    reread = self.read_same(link, czxid).await?;
+                    &reread
                 }
             };
-            if needs_marker { self.mark(link, czxid, version).await } else { Ok(Attempt::Applied) }
+            is_unlabelled = !found.is_labelled();
+            // A read that was repeated or throttled cannot show whether the node was empty.
+            let was_unwritten =
+                if found.stat.version < version { found.stat.is_unwritten() } else { version == 1 };
+            let needs_marker = found.is_labelled() || was_unwritten;
+            if needs_marker { self.mark(link, czxid, version).await } else { Ok(()) }
         };
-        // The data is written, so no error may say that it is not.
-        match protect.await {
-            Ok(attempt) => Ok(attempt),
-            // The ACL forbids children, so the node was not created as a parent.
-            Err(Fault::Refused(Refusal::NotAuthorized)) => Ok(Attempt::Applied),
-            Err(Fault::Refused(_) | Fault::Gone) => Ok(Attempt::Unmarked),
-            Err(Fault::Unknown) => Err(MultiFault::whole(Fault::Unknown)),
+        let Err(fault) = protect.await else { return Ok(Attempt::Applied) };
+        match fault {
+            // The data is gone with its container, or soon will be.
+            Fault::Refused(Refusal::NoNode | Refusal::Quota) if !is_unlabelled => {
+                Err(MultiFault { fault, member: Some(writes.len() - 1) })
+            }
+            // A node that is probably persistent must stay writable where it can get no child.
+            Fault::Refused(Refusal::NotAuthorized | Refusal::Quota) => Ok(Attempt::Applied),
+            Fault::Refused(_) | Fault::Gone => Ok(Attempt::Unmarked),
+            Fault::Unknown => Err(MultiFault::whole(fault)),
         }
     }
 
+    /// Reads the node that the transaction `czxid` created. One that has replaced it counts as missing.
+    async fn read_same(&self, link: &Link, czxid: i64) -> Result<NodeAcl, Fault> {
+        let found = link.acl(self.path).await?;
+        if found.stat.czxid == czxid { Ok(found) } else { Err(Fault::Refused(Refusal::NoNode)) }
+    }
+
     /// Adds the marker to the node that was just written.
-    async fn mark(&self, link: &Link, czxid: i64, version: i32) -> Result<Attempt, Fault> {
+    async fn mark(&self, link: &Link, czxid: i64, version: i32) -> Result<(), Fault> {
         let kept = format!("{}/{KEPT}", self.path);
         // Without the check, the marker could turn the placeholder of a concurrent delete into an empty value.
         let mut writes = vec![
@@ -210,12 +221,10 @@ impl<'a> Node<'a> {
             Write::CheckVersion { path: self.path, version },
         ];
         loop {
-            let (marked, now) = join(link.multi(&writes), link.acl(self.path)).await;
-            if now?.stat.czxid != czxid {
-                return Ok(Attempt::Unmarked);
-            }
+            let (marked, same) = join(link.multi(&writes), self.read_same(link, czxid)).await;
+            same?;
             match marked.map_err(|refused| refused.fault) {
-                Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => return Ok(Attempt::Applied),
+                Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => return Ok(()),
                 // A stream of writes would fail every check.
                 Err(Fault::Refused(Refusal::BadVersion)) if writes.len() > 1 => writes.truncate(1),
                 Err(fault) => return Err(fault),

@@ -300,11 +300,14 @@ fn a_guarded_set_in_a_directory_is_acknowledged_only_with_its_marker() {
         let outcome = before_the_marker(&proxy, guard.set_data(path, "paid", None), || meanwhile(path));
         (outcome, sandbox.children(path).len())
     };
-    let unmarked = (Err(ErrorCode::Indeterminate), 0);
+    let [missing, unknown] =
+        [ErrorCode::InvalidArgument, ErrorCode::Indeterminate].map(|code| (Err(code), 0));
     assert_eq!(set("/written", &|path| sandbox.observer.set(&sandbox.path(path), b"").unwrap()), (Ok(()), 1));
-    assert_eq!(set("/vanished", &|path| sandbox.observer.delete(&sandbox.path(path)).unwrap()), unmarked);
-    assert_eq!(set("/replaced", &|path| assert!(done(other.value(path).delete(None)))), unmarked);
-    assert_eq!(set("/interrupted", &|_| drop(proxy.swallow_request(Request::Multi, 1))), unmarked);
+    assert_eq!(set("/vanished", &|path| sandbox.observer.delete(&sandbox.path(path)).unwrap()), missing);
+    assert_eq!(set("/replaced", &|path| assert!(done(other.value(path).delete(None)))), missing);
+    sandbox.observer.create_all(&sandbox.path("/plain")).unwrap();
+    assert_eq!(set("/plain", &|path| assert!(done(other.value(path).delete(None)))), unknown);
+    assert_eq!(set("/interrupted", &|_| drop(proxy.swallow_request(Request::Multi, 1))), unknown);
     done(guard.set_data("/interrupted", "paid", Some(1)));
     assert_eq!(sandbox.children("/interrupted").len(), 1);
 }
@@ -315,13 +318,15 @@ fn a_full_quota_leaves_room_for_neither_marker_nor_placeholder() {
     let zookeeper = builder.java_option("-Dzookeeper.enforceQuota=true").start().unwrap();
     let observer = Observer::connect(&zookeeper.hosts()).unwrap();
     let client = done(Client::builder(zookeeper.hosts()).session_timeout(Duration::from_secs(20)).connect());
+    observer.create("/top", b"").unwrap();
     cycle(&client, "/top/lock");
     observer.create_all("/zookeeper/quota/top").unwrap();
     observer.create("/zookeeper/quota/top/zookeeper_limits", b"count=-1,bytes=-1=;countHardLimit=2").unwrap();
     observer.create("/zookeeper/quota/top/zookeeper_stats", b"count=0,bytes=0").unwrap();
     let guard = done(client.mutex("/guard").acquire());
     let set = guard.set_data("/top/lock", "paid", None).timeout(TIMEOUT).wait();
-    assert_eq!(set.unwrap_err().code(), ErrorCode::Indeterminate);
+    assert_eq!(set.unwrap_err().code(), ErrorCode::Quota);
+    done(guard.set_data("/top", "persistent", None));
     done(guard.delete("/top/lock", None));
     assert_eq!(observer.exists("/top/lock").unwrap(), None);
 }

@@ -18,8 +18,9 @@ impl Guard {
     /// # Errors
     /// `LOCK_LOST` if the lock's node is gone; nothing was written. `INVALID_ARGUMENT` if the node does not exist or is at
     /// another version; nothing was written. `INDETERMINATE` if the connection was lost, or the timeout passed, after the write
-    /// was sent, or if the node may be a container and could not be protected from the servers' cleanup.
-    /// `TIMEOUT`, `NOT_AUTHORIZED`, `QUOTA`, `FORKED`.
+    /// was sent, or if an empty parent node was deleted during its first write. `TIMEOUT`, `NOT_AUTHORIZED`, `QUOTA`, `FORKED`.
+    ///
+    /// In the directory of a lock or another object, the data of a failed write can be visible until the servers delete that directory.
     ///
     /// # Cancel safety
     /// Not safe: a cancelled write may or may not be applied.
