@@ -31,11 +31,11 @@ export function isClosing(): boolean {
 }
 
 /**
- * Throws `error`. One that `isCausedByClose` waits for the closes in progress, except in a function that they may be waiting for.
+ * Throws `error`. A `ClosedError` waits for the closes in progress, except in a function that they may be waiting for.
  *
  * @internal
  */
-export async function throwAfterClose(error: unknown, isCausedByClose = error instanceof ClosedError): Promise<never> {
-  if (isCausedByClose && enclosingFunctions().length === 0) await Promise.all(closes)
+export async function throwAfterClose(error: unknown): Promise<never> {
+  if (error instanceof ClosedError && enclosingFunctions().length === 0) await Promise.all(closes)
   throw error
 }

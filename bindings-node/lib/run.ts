@@ -1,10 +1,9 @@
 // Functions that run while a lock is held.
 
 import * as check from './arguments.js'
-import { isClosing, throwAfterClose } from './closing.js'
+import { throwAfterClose } from './closing.js'
 import { enclosingFunctions, inFunctionScope } from './function_scope.js'
 import { Guard } from './guard.js'
-import { isInterruption } from './interruption.js'
 import { newOwner } from './owner.js'
 
 /** The guards of running functions. A function that never ends holds its lock, although nothing else refers to its guard. */
@@ -33,7 +32,7 @@ export async function runHolding<T>(
   } catch (error) {
     // The core logs a failed release, which must not hide the function's error.
     await release().catch(() => {})
-    return await throwAfterClose(error, isClosing() && isInterruption(error))
+    return await throwAfterClose(error)
   }
   await release()
   return result

@@ -3,9 +3,9 @@
 import type { Guard as NativeGuard, RunLoop, Work } from '../native.cjs'
 import { onAbort } from './abort.js'
 import * as check from './arguments.js'
+import { ClosedError, LockLostError } from './error.js'
 import { inFunctionScope } from './function_scope.js'
 import { Guard } from './guard.js'
-import { isInterruption } from './interruption.js'
 import { settle } from './op.js'
 import { newOwner } from './owner.js'
 
@@ -113,8 +113,17 @@ function withCauses(thrown: unknown): string {
 
 /** Returns the text of an error for the log, and whether it only reports a loss, a close or an abort. */
 function describe(thrown: unknown, signal: AbortSignal | undefined): [string, boolean] {
+  const isInterruption = (error: unknown, wrappers: unknown[]): boolean => {
+    if (error instanceof LockLostError || error instanceof ClosedError) return true
+    if (signal?.aborted && error === signal.reason) return true
+    if (typeof error !== 'object' || error === null || wrappers.includes(error)) return false
+    // By shape, because Node's own errors belong to another realm under Jest.
+    const { name, cause, errors } = error as Partial<AggregateError>
+    const wrapped = Array.isArray(errors) && errors.length > 0 ? errors : [cause]
+    return name === 'AbortError' || wrapped.every((inner) => isInterruption(inner, [...wrappers, error]))
+  }
   try {
-    return [withCauses(thrown), isInterruption(thrown, signal)]
+    return [withCauses(thrown), isInterruption(thrown, [])]
   } catch {
     // Any value can be thrown, and its work must still be completed.
     return ['a value that cannot be printed', false]

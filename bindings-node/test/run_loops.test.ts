@@ -162,8 +162,6 @@ unix(scenario)('the SIGTERM handler of the manual lets all functions finish', as
 for (const [name, step] of Object.entries({
   'one lock': 'mutex.run(batch)',
   'several locks': 'client.mutex(path).run(batch)',
-  'a checked lock': 'mutex.run(batch, { throwOnLoss: true })',
-  'an aborted step': 'mutex.run(({ signal }) => batch().then(() => sleep(1, null, { signal })))',
   'a lock and a counter': 'mutex.run(batch).then(() => client.counter(path).increment())',
   'Web Locks': 'client.locks.request("outbox", batch)',
   jobs: 'client.once(path, { key: String(Math.random()) }).run(batch, { timeout: 30_000 })',
@@ -229,4 +227,20 @@ scenario('process.exit does not wait for a guard that was granted during a close
       process.exit(guard.isHeld ? 7 : 1)
     })`
   assert.deepEqual(await run(hosts, code).ended, endsWith('', 7))
+})
+
+scenario('a run that a close aborts rejects while the close still waits', async ({ client }) => {
+  const own = await client()
+  let closed: Promise<void> | undefined
+  const other = await new Promise<() => void>((started) => {
+    void own.mutex('/other').run(() => new Promise<void>((end) => started(end)))
+  })
+  const run = own.mutex('/lock').run(async ({ signal }) => {
+    closed = own.close()
+    throw await aborted(signal)
+  })
+  await assert.rejects(run, { name: 'LockLostError' })
+  await own.counter('/requeued').increment()
+  other()
+  await closed
 })
