@@ -23,7 +23,7 @@ def test_a_job_that_closes_its_client_counts_unless_it_checks_its_guard(sandbox,
     assert (sandbox.client().once("/job").status().last_success is None) == checks_guard
 
 
-@pytest.mark.parametrize("block", ["stops", "finishes", "is refused"])
+@pytest.mark.parametrize("block", ["stops", "finishes", "is nested"])
 def test_a_long_job_counts_unless_the_close_cuts_a_block_short(sandbox, block):
     client = zkcoord.connect(sandbox.hosts, session_timeout=60, grace_period=9)
     started = threading.Barrier(2)
@@ -31,21 +31,25 @@ def test_a_long_job_counts_unless_the_close_cuts_a_block_short(sandbox, block):
     def step():
         # The guard of this other job is lost at two thirds of the grace period.
         clock = client.once("/clock").begin(TIMEOUT)
-        with contextlib.suppress(zkcoord.LockLost), clock, client.mutex("/ledger") as guard:
+        with contextlib.suppress(zkcoord.LockLost), client.mutex("/ledger") as guard, clock:
             started.wait(TIMEOUT)
             assert (guard if block == "stops" else clock.guard).lost.wait(TIMEOUT)
             guard.create("/checkpoint", b"")
-        if block == "is refused":
-            with pytest.raises(zkcoord.ClosedError), client.mutex("/ledger"):
-                pass
+            assert block != "is nested" or guard.is_held
+        with fails_if_stopped(zkcoord.ClosedError), client.mutex("/ledger"):
+            pass
 
-    job = elsewhere(lambda: client.once("/job").run(lambda: elsewhere(step).finish(), TIMEOUT))
+    def fails_if_stopped(error):
+        return pytest.raises(error) if block == "stops" else contextlib.nullcontext()
+
+    function = step if block == "is nested" else lambda: elsewhere(step).finish()
+    job = elsewhere(lambda: client.once("/job").run(function, TIMEOUT))
     started.wait(TIMEOUT)
     client.close()
-    with contextlib.nullcontext() if block == "finishes" else pytest.raises(zkcoord.LockLost):
+    with fails_if_stopped(zkcoord.LockLost):
         job.finish()
     assert "checkpoint" in sandbox.children("")
-    assert (sandbox.client().once("/job").status().last_success is not None) == (block == "finishes")
+    assert (sandbox.client().once("/job").status().last_success is not None) == (block != "stops")
 
 
 ACQUIRE = {

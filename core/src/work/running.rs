@@ -5,8 +5,9 @@
 //!    lock of any thread, so those are told only once no such work is running, or in step 2. A guard that is granted now
 //!    counts as running code, and is told in step 2.
 //! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too. A job
-//!    that calls `close` is told at once, because it is probably about to stop early. Plain locks are told at two thirds in any
-//!    case, and only nested ones start afterwards. A job may depend on the code that this stops, so it then does not count.
+//!    that calls `close` is told at once, because it is probably about to stop early. Plain locks are told at two thirds too, unless
+//!    they are nested in running work. A job may depend on any of them. So once one has noticed, the job does not count, and only
+//!    nested locks still start.
 //! 3. The drain ends when no code runs, or with the grace period. It does not wait for code that has overrun the grace period of an
 //!    earlier loss.
 //! 4. A loop or a job that step 1 has ended fails with `CLOSED` only after the close, because that error may well end the process. One
@@ -45,7 +46,7 @@ pub(crate) struct Running {
     entries: watch::Sender<Entries>,
     is_draining: watch::Sender<bool>,
     is_exiting: AtomicBool,
-    /// The plain locks that step 2 has told or refused. `None` until two thirds of the grace period have passed.
+    /// The plain locks that step 2 has told. `None` until two thirds of the grace period have passed.
     interrupted: Mutex<Option<Vec<Arc<HeldNode>>>>,
 }
 
@@ -120,12 +121,12 @@ impl Function {
 
     /// Running code may need a further lock to finish, and a loop's function or a job may take it on any thread. A job that has its turn
     /// joins too, because its start cannot hold an error back (step 4).
-    fn may_join(&self, other: &Function, is_late: bool) -> bool {
+    fn may_join(&self, other: &Function, is_work_interrupted: bool) -> bool {
         if self.kind == Kind::Bare {
             // Any code may have asked for it. But threads that take turns with bare guards must not prolong the drain.
             return other.kind != Kind::Bare;
         }
-        self.callers.contains(&other.owner) || (!other.is_plain() && !is_late) || !self.is_plain()
+        self.callers.contains(&other.owner) || (!other.is_plain() && !is_work_interrupted) || !self.is_plain()
     }
 
     /// Returns whether it has suffered an unplanned loss, so that another client may hold its lock.
@@ -212,15 +213,14 @@ impl Running {
     fn admit(&self, new: &Function, entries: &mut Entries) -> Result<()> {
         let is_replaced = |it: &Function| it.kind == Kind::Bare && Arc::ptr_eq(&it.hold, &new.hold);
         entries.retain(|_, entry| !entry.as_ref().is_some_and(is_replaced));
-        let mut interrupted = self.interrupted.lock();
-        if entries.values().flatten().any(|other| new.may_join(other, interrupted.is_some())) {
-            return Ok(());
-        }
-        if let Some(interrupted) = &mut *interrupted {
-            new.node().note_heeded();
-            interrupted.push(new.node().clone());
-        }
-        Err(Error::closed())
+        let is_work_interrupted = self.is_work_interrupted();
+        let may_join = entries.values().flatten().any(|other| new.may_join(other, is_work_interrupted));
+        may_join.then_some(()).ok_or_else(Error::closed)
+    }
+
+    /// Returns whether step 2 has stopped code that a job may depend on.
+    fn is_work_interrupted(&self) -> bool {
+        self.interrupted.lock().iter().flatten().any(|lock| lock.is_heeded())
     }
 
     /// Waits until the drain begins.
@@ -253,14 +253,18 @@ impl Running {
         !self.is_idle()
     }
 
-    /// Tells the chosen code to stop, except for the plain locks that work may depend on before step 2.
+    /// Tells the chosen code to stop, except for the plain locks that work may depend on (steps 1 and 2).
     pub(crate) fn stop(&self, is_chosen: impl Fn(&Function) -> bool) {
         let entries = self.entries.borrow();
         let functions = || entries.values().flatten();
-        let has_work = functions().any(|it| !it.is_plain() && !it.has_called_close);
+        let work: Vec<_> = functions().filter(|it| !it.is_plain() && !it.has_called_close).collect();
         let mut interrupted = self.interrupted.lock();
         let is_early = interrupted.is_none();
-        let is_spared = |it: &Function| is_early && (it.kind == Kind::Bare || (it.is_plain() && has_work));
+        let is_spared = |it: &Function| match it.kind {
+            Kind::Work => false,
+            Kind::Bare => is_early,
+            _ => work.iter().any(|work| is_early || it.callers.contains(&work.owner)),
+        };
         let chosen = || functions().filter(|it| it.can_stop && is_chosen(it) && !is_spared(it));
         if let Some(interrupted) = &mut *interrupted {
             let told = chosen().filter(|it| it.is_plain() && it.node().is_current());
@@ -276,7 +280,7 @@ impl Running {
         let is_it = |it: &Function| !it.is_plain() && Arc::ptr_eq(it.node(), node);
         let key =
             self.entries.borrow().iter().find_map(|(key, it)| it.as_ref().is_some_and(is_it).then_some(*key));
-        if key.is_some() && self.interrupted.lock().iter().flatten().any(|lock| lock.is_heeded()) {
+        if key.is_some() && self.is_work_interrupted() {
             node.resign();
             node.note_heeded();
         }
