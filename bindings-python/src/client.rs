@@ -306,6 +306,10 @@ impl Client {
         let close = || if may_interrupt { self.core.close_interrupting() } else { self.core.close() };
         Op::new(zkcoord::within(callers, close), timeout, none)
     }
+
+    fn flush_counters(&self) -> Op {
+        Op::new(self.core.flush_counters(), None, none)
+    }
 }
 
 /// The inspected node, the number of its next child, and the reasons why listing it, and creating a node, deleting a node

@@ -52,7 +52,12 @@ def test_a_with_block_leaves_a_shared_client_open(sandbox):
     with closing(zkcoord.shared_client(sandbox.hosts)) as client, client.mutex("/lock") as guard:
         with zkcoord.shared_client(sandbox.hosts) as same:
             assert same is client
+            hits = client.striped_counter("/hits", flush_interval=3600)
+            hits.add(5)
         guard.check()
+        assert sandbox.client().striped_counter("/hits").sum() == 5
+    with client:
+        pass
 
 
 def test_equal_arguments_share_a_client_without_waiting_for_a_server():

@@ -301,6 +301,9 @@ class Client(
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        if not self._is_shared:
-            with exiting_block(kind):
+        with exiting_block(kind):
+            if self._is_shared and not self._closed:
+                # A child of multiprocessing or Celery may end without exit handlers.
+                self._native.flush_counters().wait()
+            else:
                 self.close()

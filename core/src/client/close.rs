@@ -129,6 +129,18 @@ impl Client {
             }))
         })
     }
+
+    /// Flushes the striped counters and leaves the client open, for a binding whose process may end without a close.
+    #[doc(hidden)]
+    pub fn flush_counters(&self) -> Op<()> {
+        Op::attempt(|| {
+            let context = self.context.get()?;
+            let (adders, limit) = (context.shared::<Adders>(), context.options().session_timeout);
+            // Whatever is left stays pending.
+            let flush = async move { tokio::time::timeout(limit, adders.flush()).await.unwrap_or(Ok(())) };
+            Ok(Op::new(context.runtime(), |_| flush))
+        })
+    }
 }
 
 /// Closes a client. If `callers` include a running function, this waits at most for other code, and the close finishes when it has ended.
