@@ -93,11 +93,11 @@ fn is_interval(cron: &Cron) -> bool {
         _ => false,
     };
     let times = &cron.pattern;
-    // A job that is confined to one hour would lose all of a day's runs when that hour is skipped.
-    times.hours.values().len() > 1
-        && (is_star(times.seconds.values(), 60)
-            || is_star(times.minutes.values(), 60)
-            || is_star(times.hours.values(), 24))
+    let hours = times.hours.values();
+    // A job in isolated hours would lose all the runs of an hour that is skipped, with none soon after.
+    let spans_hours = hours.windows(2).any(|pair| pair[0] + 1 == pair[1]);
+    is_star(hours, 24)
+        || spans_hours && (is_star(times.minutes.values(), 60) || is_star(times.seconds.values(), 60))
 }
 
 /// Spells out what croner would refuse, or read differently from a crontab.
