@@ -73,6 +73,8 @@ if [ "${1:-}" = full ]; then
         [[ " ${parts[*]} " = *" $part "* ]] || { echo "there is no part \"$part\"; there are: ${parts[*]}" >&2 && exit 2; }
     done
     steps=("${@/#/full_}")
+    # It would narrow a suite that is then recorded as passed.
+    unset RELEASE
     tree=$(source_tree)
     records=.build/passed/$tree-$ZKCOORD_TEST_LONG_SEED
     mkdir -p "$records"
@@ -87,7 +89,7 @@ limit=()
 if [ -n "${CI:-}" ]; then
     # Ends a suite that hangs. Not at a terminal, where Ctrl+C would no longer reach the suite.
     limit=(timeout --kill-after=10s 20m)
-    ! is_full || limit[2]=90m
+    ! is_full || limit[2]=45m
     # Nothing is compiled a second time there.
     export CARGO_INCREMENTAL=0
 fi
