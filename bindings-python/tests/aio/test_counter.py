@@ -133,4 +133,5 @@ async def test_a_cancelled_add_is_applied_at_most_once(client: aio.Client) -> No
             pass
     total = await counter.get()
     applied = [total // 4**number % 4 for number in range(30)]
-    assert max(applied) == 1 and all(applied[number] for number in acknowledged), applied
+    assert max(applied) == 1, applied
+    assert all(applied[number] for number in acknowledged), applied
