@@ -192,7 +192,7 @@ impl Supervisor {
         self.session_now().map_or(self.options().session_timeout, |session| session.timeout())
     }
 
-    /// Returns how often the servers are known to have gone back in time. What was read or reserved before that is void.
+    /// Returns how often the servers may have gone back in time. What was read or reserved before that is void.
     pub(crate) fn rollbacks(&self) -> u64 {
         self.connector.rollbacks()
     }

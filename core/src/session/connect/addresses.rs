@@ -35,6 +35,8 @@ pub(super) struct Addresses {
     behind: Option<(Instant, Instant)>,
     /// For each address since then, the attempts that found a server behind, less those that failed in another way.
     votes: BTreeMap<SocketAddr, i64>,
+    /// The addresses at which a server was behind although it knew the session, and whether that server was alone.
+    backups: BTreeMap<SocketAddr, bool>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -87,9 +89,24 @@ impl Addresses {
         self.behind = None;
     }
 
+    pub(super) fn note_backup(&mut self, candidate: Candidate, is_alone: bool) {
+        self.backups.insert(candidate.address, is_alone);
+    }
+
+    pub(super) fn has_backup(&self, candidate: Candidate) -> bool {
+        self.backups.contains_key(&candidate.address)
+    }
+
+    /// Returns whether any server was behind during this search, even if it no longer seems so.
+    pub(super) fn was_any_behind(&self) -> bool {
+        !self.votes.is_empty()
+    }
+
     pub(super) fn clear_faults(&mut self) {
         self.servers.iter_mut().flat_map(|server| server.faults.values_mut()).for_each(|fault| *fault = None);
         (self.failures, self.behind) = (0, None);
+        self.votes.clear();
+        self.backups.clear();
     }
 
     /// Returns whether every address has failed, in enough attempts that it is unlikely to be bad luck.
@@ -129,10 +146,13 @@ impl Addresses {
             self.votes.clear();
         }
         *self.votes.entry(candidate.address).or_default() += 1;
+        let majority: i64 = self.servers.iter().map(|server| server.vote(&self.votes)).sum();
+        // A member of an ensemble speaks for the quorum that has committed the fence.
+        let is_proven =
+            self.backups.get(&candidate.address).is_some_and(|is_alone| !is_alone || majority > 0);
         let patience = match why {
-            _ if self.servers.iter().map(|server| server.vote(&self.votes)).sum::<i64>() < 0 => {
-                STRAY_PATIENCE
-            }
+            Behind::Restored if is_proven => 0,
+            _ if majority < 0 => STRAY_PATIENCE,
             Behind::Stray => STRAY_PATIENCE,
             Behind::Restored => RESTORE_PATIENCE,
             Behind::Throwaway => 0,

@@ -153,7 +153,7 @@ impl<'a> Attempt<'a> {
 
     /// Steps 1 to 3.
     async fn open(&self, session: Option<&SessionKey>) -> Result<Opened> {
-        let Connector { options, barrier, support, facts, .. } = self.connector;
+        let Connector { options, addresses, barrier, support, facts, .. } = self.connector;
         let failed = |error| connect_fault(error, options);
         let mut opened = self.handshake(session).await?;
         if session.is_none() && support.doubts_resumption() {
@@ -167,11 +167,18 @@ impl<'a> Attempt<'a> {
             chroot: options.hosts.chroot.as_ref().map_or("", |chroot| chroot.as_str()),
             is_keeper: support.is_keeper(),
         };
-        if self.in_time(catch_up.wait()).await?.map_err(failed)? {
-            self.connector.addresses.lock().note_caught_up();
+        let has_caught_up = self.in_time(catch_up.wait()).await?.map_err(failed)?;
+        let is_suspect = !has_caught_up || addresses.lock().has_backup(self.candidate);
+        let is_alone = is_suspect && self.in_time(catch_up.is_alone()).await?.map_err(failed)?;
+        // The address of a single server with a backup may also lead to the real ensemble.
+        if has_caught_up && !is_alone {
+            addresses.lock().note_caught_up();
             return Ok(opened);
         }
-        let why = self.in_time(catch_up.explain()).await?.map_err(failed)?;
+        if session.is_some_and(|session| session.id() == opened.client.session().id()) {
+            addresses.lock().note_backup(self.candidate, is_alone);
+        }
+        let why = catch_up.explain(is_alone);
         // A resumed session is left to expire, which gives the holders of its locks time to stop.
         if session.is_none() {
             spawn(opened.close());

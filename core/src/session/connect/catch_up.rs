@@ -3,6 +3,8 @@
 //! 1. Compare the server with the high-water mark. Nearly always it has caught up.
 //! 2. Otherwise send a fence, and compare again. A server that merely lagged has caught up by then.
 //! 3. A server that commits the fence and is still behind has another history: it is empty, or was restored from a backup.
+//! 4. If it also knows the client's session, it runs on a backup. The client remembers that (`addresses.rs`), because the writes of
+//!    other clients soon make such a server pass the comparison.
 //!
 //! The handshake has a field for the last zxid seen, but zookeeper-client always sends 0. And a server refuses a higher one by closing
 //! the connection, which a client cannot tell from an election.
@@ -60,22 +62,26 @@ impl CatchUp<'_> {
         }
     }
 
-    /// Finds out why a server lacks the client's history.
-    pub(super) async fn explain(&self) -> Result<Behind, Error> {
-        let is_alone = match self.client.get(MEMBERS).await {
-            Ok(members) => count_members(&members.data) < 2,
-            Err(error) if matches!(Fault::from(error.clone()), Fault::Refused(_)) => false,
-            Err(error) => return Err(error),
-        };
+    /// Returns whether the server is standalone, or the only member of its ensemble.
+    pub(super) async fn is_alone(&self) -> Result<bool, Error> {
+        match self.client.get(MEMBERS).await {
+            Ok(members) => Ok(count_members(&members.data) < 2),
+            Err(error) if matches!(Fault::from(error.clone()), Fault::Refused(_)) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns why a server lacks the client's history.
+    pub(super) fn explain(&self, is_alone: bool) -> Behind {
         let seen = self.seen.last_zxid().max(self.seen.witness().zxid);
         // Without our transport, the server's zxid stays 0.
         let is_older = (1..seen).contains(&self.last_zxid.load(Ordering::Relaxed));
         // The upper half of a zxid counts elections.
-        Ok(match is_alone && seen >> 32 > 0 {
+        match is_alone && seen >> 32 > 0 {
             true if THROWAWAY_ZXIDS.contains(&seen) && !is_older => Behind::Throwaway,
             true => Behind::Stray,
             false => Behind::Restored,
-        })
+        }
     }
 
     async fn has_witness(&self) -> Result<bool, Error> {

@@ -104,7 +104,13 @@ impl Connector {
     pub(super) async fn connect(&self, resumed: Option<&Link>) -> Outcome {
         wire::check_transport(self.options.tls.is_some()).map_err(ConnectFault::Unsupported)?;
         self.addresses.lock().clear_faults();
-        Race::new(self, resumed).run().await.inspect(|_| _ = self.failures.send_replace(false))
+        let outcome = Race::new(self, resumed).run().await;
+        // Only a resumed session shows that the client has found its own history again. Otherwise a restored server may just have
+        // received enough writes to look caught up.
+        if self.addresses.lock().was_any_behind() && !(resumed.is_some() && outcome.is_ok()) {
+            self.rollbacks.fetch_add(1, Ordering::AcqRel);
+        }
+        outcome.inspect(|_| _ = self.failures.send_replace(false))
     }
 
     /// Returns whether all addresses have failed since the last link, as a value that can be awaited.
@@ -122,6 +128,5 @@ impl Connector {
             "the servers went back in time, as after a restore; all locks are lost, and tokens and counters may repeat"
         );
         self.facts.seen.reset();
-        self.rollbacks.fetch_add(1, Ordering::AcqRel);
     }
 }

@@ -9,6 +9,8 @@
 //!    handshakes, and there would be no time for another reconnect.
 //! 5. An empty server calls every session expired. So that is believed only if a probe finds a server that is not behind and has no node
 //!    of the session, and if further handshakes agree.
+//! 6. A server that is behind is asked whether it knows the session (`catch_up.rs`). If it does, it only gets probes from then on,
+//!    so that the session expires there, and with it the locks in the backup.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,6 +44,8 @@ pub(super) struct Resumption<'a> {
     is_verifying: AtomicBool,
     /// When a node of the session first contradicted an "expired".
     contradicted: Mutex<Option<Instant>>,
+    /// The addresses that have called the session expired in step 6.
+    strangers: Mutex<Vec<Candidate>>,
 }
 
 impl<'a> Resumption<'a> {
@@ -57,6 +61,7 @@ impl<'a> Resumption<'a> {
             has_abandoned,
             is_verifying,
             contradicted,
+            strangers: Mutex::default(),
         }
     }
 
@@ -72,12 +77,18 @@ impl<'a> Resumption<'a> {
             return self.verify_expiry(&attempt).await;
         }
         let is_unsettled = self.has_abandoned.load(Ordering::Relaxed) || self.setbacks() > 0;
+        let has_backup = self.connector.addresses.lock().has_backup(candidate);
         let probed = self.probed.lock().pop_if(|(probed, _)| *probed == candidate);
         let needed = match probed {
             Some((_, needed)) => needed,
-            None if is_unsettled || self.turn.borrow().is_some() => {
+            None if is_unsettled || has_backup || self.turn.borrow().is_some() => {
                 let started = Instant::now();
-                attempt.probe(self.lost, &[]).await?;
+                match attempt.probe(self.lost, &[]).await {
+                    Err(behind @ ConnectFault::Behind(_)) if !has_backup => {
+                        return self.look_for_backup(&attempt, behind).await;
+                    }
+                    probed => probed?,
+                };
                 let (mut probed, needed) = (self.probed.lock(), started.elapsed());
                 if probed.last().is_none_or(|(_, other)| needed < *other) {
                     *probed = vec![(candidate, needed); SAMPLES - 1];
@@ -154,6 +165,25 @@ impl<'a> Resumption<'a> {
 
     fn setbacks(&self) -> u32 {
         self.connector.setbacks.load(Ordering::Relaxed)
+    }
+
+    /// Step 6. This does not wait for the turn, because a server with another history cannot take the session from the real ones.
+    async fn look_for_backup(&self, attempt: &Attempt<'_>, behind: ConnectFault) -> Outcome {
+        if self.strangers.lock().contains(&attempt.candidate) {
+            return Err(behind);
+        }
+        match attempt.link(Some(self.lost)).await {
+            Ok(link) => {
+                // A balancer has chosen another server this time.
+                if self.turn.borrow().is_some() {
+                    self.has_abandoned.store(true, Ordering::Relaxed);
+                }
+                return Ok(link);
+            }
+            Err(ConnectFault::Expired) => self.strangers.lock().push(attempt.candidate),
+            Err(_) => {}
+        }
+        Err(behind)
     }
 
     /// Step 5.
