@@ -6,13 +6,11 @@ use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::support::{SESSION, SHORT_SESSION, Sandbox, TIMEOUT, all_at_once, setting, size};
+use crate::support::{OUTLASTING_SESSION, SESSION, SHORT_SESSION, Sandbox, TIMEOUT, setting, size};
 use zkcoord::{Client, ErrorCode, State};
-use zkcoord_testkit::{Direction, Frame, Proxy, eventually, shared};
-
-const LONG_SESSION: Duration = Duration::from_secs(60);
+use zkcoord_testkit::{Direction, Frame, Op, Proxy, eventually, shared};
 
 /// A relay to the shared server. While it is deaf, it passes on handshakes and pings only.
 struct Relay {
@@ -148,33 +146,24 @@ fn two_silent_addresses_of_one_name_do_not_keep_a_client_out() {
     assert!(output.status.success() && text.contains("1 passed"), "{text}");
 }
 
-/// Returns how many connections a client may have made since `start`: one, and more only beside a slow one.
-fn allowed_connections(start: Instant) -> usize {
-    1 + 2 * start.elapsed().div_duration_f64(LONG_SESSION / 40) as usize
-}
-
-fn resumptions(proxy: &Proxy) -> usize {
-    proxy.frames().iter().filter(|frame| frame.resumes).count()
-}
-
 #[test]
 fn a_client_makes_one_connection_per_reconnect() {
     let sandbox = Sandbox::new();
     let relay = sandbox.proxy();
-    let client = sandbox.client_with(&relay.address(), LONG_SESSION);
-    // The proxy numbers the connections that it accepts.
-    let connections = || relay.frames().iter().map(|frame| frame.connection).max().unwrap();
-    let (first, mut allowed) = (connections(), 0);
+    let client = sandbox.client_through(&relay);
+    let connects = |relay: &Proxy| relay.frames().iter().filter(|frame| frame.is_reply(Op::Connect)).count();
     for round in 0..10 {
-        let start = Instant::now();
+        assert_eq!(connects(&relay), round + 1);
         match round % 2 {
             0 => relay.cut(),
             _ => relay.reset(),
         }
-        client.counter("/counter").get().timeout(TIMEOUT).wait().unwrap();
-        allowed += allowed_connections(start);
+        assert!(eventually(TIMEOUT, || connects(&relay) == round + 2), "reconnects");
+        assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Connected));
     }
-    assert!((10..=allowed).contains(&(connections() - first)), "{} of {allowed}", connections() - first);
+    client.counter("/counter").add(1).timeout(TIMEOUT).wait().unwrap();
+    // The proxy numbers the connections that it accepts.
+    assert_eq!(relay.frames().last().unwrap().connection, 11);
 }
 
 /// A server finds the request that a late commit answers by the session and the request's number alone.
@@ -208,17 +197,24 @@ fn many_clients_that_reconnect_at_once_make_one_connection_each() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let hosts = format!("{}{}", proxy.address(), sandbox.root);
-    let connect = |_| Client::builder(&hosts).session_timeout(LONG_SESSION).connect();
+    let connect = |_| Client::builder(&hosts).session_timeout(SESSION).connect();
     let connecting: Vec<_> = (0..count).map(connect).collect();
     let clients: Vec<_> = connecting.into_iter().map(|op| op.wait().unwrap()).collect();
     thread::sleep(Duration::from_millis(1100));
-    let connections = || proxy.frames().iter().map(|frame| frame.connection).max().unwrap();
-    let (before, start) = (connections(), Instant::now());
+    proxy.clear_frames();
     proxy.cut();
-    all_at_once(clients.iter().map(|client| client.counter("/counter").get_stale()).collect());
-    let made = connections() - before;
-    println!("{count} clients: {made} connections within {:?}", start.elapsed());
-    assert!((count..=count * allowed_connections(start)).contains(&made));
+    let back = proxy.wait_for(TIMEOUT, |frames| {
+        frames.iter().filter(|frame| frame.is_reply(Op::Connect)).count() >= count
+    });
+    assert!(back, "all reconnect");
+    let frames = proxy.frames();
+    let times = frames.iter().filter(|frame| frame.is_request(Op::Connect)).map(|frame| frame.at);
+    let (first, last) = (times.clone().min().unwrap(), times.max().unwrap());
+    let connections = frames.iter().map(|frame| frame.connection).max().unwrap() - count;
+    let handshakes = frames.iter().filter(|frame| frame.is_request(Op::Connect)).count();
+    println!("{count} clients: {connections} connections, {handshakes} handshakes within {:?}", last - first);
+    assert_eq!(connections, count);
+    drop(clients);
 }
 
 #[test]
@@ -297,7 +293,7 @@ fn a_silent_address_does_not_delay_the_resumption_at_another() {
     healthy.refuse(false);
     client.counter("/counter").add(1).timeout(Duration::from_secs(10)).wait().unwrap();
     assert!(guard.is_held());
-    assert!(resumptions(&silent) <= 1, "the others there were probes");
+    assert_eq!(silent.frames().len(), 1, "one handshake waited there all the time");
 }
 
 #[test]
@@ -310,6 +306,60 @@ fn a_slow_handshake_is_not_abandoned_for_an_equally_slow_one() {
     proxies.iter().for_each(Proxy::clear_frames);
     proxies.iter().for_each(Proxy::cut);
     client.counter("/counter").get().timeout(TIMEOUT).wait().unwrap();
-    assert_eq!(proxies.iter().map(resumptions).sum::<usize>(), 1);
+    let frames: Vec<_> = proxies.iter().flat_map(Proxy::frames).collect();
+    assert!(frames.iter().filter(|frame| frame.is_request(Op::Connect)).count() <= proxies.len());
+    assert_eq!(frames.iter().filter(|frame| frame.resumes).count(), 1);
     assert!(guard.is_held());
+}
+
+fn handshakes(frames: &[Frame]) -> usize {
+    frames.iter().filter(|frame| frame.is_request(Op::Connect)).count()
+}
+
+#[test]
+fn a_handshake_keeps_its_place_at_a_busy_server_and_few_start_beside_it() {
+    let sandbox = Sandbox::new();
+    let (balancer, busy, silent) = (sandbox.proxy(), sandbox.proxy(), sandbox.proxy());
+    let client = sandbox.client_with(&balancer.address(), OUTLASTING_SESSION);
+    busy.hold_replies(true);
+    silent.stall(true);
+    // Only the first connection can succeed.
+    balancer.rotate(&[vec![busy.address()], vec![silent.address(); 100]].concat());
+    balancer.cut();
+    assert!(busy.wait_for(TIMEOUT, |frames| handshakes(frames) == 1));
+    // Longer than the silence that ends a live connection.
+    thread::sleep(OUTLASTING_SESSION / 3);
+    busy.hold_replies(false);
+    client.counter("/counter").add(1).timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(handshakes(&busy.frames()), 1);
+    assert!(handshakes(&silent.frames()) <= 3, "{:?}", silent.frames());
+}
+
+#[test]
+fn no_connection_starts_beside_one_that_the_server_has_begun_to_answer() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    let connections = || proxy.frames().iter().map(|frame| frame.connection).max().unwrap();
+    // The first response comes before a second attempt is due, and the end of the handshake after that.
+    proxy.delay(SESSION / 18);
+    proxy.cut();
+    assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));
+    assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Connected));
+    proxy.delay(Duration::ZERO);
+    // The number of the next connection also counts those that sent no handshake.
+    drop(sandbox.client_through(&proxy));
+    assert_eq!(connections(), 3);
+}
+
+#[test]
+fn a_server_that_stays_silent_gets_fewer_and_fewer_connections() {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+    let timeout = Duration::from_secs(1);
+    let builder = Client::builder(listener.local_addr().unwrap().to_string()).session_timeout(timeout);
+    builder.connect_timeout(3 * timeout).connect().wait().unwrap_err();
+    listener.set_nonblocking(true).unwrap();
+    let connections = listener.incoming().map_while(Result::ok).count();
+    // The first interval, if it never grew, would make 16.
+    assert!((2..=11).contains(&connections), "{connections}");
 }

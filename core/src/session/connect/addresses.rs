@@ -44,6 +44,7 @@ struct Resolved {
     /// The result of the last lookup that succeeded, with the latest fault of each address.
     faults: BTreeMap<SocketAddr, Option<ConnectFault>>,
     lookup_error: Option<String>,
+    has_responded: bool,
 }
 
 impl Addresses {
@@ -60,7 +61,7 @@ impl Addresses {
     }
 
     pub(super) fn note_lookup(&mut self, server: usize, found: io::Result<Vec<SocketAddr>>) {
-        let Resolved { faults, lookup_error } = &mut self.servers[server];
+        let Resolved { faults, lookup_error, .. } = &mut self.servers[server];
         *lookup_error = found.as_ref().err().map(ToString::to_string);
         if let Ok(found) = found {
             *faults =
@@ -78,10 +79,23 @@ impl Addresses {
             self.votes.entry(candidate.address).and_modify(|votes| *votes -= 1);
         }
         // A dead server at the same address must not hide the one that is behind.
-        if is_behind(latest) && matches!(fault, ConnectFault::Unreachable(_)) {
+        if is_behind(latest) && matches!(fault, ConnectFault::Unreachable(_) | ConnectFault::Silent) {
             return false;
         }
         !is_behind(&latest.replace(fault)) && is_behind(latest)
+    }
+
+    pub(super) fn note_response(&mut self, candidate: Candidate) {
+        self.servers[candidate.server].has_responded = true;
+    }
+
+    pub(super) fn has_responded(&self, server: usize) -> bool {
+        self.servers[server].has_responded
+    }
+
+    /// Returns whether an attempt at this server has failed for another reason than being slow.
+    pub(super) fn has_error(&self, server: usize) -> bool {
+        self.servers[server].faults.values().flatten().any(|fault| !matches!(fault, ConnectFault::Silent))
     }
 
     /// Notes that a server has the client's history.
@@ -105,6 +119,7 @@ impl Addresses {
     pub(super) fn clear_faults(&mut self) {
         self.servers.iter_mut().flat_map(|server| server.faults.values_mut()).for_each(|fault| *fault = None);
         (self.failures, self.behind) = (0, None);
+        self.servers.iter_mut().for_each(|server| server.has_responded = false);
         self.votes.clear();
         self.backups.clear();
     }
@@ -162,7 +177,7 @@ impl Addresses {
 
     /// Returns what the attempts have shown about a server that asking it would not, as a text that continues its name.
     pub(super) fn problem(&self, server: usize) -> Option<String> {
-        let Resolved { faults, lookup_error } = &self.servers[server];
+        let Resolved { faults, lookup_error, .. } = &self.servers[server];
         let refused = faults.values().flatten().find_map(|fault| match fault {
             ConnectFault::Behind(_) => {
                 Some("leads to a server that lacks changes that this client has seen".to_owned())

@@ -6,17 +6,19 @@
 //! 4. Find out what the server supports, as far as that is not known (`support.rs`).
 //! 5. For a new session, create the chroot if it is missing (`link/parents.rs`).
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::sync::atomic::AtomicI64;
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt, OptionFuture, join_all};
+use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use super::addresses::{Candidate, SAMPLES};
 use super::catch_up::CatchUp;
+use super::pace::Pace;
 use super::support::Unanswered;
 use super::{ConnectFault, Connector, logins};
 use crate::runtime::{OwnedTask, spawn};
@@ -25,7 +27,7 @@ use crate::session::link::parents::find_or_create_chroot;
 use crate::session::link::{Ephemerals, KnownNode, Lease, Link};
 use crate::session::protocol::Fault;
 use crate::session::wire::{self, Client, ErrorKind, SessionKey, Settings};
-use crate::util::time::BootInstant;
+use crate::util::time::{BootInstant, Instant};
 
 /// The time that a connection which is of no use gets to close its session.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -35,23 +37,33 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const GRANTABLE: RangeInclusive<Duration> =
     Duration::from_millis(40)..=Duration::from_millis(i32::MAX as u64);
 
+/// The number of responses in a handshake that count as progress, so that a server which trickles bytes cannot hold up other attempts.
+const MAX_RESPONSES: usize = 5;
+
 type Result<T> = std::result::Result<T, ConnectFault>;
 
 pub(super) struct Attempt<'a> {
     connector: &'a Connector,
+    pace: &'a Mutex<Pace>,
     pub(super) candidate: Candidate,
     /// The address in the form that zookeeper-client accepts.
     endpoint: String,
-    /// The longest time for which the server may say nothing, in each step as on a live connection. Without a limit, a dead
+    /// The longest time for which the server may say nothing, after the handshake as on a live connection. Without a limit, a dead
     /// connection could go unnoticed until after the lease has ended.
-    longest_silence: Duration,
+    pub(super) longest_silence: Duration,
+    /// Much longer, because a new connection to a busy server would only join the end of the same queue.
+    handshake_timeout: Duration,
+    /// From the start of the latest handshake to its latest response.
+    activity: Mutex<Range<Instant>>,
 }
 
 impl<'a> Attempt<'a> {
     pub(super) fn new(
         connector: &'a Connector,
+        pace: &'a Mutex<Pace>,
         candidate: Candidate,
         session_timeout: Duration,
+        handshake_timeout: Duration,
     ) -> Attempt<'a> {
         let hosts = &connector.options.hosts;
         // TLS needs the name, to compare the server's certificate with it.
@@ -62,9 +74,13 @@ impl<'a> Attempt<'a> {
         };
         Attempt {
             connector,
+            pace,
             candidate,
             endpoint: hosts.endpoint(&server),
             longest_silence: session_timeout / 4,
+            // Only our transport can keep zookeeper-client from giving up.
+            handshake_timeout: if wire::has_our_sockets() { handshake_timeout } else { session_timeout / 4 },
+            activity: Mutex::new(Instant::now()..Instant::now()),
         }
     }
 
@@ -85,18 +101,32 @@ impl<'a> Attempt<'a> {
             entries.into_iter().try_fold(false, |owns, entry| match entry.map_err(Fault::from) {
                 Ok(entry) => Ok(owns || entry.owner == lost.session_id()),
                 Err(Fault::Refused(_)) => Ok(owns),
-                Err(_) => Err(self.silent()),
+                Err(_) => Err(ConnectFault::Silent),
             })
         };
         match self.catch_panic(probing.boxed()).await {
             // That says nothing about the session to be resumed.
-            Err(ConnectFault::Expired) => Err(self.silent()),
+            Err(ConnectFault::Expired) => Err(ConnectFault::Silent),
             probed => probed,
         }
     }
 
-    pub(super) fn silent(&self) -> ConnectFault {
-        ConnectFault::Unreachable(format!("{} does not answer", self.endpoint))
+    /// Returns the time since the latest handshake began or got a response.
+    pub(super) fn silence(&self) -> Duration {
+        self.activity.lock().end.elapsed()
+    }
+
+    /// Notes that the attempt has failed. Unless it timed out, its server's latency no longer matters.
+    pub(super) fn note_failure(&self) {
+        if self.silence() < self.longest_silence {
+            self.pace.lock().note_refusal(self.activity.lock().start);
+        }
+    }
+
+    /// Returns an attempt at the same address that does not wait for a busy server.
+    pub(super) fn brief(&self) -> Attempt<'a> {
+        let (endpoint, activity) = (self.endpoint.clone(), Mutex::new(self.activity.lock().clone()));
+        Attempt { endpoint, activity, handshake_timeout: self.longest_silence, ..*self }
     }
 
     /// zookeeper-client panics at responses that are too short; see `Link::distrust`.
@@ -107,7 +137,7 @@ impl<'a> Attempt<'a> {
 
     /// A server that answers only pings would otherwise keep the client waiting forever.
     pub(super) async fn in_time<T>(&self, step: impl Future<Output = T>) -> Result<T> {
-        timeout(self.longest_silence, step).await.map_err(|_| self.silent())
+        timeout(self.longest_silence, step).await.map_err(|_| ConnectFault::Silent)
     }
 
     async fn make_link(&self, resumed: Option<&Link>) -> Result<Arc<Link>> {
@@ -195,6 +225,15 @@ impl<'a> Attempt<'a> {
         let login = options.sasl.as_ref().map(|sasl| logins.prepare(sasl, name, self.longest_silence));
         let login = OptionFuture::from(login).await.transpose()?;
         let last_zxid = Arc::default();
+        let (started, responses) = (Instant::now(), AtomicUsize::new(0));
+        *self.activity.lock() = started..started;
+        let on_response = || {
+            self.activity.lock().end = Instant::now();
+            if responses.fetch_add(1, Ordering::Relaxed) < MAX_RESPONSES {
+                self.pace.lock().note_response(started, Instant::now());
+                self.connector.addresses.lock().note_response(self.candidate);
+            }
+        };
         let settings = Settings {
             address: self.candidate.address,
             session,
@@ -207,11 +246,14 @@ impl<'a> Attempt<'a> {
             lacking: support.lacking(),
             is_keeper: &support.is_keeper,
             last_zxid: &last_zxid,
+            on_response: &on_response,
         };
         let sent = BootInstant::now();
-        let connected = self.in_time(wire::connect(server, &settings)).await?;
+        let connected = timeout(self.handshake_timeout, wire::connect(server, &settings)).await;
+        let connected = connected.map_err(|_| ConnectFault::Silent)?;
         login.iter().try_for_each(|login| logins::check(login, connected.as_ref().err(), server, options))?;
         let (client, task) = connected.map_err(|error| connect_fault(error, options))?;
+        on_response();
         let opened = Opened { task, client, sent, last_zxid };
         check_granted(server, opened.client.session_timeout())?;
         Ok(opened)

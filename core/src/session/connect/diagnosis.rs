@@ -4,6 +4,7 @@
 //! So each server gets the four-letter command `srvr`, which servers answer without a session and without
 //! authentication. The step at which this fails tells the user what is wrong. The answer also tells servers apart that lack
 //! operations (`support.rs`). A client that reconnects asks only now and then, to spare servers that are coming back.
+//! It does not ask a server that is merely slow, because the command costs that server as much as another handshake.
 //!
 //! A busy server may take seconds for a handshake of TLS. So a command has no time limit of its own, and a finding stays until the
 //! same server has led to another one.
@@ -33,6 +34,8 @@ const TLS_ALERT: u8 = 21;
 /// The likely causes of a connection that a server closes without an answer.
 const CLOSED_HINT: &str =
     "check whether this client's address has reached the server's limit of connections (maxClientCnxns)";
+
+const SLOW: &str = "answers, but opened no session in time; try a longer connect_timeout";
 
 /// The kinds of servers that lack operations.
 pub(super) enum ServerKind {
@@ -84,9 +87,10 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Asks each server once, and returns what is wrong as one text.
+    /// Asks each server that has failed once, and returns what is wrong as one text.
     pub(crate) async fn once(self, limit: Duration) -> String {
         let servers = 0..self.connector.options.hosts.servers.len();
+        let servers = servers.filter(|index| self.connector.addresses.lock().has_error(*index));
         let _complete = timeout(limit, join_all(servers.map(|index| self.ask(index)))).await;
         self.summary()
     }
@@ -97,7 +101,12 @@ impl<'a> Diagnosis<'a> {
         if let Some(problem) = logins.kdc_problem() {
             return problem;
         }
-        let finding = |index| addresses.lock().problem(index).or_else(|| self.findings.lock()[index].clone());
+        let finding = |index| {
+            let addresses = addresses.lock();
+            let is_slow = addresses.has_responded(index) && !addresses.has_error(index);
+            let found = addresses.problem(index).or_else(|| self.findings.lock()[index].clone());
+            found.or_else(|| is_slow.then(|| format!("leads to a server that {SLOW}")))
+        };
         let findings: Vec<_> = (0..options.hosts.servers.len()).map(finding).collect();
         if findings.iter().all(Option::is_none) {
             return format!("no server of {} answered", options.hosts);
@@ -115,11 +124,21 @@ impl<'a> Diagnosis<'a> {
     }
 
     async fn ask_repeatedly(&self, index: usize) {
-        let mut failures = self.connector.failures.subscribe();
-        let _failed_or_slow =
-            timeout(self.connector.options.connect_timeout / PATIENCE, failures.changed()).await;
+        let Connector { options, addresses, failures, .. } = self.connector;
+        let mut failures = failures.subscribe();
+        let has_error = || addresses.lock().has_error(index);
+        let failed = async {
+            while !has_error() {
+                let _never_closed = failures.changed().await;
+            }
+        };
+        let _failed_or_slow = timeout(options.connect_timeout / PATIENCE, failed).await;
+        let mut all_are_silent =
+            !(0..options.hosts.servers.len()).any(|any| addresses.lock().has_responded(any));
         loop {
-            self.ask(index).await;
+            if std::mem::take(&mut all_are_silent) || has_error() {
+                self.ask(index).await;
+            }
             failures.mark_unchanged();
             let _never_closed = failures.changed().await;
         }
@@ -171,7 +190,7 @@ fn explain_status(status: &str) -> String {
         return "is read-only, because it has lost its quorum; check the other servers of its ensemble"
             .into();
     }
-    "answers, but opened no session in time; try a longer connect_timeout".into()
+    SLOW.into()
 }
 
 /// Returns what to do about a server that answers `srvr` like this, if it is too old.

@@ -2,7 +2,8 @@
 //!
 //! | file | content |
 //! | --- | --- |
-//! | `race.rs`, `backoff.rs` | tries all addresses until one yields a link |
+//! | `race.rs` | tries all addresses until one yields a link |
+//! | `backoff.rs`, `pace.rs` | when the next attempt starts: after one that failed, and beside one that is slow |
 //! | `resumption.rs` | the attempts to resume a session, which must not take it from each other |
 //! | `addresses.rs` | the addresses, their faults, and what follows from those |
 //! | `attempt.rs` | one attempt at one address; its steps are in `logins.rs`, `barrier.rs`, `catch_up.rs` and `support.rs` |
@@ -15,6 +16,7 @@ mod barrier;
 mod catch_up;
 mod diagnosis;
 mod logins;
+mod pace;
 mod race;
 mod resumption;
 mod support;
@@ -46,6 +48,10 @@ type Outcome = Result<Arc<Link>, ConnectFault>;
 pub(super) enum ConnectFault {
     /// The server did not accept the connection. The text says why.
     Unreachable(String),
+    /// The server did not respond in time.
+    Silent,
+    /// Another attempt has taken over the resumption.
+    Overtaken,
     /// The server has another history than the client has seen.
     Behind(Behind),
     /// The session to be resumed has ended.
@@ -62,6 +68,8 @@ impl fmt::Display for ConnectFault {
             ConnectFault::Unreachable(why)
             | ConnectFault::NotAuthorized(why)
             | ConnectFault::Unsupported(why) => why,
+            ConnectFault::Silent => "the server does not answer",
+            ConnectFault::Overtaken => "another server is faster",
             ConnectFault::Behind(_) => "the server is behind",
             ConnectFault::Expired => "the session has expired",
         })

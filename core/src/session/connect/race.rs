@@ -1,21 +1,23 @@
 //! Tries all addresses until one yields a link. Any address may lead to several servers, so no attempt waits for a slow one to end.
 //!
 //! 1. Each name is resolved on its own, again and again. While that is slow or fails, its last addresses are used.
-//! 2. The first attempt at an address starts when that at the previous address has failed, or after the stagger.
-//! 3. The next attempt at an address follows a failed one with back-off, and starts beside a slow one.
+//! 2. An attempt starts when that at the previous address has failed, or has had its head start (`pace.rs`).
+//! 3. A failed attempt is repeated with back-off. A slow one keeps its place in the server's queue, and hedges start beside it.
 //! 4. The first link wins. Attempts that resume a session take turns (`resumption.rs`).
 //! 5. If the servers stay behind (`addresses.rs`), the client accepts that they have lost its history, and gives up its session.
 
 use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::future::{FutureExt, select_all};
+use futures_util::future::{FutureExt, OptionFuture, select_all};
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
-use tokio::sync::Mutex;
+use parking_lot::Mutex;
+use tokio::sync::{Mutex as AsyncMutex, MutexGuard};
 use tokio::time::{sleep, timeout};
 
 use super::addresses::Candidate;
 use super::attempt::Attempt;
+use super::pace::{Pace, STAGGER};
 use super::resumption::Resumption;
 use super::{Backoff, ConnectFault, Connector, Outcome};
 use crate::session::link::Link;
@@ -23,29 +25,53 @@ use crate::session::wire;
 use crate::util::random;
 use crate::util::time::{Instant, sleep_until};
 
-/// The longest head start of an attempt, as RFC 8305 recommends it.
-const STAGGER: Duration = Duration::from_millis(250);
+/// The session timeouts for which one handshake at each address may wait. The others get one, so that few sockets are open.
+const PATIENT_HANDSHAKE: u32 = 6;
 
-/// An attempt to resume is slow after the session timeout divided by this. About ten then fit into what a silent server leaves of a lease.
-const ATTEMPTS_PER_TIMEOUT: u32 = 40;
+type HeadStart<'a> = Option<MutexGuard<'a, ()>>;
+
+enum AttemptEnd {
+    /// The race ends with this outcome.
+    Decisive(Outcome),
+    FailedPromptly,
+    FailedSlowly,
+    Overtaken,
+}
 
 /// One search for a connection.
 pub(super) struct Race<'a> {
     connector: &'a Connector,
-    resumed: Option<&'a Link>,
     session_timeout: Duration,
     stagger: Duration,
     /// Held by the latest attempt during its head start.
-    head_start: Mutex<()>,
+    head_start: AsyncMutex<()>,
+    /// Held by the address that gets the next hedge. The lock is fair, so they take turns.
+    next_hedge: AsyncMutex<()>,
+    pace: Mutex<Pace>,
     resumption: Option<Resumption<'a>>,
 }
 
 impl<'a> Race<'a> {
     pub(super) fn new(connector: &'a Connector, resumed: Option<&'a Link>) -> Race<'a> {
         let session_timeout = resumed.map_or(connector.options.session_timeout, Link::session_timeout);
-        let stagger = STAGGER.min(session_timeout / ATTEMPTS_PER_TIMEOUT);
+        let time_left = match resumed.map(Link::lease) {
+            Some(lease) if lease.is_valid() => lease.remaining(),
+            // It can take a quarter of the timeout to notice that a connection is lost.
+            Some(_) => session_timeout * 3 / 4,
+            None => connector.options.connect_timeout.min(session_timeout * PATIENT_HANDSHAKE),
+        };
+        let pace = Pace::new(session_timeout, time_left, Instant::now());
+        let (stagger, (head_start, next_hedge)) = (pace.stagger(), Default::default());
         let resumption = resumed.map(|lost| Resumption::new(connector, lost, stagger));
-        Race { connector, resumed, session_timeout, stagger, head_start: Mutex::default(), resumption }
+        Race {
+            connector,
+            session_timeout,
+            stagger,
+            head_start,
+            next_hedge,
+            pace: Mutex::new(pace),
+            resumption,
+        }
     }
 
     pub(super) async fn run(&self) -> Outcome {
@@ -88,60 +114,136 @@ impl<'a> Race<'a> {
         if addresses.lock().last_used == Some(candidate) {
             sleep(self.stagger / 10).await;
         }
-        let mut head_start = Some(self.head_start.lock().await);
-        let mut attempts = FuturesUnordered::from_iter([self.attempt(candidate)]);
-        let (started, mut backoff) = (Instant::now(), Backoff::after_failure(self.session_timeout));
-        let mut next = started + self.pace(1);
+        let (mut attempts, mut backoff) =
+            (FuturesUnordered::new(), Backoff::after_failure(self.session_timeout));
+        let (mut next, mut has_patient) = (self.retry(Duration::ZERO, true).boxed(), false);
         loop {
             tokio::select! {
                 biased;
-                Some(outcome) = attempts.next() => match outcome {
-                    Ok(link) => {
-                        addresses.lock().last_used = Some(candidate);
-                        return Ok(link);
+                Some((end, was_patient)) = attempts.next() => {
+                    if was_patient {
+                        has_patient = false;
                     }
-                    Err(fault) => {
-                        self.note_fault(candidate, fault)?;
-                        head_start = None;
-                        if attempts.is_empty() {
-                            next = Instant::now() + backoff.next();
+                    next = match end {
+                        AttemptEnd::Decisive(outcome) => return outcome,
+                        AttemptEnd::FailedPromptly => self.retry(backoff.next(), attempts.is_empty()).boxed(),
+                        _ if !attempts.is_empty() => continue,
+                        // An address that keeps timing out must not hold up the others each time.
+                        AttemptEnd::FailedSlowly => {
+                            let pause = backoff.next() + self.pace.lock().next_pause(Instant::now());
+                            self.retry(pause, false).boxed()
                         }
-                    }
-                },
-                () = sleep_until(started + self.stagger), if head_start.is_some() => head_start = None,
-                () = sleep_until(next) => {
-                    // A late timer shows that this process is what is slow. More attempts would only add to its load.
-                    let is_overloaded = !attempts.is_empty() && next.elapsed() > self.stagger / 2;
+                        AttemptEnd::Overtaken => self.hedge(candidate).boxed(),
+                    };
+                }
+                head_start = &mut next => {
                     let is_waiting = self.resumption.as_ref().is_some_and(|it| it.is_waiting(candidate));
-                    if !is_waiting && !is_overloaded && addresses.lock().of(candidate.server).contains(&candidate) {
-                        attempts.push(self.attempt(candidate));
+                    if is_waiting || !addresses.lock().of(candidate.server).contains(&candidate) {
+                        next = match attempts.is_empty() {
+                            true => self.retry(self.stagger, true).boxed(),
+                            false => self.hedge(candidate).boxed(),
+                        };
+                        continue;
                     }
-                    next = Instant::now() + self.pace(attempts.len());
+                    let is_patient = !std::mem::replace(&mut has_patient, true);
+                    attempts.push(self.attempt(candidate, head_start, is_patient).map(move |end| (end, is_patient)));
+                    next = self.hedge(candidate).boxed();
                 }
             }
         }
     }
 
-    /// Returns the time after which another attempt starts beside so many. Servers may be slow because they are overloaded, so the
-    /// addresses share one rate, which falls quickly unless there is a lease to save.
-    fn pace(&self, in_flight: usize) -> Duration {
-        let (slow, doublings) = match self.resumed {
-            Some(link) if link.lease().is_valid() => {
-                (self.session_timeout / ATTEMPTS_PER_TIMEOUT, in_flight / 4)
-            }
-            Some(_) => (self.session_timeout / ATTEMPTS_PER_TIMEOUT, in_flight.saturating_sub(1)),
-            None => {
-                let time = self.session_timeout.min(self.connector.options.connect_timeout);
-                (STAGGER.max(time / 16), in_flight.saturating_sub(3))
-            }
-        };
-        slow * self.connector.addresses.lock().count().max(1) as u32 * (1 << doublings.min(4))
+    /// Waits until an address may be tried again.
+    async fn retry(&self, pause: Duration, takes_head_start: bool) -> HeadStart<'_> {
+        if !pause.is_zero() {
+            sleep(pause).await;
+        }
+        OptionFuture::from(takes_head_start.then(|| self.head_start.lock())).await
     }
 
-    async fn attempt(&self, candidate: Candidate) -> Outcome {
-        match &self.resumption {
-            Some(resumption) => resumption.attempt(candidate).await,
-            None => Attempt::new(self.connector, candidate, self.session_timeout).link(None).await,
+    /// Waits until another attempt may start beside the one that starts now.
+    async fn hedge(&self, candidate: Candidate) -> HeadStart<'_> {
+        let started = Instant::now();
+        let paced = async {
+            let _next = self.next_hedge.lock().await;
+            let addresses = self.connector.addresses.lock().count();
+            self.wait_until(|pace| pace.next_hedge(started, addresses)).await;
+            self.pace.lock().note_hedge(Instant::now());
+        };
+        // Once a probe has shown how long a live server takes, there is no need to guess.
+        let probed = async {
+            sleep(self.stagger).await;
+            while !self.resumption.as_ref().is_some_and(|it| it.has_probed(candidate)) {
+                sleep(self.stagger).await;
+            }
+            self.wait_until(Pace::busy_until).await;
+        };
+        tokio::select! {
+            biased;
+            () = probed => None,
+            () = paced => None,
+        }
+    }
+
+    /// Waits for a time that each response may move in either direction.
+    async fn wait_until(&self, time: impl Fn(&Pace) -> Instant) {
+        loop {
+            let (due, now) = (time(&self.pace.lock()), Instant::now());
+            if due <= now {
+                return;
+            }
+            let wake = due.min(now + self.stagger);
+            sleep_until(wake).await;
+            // A late timer shows that this process is what is slow, and a response may be waiting to be read.
+            if wake.elapsed() > self.stagger / 2 {
+                sleep(self.stagger).await;
+            }
+        }
+    }
+
+    async fn attempt(
+        &self,
+        candidate: Candidate,
+        mut head_start: HeadStart<'_>,
+        is_patient: bool,
+    ) -> AttemptEnd {
+        let limit = self.session_timeout * if is_patient { PATIENT_HANDSHAKE } else { 1 };
+        let attempt = &Attempt::new(self.connector, &self.pace, candidate, self.session_timeout, limit);
+        let (started, mut is_overdue) = (Instant::now(), false);
+        let mut linking = match &self.resumption {
+            Some(resumption) => resumption.attempt(attempt).boxed(),
+            None => attempt.link(None).boxed(),
+        };
+        let fault = loop {
+            tokio::select! {
+                biased;
+                outcome = &mut linking => match outcome {
+                    Ok(link) => {
+                        self.connector.addresses.lock().last_used = Some(candidate);
+                        return AttemptEnd::Decisive(Ok(link));
+                    }
+                    Err(ConnectFault::Overtaken) => return AttemptEnd::Overtaken,
+                    Err(ConnectFault::Silent) if is_overdue => return AttemptEnd::FailedSlowly,
+                    Err(fault) => break fault,
+                },
+                () = self.wait_until(|pace| pace.end_of_head_start(started)), if head_start.is_some() => {
+                    self.pace.lock().note_end_of_head_start();
+                    head_start = None;
+                }
+                // The attempt goes on, but conclusions about the other addresses do not wait for it.
+                () = sleep_until(started + attempt.longest_silence), if !is_overdue => {
+                    is_overdue = true;
+                    if let Err(fault) = self.note_fault(candidate, ConnectFault::Silent) {
+                        return AttemptEnd::Decisive(Err(fault));
+                    }
+                }
+            }
+        };
+        attempt.note_failure();
+        match self.note_fault(candidate, fault) {
+            Err(fault) => AttemptEnd::Decisive(Err(fault)),
+            Ok(()) if attempt.silence() < self.stagger => AttemptEnd::FailedPromptly,
+            Ok(()) => AttemptEnd::FailedSlowly,
         }
     }
 

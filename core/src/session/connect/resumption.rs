@@ -70,22 +70,27 @@ impl<'a> Resumption<'a> {
         self.waiting.lock().contains(&candidate)
     }
 
-    pub(super) async fn attempt(&self, candidate: Candidate) -> Outcome {
-        let attempt = Attempt::new(self.connector, candidate, self.lost.session_timeout());
+    /// Returns whether the next attempt at this address can rely on an earlier probe.
+    pub(super) fn has_probed(&self, candidate: Candidate) -> bool {
+        self.probed.lock().last().is_some_and(|(probed, _)| *probed == candidate)
+    }
+
+    pub(super) async fn attempt(&self, attempt: &Attempt<'_>) -> Outcome {
+        let candidate = attempt.candidate;
+        let probed = self.probed.lock().pop_if(|(probed, _)| *probed == candidate);
         // If each probe followed a handshake, a round-robin balancer could send them all to a silent server.
         if self.is_verifying.load(Ordering::Relaxed) && !self.lost.lease().is_valid() {
-            return self.verify_expiry(&attempt).await;
+            return self.verify_expiry(attempt).await;
         }
         let is_unsettled = self.has_abandoned.load(Ordering::Relaxed) || self.setbacks() > 0;
         let has_backup = self.connector.addresses.lock().has_backup(candidate);
-        let probed = self.probed.lock().pop_if(|(probed, _)| *probed == candidate);
         let needed = match probed {
             Some((_, needed)) => needed,
             None if is_unsettled || has_backup || self.turn.borrow().is_some() => {
                 let started = Instant::now();
                 match attempt.probe(self.lost, &[]).await {
                     Err(behind @ ConnectFault::Behind(_)) if !has_backup => {
-                        return self.look_for_backup(&attempt, behind).await;
+                        return self.look_for_backup(attempt, behind).await;
                     }
                     probed => probed?,
                 };
@@ -97,8 +102,8 @@ impl<'a> Resumption<'a> {
             }
             None => Duration::ZERO,
         };
-        match self.resume(&attempt, needed).await {
-            Err(ConnectFault::Expired) => self.verify_expiry(&attempt).await,
+        match self.resume(attempt, needed).await {
+            Err(ConnectFault::Expired) => self.verify_expiry(attempt).await,
             outcome => outcome,
         }
     }
@@ -115,17 +120,17 @@ impl<'a> Resumption<'a> {
             }
         }
         self.waiting.lock().retain(|waiting| *waiting != attempt.candidate);
-        let link = self.in_turn(attempt, Duration::ZERO, attempt.link(Some(self.lost))).await?;
+        let link = self.in_turn(Duration::ZERO, attempt.link(Some(self.lost))).await?;
         if link.lease().is_running_out() {
             // Step 4. A server that has come this far is more likely to be busy than replaced, so it gets more time.
             let mut unproven = CutOnDrop(Some(link.clone()));
             let heartbeat = async {
                 match attempt.in_time(link.heartbeat()).await? {
-                    Err(Fault::Unknown) => Err(attempt.silent()),
+                    Err(Fault::Unknown) => Err(ConnectFault::Silent),
                     _ => Ok(()),
                 }
             };
-            self.in_turn(attempt, self.head_start, heartbeat).await?;
+            self.in_turn(self.head_start, heartbeat).await?;
             unproven.0 = None;
         }
         Ok(link)
@@ -134,7 +139,6 @@ impl<'a> Resumption<'a> {
     /// Takes the turn, and runs `step` until another attempt takes it. The others wait `extra` longer for that.
     async fn in_turn<T>(
         &self,
-        attempt: &Attempt<'_>,
         extra: Duration,
         step: impl Future<Output = Result<T, ConnectFault>>,
     ) -> Result<T, ConnectFault> {
@@ -142,11 +146,12 @@ impl<'a> Resumption<'a> {
         let mut turn = self.turn.subscribe();
         let outcome = tokio::select! {
             biased;
-            _overtaken = turn.changed() => return Err(attempt.silent()),
+            _overtaken = turn.changed() => return Err(ConnectFault::Overtaken),
             outcome = step => outcome,
         };
         // With unchanged timing, the next late handshake would end the next attempt too, until the lease is over.
-        if matches!(outcome, Err(ConnectFault::Unreachable(_))) && self.has_abandoned.load(Ordering::Relaxed)
+        if matches!(outcome, Err(ConnectFault::Unreachable(_) | ConnectFault::Silent))
+            && self.has_abandoned.load(Ordering::Relaxed)
         {
             self.connector.setbacks.fetch_add(1, Ordering::Relaxed);
         }
@@ -172,7 +177,7 @@ impl<'a> Resumption<'a> {
         if self.strangers.lock().contains(&attempt.candidate) {
             return Err(behind);
         }
-        match attempt.link(Some(self.lost)).await {
+        match attempt.brief().link(Some(self.lost)).await {
             Ok(link) => {
                 // A balancer has chosen another server this time.
                 if self.turn.borrow().is_some() {
@@ -202,10 +207,10 @@ impl<'a> Resumption<'a> {
         };
         let needed = started.elapsed();
         for _ in (1..SAMPLES).take_while(|_| started.elapsed() < needed + self.head_start) {
-            match self.resume(attempt, needed).await {
+            match self.resume(&attempt.brief(), needed).await {
                 Err(ConnectFault::Expired) => {}
                 // A server that is down says nothing about the session.
-                Err(ConnectFault::Unreachable(_)) => break,
+                Err(ConnectFault::Unreachable(_) | ConnectFault::Silent | ConnectFault::Overtaken) => break,
                 outcome => return outcome,
             }
         }

@@ -25,7 +25,7 @@ pub(crate) struct Settings<'a> {
     /// The session to resume. Without one, a new session is opened.
     pub(crate) session: Option<&'a SessionKey>,
     pub(crate) session_timeout: Duration,
-    /// The longest time for which the server may say nothing, during the handshake as on a live connection.
+    /// The longest time for which the server may say nothing on a live connection. With our transport, the handshake has no limit.
     pub(crate) longest_silence: Duration,
     /// Schemes with their credentials.
     pub(crate) auth: &'a [(String, Vec<u8>)],
@@ -39,6 +39,8 @@ pub(crate) struct Settings<'a> {
     pub(crate) is_keeper: &'a Arc<AtomicBool>,
     /// Our transport raises it to the zxid of each response.
     pub(crate) last_zxid: &'a Arc<AtomicI64>,
+    /// With our transport, this is called when bytes arrive during the handshake, including that of TLS.
+    pub(crate) on_response: &'a (dyn Fn() + Sync),
 }
 
 /// Connects to an endpoint like `tcp://10.0.0.1:2181`. Returns the client, and the task that does the work of the connection.
@@ -64,10 +66,16 @@ pub(crate) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
     }
     let mut connecting = Box::pin(connector.connect(endpoint));
     let connecting = poll_fn(|cx| {
-        with_dialect(settings, || match settings.tls {
+        let reads = async_net::TcpStream::reads_on_this_thread();
+        let step = || match settings.tls {
             Some(tls) => tls.scope(|| connecting.as_mut().poll(cx)),
             None => connecting.as_mut().poll(cx),
-        })
+        };
+        let polled = async_io::Timer::without_timeouts(|| with_dialect(settings, step));
+        if async_net::TcpStream::reads_on_this_thread() != reads {
+            (settings.on_response)();
+        }
+        polled
     });
     let (connected, task) = capture_task(connecting, settings.login).await;
     let has_containers = !settings.lacking.contains(Operation::CreateContainer);

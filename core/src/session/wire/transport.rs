@@ -28,6 +28,14 @@ const HAS_OUR_TLS: bool = false;
 pub(super) trait Original {
     const IS_ZKCOORD: bool = false;
 
+    fn reads_on_this_thread() -> u64 {
+        0
+    }
+
+    fn without_timeouts<T>(step: impl FnOnce() -> T) -> T {
+        step()
+    }
+
     fn with_dialect<T>(
         _: SocketAddr,
         _: bool,

@@ -6,6 +6,7 @@
 
 #![forbid(unsafe_code)]
 
+use std::cell::Cell;
 use std::future::Future;
 use std::ops::Range;
 use std::pin::Pin;
@@ -21,6 +22,10 @@ use tokio::time::Sleep;
 /// pause, a new handshake is the faster way to tell the leader that the session lives.
 const EXCUSED_PAUSE: Range<u32> = 3..15;
 
+thread_local! {
+    static IS_SUSPENDED: Cell<bool> = const { Cell::new(false) };
+}
+
 /// A future that yields the current instant when the timer fires: once, periodically, or never.
 #[derive(Debug)]
 pub struct Timer {
@@ -31,6 +36,21 @@ pub struct Timer {
 impl Timer {
     /// Tells the core that this crate stands in for the original (`core/src/session/wire/transport.rs`).
     pub const IS_ZKCOORD: bool = true;
+
+    /// Runs `step`, in which no timer fires.
+    ///
+    /// `zookeeper-client` has one timeout for both the handshake and a silence on a live connection. The second has to be short, and a
+    /// busy server needs longer for the first. So the core polls the handshake in here, and applies a timeout of its own.
+    pub fn without_timeouts<T>(step: impl FnOnce() -> T) -> T {
+        struct Restore(bool);
+        impl Drop for Restore {
+            fn drop(&mut self) {
+                IS_SUSPENDED.set(self.0);
+            }
+        }
+        let _restore = Restore(IS_SUSPENDED.replace(true));
+        step()
+    }
 
     /// Creates a timer that never fires.
     pub fn never() -> Timer {
@@ -58,7 +78,7 @@ impl Future for Timer {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Instant> {
         let period = self.period;
-        let Some(sleep) = self.sleep.as_mut() else {
+        let Some(sleep) = self.sleep.as_mut().filter(|_| !IS_SUSPENDED.get()) else {
             return Poll::Pending;
         };
         ready!(sleep.as_mut().poll(cx));

@@ -21,6 +21,7 @@ mod numbers;
 mod requests;
 mod translator;
 
+use std::cell::Cell;
 use std::io::{IoSlice, Result};
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -40,6 +41,10 @@ const BUFFER_LIMIT: usize = 64 * 1024;
 
 /// The capacity of the buffer that is kept for the next write. The rest is freed when a burst of requests is sent.
 const KEPT_CAPACITY: usize = 4 * 1024;
+
+thread_local! {
+    static READS: Cell<u64> = const { Cell::new(0) };
+}
 
 /// A TCP connection that buffers writes until it is flushed.
 #[derive(Debug)]
@@ -68,6 +73,11 @@ impl TcpStream {
     ) -> T {
         let (address, is_keeper, last_zxid) = (Some(address), is_keeper.clone(), last_zxid.clone());
         Dialect { address, lacks_create2, lacks_remove_watches, is_keeper, last_zxid }.scope(step)
+    }
+
+    /// Returns how many reads on this thread have yielded bytes. It shows the core that a handshake is making progress.
+    pub fn reads_on_this_thread() -> u64 {
+        READS.get()
     }
 
     /// Connects to the address that the core has chosen, or else to one of `addresses`.
@@ -113,7 +123,9 @@ impl AsyncRead for TcpStream {
         let TcpStream { socket, checker, .. } = self.get_mut();
         checker.poll_read(buf, |buf| {
             let mut buf = ReadBuf::new(buf);
-            Pin::new(&mut *socket).poll_read(cx, &mut buf).map_ok(|()| buf.filled().len())
+            ready!(Pin::new(&mut *socket).poll_read(cx, &mut buf))?;
+            READS.set(READS.get() + u64::from(!buf.filled().is_empty()));
+            Poll::Ready(Ok(buf.filled().len()))
         })
     }
 }

@@ -90,6 +90,7 @@ pub(crate) struct Settings<'a> {
     pub(crate) is_keeper: &'a Arc<AtomicBool>,
     /// Stays 0, as without the patch.
     pub(crate) last_zxid: &'a Arc<AtomicI64>,
+    pub(crate) on_response: &'a (dyn Fn() + Sync),
 }
 
 pub(super) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(Client, OwnedTask), Error> {
@@ -103,6 +104,7 @@ pub(super) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
         timeout,
         settings.longest_silence,
         user,
+        settings.on_response,
     )
     .await?;
     let has_containers = !settings.lacking.contains(Operation::CreateContainer);

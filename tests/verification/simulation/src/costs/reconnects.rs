@@ -15,6 +15,9 @@ const LIST: &str = "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3";
 const BALANCER: &str = "127.0.0.1:2181";
 const SERVERS: usize = 3;
 
+/// A run ends when all clients have been connected for this time, which is longer than a lease.
+const SETTLED: Millis = 6500;
+
 #[derive(Clone, Copy)]
 enum Trouble {
     /// All connections are reset, and each handshake occupies its server for this time.
@@ -23,15 +26,19 @@ enum Trouble {
     Start(Millis),
     /// The first server, at which all clients are, stops responding.
     Silence,
+    /// The same, and its connections are reset.
+    ResetAndSilence,
+    /// The same as `Silence`, with slow handshakes at the others.
+    SilenceAndBusy(Millis),
 }
 
 pub fn print(clients: usize) {
     // A larger fleet has more handshakes to get through.
-    let time = 200 * clients.max(100) as Millis;
+    let time = 600 * clients.max(100) as Millis;
     println!(
         "\n## Reconnects\n\n\
          {clients} clients hold a lock each, with the default session timeout. A server does one handshake at a time. Mean of {} seeds.\n\n\
-         | event | connections per client | locks lost | offline after {} s |\n| --- | ---: | ---: | ---: |",
+         | event | connections per client | locks lost | offline after {} s | seconds until all are connected |\n| --- | ---: | ---: | ---: | ---: |",
         SEEDS.len(),
         time / 1000
     );
@@ -42,16 +49,23 @@ pub fn print(clients: usize) {
         ("first connect, one server, 15 ms a handshake", FIRST_SERVER, Trouble::Start(15)),
         ("their server goes silent, list of three", LIST, Trouble::Silence),
         ("their server goes silent, random balancer over three", BALANCER, Trouble::Silence),
+        ("the same, with a reset", BALANCER, Trouble::ResetAndSilence),
+        ("the same, without a reset, 30 ms a handshake", BALANCER, Trouble::SilenceAndBusy(30)),
     ] {
         let servers = |seed| Config { servers: SERVERS, seed, ..Config::default() };
         let runs = SEEDS.map(|seed| measure(servers(seed), run(clients, hosts, trouble, time)));
-        let [connections, lost, offline] = [0, 1, 2].map(|column| mean(runs.map(|run| run[column])));
-        println!("| {name} | {:.1} | {lost:.1} | {offline:.1} |", connections / clients as f64);
+        let [connections, lost, offline, millis] =
+            [0, 1, 2, 3].map(|column| mean(runs.map(|run| run[column])));
+        println!(
+            "| {name} | {:.1} | {lost:.1} | {offline:.1} | {:.1} |",
+            connections / clients as f64,
+            millis / 1000.0
+        );
     }
 }
 
-/// Returns the new connections, the lost locks, and the clients that are offline at the end.
-async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis) -> Result<[usize; 3]> {
+/// Returns the new connections, the lost locks, the clients that are offline at the end, and the time until none was.
+async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis) -> Result<[usize; 4]> {
     let fleet: Vec<Host> = (0..clients).map(|_| Host::start()).collect();
     let connections = || fleet.iter().map(|host| network::connections_of(*host).0).sum::<usize>();
     if let Trouble::Start(handshake) = trouble {
@@ -59,7 +73,12 @@ async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis
         let connect = move || Client::builder(hosts).connect_timeout(Duration::from_millis(time)).connect();
         let started = fleet.iter().map(|host| host.spawn(async move { connect().await }));
         let started = try_join_all(started).await.expect("no panic");
-        return Ok([connections(), 0, started.iter().filter(|client| client.is_err()).count()]);
+        return Ok([
+            connections(),
+            0,
+            started.iter().filter(|client| client.is_err()).count(),
+            world::now() as usize,
+        ]);
     }
 
     balancer::rotate(Policy::Random, [0]);
@@ -69,20 +88,32 @@ async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis
     world::sleep(3000).await;
 
     let before = connections();
-    if let Trouble::Reset(handshake) = trouble {
+    if let Trouble::Reset(handshake) | Trouble::SilenceAndBusy(handshake) = trouble {
         network::set_handshake_time(handshake);
+    }
+    if let Trouble::Reset(_) | Trouble::ResetAndSilence = trouble {
         fleet.iter().copied().for_each(network::reset);
-    } else {
+    }
+    if !matches!(trouble, Trouble::Reset(_)) {
         fleet.iter().for_each(|host| network::stall(*host, 0, Direction::ToServer, time));
     }
-    world::sleep(time).await;
-
-    let (mut lost, mut offline) = (0, 0);
-    for (host, (client, guard)) in fleet.iter().zip(&holders) {
-        lost += usize::from(!host.enter(|| guard.is_held()));
-        offline += usize::from(host.enter(|| client.state())? != State::Connected);
+    let count = |is_counted: fn(&(Client, Guard)) -> bool| {
+        fleet.iter().zip(&holders).filter(|(host, holder)| host.enter(|| is_counted(holder))).count()
+    };
+    let offline = || count(|(client, _)| client.state().ok() != Some(State::Connected));
+    let (start, mut last_offline) = (world::now(), world::now());
+    while world::now() < (start + time).min(last_offline + SETTLED) {
+        world::sleep(100).await;
+        if offline() > 0 {
+            last_offline = world::now();
+        }
     }
-    Ok([connections() - before, lost, offline])
+    Ok([
+        connections() - before,
+        count(|(_, guard)| !guard.is_held()),
+        offline(),
+        (last_offline - start) as usize,
+    ])
 }
 
 async fn hold(hosts: &str, trouble: Trouble) -> Result<(Client, Guard)> {

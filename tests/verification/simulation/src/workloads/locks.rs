@@ -407,7 +407,8 @@ impl Locks {
     /// Deletes a node through a session of its own, and returns whether that was confirmed.
     async fn delete(&self, caller: &Caller, node: &str) -> bool {
         let (server, timeout) = (fastrand::usize(..caller.plan.servers.servers), Duration::from_secs(4));
-        let Ok((client, work)) = world::client::connect(server, None, timeout, timeout / 4, None).await
+        let Ok((client, work)) =
+            world::client::connect(server, None, timeout, timeout / 4, None, &|| ()).await
         else {
             return false;
         };

@@ -63,12 +63,13 @@ async fn silent_server(caller: &Caller, guard: &Guard) {
     for rotation in [&[1, 0][..], &[1, 0, 0, 0, 0, 0, 1]] {
         world::note(format_args!("server 0 is silent, and connections lead to {rotation:?}"));
         balancer::rotate(Policy::RoundRobin, rotation.iter().copied());
-        network::stall(caller.host, 0, Direction::ToServer, timeout / 2);
+        network::stall(caller.host, 0, Direction::ToServer, timeout * 3 / 4);
         network::reset(caller.host);
-        sleep(timeout / 4).await;
+        // With one address, the server might only be busy, so the client takes as long as its lease allows.
+        sleep(if caller.plan.balancer.is_some() { timeout * 5 / 8 } else { timeout / 4 }).await;
         check!(
             SlowAttemptHoldsUpNoOther,
-            caller.client.state().ok() == Some(State::Connected),
+            caller.client.state().ok() == Some(State::Connected) && guard.is_held(),
             "{rotation:?}"
         );
         sleep(timeout).await;
@@ -167,8 +168,14 @@ async fn all_silent(caller: &Caller) {
     sleep(timeout * 6 / 7).await;
     let (before, _) = network::connections_of(*host);
     sleep(timeout).await;
-    let addresses = if plan.balancer.is_some() { 1 } else { plan.servers.servers };
-    let attempts = (network::connections_of(*host).0 - before) / addresses;
-    check!(AttemptsAreBounded, attempts <= 16, "{attempts} for each address, without a lease to save");
+    let attempts = network::connections_of(*host).0 - before;
+    let allowed = match (plan.setup.is_patched, plan.balancer) {
+        (true, Some(_)) => 3,
+        (true, None) => 4,
+        // Each handshake times out after a quarter of the session timeout.
+        (false, Some(_)) => 5,
+        (false, None) => 5 * plan.servers.servers,
+    };
+    check!(AttemptsAreBounded, attempts <= allowed, "{attempts}, without a lease to save");
     sleep(timeout).await;
 }

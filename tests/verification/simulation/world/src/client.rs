@@ -58,13 +58,21 @@ pub async fn connect(
     session_timeout: Duration,
     longest_silence: Duration,
     user: Option<User>,
+    on_response: &(dyn Fn() + Sync),
 ) -> Result<(Client, impl Future<Output = ()> + use<>), Failure> {
     let mut socket = Socket::open(server);
     socket.send(ToServer::Connect { session, timeout: session_timeout.as_millis() as u64, user });
-    let (session, session_timeout) = match timeout(longest_silence, socket.inbox.recv()).await {
-        Ok(Some(ToClient::Connected { session, timeout })) => (session, Duration::from_millis(timeout)),
-        Ok(Some(ToClient::Expired)) => return Err(Failure::SessionExpired),
+    let (session, session_timeout) = match handshake_response(&mut socket, longest_silence, on_response).await
+    {
+        Some(ToClient::Connected { session, timeout }) => (session, Duration::from_millis(timeout)),
+        Some(ToClient::Expired) => return Err(Failure::SessionExpired),
         _ => return Err(Failure::ConnectionLoss),
+    };
+    // zookeeper-client ends each handshake with a ping.
+    socket.send(ToServer::Request { xid: PING, request: Request::Ping });
+    let Some(ToClient::Response { .. }) = handshake_response(&mut socket, longest_silence, on_response).await
+    else {
+        return Err(Failure::ConnectionLoss);
     };
     let ((commands, received), (ended, end)) = (unbounded_channel(), watch::channel(None));
     let mut connection = Connection {
@@ -82,6 +90,18 @@ pub async fn connect(
         ended.send_replace(Some(failure));
     };
     Ok((Client { session, session_timeout, end, commands }, work))
+}
+
+/// Our transport suspends the timeout during the handshake, and reports each response.
+async fn handshake_response(
+    socket: &mut Socket,
+    longest_silence: Duration,
+    on_response: &(dyn Fn() + Sync),
+) -> Option<ToClient> {
+    if !crate::setup().is_patched {
+        return timeout(longest_silence, socket.inbox.recv()).await.ok().flatten();
+    }
+    socket.inbox.recv().await.filter(|message| !matches!(message, ToClient::Close)).inspect(|_| on_response())
 }
 
 impl Client {

@@ -1,0 +1,138 @@
+//! Decides when another attempt starts beside those in flight.
+//!
+//! A client cannot tell a dead server from a busy one until it responds. Another attempt escapes the first, but lengthens the queue of
+//! the second, and a whole fleet makes the same choice at the same moment. So:
+//!
+//! 1. An attempt has a *head start* before another address is tried. It doubles with each one that runs out.
+//! 2. A *hedge* is a further attempt at an address that has one in flight. The first follows after a fifth of the session timeout,
+//!    and the intervals grow from there. All addresses share them.
+//! 3. The first few hedges are brought forward as needed to precede the *deadline*: the end of the lease, of the session, or of the
+//!    connect timeout. Most come just before it, when a busy server that is going to respond in time has done so.
+//! 4. A server that responds is alive, and its latency shows how busy it is. Head starts and hedges wait for a multiple of that.
+
+use std::time::Duration;
+
+use crate::util::random;
+use crate::util::time::Instant;
+
+/// The first head start, as RFC 8305 recommends it.
+pub(super) const STAGGER: Duration = Duration::from_millis(250);
+
+/// The number of hedges in step 3. If one server in three is dead, fewer than 1 % of the clients miss the others with so many.
+const URGENT_HEDGES: u32 = 5;
+
+/// The multiple in step 4. A connection takes about this many round trips.
+const ROUND_TRIPS: u32 = 4;
+
+/// The longest wait for a busy server, in session timeouts.
+const LONGEST_WAIT: u32 = 12;
+
+/// The timing of one search for a connection.
+pub(super) struct Pace {
+    session_timeout: Duration,
+    deadline: Instant,
+    /// The share of the time until the deadline for which a hedge waits in step 3.
+    urgent_percent: u32,
+    /// The factor that keeps the clients of a fleet from returning to a busy server together.
+    jitter: f64,
+    head_starts: u32,
+    hedges: u32,
+    pauses: u32,
+    last_hedge: Instant,
+    /// The time of the latest response to a handshake, or else the start of the search.
+    last_response: Instant,
+    latency: Duration,
+}
+
+impl Pace {
+    pub(super) fn new(session_timeout: Duration, time_left: Duration, now: Instant) -> Pace {
+        Pace {
+            session_timeout,
+            deadline: now + time_left,
+            // If so little of a lease is left, the last server went silent, and may well be in rotation still.
+            urgent_percent: if time_left < session_timeout * 3 / 8 { 25 } else { 40 },
+            jitter: 0.5 + random::fraction(),
+            head_starts: 0,
+            hedges: 0,
+            pauses: 0,
+            last_hedge: now,
+            last_response: now,
+            latency: Duration::ZERO,
+        }
+    }
+
+    /// Returns the least time that an attempt gets before it counts as slow.
+    pub(super) fn stagger(&self) -> Duration {
+        STAGGER.min(self.session_timeout / 40)
+    }
+
+    /// Step 1, for an attempt that began at `started`.
+    pub(super) fn end_of_head_start(&self, started: Instant) -> Instant {
+        let doubled = self.stagger() * (1 << self.head_starts.min(2));
+        let longest = self.time_left(started).map_or(doubled, |left| self.stagger().max(left / 6));
+        (started + doubled.min(longest)).max(self.busy_until())
+    }
+
+    pub(super) fn note_end_of_head_start(&mut self) {
+        self.head_starts += 1;
+    }
+
+    /// Steps 2 and 3, for one of so many `addresses`, whose latest attempt began at `started`.
+    pub(super) fn next_hedge(&self, started: Instant, addresses: usize) -> Instant {
+        let last = started.max(self.last_hedge);
+        let (timeout, silence) = (self.session_timeout, last.saturating_duration_since(self.last_response));
+        let mut interval = if self.latency > self.stagger() {
+            (timeout / 5 + silence).min(timeout * LONGEST_WAIT)
+        } else {
+            // Nothing suggests a busy server, and the client should soon notice the end of a partition.
+            (timeout / 5 + silence / 4).min(timeout / if addresses > 1 { 4 } else { 2 })
+        };
+        if let Some(left) = self.time_left(last).filter(|_| self.hedges < URGENT_HEDGES) {
+            interval = interval.min(self.stagger().max(left * self.urgent_percent / 100));
+        }
+        (last + interval.max(self.busy_time())).max(self.busy_until())
+    }
+
+    pub(super) fn note_hedge(&mut self, now: Instant) {
+        (self.hedges, self.last_hedge) = (self.hedges + 1, now);
+    }
+
+    /// Notes a response to a handshake that began at `started`.
+    pub(super) fn note_response(&mut self, started: Instant, now: Instant) {
+        (self.last_response, self.latency) = (now, now - started);
+    }
+
+    /// Notes that the handshake which began at `started` led to a refusal, so that nothing waits for that server any longer.
+    pub(super) fn note_refusal(&mut self, started: Instant) {
+        if self.last_response == started + self.latency {
+            self.latency = Duration::ZERO;
+        }
+    }
+
+    /// Step 4.
+    pub(super) fn busy_until(&self) -> Instant {
+        self.last_response + self.busy_time()
+    }
+
+    /// Returns the extra pause after an attempt that has timed out. A queue never drains if everyone rejoins it at once.
+    pub(super) fn next_pause(&mut self, now: Instant) -> Duration {
+        if now < self.deadline {
+            return Duration::ZERO;
+        }
+        self.pauses += 1;
+        self.spread(self.latency * (1 << self.pauses.min(5)) / 4)
+    }
+
+    fn busy_time(&self) -> Duration {
+        self.spread(self.latency * ROUND_TRIPS)
+    }
+
+    fn spread(&self, wait: Duration) -> Duration {
+        wait.min(self.session_timeout * LONGEST_WAIT).mul_f64(self.jitter)
+    }
+
+    /// Returns the time until the deadline, if another attempt could still meet it.
+    fn time_left(&self, now: Instant) -> Option<Duration> {
+        Some(self.deadline.saturating_duration_since(now)).filter(|left| *left > self.stagger())
+    }
+}
