@@ -99,7 +99,7 @@ fn a_crowd_of_waiters_recovers_from_a_cut_with_one_fence_and_keeps_its_lease() {
     let lowest = *lowest.lock().unwrap();
     eprintln!("{waiters} waiters after one cut: {counts:?}; lowest lease {lowest:?}");
     let count = |kind| counts.get(kind).copied().unwrap_or(0);
-    assert_eq!((reconnects(&proxy), count("delete")), (1, 1), "one connection, one fence");
+    assert_eq!((count("connect"), count("delete")), (1, 1), "one connection, one fence");
     assert!(count("get_children") + count("multi") <= 5, "few listings: {counts:?}");
     assert!(count("get_data") <= WATCHING + WATCHING / 4, "each node once: {counts:?}");
     assert!(count("sync") + count("heartbeat") <= 2 * waiters / 100 + 20, "{counts:?}");
@@ -151,7 +151,7 @@ fn a_crowd_that_is_cut_while_it_queues_creates_each_node_once() {
     eprintln!("{waiters} waiters cut while they queued: {counts:?}");
     assert_eq!(nodes(), waiters + 1, "a node was created twice");
     let count = |kind| counts.get(kind).copied().unwrap_or(0);
-    assert_eq!(reconnects(&proxy), 1);
+    assert_eq!(count("connect"), 1);
     assert!(count("get_children") + count("multi") <= 30, "{counts:?}");
     drop(first);
     for _ in 0..waiters {
@@ -179,8 +179,4 @@ fn a_crowd_of_held_locks_sets_its_watches_again_a_few_at_a_time() {
     eprintln!("{} held locks after one cut: {counts:?}; {most} reads at once", guards.len());
     assert!(most <= MOST_AT_ONCE, "{most} reads at once");
     assert!(guards.iter().all(Guard::is_held));
-}
-
-fn reconnects(proxy: &Proxy) -> usize {
-    proxy.frames().iter().filter(|frame| frame.resumes).count()
 }

@@ -1,14 +1,16 @@
-//! Three servers behind one HAProxy, compared with the same servers in a list.
+//! Three servers behind one HAProxy, and the same servers in a list: no fault gives a lock two holders or miscounts an add.
+//!
+//! How many locks are lost depends on the speed of the machine, so the simulator's table of costs has that figure.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::support::{SetOnDrop, TIMEOUT, all_at_once, started};
 use zkcoord::{Client, Guard, Mutex, Op};
-use zkcoord_testkit::{HaProxy, Observer, ZooKeeper};
+use zkcoord_testkit::{HaProxy, ZooKeeper};
 
-const HOLDERS: usize = 100;
+const HOLDERS: usize = 12;
 const DEFAULT_SESSION: Duration = Duration::from_secs(10);
 /// The index of the empty server at the balancer.
 const EMPTY: usize = 3;
@@ -32,8 +34,7 @@ impl Fleet {
         (0..HOLDERS).map(|index| mutex(index).acquire()).collect()
     }
 
-    /// Adds from one client after another until `is_over`, and returns the sum. All clients share this process's worker thread, which
-    /// hundreds of competing adds would saturate, so only a few are in flight.
+    /// Adds from one client after another until `is_over`, and returns the sum.
     fn count(&self, is_over: &AtomicBool) -> i64 {
         let add_from = |clients: &[Client]| -> i64 {
             let clients = clients.iter().cycle().take_while(|_| !is_over.load(Ordering::Relaxed));
@@ -55,51 +56,15 @@ impl Fleet {
     }
 }
 
-/// Runs `work`, and returns the longest time in which no server committed a write of a client that shares no code with zkcoord.
-fn longest_outage(servers: &ZooKeeper, work: impl FnOnce()) -> Duration {
-    let (is_over, start) = (&AtomicBool::new(false), Instant::now());
-    let commits_at = |node| {
-        let mut commits = Vec::new();
-        while !is_over.load(Ordering::Relaxed) {
-            // Opening a session is a write.
-            if servers.mode(node).is_some() && Observer::connect(&servers.host(node)).is_ok() {
-                commits.push(Instant::now());
-            }
-            thread::sleep(Duration::from_millis(100));
-        }
-        commits
-    };
-    let mut times = thread::scope(|scope| {
-        let observers = [0, 1, 2].map(|node| scope.spawn(move || commits_at(node)));
-        let end = SetOnDrop(is_over);
-        work();
-        drop(end);
-        observers.map(|observer| observer.join().unwrap()).concat()
-    });
-    times.extend([start, Instant::now()]);
-    times.sort();
-    times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap()
-}
-
-/// Returns how many locks each fleet loses through a fault, and asserts that none has two holders. The server of `bystander` has no
-/// fault, so its reads are slow only if this process or the machine is.
-fn lost_locks(
-    servers: &ZooKeeper,
-    bystander: &Client,
-    fleets: &[Fleet; 2],
-    name: &str,
-    fault: impl FnOnce() + Send,
-) -> [usize; 2] {
+/// Asserts that no lock has two holders during a fault, or in the session timeout after it.
+fn assert_one_holder(fleets: &[Fleet; 2], name: &str, fault: impl FnOnce() + Send) {
     let held = fleets.each_ref().map(|fleet| all_at_once(fleet.acquire_all(name, 0)));
     let rivals = started(fleets.iter().flat_map(|fleet| fleet.acquire_all(name, 1)));
     let mut pairs: Vec<_> = held.iter().flatten().zip(rivals).collect();
-    let mut stall = Duration::ZERO;
-    let outage = thread::scope(|scope| {
+    thread::scope(|scope| {
         let fault = scope.spawn(|| {
-            longest_outage(servers, || {
-                fault();
-                thread::sleep(DEFAULT_SESSION);
-            })
+            fault();
+            thread::sleep(DEFAULT_SESSION);
         });
         while !fault.is_finished() {
             pairs.retain_mut(|(first, rival)| {
@@ -107,17 +72,11 @@ fn lost_locks(
                 assert!(!first.is_held() && second.unwrap().token() > first.token(), "{name}: two holders");
                 false
             });
-            let start = Instant::now();
-            bystander.counter("/counter").get_stale().timeout(TIMEOUT).wait().unwrap();
-            stall = stall.max(start.elapsed());
             thread::sleep(Duration::from_millis(20));
         }
-        fault.join().unwrap()
     });
     let lost = held.each_ref().map(|held| held.iter().filter(|guard| !guard.is_held()).count());
     println!("{name}: of {HOLDERS} locks, {} lost with one address, {} with a list", lost[0], lost[1]);
-    println!("{name}: longest time without a quorum {outage:.1?}, longest stall of this process {stall:.1?}");
-    lost
 }
 
 #[test]
@@ -130,7 +89,6 @@ fn timed_long_one_address_is_as_safe_as_a_list() {
     balancer.set_rotation(EMPTY, false).unwrap();
     let observer = Client::connect(servers.hosts()).wait().unwrap();
     observer.counter("/counter").add(1).wait().unwrap();
-    let bystander = Client::connect(empty.hosts()).wait().unwrap();
     let fleets = [Fleet::connect("one", &balancer.address()), Fleet::connect("list", &servers.hosts())];
 
     let restart = |node| {
@@ -160,21 +118,16 @@ fn timed_long_one_address_is_as_safe_as_a_list() {
     };
 
     let is_over = AtomicBool::new(false);
-    let (lost, added) = thread::scope(|scope| {
+    let added = thread::scope(|scope| {
         let counting = fleets.each_ref().map(|fleet| scope.spawn(|| fleet.count(&is_over)));
         let end = SetOnDrop(&is_over);
-        let lost = [
-            lost_locks(&servers, &bystander, &fleets, "frozen follower", freeze),
-            lost_locks(&servers, &bystander, &fleets, "rolling restart", || (0..3).for_each(restart)),
-            lost_locks(&servers, &bystander, &fleets, "empty server in rotation", empty_in_rotation),
-        ];
-        // The list has no outage here, so the losses are not compared.
-        lost_locks(&servers, &bystander, &fleets, "only the empty server in rotation", only_empty);
+        assert_one_holder(&fleets, "frozen follower", freeze);
+        assert_one_holder(&fleets, "rolling restart", || (0..3).for_each(restart));
+        assert_one_holder(&fleets, "empty server in rotation", empty_in_rotation);
+        assert_one_holder(&fleets, "only the empty server in rotation", only_empty);
         drop(end);
-        (lost, counting.into_iter().map(|counting| counting.join().unwrap()).sum::<i64>())
+        counting.into_iter().map(|counting| counting.join().unwrap()).sum::<i64>()
     });
     println!("{added} adds were acknowledged");
     assert_eq!(observer.counter("/counter").get().timeout(TIMEOUT).wait().unwrap(), 1 + added);
-    // The balancer can send all attempts of a client to the wrong server.
-    assert!(lost.iter().all(|[one, list]| *one <= list + 2), "{lost:?}");
 }

@@ -112,7 +112,7 @@ fn a_watch_of_a_lost_connection_does_not_end_the_next_one() {
     assert!(proxy.wait_for(TIMEOUT, |frames| watches(frames) >= 2));
     assert_eq!(rule.fired(), 1);
     assert!(waiting.wait_for(Duration::from_secs(1)).is_none());
-    let connects = proxy.frames().iter().filter(|frame| frame.resumes).count();
+    let connects = proxy.frames().iter().filter(|frame| frame.is_request(Op::Connect)).count();
     assert_eq!(connects, 1, "one connection was lost");
     holder.release().wait().unwrap();
     assert!(waiting.wait_for(TIMEOUT).unwrap().unwrap().is_held());
@@ -169,7 +169,9 @@ fn a_held_lock_survives_a_short_outage() {
     let client = sandbox.client_through(&proxy);
     let guard = client.mutex("/lock").acquire().wait().unwrap();
     for _ in 0..5 {
+        proxy.clear_frames();
         proxy.cut();
+        assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.resumes)));
         assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Connected));
         assert!(guard.is_held());
     }

@@ -1,12 +1,13 @@
 //! Servers that are behind what a client has seen: empty ones, and those restored from a backup.
 
 use std::fs;
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use crate::support::{OUTLASTING_SESSION, SHORT_SESSION, Sandbox, TIMEOUT, granted, started};
-use zkcoord::{Client, Guard, State};
+use zkcoord::{Client, Guard, Loss, State};
 use zkcoord_testkit::{Frame, Observer, Op, Proxy, ZooKeeper, eventually};
 
 /// Without preallocation, a transaction log is quick to copy.
@@ -34,7 +35,7 @@ fn restart(servers: &ZooKeeper, change: impl Fn(&Path)) {
     servers.wait_ready(2 * TIMEOUT).unwrap();
 }
 
-/// The client accepts a restore after three session timeouts.
+/// If the servers do not know its session, the client accepts a restore after three session timeouts.
 fn connect(servers: &ZooKeeper, session_timeout: Duration) -> Client {
     let builder = Client::builder(servers.hosts()).session_timeout(session_timeout);
     builder.connect_timeout(TIMEOUT).connect().wait().unwrap()
@@ -45,7 +46,7 @@ fn lock(client: &Client, path: &str) -> Guard {
 }
 
 fn await_other_session(client: &Client, old: i64) {
-    assert!(eventually(2 * TIMEOUT, || ![0, old].contains(&client.session_id().unwrap())));
+    assert!(eventually(TIMEOUT, || ![0, old].contains(&client.session_id().unwrap())));
 }
 
 #[test]
@@ -81,7 +82,7 @@ fn an_empty_server_in_the_list_is_refused_and_its_expired_is_not_believed() {
 #[test]
 fn a_restore_loses_locks_drops_reserved_numbers_and_revives_no_released_lock() {
     let server = start(1);
-    let (holder, releaser) = (connect(&server, SHORT_SESSION), connect(&server, SHORT_SESSION));
+    let (holder, releaser) = (connect(&server, 2 * TIMEOUT), connect(&server, OUTLASTING_SESSION));
     let (held, released) = (lock(&holder, "/held"), lock(&releaser, "/released"));
     back_up(&server);
     released.release().wait().unwrap();
@@ -89,12 +90,58 @@ fn a_restore_loses_locks_drops_reserved_numbers_and_revives_no_released_lock() {
     assert_eq!(ids.next().wait().unwrap(), 1);
 
     restart(&server, restore);
-    held.lost().timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(held.lost().timeout(TIMEOUT).wait().unwrap(), Loss::SessionGone);
     await_other_session(&holder, session);
     let other = connect(&server, SHORT_SESSION);
     assert_eq!(other.counter("/ids").reserve(50).wait().unwrap(), 1..=50);
     assert_eq!(ids.next().timeout(TIMEOUT).wait().unwrap(), 51);
     drop(lock(&other, "/released"));
+}
+
+/// Restores a server while a client has reserved numbers. Once the client has noticed, another one writes until the server looks
+/// caught up.
+fn restore_with_a_second_writer(backup_has_session: bool, other_addresses: &str) {
+    let server = start(1);
+    let proxy = Proxy::start(&server.host(0)).unwrap();
+    if !backup_has_session {
+        back_up(&server);
+    }
+    let builder = Client::builder(proxy.address() + other_addresses).session_timeout(SHORT_SESSION);
+    let client = builder.connect_timeout(TIMEOUT).connect().wait().unwrap();
+    let released = lock(&client, "/released");
+    if backup_has_session {
+        back_up(&server);
+    }
+    released.release().wait().unwrap();
+    let (session, ids) = (client.session_id().unwrap(), client.counter("/ids").block(100));
+    assert_eq!(ids.next().wait().unwrap(), 1);
+
+    restart(&server, restore);
+    let handshakes = |frames: &[Frame]| frames.iter().filter(|frame| frame.is_reply(Op::Connect)).count();
+    proxy.clear_frames();
+    assert!(eventually(TIMEOUT, || handshakes(&proxy.frames()) >= 4
+        || ![0, session].contains(&client.session_id().unwrap())));
+    let other = connect(&server, SHORT_SESSION);
+    (0..50).for_each(|_| _ = other.counter("/ids").add(1).wait().unwrap());
+    drop(lock(&other, "/released"));
+    await_other_session(&client, session);
+    assert_eq!(ids.next().timeout(TIMEOUT).wait().unwrap(), 51);
+}
+
+#[test]
+fn a_second_writer_does_not_hide_a_restore() {
+    restore_with_a_second_writer(true, "");
+}
+
+#[test]
+fn a_second_writer_does_not_hide_a_restore_from_before_the_session() {
+    restore_with_a_second_writer(false, "");
+}
+
+#[test]
+fn a_second_writer_does_not_hide_a_restore_while_the_client_waits_for_a_silent_address() {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    restore_with_a_second_writer(true, &format!(",{}", silent.local_addr().unwrap()));
 }
 
 /// The procedure of docs/operations.md for a single server.
@@ -130,7 +177,7 @@ fn a_raised_epoch_keeps_tokens_growing_and_does_not_hide_the_restore() {
         }
     };
     let servers = start(2);
-    let client = connect(&servers, OUTLASTING_SESSION);
+    let client = connect(&servers, 2 * TIMEOUT);
     let (session, counter) = (client.session_id().unwrap(), client.counter("/counter"));
     counter.add(1).wait().unwrap();
     back_up(&servers);

@@ -113,5 +113,6 @@ fn requests_that_time_out_before_their_answers_arrive_do_not_end_the_connection(
     }
     assert!(timed_out > 0);
     proxy.delay(Duration::ZERO);
-    assert!(!proxy.frames().iter().any(|frame| frame.resumes));
+    let connects = proxy.frames().iter().filter(|it| it.is_request(zkcoord_testkit::Op::Connect)).count();
+    assert_eq!(connects, 1);
 }

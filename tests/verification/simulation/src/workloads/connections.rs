@@ -165,8 +165,22 @@ async fn restore(caller: &Caller, guard: &Guard) {
     world::ensemble(|ensemble| ensemble.restore(&backup));
     sleep(up_to(2 * timeout)).await;
     at_servers(caller, Fault::Start);
-    // The client looks for its history for three session timeouts, and keeps the restored session alive meanwhile.
-    sleep(5 * timeout + 5000).await;
+    let has_second_writer = chance(0.5);
+    if has_second_writer {
+        // By then the client has met a restored server.
+        sleep(timeout / 2 + 3000 + up_to(timeout)).await;
+        world::note("a new client changes the nodes that the first has seen last");
+        let plan = caller.plan.clone();
+        let writing = Host::start().spawn(async move {
+            let writer = program::connect(&plan, 0).await;
+            writer.expect("reserve", writer.client.counter(IDS).reserve(10)).await;
+            drop(writer.client.mutex(RELEASED).try_acquire().await);
+            drop(writer.client.close().await);
+        });
+        drop(writing.await);
+    }
+    // If the servers do not know its session, the client looks for its history for three session timeouts.
+    sleep(4 * timeout + 5000).await;
 
     let is_connected = client.state().is_ok_and(|state| state == State::Connected);
     check!(RestoreIsNoticed, is_connected && !guard.is_held(), "{:?}", client.state());
@@ -174,5 +188,6 @@ async fn restore(caller: &Caller, guard: &Guard) {
     check!(RestoreRevivesNoLock, matches!(tried, Ok(Some(_))), "{tried:?}");
     caller.expect("reserve", client.counter(IDS).reserve(5)).await;
     let next = ids.next().await;
-    check!(RestoreDropsReservations, matches!(next, Ok(6)), "{next:?}");
+    let expected = if has_second_writer { 16 } else { 6 };
+    check!(RestoreDropsReservations, matches!(next, Ok(next) if next == expected), "{next:?}");
 }
