@@ -24,6 +24,7 @@ mod support;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -90,6 +91,8 @@ pub(super) struct Connector {
     /// The number of connections in succession that an abandoned handshake may have ended (`resumption.rs`).
     setbacks: AtomicU32,
     rollbacks: AtomicU64,
+    /// The latency of the servers when the last search ended without a link. They are no less busy when the next one starts.
+    latency: Mutex<Duration>,
 }
 
 impl Connector {
@@ -103,6 +106,7 @@ impl Connector {
             logins: Logins::default(),
             failures: watch::Sender::new(false),
             setbacks: AtomicU32::new(0),
+            latency: Mutex::default(),
             rollbacks: AtomicU64::new(0),
         }
     }

@@ -45,7 +45,12 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    pub(super) fn new(session_timeout: Duration, time_left: Duration, now: Instant) -> Pace {
+    pub(super) fn new(
+        session_timeout: Duration,
+        time_left: Duration,
+        latency: Duration,
+        now: Instant,
+    ) -> Pace {
         Pace {
             session_timeout,
             deadline: now + time_left,
@@ -57,8 +62,12 @@ impl Pace {
             pauses: 0,
             last_hedge: now,
             last_response: now,
-            latency: Duration::ZERO,
+            latency,
         }
+    }
+
+    pub(super) fn latency(&self) -> Duration {
+        self.latency
     }
 
     /// Returns the least time that an attempt gets before it counts as slow.

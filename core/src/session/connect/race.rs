@@ -60,7 +60,7 @@ impl<'a> Race<'a> {
             Some(_) => session_timeout * 3 / 4,
             None => connector.options.connect_timeout.min(session_timeout * PATIENT_HANDSHAKE),
         };
-        let pace = Pace::new(session_timeout, time_left, Instant::now());
+        let pace = Pace::new(session_timeout, time_left, *connector.latency.lock(), Instant::now());
         let (stagger, (head_start, next_hedge)) = (pace.stagger(), Default::default());
         let resumption = resumed.map(|lost| Resumption::new(connector, lost, stagger));
         Race {
@@ -77,7 +77,10 @@ impl<'a> Race<'a> {
     pub(super) async fn run(&self) -> Outcome {
         let mut servers: Vec<_> = (0..self.connector.options.hosts.servers.len()).collect();
         random::shuffle(&mut servers);
-        select_all(servers.into_iter().map(|server| self.try_name(server).boxed())).await.0
+        let outcome = select_all(servers.into_iter().map(|server| self.try_name(server).boxed())).await.0;
+        let latency = if outcome.is_ok() { Duration::ZERO } else { self.pace.lock().latency() };
+        *self.connector.latency.lock() = latency;
+        outcome
     }
 
     /// Step 1.
@@ -239,12 +242,11 @@ impl<'a> Race<'a> {
                 }
             }
         };
-        attempt.note_failure();
-        match self.note_fault(candidate, fault) {
-            Err(fault) => AttemptEnd::Decisive(Err(fault)),
-            Ok(()) if attempt.silence() < self.stagger => AttemptEnd::FailedPromptly,
-            Ok(()) => AttemptEnd::FailedSlowly,
+        if let Err(fault) = self.note_fault(candidate, fault) {
+            return AttemptEnd::Decisive(Err(fault));
         }
+        attempt.note_failure();
+        if attempt.silence() < self.stagger { AttemptEnd::FailedPromptly } else { AttemptEnd::FailedSlowly }
     }
 
     /// Records why an attempt has failed, and fails if that ends the race.
