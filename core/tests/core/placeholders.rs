@@ -346,3 +346,14 @@ fn a_lost_first_add_is_repeated_in_a_directory_that_was_created_meanwhile() {
     proxy.refuse(false);
     assert_eq!(all_at_once(add), [2]);
 }
+
+#[test]
+fn a_text_counter_leaves_no_placeholder_for_kazoo_to_count_in() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let counter = client.counter("/hits").format(CounterFormat::Text);
+    cycle(&client, "/hits");
+    done(counter.add(1));
+    done(counter.delete());
+    assert!(sandbox.children("").is_empty());
+}

@@ -20,6 +20,7 @@ use super::change::{Change, CounterReply, Update};
 use super::{Counter, CounterFormat, Encoding};
 use crate::context::Context;
 use crate::counters::stripes::{LIVE, is_stripe, live_of, merge_stripes};
+use crate::counters::text::holds_text;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{Ledger, NodePin, STRIPED, delete_each, is_record, page_size};
 use crate::metrics::Instruments;
@@ -211,8 +212,10 @@ impl Deletion {
         writes.extend(paths.iter().map(|path| Write::Delete { path, version: None }));
         let version = pin.is_none().then_some(node.version);
         writes.push(Write::Delete { path: self.path.as_str(), version });
+        // kazoo shares text counters. It would count in the placeholder without a marker, and lose the value with it.
+        let acl = Some(acl).filter(|_| node.data.is_empty() || !holds_text(node));
         let was_in_doubt = std::mem::replace(&mut self.is_in_doubt, true);
-        let Err(fault) = link.delete_stored(self.path.as_str(), Some(acl), &writes).await else {
+        let Err(fault) = link.delete_stored(self.path.as_str(), acl, &writes).await else {
             pin.into_iter().for_each(NodePin::forget);
             return Ok(Attempt::Deleted);
         };
