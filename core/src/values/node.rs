@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures_util::future::{OptionFuture, join};
+use futures_util::future::{OptionFuture, join, join3};
 
 use crate::session::containers::{KEPT, Placeholder};
 use crate::session::{Fault, Link, MultiFault, NodeAcl, NodeMode, Refusal, Stat, Write, Written};
@@ -167,7 +167,9 @@ impl<'a> Node<'a> {
     /// Applies `writes`, which end with a set, and then adds the marker if the node turns out to need one.
     async fn set_then_mark(&self, link: &Link, writes: &[Write<'_>]) -> Result<Attempt, MultiFault> {
         let read = OptionFuture::from(self.found.is_none().then(|| link.acl(self.path)));
-        let (read, written) = join(read, link.multi(writes)).await;
+        let kept = format!("{}/{KEPT}", self.path);
+        let marker = OptionFuture::from(self.found.is_none().then(|| link.next_number(&kept)));
+        let (read, marker, written) = join3(read, marker, link.multi(writes)).await;
         let Some(&Written::Set { version, czxid, children, .. }) = written?.last() else {
             return Ok(Attempt::Applied);
         };
@@ -175,6 +177,10 @@ impl<'a> Node<'a> {
             return Ok(Attempt::Applied);
         }
         let read = read.and_then(Result::ok);
+        // Marking it again would fail a write that has succeeded, if another client deletes the node in response.
+        if matches!(marker, Some(Ok(Some(_)))) && read.as_ref().is_some_and(|it| it.stat.czxid == czxid) {
+            return Ok(Attempt::Applied);
+        }
         let mut is_unlabelled = false;
         let protect = async {
             let reread;

@@ -305,6 +305,8 @@ fn a_guarded_set_in_a_directory_is_acknowledged_only_with_its_marker() {
     assert_eq!(set("/written", &|path| sandbox.observer.set(&sandbox.path(path), b"").unwrap()), (Ok(()), 1));
     assert_eq!(set("/vanished", &|path| sandbox.observer.delete(&sandbox.path(path)).unwrap()), missing);
     assert_eq!(set("/replaced", &|path| assert!(done(other.value(path).delete(None)))), missing);
+    assert_eq!(set("/marked", &|_| ()), (Ok(()), 1));
+    assert_eq!(set("/marked", &|path| assert!(done(other.value(path).delete(None)))), (Ok(()), 0));
     sandbox.observer.create_all(&sandbox.path("/plain")).unwrap();
     assert_eq!(set("/plain", &|path| assert!(done(other.value(path).delete(None)))), unknown);
     assert_eq!(set("/interrupted", &|_| drop(proxy.swallow_request(Request::Multi, 1))), unknown);
