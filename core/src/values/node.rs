@@ -97,6 +97,14 @@ impl<'a> Node<'a> {
         !(has_children || self.is_placeholder() || self.kind == Kind::Kept || self.is_labelled())
     }
 
+    /// Predicts the node after pending sets and deletes, which may empty it. Returns `None` if it might then need more than a plain delete.
+    pub(crate) fn after(mut self, is_written: bool, writes_to_children: usize) -> Option<Node<'a>> {
+        let children = &mut self.found.as_mut()?.stat.children;
+        children.count = children.count.saturating_sub(writes_to_children);
+        let may_get_marker = is_written && self.kind == Kind::Directory;
+        (self.is_plain() && !may_get_marker).then_some(self)
+    }
+
     pub(crate) fn is_labelled(&self) -> bool {
         self.found.as_ref().is_some_and(NodeAcl::is_labelled)
     }

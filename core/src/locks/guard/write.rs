@@ -91,7 +91,7 @@ impl Guard {
             };
             let (holds, order) = (state.holds.clone(), state.writes.get_or_init(Arc::default).clone());
             Ok(Op::new(state.context.runtime(), move |deadline| {
-                let ticket = order.start(path.as_str());
+                let ticket = order.start(path.as_str(), matches!(write, FencedWrite::Create { .. }));
                 async move { fenced_write::run(&session, &holds, &path, write, ticket, deadline).await }
             }))
         })

@@ -7,8 +7,8 @@
 //! 3. If the connection is lost, the write may have been applied. It fails with `INDETERMINATE` and is not tried again.
 //! 4. The writes of one guard are sent in order (`write_order.rs`). A set or a create waits for no response first, so it reaches the
 //!    server even if its caller is cancelled a moment later.
-//! 5. A delete first reads the node (`values/node.rs`), once the earlier writes in its subtree have ended. If it may need several
-//!    transactions, later writes wait for its end.
+//! 5. A delete first reads the node (`values/node.rs`), once the earlier writes in its subtree have ended. It reads ahead of them if
+//!    they can leave only an ordinary node. If it may need several transactions, later writes wait for its end.
 //! 6. A create that finds its path taken reads the node, and is sent again if that is a placeholder. Later writes can overtake it then,
 //!    so it reads first if it has waited for a delete that may have left one.
 
@@ -19,7 +19,7 @@ use crate::locks::held::hold::Hold;
 use crate::locks::held::write_order::Ticket;
 use crate::op::Deadline;
 use crate::path::ZnodePath;
-use crate::session::{Fault, Loss, MultiFault, NodeMode, Refusal, Session, Tenant, Write, check_data};
+use crate::session::{Fault, Link, Loss, MultiFault, NodeMode, Refusal, Session, Tenant, Write, check_data};
 use crate::values::{Attempt, Node, UNMARKED};
 
 /// A write that takes effect only while a lock is held.
@@ -100,8 +100,7 @@ pub(crate) async fn run(
         let prepare = async {
             let mut read = Ok(Node::unread(path));
             if reads {
-                ticket.wait_for_subtree().await;
-                read = Node::read_if_allowed(&link, path).await;
+                read = read_in_order(&link, path, &ticket, is_create).await;
             }
             ticket.turn().await;
             if is_create && !reads && ticket.is_behind_placeholder() {
@@ -161,6 +160,27 @@ pub(crate) async fn run(
             unknown("the connection was lost before the server answered")
         }
     }
+}
+
+/// Returns the node as the guard's earlier writes leave it (step 5).
+async fn read_in_order<'a>(
+    link: &Arc<Link>,
+    path: &'a str,
+    ticket: &Ticket,
+    is_create: bool,
+) -> Result<Node<'a>, Fault> {
+    // Without this, a batch that deletes many small trees would take two round trips for each.
+    if !is_create
+        && let Some((is_written, children)) = ticket.pending_changes()
+        && let Some(node) = Node::read_if_allowed(link, path).await?.after(is_written, children)
+    {
+        ticket.turn().await;
+        if !ticket.is_behind_placeholder() {
+            return Ok(node);
+        }
+    }
+    ticket.wait_for_subtree().await;
+    Node::read_if_allowed(link, path).await
 }
 
 fn refused(refusal: &Refusal, path: &str, version: Option<i32>) -> Error {

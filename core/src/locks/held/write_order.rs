@@ -23,10 +23,17 @@ struct Writes {
     last_turn: u64,
     /// The writes that hold back later ones, by number. The first has the turn.
     queue: BTreeMap<u64, Arc<Notify>>,
-    /// By path and number. Each channel closes when its write ends.
-    unfinished: BTreeMap<(String, u64), watch::Sender<()>>,
+    /// By path and number.
+    unfinished: BTreeMap<(String, u64), Unfinished>,
     /// The number of the last write that was started before a delete may have left a placeholder.
     last_behind_placeholder: u64,
+}
+
+#[derive(Debug)]
+struct Unfinished {
+    is_create: bool,
+    /// Closes when the write ends.
+    end: watch::Sender<()>,
 }
 
 /// The position of one write. Later writes wait until it is dropped or [passes](Ticket::pass) the turn.
@@ -38,13 +45,15 @@ pub(crate) struct Ticket {
 }
 
 impl WriteOrder {
-    pub(crate) fn start(self: Arc<Self>, path: &str) -> Ticket {
+    pub(crate) fn start(self: Arc<Self>, path: &str, is_create: bool) -> Ticket {
         let is_first = Arc::new(Notify::new());
         let mut writes = self.0.lock();
         writes.last_started += 1;
         let number = writes.last_started;
         writes.queue.insert(number, is_first.clone());
-        writes.unfinished.insert((path.to_owned(), number), watch::Sender::new(()));
+        writes
+            .unfinished
+            .insert((path.to_owned(), number), Unfinished { is_create, end: watch::Sender::new(()) });
         drop(writes);
         Ticket { order: self, path: path.to_owned(), number, is_first }
     }
@@ -53,17 +62,38 @@ impl WriteOrder {
 impl Ticket {
     /// Waits until the earlier writes at or below this path have ended.
     pub(super) async fn wait_for_subtree(&self) {
-        while let Some(mut earlier) = self.earlier_in_subtree() {
+        let last =
+            || self.earlier_in_subtree(&self.order.0.lock()).next_back().map(|(_, it)| it.end.subscribe());
+        while let Some(mut earlier) = last() {
             let _closed = earlier.changed().await;
         }
     }
 
-    fn earlier_in_subtree(&self) -> Option<watch::Receiver<()>> {
-        let (writes, path) = (self.order.0.lock(), &self.path);
+    /// Returns whether any of those writes is at this path, and how many are at its children. Returns `None` if there are no such
+    /// writes, or if one is a create.
+    pub(super) fn pending_changes(&self) -> Option<(bool, usize)> {
+        let (writes, mut changes) = (self.order.0.lock(), None);
+        for (path, write) in self.earlier_in_subtree(&writes) {
+            if write.is_create {
+                return None;
+            }
+            let (is_written, children) = changes.get_or_insert((false, 0));
+            *is_written |= path == self.path;
+            *children += usize::from(path.rfind('/') == Some(self.path.len()));
+        }
+        changes
+    }
+
+    fn earlier_in_subtree<'a>(
+        &self,
+        writes: &'a Writes,
+    ) -> impl DoubleEndedIterator<Item = (&'a str, &'a Unfinished)> {
+        let path = &self.path;
         let same = writes.unfinished.range((path.clone(), 0)..(path.clone(), self.number));
         // '0' is the character after '/'.
         let below = writes.unfinished.range((format!("{path}/"), 0)..(format!("{path}0"), 0));
-        below.chain(same).rfind(|((_, number), _)| *number < self.number).map(|(_, end)| end.subscribe())
+        let earlier = below.chain(same).filter(|((_, number), _)| *number < self.number);
+        earlier.map(|((path, _), write)| (path.as_str(), write))
     }
 
     /// Waits until no earlier write holds this one back.

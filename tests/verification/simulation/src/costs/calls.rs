@@ -44,6 +44,7 @@ pub fn print() {
     counters_and_limits();
     jobs();
     [10, 100_000].into_iter().for_each(values);
+    batches();
     [3, 500].into_iter().for_each(directories);
 }
 
@@ -111,6 +112,21 @@ fn values(size: usize) {
         store(&client, CALLS, size).await?;
         let guard = client.mutex("/lock").acquire().await?;
     } => guard.delete(key(n), None).await);
+}
+
+fn batches() {
+    row!("guard: set a child, delete it and its parent; 20 at once", |client, n| after {
+        for number in 0..20 * CALLS {
+            client.value(key(number) + "/child").set("old").await?;
+        }
+        let guard = client.mutex("/lock").acquire().await?;
+    } => {
+        let writes = (20 * n..20 * (n + 1)).map(key).flat_map(|parent| {
+            let child = format!("{parent}/child");
+            [guard.set_data(&child, "done", None), guard.delete(&child, None), guard.delete(parent, None)]
+        });
+        try_join_all(writes.map(Op::into_future)).await
+    });
 }
 
 fn directories(size: usize) {
