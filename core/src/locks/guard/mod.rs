@@ -143,7 +143,7 @@ impl Guard {
             let holds = std::mem::take(&mut state.holds);
             match &mut all {
                 None => {
-                    all = Some(GuardState { context: state.context.clone(), holds, writes: OnceLock::new() })
+                    all = Some(GuardState { context: state.context.clone(), holds, writes: OnceLock::new() });
                 }
                 Some(all) => all.holds.extend(holds),
             }
