@@ -9,6 +9,8 @@
 //! 3. The first few hedges are brought forward as needed to precede the *deadline*: the end of the lease, of the session, or of the
 //!    connect timeout. Most come just before it, when a busy server that is going to respond in time has done so.
 //! 4. A server that responds is alive, and its latency shows how busy it is. Head starts and hedges wait for a multiple of that.
+//! 5. If little of the lease is left, the last server went silent, and may well be in rotation still. Until the deadline, a hedge
+//!    then follows the last attempt or response after a fifth of the remaining time.
 
 use std::time::Duration;
 
@@ -31,8 +33,8 @@ const LONGEST_WAIT: u32 = 12;
 pub(super) struct Pace {
     session_timeout: Duration,
     deadline: Instant,
-    /// The share of the time until the deadline for which a hedge waits in step 3.
-    urgent_percent: u32,
+    /// See step 5.
+    follows_silence: bool,
     /// The factor that keeps the clients of a fleet from returning to a busy server together.
     jitter: f64,
     head_starts: u32,
@@ -54,8 +56,7 @@ impl Pace {
         Pace {
             session_timeout,
             deadline: now + time_left,
-            // If so little of a lease is left, the last server went silent, and may well be in rotation still.
-            urgent_percent: if time_left < session_timeout * 3 / 8 { 25 } else { 40 },
+            follows_silence: time_left < session_timeout * 3 / 8,
             jitter: 0.5 + random::fraction(),
             head_starts: 0,
             hedges: 0,
@@ -96,8 +97,10 @@ impl Pace {
             // Nothing suggests a busy server, and the client should soon notice the end of a partition.
             (timeout / 5 + silence / 4).min(timeout / if addresses > 1 { 4 } else { 2 })
         };
-        if let Some(left) = self.time_left(last).filter(|_| self.hedges < URGENT_HEDGES) {
-            interval = interval.min(self.stagger().max(left * self.urgent_percent / 100));
+        if let Some(wait) = self.wait_after_silence(last) {
+            return (last + wait).max(self.busy_until());
+        } else if let Some(left) = self.time_left(last).filter(|_| self.hedges < URGENT_HEDGES) {
+            interval = interval.min(self.stagger().max(left * 2 / 5));
         }
         (last + interval.max(self.busy_time())).max(self.busy_until())
     }
@@ -120,7 +123,13 @@ impl Pace {
 
     /// Step 4.
     pub(super) fn busy_until(&self) -> Instant {
-        self.last_response + self.busy_time()
+        self.last_response
+            + self.busy_time().min(self.wait_after_silence(self.last_response).unwrap_or(Duration::MAX))
+    }
+
+    /// Step 5.
+    fn wait_after_silence(&self, since: Instant) -> Option<Duration> {
+        self.time_left(since).filter(|_| self.follows_silence).map(|left| self.stagger().max(left / 5))
     }
 
     /// Returns the extra pause after an attempt that has timed out. A queue never drains if everyone rejoins it at once.
