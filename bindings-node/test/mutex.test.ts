@@ -137,6 +137,8 @@ scenario('a lingering lock stays with its client until another one wants it', as
   assert.equal(await token(own), first)
   assert((await token(other)) > first)
   assert((await token(own)) > first)
+  // That acquire may have waited for the other client's linger, and a contended lock does not linger.
+  await token(own)
   assert.equal((await children('/lock')).length, 1)
   await own.close()
   assert.deepEqual(await children('/lock'), [])
