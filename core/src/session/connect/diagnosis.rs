@@ -4,7 +4,7 @@
 //! So each server gets the four-letter command `srvr`, which servers answer without a session and without
 //! authentication. The step at which this fails tells the user what is wrong. The answer also tells servers apart that lack
 //! operations (`support.rs`). A client that reconnects asks only now and then, to spare servers that are coming back.
-//! It does not ask a server that is merely slow, because the command costs that server as much as another handshake.
+//! A server that is merely slow is asked once, and only by a first connect, because the command costs it as much as a handshake.
 //!
 //! A busy server may take seconds for a handshake of TLS. So a command has no time limit of its own, and a finding stays until the
 //! same server has led to another one.
@@ -133,14 +133,10 @@ impl<'a> Diagnosis<'a> {
             }
         };
         let _failed_or_slow = timeout(options.connect_timeout / PATIENCE, failed).await;
-        let mut all_are_silent =
-            !(0..options.hosts.servers.len()).any(|any| addresses.lock().has_responded(any));
         loop {
-            if std::mem::take(&mut all_are_silent) || has_error() {
-                self.ask(index).await;
-            }
+            self.ask(index).await;
             failures.mark_unchanged();
-            let _never_closed = failures.changed().await;
+            while failures.changed().await.is_ok() && !has_error() {}
         }
     }
 }
