@@ -100,8 +100,9 @@ impl<'a> Node<'a> {
     /// Predicts the node after pending sets and deletes, which may empty it. Returns `None` if it might then need more than a plain delete.
     pub(crate) fn after(mut self, is_written: bool, writes_to_children: usize) -> Option<Node<'a>> {
         let children = &mut self.found.as_mut()?.stat.children;
+        // The read may fall between a pending set and its marker, when a directory no longer looks like one.
+        let may_get_marker = is_written && children.created() > 0;
         children.count = children.count.saturating_sub(writes_to_children);
-        let may_get_marker = is_written && self.kind == Kind::Directory;
         (self.is_plain() && !may_get_marker).then_some(self)
     }
 
