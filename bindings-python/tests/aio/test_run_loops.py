@@ -78,7 +78,12 @@ async def test_a_cancelled_close_still_gives_the_grace_period(sandbox, client):
 async def test_a_close_in_a_child_task_does_not_wait_for_its_job(client):
     async with client.once("/job") as turn:
         await asyncio.create_task(client.close())
-        await turn.guard.create("/checkpoint", b"last")
+        turn.guard.check()
+
+
+async def test_a_job_that_closes_its_client_as_its_last_step_counts(sandbox, client):
+    await client.once("/job").run(client.close)
+    assert sandbox.client().once("/job").status().last_success is not None
 
 
 @pytest.mark.parametrize("is_planned", [True, False])

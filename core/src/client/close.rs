@@ -118,7 +118,7 @@ pub fn close_all(clients: impl IntoIterator<Item = WeakClient>) -> Op<()> {
 
 impl Client {
     /// Like [`close`](Client::close), for a caller that may have interrupted a running function, as Python's signal handlers do. Waiting
-    /// for other code would use up that function's grace period.
+    /// for other code would use up that function's grace period. A job is told to stop at once, since the handler may make it return early.
     #[doc(hidden)]
     pub fn close_interrupting(&self) -> Op<()> {
         let owners = current_owners();
@@ -156,7 +156,9 @@ pub(super) fn closing(
     if !running.includes_function(callers) {
         return Box::pin(finish);
     }
-    running.stop(|code| code.kind == Kind::Work && callers.contains(&code.owner));
+    if !waits_for_others {
+        running.stop(|code| code.kind == Kind::Work && callers.contains(&code.owner));
+    }
     context.spawn(async move {
         if let Err(error) = finish.await {
             tracing::warn!(%error, "a close failed after it had returned to the function that called it");

@@ -5,7 +5,7 @@
 //!    lock of any thread, so those are told only once no such work is running, or in step 2. A guard that is granted now
 //!    counts as running code, and is told in step 2.
 //! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too. A job
-//!    that calls `close` is told at once, because it is probably about to stop early. Plain locks are told at two thirds too, unless
+//!    that a closing signal handler may have interrupted is told at once. Plain locks are told at two thirds too, unless
 //!    they are nested in running work. A job may depend on any of them. So once one has noticed, the job does not count, and only
 //!    nested locks still start.
 //! 3. The drain ends when no code runs, or with the grace period. It does not wait for code that has overrun the grace period of an

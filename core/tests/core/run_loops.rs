@@ -87,6 +87,17 @@ async fn a_job_that_closes_its_client_keeps_its_lock_and_counts() {
     assert!(eventually(TIMEOUT, || client.state().unwrap() == zkcoord::State::Closed));
 }
 
+#[tokio::test]
+async fn a_job_without_its_guard_is_not_cancelled_by_its_own_close() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let job = |_| async {
+        client.close().await?;
+        client.counter("/runs").add(1).await
+    };
+    assert_eq!(client.once("/job").run(job, TIMEOUT).await.unwrap(), Some(1));
+}
+
 #[test]
 fn a_job_that_finishes_during_a_close_counts_and_one_that_was_told_to_stop_does_not() {
     let sandbox = Sandbox::new();

@@ -133,10 +133,10 @@ export class Trial {
     if (this.isRunning || this.who === 'nobody') await this.proxy.refuse(false)
   }
 
-  /** A job keeps its guard unless it closes the client, and so does a function that could not notice the loss. */
+  /** Code that could not notice the loss is not told. Nor is a job, unless Python's main thread closes in it. */
   get #isTold() {
     if (this.who === 'max_hold' || (this.who === 'cancel' && this.language !== 'node')) return true
-    const keepsGuard = this.isJob && !(this.isFromInside && this.calls.includes('close'))
+    const keepsGuard = this.isJob && !(this.language === 'python' && this.isFromInside && this.calls.includes('close'))
     return !keepsGuard && (this.hasGuard || this.language === 'asyncio')
   }
 
