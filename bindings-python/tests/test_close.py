@@ -74,3 +74,29 @@ def test_a_close_waits_for_a_guard_that_it_granted_but_not_for_a_chain_of_them(s
     guard.create("/charged", b"")
     guard.release()
     closing.finish()
+
+
+def test_a_guard_that_a_close_granted_stays_held_until_the_last_job_ends(sandbox):
+    client = zkcoord.connect(sandbox.hosts, session_timeout=60, grace_period=9)
+    leading = threading.Event()
+
+    def lead(guard):
+        leading.set()
+        assert guard.lost.wait(TIMEOUT)
+
+    leader = elsewhere(lambda: client.election("/leader").run(lead))
+    assert leading.wait(TIMEOUT)
+    with contextlib.suppress(zkcoord.LockLost), client.once("/job").begin(TIMEOUT) as turn:
+        closing = elsewhere(client.close)
+        # The leader steps down as soon as the close begins, and the job is told at two thirds of the grace period.
+        sandbox.client().election("/leader").run(lambda _: None)
+        guard = client.mutex("/ledger").acquire(TIMEOUT)
+        assert turn.guard.lost.wait(TIMEOUT)
+        guard.create("/checkpoint", b"")
+        assert guard.is_held
+    assert guard.lost.wait(TIMEOUT)
+    guard.set_data("/checkpoint", b"last")
+    guard.release()
+    closing.finish()
+    with pytest.raises(zkcoord.ClosedError):
+        leader.finish()

@@ -3,7 +3,7 @@
 //! 1. The close begins with a drain: no further work starts, and running code loses its guards, which tells it to stop. The client still
 //!    serves all other calls, so a function can store its last checkpoint. A loop's function or a job may depend on a plain
 //!    lock of any thread, so those are told only once no such work is running, or in step 2. A guard that is granted now
-//!    counts as running code, and is told in step 2.
+//!    counts as running code. It may belong to any work, so it is never told while work is running.
 //! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too. A job
 //!    that a closing signal handler may have interrupted is told at once. Plain locks are told at two thirds too, unless
 //!    they are nested in running work. A job may depend on any of them. So once one has noticed, the job does not count, and only
@@ -262,7 +262,7 @@ impl Running {
         let is_early = interrupted.is_none();
         let is_spared = |it: &Function| match it.kind {
             Kind::Work => false,
-            Kind::Bare => is_early,
+            Kind::Bare => !work.is_empty(),
             _ => work.iter().any(|work| is_early || it.callers.contains(&work.owner)),
         };
         let chosen = || functions().filter(|it| it.can_stop && is_chosen(it) && !is_spared(it));
