@@ -27,7 +27,11 @@ const URGENT_HEDGES: u32 = 5;
 const ROUND_TRIPS: u32 = 4;
 
 /// The longest wait for a busy server, in session timeouts.
-const LONGEST_WAIT: u32 = 12;
+const LONGEST_WAIT: u32 = 18;
+
+/// How often the pause after a timeout doubles. It must come close to the longest wait even for the shortest queue that causes timeouts.
+/// Otherwise a fleet speeds up as the queue shrinks, and keeps it at that length forever.
+const DOUBLINGS: u32 = 8;
 
 /// The timing of one search for a connection.
 pub(super) struct Pace {
@@ -138,7 +142,7 @@ impl Pace {
             return Duration::ZERO;
         }
         self.pauses += 1;
-        self.spread(self.latency * (1 << self.pauses.min(5)) / 4)
+        self.spread(self.latency * (1 << self.pauses.min(DOUBLINGS)) / 4)
     }
 
     fn busy_time(&self) -> Duration {
@@ -152,5 +156,21 @@ impl Pace {
     /// Returns the time until the deadline, if another attempt could still meet it.
     fn time_left(&self, now: Instant) -> Option<Duration> {
         Some(self.deadline.saturating_duration_since(now)).filter(|left| *left > self.stagger())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pauses_grow_to_minutes_only_at_a_server_that_was_slow() {
+        let (timeout, now) = (Duration::from_secs(10), Instant::now());
+        let longest = |latency| {
+            let mut pace = Pace::new(timeout, Duration::ZERO, latency, now);
+            (0..20).map(|_| pace.next_pause(now)).max().unwrap()
+        };
+        assert!(longest(timeout / 4) > Duration::from_secs(60));
+        assert!(longest(Duration::from_millis(5)) < Duration::from_millis(500));
     }
 }

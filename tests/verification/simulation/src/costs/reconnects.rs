@@ -34,7 +34,7 @@ enum Trouble {
 
 pub fn print(clients: usize) {
     // A larger fleet has more handshakes to get through.
-    let time = 600 * clients.max(100) as Millis;
+    let time = if clients <= 100 { 60_000 } else { 3_000_000 };
     println!(
         "\n## Reconnects\n\n\
          {clients} clients hold a lock each, with the default session timeout. A server does one handshake at a time. Mean of {} seeds.\n\n\
@@ -103,7 +103,7 @@ async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis
     let offline = || count(|(client, _)| client.state().ok() != Some(State::Connected));
     let (start, mut last_offline) = (world::now(), world::now());
     while world::now() < (start + time).min(last_offline + SETTLED) {
-        world::sleep(100).await;
+        world::sleep(clients.clamp(100, 1000) as Millis).await;
         if offline() > 0 {
             last_offline = world::now();
         }
