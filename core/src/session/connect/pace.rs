@@ -9,6 +9,7 @@
 //! 3. The first few hedges are brought forward as needed to precede the *deadline*: the end of the lease, of the session, or of the
 //!    connect timeout. Most come just before it, when a busy server that is going to respond in time has done so.
 //! 4. A server that responds is alive, and its latency shows how busy it is. Head starts and hedges wait for a multiple of that.
+//!    It may still die, so before the deadline they wait at most for half of the remaining time, or for its latency if that is longer.
 //! 5. If little of the lease is left, the last server went silent, and may well be in rotation still. Until the deadline, a hedge
 //!    then follows the last attempt or response after a fifth of the remaining time.
 
@@ -106,7 +107,7 @@ impl Pace {
         } else if let Some(left) = self.time_left(last).filter(|_| self.hedges < URGENT_HEDGES) {
             interval = interval.min(self.stagger().max(left * 2 / 5));
         }
-        (last + interval.max(self.busy_time())).max(self.busy_until())
+        (last + interval.max(self.busy_time(last))).max(self.busy_until())
     }
 
     pub(super) fn note_hedge(&mut self, now: Instant) {
@@ -127,8 +128,8 @@ impl Pace {
 
     /// Step 4.
     pub(super) fn busy_until(&self) -> Instant {
-        self.last_response
-            + self.busy_time().min(self.wait_after_silence(self.last_response).unwrap_or(Duration::MAX))
+        let since = self.last_response;
+        since + self.busy_time(since).min(self.wait_after_silence(since).unwrap_or(Duration::MAX))
     }
 
     /// Step 5.
@@ -145,8 +146,9 @@ impl Pace {
         self.spread(self.latency * (1 << self.pauses.min(DOUBLINGS)) / 4)
     }
 
-    fn busy_time(&self) -> Duration {
-        self.spread(self.latency * ROUND_TRIPS)
+    fn busy_time(&self, since: Instant) -> Duration {
+        let longest = self.time_left(since).map_or(Duration::MAX, |left| self.latency.max(left / 2));
+        self.spread(self.latency * ROUND_TRIPS).min(longest)
     }
 
     fn spread(&self, wait: Duration) -> Duration {
@@ -162,6 +164,14 @@ impl Pace {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_hedge_precedes_the_deadline_if_a_slow_server_goes_silent() {
+        let (second, started) = (Duration::from_secs(1), Instant::now());
+        let mut pace = Pace::new(10 * second, 5 * second, Duration::ZERO, started);
+        pace.note_response(started, started + 2 * second);
+        assert_eq!(pace.next_hedge(started, 1), started + 4 * second);
+    }
 
     #[test]
     fn pauses_grow_to_minutes_only_at_a_server_that_was_slow() {
