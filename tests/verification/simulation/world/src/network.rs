@@ -273,8 +273,14 @@ impl World {
             let (id, message) = next.remove();
             let Connection { host, server, .. } = self.network.connections[id];
             match (message, self.network.connections[id].inbox.clone()) {
-                (Message::ToServer(message), _) => match &mut self.network.stray {
-                    Some((address, stray)) if *address == server => stray.receive(server, id, message),
+                (Message::ToServer(mut message), _) => match &mut self.network.stray {
+                    Some((address, stray)) if *address == server => {
+                        // Both ensembles count their sessions from 1. Real ids contain a server's start time, so they do not collide.
+                        if let ToServer::Connect { session: Some(session), .. } = &mut message {
+                            *session = 0;
+                        }
+                        stray.receive(server, id, message);
+                    }
                     _ => self.ensemble.receive(server, id, message),
                 },
                 (Message::ToClient(message), Some(inbox)) => {
