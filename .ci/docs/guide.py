@@ -235,9 +235,8 @@ class Reader:
     def types(self, block: Block) -> bool:
         """Runs a command or builds a project, and runs the first program of the page with the result."""
         program = self.write_program(block.guide or TRIED_WITH.get(block.page, block.page))
-        code = block.code.replace("REPOSITORY", "file:///path/to/zkcoord").replace(
-            "/path/to/", f"{self.home}/"
-        )
+        code = re.sub(r"\bREPOSITORY\b", "file:///path/to/zkcoord", block.code)
+        code = code.replace("/path/to/", f"{self.home}/")
         if block.language == "toml":
             (self.project / "Cargo.toml").write_text(CARGO + code)
             return self.runs("cargo run")
