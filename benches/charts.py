@@ -271,11 +271,13 @@ def origins(parts: dict[str, Result]) -> str:
 
 
 def commits(parts: dict[str, Result]) -> str:
-    """Returns a table of the parts that were measured on each commit."""
-    measured: dict[str, list[str]] = {}
+    """Returns a table of the parts that were measured on each commit and machine."""
+    measured: dict[tuple[str, str], list[str]] = {}
     for name, part in sorted(parts.items(), key=lambda item: item[1]["date"], reverse=True):
-        measured.setdefault(part["commit"], []).append(f"`{name}`")
-    return table(["commit", "parts"], [[commit, ", ".join(names)] for commit, names in measured.items()])
+        measured.setdefault((part["commit"], part["machine"]), []).append(f"`{name}`")
+    return table(
+        ["commit", "machine", "parts"], [[*origin, ", ".join(names)] for origin, names in measured.items()]
+    )
 
 
 def page(text: str, parts: dict[str, Result]) -> str:
