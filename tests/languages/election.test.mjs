@@ -101,7 +101,7 @@ test('candidates in four languages elect a new leader whenever a lease ends', { 
   for (const { child, ended } of children) assert.deepEqual(await ended, [0, null], child.spawnfile)
   const { writes } = leadership
   await leadership.close()
-  assert.deepEqual(await zookeeper.observer.children('/election'), [])
+  assert.deepEqual((await zookeeper.observer.children('/election')) ?? [], [])
   took.sort((a, b) => a - b)
   const [least, median, most] = [took.at(0), took.at(took.length >> 1), took.at(-1)]
   console.log(

@@ -123,7 +123,8 @@ test('contenders in three languages go on when one is killed', { timeout: 600_00
   for (const { child } of contenders) child.stdin.end()
   for (const { name, ended } of contenders) assert.deepEqual(await ended, [0, null], name)
   checkLog(killed)
-  assert.deepEqual(await zookeeper.observer.children('/contention'), [])
+  // The server removes empty containers once a minute.
+  assert.deepEqual((await zookeeper.observer.children('/contention')) ?? [], [])
   const rounds = (name) => entries().filter((entry) => entry.event === 'begin' && entry.name === name).length
   console.log(`${names.map((name) => `${name} ${rounds(name)}`).join(', ')} rounds, every token larger than all before`)
 })
