@@ -114,7 +114,9 @@ fn assert_told_before_granted(zookeeper: &ZooKeeper, minority: &[usize], how: Pa
                 .extend(ACTIVITIES.map(|activity| Holder::new(zookeeper, node, seconds, activity, &rival)));
         }
     }
-    assert!(holders.iter().all(|holder| holder.guard.is_held()));
+    let lost: Vec<_> =
+        holders.iter().filter_map(|holder| Some((&holder.label, holder.guard.check().err()?))).collect();
+    assert!(lost.is_empty(), "lost before the partition: {lost:?}");
     zookeeper.partition(minority, how).unwrap();
     let threads: Vec<_> = holders.into_iter().map(|holder| std::thread::spawn(|| holder.margin())).collect();
     let margins: Vec<_> = threads.into_iter().map(|thread| thread.join().unwrap()).collect();
@@ -159,13 +161,13 @@ fn assert_told_in_every_partition(has_leader: bool) {
 }
 
 #[test]
-#[ignore = "long"]
-fn holders_beside_the_leader_are_told_before_the_lock_is_granted_in_every_partition() {
+#[ignore = "needs a quiet machine: a slow fsync ends the shortest leases before the partition"]
+fn timed_long_holders_beside_the_leader_are_told_before_the_lock_is_granted_in_every_partition() {
     assert_told_in_every_partition(true);
 }
 
 #[test]
-#[ignore = "long"]
-fn holders_without_the_leader_are_told_before_the_lock_is_granted_in_every_partition() {
+#[ignore = "needs a quiet machine: a slow fsync ends the shortest leases before the partition"]
+fn timed_long_holders_without_the_leader_are_told_before_the_lock_is_granted_in_every_partition() {
     assert_told_in_every_partition(false);
 }
