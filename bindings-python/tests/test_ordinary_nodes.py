@@ -33,6 +33,9 @@ class Node:
     had_children: bool = False
     is_marked: bool = False
 
+    def needs_marker(self) -> bool:
+        return self.is_marked or (self.had_children and (self.data, self.version) == (b"", 0))
+
 
 @dataclass
 class Write:
@@ -43,26 +46,30 @@ class Write:
 
 
 class Model:
-    """ZooKeeper's tree, plus the marker that zkcoord adds when it is the first to write an empty parent."""
+    """ZooKeeper's tree, plus the marker that zkcoord adds to data in a directory, or in place of one."""
 
     def __init__(self, root: str) -> None:
         self.nodes = {root: Node()}
+        self.remembered: set[str] = set()
 
     def children(self, path: str) -> list[str]:
         return sorted(basename(other) for other in self.nodes if dirname(other) == path)
 
     def apply(self, write: Write, *, by_zkcoord: bool = True) -> str:
         node, parent = self.nodes.get(write.path), self.nodes.get(dirname(write.path))
+        if write.kind == "delete" and by_zkcoord and node and node.needs_marker():
+            self.remembered.add(write.path)
         if write.kind == "create" and parent:
             if node:
                 return "such a node already"
-            self.nodes[write.path], parent.had_children = Node(write.data), True
+            is_marked = by_zkcoord and write.data != b"" and write.path in self.remembered
+            self.nodes[write.path], parent.had_children = Node(write.data, is_marked=is_marked), True
         elif not node:
             return "no such node"
         elif write.version not in (None, node.version):
             return "another version"
         elif write.kind == "set":
-            node.is_marked |= by_zkcoord and node.had_children and (node.data, node.version) == (b"", 0)
+            node.is_marked |= by_zkcoord and node.needs_marker()
             node.data, node.version = write.data, node.version + 1
         elif self.children(write.path) or (node.is_marked and not by_zkcoord):
             return "has children"

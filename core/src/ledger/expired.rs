@@ -210,7 +210,10 @@ async fn delete_unchanged(
     let mut writes = vec![pin.delete()];
     writes.extend(is_kept.then_some(Write::Delete { path: &kept, version: None }));
     writes.push(Write::Delete { path: &node.path, version: Some(entry.version) });
-    link.delete_stored(&node.path, Some(&acl), &writes).await.map_err(|fault| fault.fault)?;
+    if is_kept {
+        link.note_directory_delete(&node.path);
+    }
+    link.multi(&writes).await.map_err(|fault| fault.fault)?;
     pin.forget();
     Ok(())
 }

@@ -39,8 +39,8 @@ mod writer;
 
 use std::fmt::Debug;
 use std::hash::Hash;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -157,6 +157,7 @@ impl<M: Model> Ledgers<M> {
         self.0.get((path.clone(), model.clone(), deduped), |(path, model, deduped)| Ledger {
             path: path.clone(),
             is_deduped: *deduped,
+            marker: OnceLock::new(),
             clients: AtomicU32::new(0),
             batch_window: BatchWindow::default(),
             model: model.clone(),
@@ -171,6 +172,8 @@ pub(crate) struct Ledger<M: Model> {
     path: ZnodePath,
     /// Set if the ledger uses a dedupe record.
     is_deduped: bool,
+    /// The path of the marker, which few nodes need.
+    marker: OnceLock<Box<str>>,
     /// The number of clients that have written the node lately, as far as this one knows.
     clients: AtomicU32,
     batch_window: BatchWindow,

@@ -12,7 +12,7 @@
 //! - The node has the next version, and its bytes are not those of the write: another client wrote that version.
 //! - The write would have created the node and the record, which was missing at step 4. Another client has created the node, because
 //!   none of its children was ever deleted, because it still has its first bytes and they are not those of the write, or because it
-//!   is labelled as a container (`session/link/containers.rs`).
+//!   began as a directory: its marker is younger than the node (`session/link/containers.rs`).
 //!
 //! The first and the last of these are of one moment: they count only if the write cannot be applied any more. No fence proves that.
 //! A server that was paused may still have the write, and the session may return to it (`session/late_creates.rs`). So without a
@@ -104,7 +104,7 @@ impl<M: Model> Ledger<M> {
             memory.number += 1;
             let content = context.shared::<Records>().content(memory.number);
             let mut writes = match writes_node {
-                true => self.node_writes(&sent.before, &unchanged)?,
+                true => self.node_writes(&link, &sent.before, &unchanged)?,
                 false => Vec::new(),
             };
             if let Some(path) = &sent.dedupe {
@@ -113,10 +113,10 @@ impl<M: Model> Ledger<M> {
             let probe = probe(&link, self.path.as_str(), sent.dedupe.as_deref(), &writes);
             let deletions =
                 OptionFuture::from(Self::may_be_erased(&sent.before).then(|| self.deletions(&link)));
-            let acl = matches!(sent.before, Node::Absent).then(|| link.acl(self.path.as_str()));
-            let (probe, acl, deletions) = join3(probe, OptionFuture::from(acl), deletions).await;
-            let probe = probe.and_then(|probe| Ok((probe, acl.map(not_lost).transpose()?)));
-            let ((probe, acl), deletions) = match (probe, deletions.map(not_lost).transpose()) {
+            let marker = matches!(sent.before, Node::Absent).then(|| link.get(self.marker()));
+            let (probe, marker, deletions) = join3(probe, OptionFuture::from(marker), deletions).await;
+            let probe = probe.and_then(|probe| Ok((probe, marker.map(not_lost).transpose()?)));
+            let ((probe, marker), deletions) = match (probe, deletions.map(not_lost).transpose()) {
                 (Ok(probe), Ok(deletions)) => (probe, deletions),
                 (Err(Fault::Unknown), _) | (_, Err(Fault::Unknown)) => {
                     session.wait_reconnect(&link).await;
@@ -130,10 +130,8 @@ impl<M: Model> Ledger<M> {
                 Some(dedupe) => judge(sent.number, sent.dedupe_version, is_written, dedupe),
                 None => Verdict::Missing,
             };
-            let is_labelled = matches!(
-                (&acl, &probe.node),
-                (Some(Ok(acl)), Ok(node)) if acl.is_labelled() && acl.stat.czxid == node.czxid
-            );
+            let was_directory =
+                matches!((&marker, &probe.node), (Some(Ok(marker)), Ok(node)) if marker.czxid > node.czxid);
             let now = self.node(probe.node);
             let may_be_deleted = deletions.is_some_and(|now| now.is_err() || now.ok() != sent.deletions);
             // The parent of a record that was to be created is missing. A write that was to create both may still come. It cannot come
@@ -179,7 +177,7 @@ impl<M: Model> Ledger<M> {
                 )),
                 (Verdict::NotApplied, Ok(now)) => Ok(WriteOutcome::NotApplied(Some(now?))),
                 (Verdict::NotApplied, Err(_)) => Ok(WriteOutcome::NotApplied(None)),
-                (verdict, Ok(Ok(now))) if is_settled && is_labelled || self.proves_not_applied(&now, &sent, verdict, is_settled) => {
+                (verdict, Ok(Ok(now))) if is_settled && was_directory || self.proves_not_applied(&now, &sent, verdict, is_settled) => {
                     Ok(WriteOutcome::NotApplied(Some(now)))
                 }
                 _ => Err(self.indeterminate(match self.is_deduped {

@@ -21,7 +21,8 @@
 //! 6. Step 2 creates the record only together with the node. Below an existing node the record is created before, and the node is read
 //!    behind that. The node cannot be deleted without the record. So a write applies to the node that was read, and never to one that was
 //!    created again and has the same version. The record cannot go out with the first read: the node may turn out to be another program's.
-//! 7. An empty node may be a container, so it first gets a child that stays (`session/link/containers.rs`).
+//! 7. An empty node may be a container, so it first gets a child that stays (`session/link/containers.rs`). So does a node that replaces
+//!    a directory: records do not protect it, because they go with their clients.
 //!
 //! Without a dedupe record, for a node that cannot have children, only steps 5 and 7 remain. `outcome.rs` does steps 4 and 5, and
 //! `record.rs` deletes the records.
@@ -313,8 +314,7 @@ impl<M: Model> Ledger<M> {
         let is_same = async {
             self.is_deduped || link.get(self.path.as_str()).await.is_ok_and(|entry| node.is(&entry))
         };
-        let kept = self.path.child(KEPT);
-        let (created, is_same) = join(link.create(&kept, b"", NodeMode::Persistent), is_same).await;
+        let (created, is_same) = join(link.create(self.marker(), b"", NodeMode::Persistent), is_same).await;
         match created {
             Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => Ok(is_same),
             Err(Fault::Unknown) => {
@@ -374,7 +374,7 @@ impl<M: Model> Ledger<M> {
         }
         memory.number += 1;
         let data = self.model.encode(&state);
-        let mut writes = self.node_writes(&node, &data)?;
+        let mut writes = self.node_writes(&link, &node, &data)?;
         let node_writes = writes.len();
         let (dedupe, dedupe_version) = (memory.dedupe_path(), memory.dedupe_version());
         let content = context.shared::<Records>().content(memory.number);
@@ -423,14 +423,27 @@ impl<M: Model> Ledger<M> {
     }
 
     /// Returns the writes of the node itself that are conditional on `node`.
-    pub(super) fn node_writes<'a>(&'a self, node: &Node<M>, data: &'a [u8]) -> Result<Vec<Write<'a>>> {
+    pub(super) fn node_writes<'a>(
+        &'a self,
+        link: &Link,
+        node: &Node<M>,
+        data: &'a [u8],
+    ) -> Result<Vec<Write<'a>>> {
         let path = self.path.as_str();
+        let create = |path, data| Write::Create { path, data, mode: NodeMode::Persistent };
         Ok(match node {
-            Node::Absent => vec![Write::Create { path, data, mode: NodeMode::Persistent }],
+            Node::Absent if link.create_needs_marker(path, data) => {
+                vec![create(path, data), create(self.marker(), b"")]
+            }
+            Node::Absent => vec![create(path, data)],
             Node::Present { version, .. } => {
                 conditional_writes(path, data, *version).ok_or_else(|| self.version_error(path))?
             }
         })
+    }
+
+    pub(super) fn marker(&self) -> &str {
+        self.marker.get_or_init(|| self.path.child(KEPT).into())
     }
 
     pub(super) fn version_error(&self, path: &str) -> Error {

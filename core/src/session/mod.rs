@@ -62,7 +62,7 @@ pub(crate) use lost_nodes::LossHandlers;
 pub use protocol::Acl;
 pub(crate) use protocol::limits::check_data;
 pub(crate) use protocol::{
-    Children, Created, Entry, Fault, Found, Listing, MultiFault, Names, NodeAcl, NodeMode, Read, Refusal,
+    Children, Created, Entry, Fault, Found, Listing, MultiFault, Names, NodeMode, Read, Refusal,
     SharedListing, Stat, Watch, WatchEvent, Write, Written,
 };
 pub use state::State;

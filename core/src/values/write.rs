@@ -46,7 +46,7 @@ pub(super) async fn run(call: &Call, condition: Condition, data: &[u8]) -> Resul
         let fault = match call.write(&link, &before, &write).await {
             Ok(Attempt::Applied) => return Ok(true),
             Ok(Attempt::Unmarked) => return Err(call.indeterminate(UNMARKED)),
-            Ok(Attempt::ReadAgain) => continue,
+            Ok(Attempt::ReadAgain(_)) => continue,
             Err(fault) => fault,
         };
         match fault {

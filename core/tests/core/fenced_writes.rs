@@ -123,6 +123,26 @@ fn deletes_that_are_started_together_share_their_round_trips() {
 }
 
 #[test]
+fn deletes_of_marked_nodes_keep_their_order() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let guard = sandbox.client_through(&proxy).mutex("/lock").acquire().wait().unwrap();
+    let paths = ["/a", "/b", "/c"];
+    for path in paths {
+        let task = format!("{path}/task");
+        all_at_once(vec![guard.create(path, ""), guard.create(&task, ""), guard.delete(&task, None)]);
+        guard.set_data(path, "done", None).wait().unwrap();
+        assert_eq!(sandbox.children(path).len(), 1);
+    }
+    let reset =
+        |path| [guard.set_data(path, "old", None), guard.delete(path, Some(2)), guard.create(path, "new")];
+    all_while_held(&proxy, paths.into_iter().flat_map(reset));
+    let nodes = paths.map(|path| sandbox.observer.data(&sandbox.path(path)).unwrap().unwrap());
+    assert!(nodes.is_sorted_by_key(|(_, stat)| stat.czxid));
+    assert_eq!(nodes.map(|(data, _)| data), [b"new"; 3]);
+}
+
+#[test]
 fn a_cancelled_write_neither_blocks_nor_reorders_the_others() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();

@@ -94,17 +94,15 @@ fn data_survives_the_deletion_of_the_directory_that_it_replaced() {
 }
 
 #[test]
-fn a_deleted_directory_counts_as_missing() {
+fn a_placeholder_of_an_earlier_release_counts_as_missing() {
     let zookeeper = server_that_keeps_containers();
     let sandbox = Sandbox::on(&zookeeper);
     let client = sandbox.client();
     let guard = done(client.mutex("/guard").acquire());
     let (parent, value) = (client.value("/orders"), client.value("/orders/1"));
     done(parent.set("all"));
-    cycle(&client, "/orders/1");
-    done(value.set("open"));
+    sandbox.observer.create_placeholder(&sandbox.path("/orders/1")).unwrap();
     let watch = value.watch();
-    assert!(done(watch.next()).is_some() && done(value.delete(None)));
     done(client.once("/orders/1/mail").every(Duration::from_secs(60)).status());
 
     assert_eq!([done(value.get()), done(value.get_stale()), done(watch.next())], [None, None, None]);
@@ -117,12 +115,14 @@ fn a_deleted_directory_counts_as_missing() {
     let rivals = all_at_once((0..8).map(|_| value.compare_and_set(None, "")).collect());
     assert_eq!(rivals.into_iter().filter(|has_won| *has_won).count(), 1);
     assert_eq!(done(watch.next()).unwrap().version, 0);
+    assert_eq!(sandbox.children("/orders/1").len(), 1, "it has the marker");
+    sandbox.observer.create_placeholder(&sandbox.path("/orders/2")).unwrap();
     assert!(done(value.delete(Some(0))) && done(parent.delete(None)));
     assert_eq!(sandbox.children(""), ["guard"]);
 }
 
 #[test]
-fn the_slower_of_two_deletes_leaves_the_placeholder() {
+fn the_slower_of_two_deletes_finds_nothing() {
     let zookeeper = server_that_keeps_containers();
     let sandbox = Sandbox::on(&zookeeper);
     let proxy = sandbox.proxy();
@@ -131,7 +131,6 @@ fn the_slower_of_two_deletes_leaves_the_placeholder() {
     // The faster delete comes after the slower one has read the node, and before it looks for the marker.
     let overtake = |path: &str, data: &str, start: &mut dyn FnMut()| {
         cycle(&fast, path);
-        assert!(done(fast.value(path).delete(None)));
         done(fast.value(path).set(data));
         proxy.clear_frames();
         proxy.hold_replies(true);
@@ -157,7 +156,7 @@ fn the_slower_of_two_deletes_leaves_the_placeholder() {
     let mut delete = guard.delete("/guarded", None);
     overtake("/guarded", "open", &mut || assert!(delete.wait_for(Duration::ZERO).is_none()));
     assert_eq!(delete.wait_for(TIMEOUT).unwrap().unwrap_err().code(), ErrorCode::InvalidArgument);
-    assert_eq!(sandbox.children(""), ["empty", "guard", "guarded", "value"]);
+    assert_eq!(sandbox.children(""), ["guard"]);
 }
 
 #[test]
@@ -222,16 +221,9 @@ fn a_counter_above_a_deleted_directory_is_deleted() {
 }
 
 #[test]
-fn only_containers_are_labelled_and_never_on_keeper() {
+fn a_directory_with_data_is_deleted_on_keeper() {
     let sandbox = Sandbox::new();
     let permissions = |path: &str| sandbox.observer.permissions(&sandbox.path(path)).unwrap().unwrap();
-    let client = sandbox.client();
-    let guard = done(client.mutex("/locks/one").acquire());
-    done(client.counter("/hits/ada").add(1));
-    done(client.value("/config/one").set(""));
-    assert_eq!(["/locks", "/locks/one", "/hits"].map(permissions), [[31, 0]; 3]);
-    assert_eq!([guard.node(), "/hits/ada", "/config", "/config/one"].map(permissions), [[31]; 4]);
-
     for generation in Imitation::KEEPERS {
         let (proxy, path) = (sandbox.proxy(), format!("/{generation:?}"));
         proxy.imitate(generation);
@@ -246,20 +238,32 @@ fn only_containers_are_labelled_and_never_on_keeper() {
 }
 
 #[test]
-fn the_label_grants_nothing_and_does_not_stop_a_sweep() {
+fn only_data_that_follows_its_own_clients_delete_of_a_directory_is_marked() {
     let zookeeper = server_that_keeps_containers();
     let sandbox = Sandbox::on(&zookeeper);
-    let (hosts, stranger) = (format!("{}{}", zookeeper.hosts(), sandbox.path("")), sandbox.client());
-    for acl in [Acl::Open, Acl::Read, Acl::Creator] {
-        let owner = done(Client::builder(&hosts).auth("digest", "owner:secret").acl(acl).connect());
-        let (parent, path) = (format!("/{acl:?}"), format!("/{acl:?}/lock"));
-        cycle(&owner, &path);
-        let access = done(stranger.access(&path));
-        assert_eq!((access.list.is_ok(), access.create.is_ok()), (acl != Acl::Creator, acl == Acl::Open));
-        assert!(done(owner.value(&path).delete(None)));
-        assert_eq!(done(owner.value(&parent).children()), ["lock"]);
-        assert_eq!(done(owner.sweep(&parent, SweepOptions::new().empty_directories(true))).deleted, 1);
+    let (client, other) = (sandbox.client(), sandbox.client());
+    let guard = done(client.mutex("/guard").acquire());
+    let is_marked = |path: &str| sandbox.children(path).iter().any(|name| name.ends_with("000000000002-0"));
+    let marked = ["/value", "/guarded", "/counter", "/window", "/limiter"];
+    for path in marked.into_iter().chain(["/empty", "/other"]) {
+        cycle(&client, path);
+        assert!(done(client.value(path).delete(None)));
     }
+    done(guard.create("/plain", "open"));
+    done(guard.delete("/plain", None));
+    assert_eq!(sandbox.children(""), ["guard"]);
+
+    done(client.value("/value").set("paid"));
+    done(guard.create("/guarded", "paid"));
+    done(client.counter("/counter").add(1));
+    done(client.window_counter("/window", TIMEOUT, 2).add(1));
+    done(client.rate_limiter("/limiter", 5, TIMEOUT).acquire(1));
+    assert_eq!(marked.map(is_marked), [true; 5]);
+
+    done(guard.create("/empty", ""));
+    done(other.value("/other").set("paid"));
+    done(guard.create("/plain", "paid"));
+    assert_eq!(["/empty", "/other", "/plain"].map(is_marked), [false; 3]);
 }
 
 #[test]
@@ -300,22 +304,19 @@ fn a_guarded_set_in_a_directory_is_acknowledged_only_with_its_marker() {
         let outcome = before_the_marker(&proxy, guard.set_data(path, "paid", None), || meanwhile(path));
         (outcome, sandbox.children(path).len())
     };
-    let [missing, unknown] =
-        [ErrorCode::InvalidArgument, ErrorCode::Indeterminate].map(|code| (Err(code), 0));
+    let unknown = (Err(ErrorCode::Indeterminate), 0);
     assert_eq!(set("/written", &|path| sandbox.observer.set(&sandbox.path(path), b"").unwrap()), (Ok(()), 1));
-    assert_eq!(set("/vanished", &|path| sandbox.observer.delete(&sandbox.path(path)).unwrap()), missing);
-    assert_eq!(set("/replaced", &|path| assert!(done(other.value(path).delete(None)))), missing);
+    assert_eq!(set("/vanished", &|path| sandbox.observer.delete(&sandbox.path(path)).unwrap()), unknown);
+    assert_eq!(set("/replaced", &|path| assert!(done(other.value(path).delete(None)))), unknown);
     assert_eq!(set("/marked", &|_| ()), (Ok(()), 1));
     assert_eq!(set("/marked", &|path| assert!(done(other.value(path).delete(None)))), (Ok(()), 0));
     sandbox.observer.create_all(&sandbox.path("/plain")).unwrap();
     assert_eq!(set("/plain", &|path| assert!(done(other.value(path).delete(None)))), unknown);
     assert_eq!(set("/interrupted", &|_| drop(proxy.swallow_request(Request::Multi, 1))), unknown);
-    done(guard.set_data("/interrupted", "paid", Some(1)));
-    assert_eq!(sandbox.children("/interrupted").len(), 1);
 }
 
 #[test]
-fn a_full_quota_leaves_room_for_neither_marker_nor_placeholder() {
+fn a_full_quota_leaves_a_directory_writable() {
     let builder = ZooKeeper::builder().java_option("-Dznode.container.checkIntervalMs=3600000");
     let zookeeper = builder.java_option("-Dzookeeper.enforceQuota=true").start().unwrap();
     let observer = Observer::connect(&zookeeper.hosts()).unwrap();
@@ -326,8 +327,7 @@ fn a_full_quota_leaves_room_for_neither_marker_nor_placeholder() {
     observer.create("/zookeeper/quota/top/zookeeper_limits", b"count=-1,bytes=-1=;countHardLimit=2").unwrap();
     observer.create("/zookeeper/quota/top/zookeeper_stats", b"count=0,bytes=0").unwrap();
     let guard = done(client.mutex("/guard").acquire());
-    let set = guard.set_data("/top/lock", "paid", None).timeout(TIMEOUT).wait();
-    assert_eq!(set.unwrap_err().code(), ErrorCode::Quota);
+    done(guard.set_data("/top/lock", "paid", None));
     done(guard.set_data("/top", "persistent", None));
     done(guard.delete("/top/lock", None));
     assert_eq!(observer.exists("/top/lock").unwrap(), None);

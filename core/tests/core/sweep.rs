@@ -86,12 +86,7 @@ fn what_has_expired_is_deleted_and_nothing_else_is_touched() {
     }
     assert!(counted.dry_run && !report.dry_run);
     assert!((1..=report.examined).contains(&progress.recv_timeout(TIMEOUT).unwrap().examined));
-    // The window may have been a container, so it leaves a placeholder for the server to delete.
-    assert!(sandbox.children("/old").iter().all(|name| name == "window"));
-    assert_eq!(
-        (client.value("/old").children().wait().unwrap(), sandbox.children("/counter")),
-        (vec![], vec![])
-    );
+    assert_eq!((sandbox.children("/old"), sandbox.children("/counter")), (vec![], vec![]));
     assert_eq!(client.counter("/counter").get().wait().unwrap(), 7);
     assert_eq!(tree(&sandbox, "/live"), before);
     guard.check().unwrap();
@@ -296,9 +291,7 @@ fn a_close_leaves_a_backlog_of_expired_limiters_to_the_sweep() {
     // At this latency, the deletion of all would take longer than the session timeout.
     proxy.delay(Duration::from_millis(500));
     client.close().wait().unwrap();
-    // A deleted limiter can leave an empty placeholder, which the servers delete and a sweep does not count.
-    let data = |name: &String| sandbox.observer.data(&sandbox.path(&format!("/{name}"))).unwrap();
-    let left = sandbox.children("").iter().filter_map(data).filter(|(bytes, _)| !bytes.is_empty()).count();
+    let left = sandbox.children("").len();
     assert!(0 < left && left < USERS, "{left} are left");
     // No pin keeps the sweep away.
     await_expiry(&tool, &SweepOptions::new(), left);

@@ -10,6 +10,7 @@ use crate::tree::{Action, Transaction, Tree, Trigger};
 pub struct Commit {
     pub zxid: i64,
     pub time: Millis,
+    pub session: SessionId,
 }
 
 /// One node, from its creation to its deletion.
@@ -33,7 +34,7 @@ pub struct Journal {
 impl Journal {
     /// Records a transaction that `tree` has just applied. A node that it both created and deleted leaves no trace.
     pub(crate) fn record(&mut self, txn: &Transaction, time: Millis, events: &[Trigger], tree: &Tree) {
-        let commit = Commit { zxid: txn.zxid, time };
+        let commit = Commit { zxid: txn.zxid, time, session: txn.session };
         self.times.push(time);
         if matches!(txn.action, Action::DeleteContainer(_)) {
             self.container_deletes.push(commit);

@@ -102,6 +102,17 @@ impl Observer {
         Ok(())
     }
 
+    /// Creates a persistent node with the stat of the placeholders that zkcoord 0.1.2 and 0.1.3 leave for deleted containers.
+    pub fn create_placeholder(&self, path: &str) -> Result<(), Error> {
+        let (child, mut body) = (format!("{path}/child"), Encoder::default());
+        for path in [path, &child] {
+            body = body.int(code::CREATE).flag(false).int(-1);
+            body.0.extend(create_body(false, 0x1f, path, b""));
+        }
+        body = body.int(code::DELETE).flag(false).int(-1).text(&child).int(-1);
+        self.write(code::MULTI, "multi", path, &body.int(-1).flag(true).int(-1).0)
+    }
+
     /// Creates a persistent node in which everyone may create children, but whose ACL allows nobody to delete them.
     pub fn create_undeletable(&self, path: &str, data: &[u8]) -> Result<(), Error> {
         self.create_for(0x07, path, data)

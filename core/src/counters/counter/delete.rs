@@ -5,7 +5,7 @@
 //! 2. Pin the node (`ledger/pin.rs`), and list its children. If it can have none, its version takes the place of the pin.
 //! 3. One `multi` deletes the pin, the records, the stripes and the node. This is the moment at which the counter is deleted. If it is
 //!    refused because children have come or gone, or if the reply is lost, go to 1. If it arrives late, it deletes nothing, because
-//!    its pin is gone. A labelled node leaves a placeholder (`session/link/containers.rs`).
+//!    its pin is gone.
 //! 4. If the children are too many for one request, delete the records and merge the stripes before, in pages, and go to 1. Neither
 //!    changes the sum.
 //! 5. A node with other children, not counting placeholders, is also a directory, and stays. Merge its stripes, and set the default as
@@ -14,20 +14,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures_util::future::join;
-
 use super::change::{Change, CounterReply, Update};
 use super::{Counter, CounterFormat, Encoding};
 use crate::context::Context;
 use crate::counters::stripes::{LIVE, is_stripe, live_of, merge_stripes};
-use crate::counters::text::holds_text;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{Ledger, NodePin, STRIPED, delete_each, is_record, page_size};
 use crate::metrics::Instruments;
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
 use crate::session::containers::KEPT;
-use crate::session::{Connection, Entry, Fault, Link, NodeAcl, Refusal, Write};
+use crate::session::{Connection, Entry, Fault, Link, Refusal, Write};
 
 /// The number of times that step 4 may remove nothing.
 const MAX_STALLS: usize = 10;
@@ -171,9 +168,8 @@ impl Deletion {
             Err(Fault::Refused(refusal)) if refusal != Refusal::NoNode => None,
             Err(fault) => return Err(fault),
         };
-        let (children, acl) = join(link.children(path), link.acl(path)).await;
         let (names, others): (Vec<_>, Vec<_>) =
-            children?.into_iter().partition(|name| is_record(name) || is_stripe(name));
+            link.children(path).await?.into_iter().partition(|name| is_record(name) || is_stripe(name));
         let stripes = names.iter().filter(|name| is_stripe(name));
         let first_stripes = self.first_stripes.get_or_insert_with(|| stripes.cloned().collect());
         let has_first_stripes = names.iter().any(|name| first_stripes.contains(name));
@@ -185,7 +181,7 @@ impl Deletion {
         if stays || names.len() > page_size(path) {
             return self.reduce(link, if stays { &[] } else { &names }, pin.as_ref()).await;
         }
-        self.delete_all(link, &names, pin, &node, &acl?).await
+        self.delete_all(link, &names, pin, &node).await
     }
 
     /// Does step 3.
@@ -195,7 +191,6 @@ impl Deletion {
         names: &[String],
         pin: Option<NodePin>,
         node: &Entry,
-        acl: &NodeAcl,
     ) -> Result<Attempt, Fault> {
         let stripes: Vec<_> =
             names.iter().filter(|name| is_stripe(name)).map(|name| self.path.child(name)).collect();
@@ -212,10 +207,11 @@ impl Deletion {
         writes.extend(paths.iter().map(|path| Write::Delete { path, version: None }));
         let version = pin.is_none().then_some(node.version);
         writes.push(Write::Delete { path: self.path.as_str(), version });
-        // kazoo shares text counters. It would count in the placeholder without a marker, and lose the value with it.
-        let acl = Some(acl).filter(|_| node.data.is_empty() || !holds_text(node));
+        if node.stat().is_directory() || names.iter().any(|name| name == KEPT) {
+            link.note_directory_delete(self.path.as_str());
+        }
         let was_in_doubt = std::mem::replace(&mut self.is_in_doubt, true);
-        let Err(fault) = link.delete_stored(self.path.as_str(), acl, &writes).await else {
+        let Err(fault) = link.multi(&writes).await else {
             pin.into_iter().for_each(NodePin::forget);
             return Ok(Attempt::Deleted);
         };

@@ -9,8 +9,7 @@
 //!    server even if its caller is cancelled a moment later.
 //! 5. A delete first reads the node (`values/node.rs`), once the earlier writes in its subtree have ended. It reads ahead of them if
 //!    they can leave only an ordinary node. If it may need several transactions, later writes wait for its end.
-//! 6. A create that finds its path taken reads the node, and is sent again if that is a placeholder. Later writes can overtake it then,
-//!    so it reads first if it has waited for a delete that may have left one.
+//! 6. A create that finds its path taken reads the node, and is sent again if that is a placeholder. Later writes can overtake it then.
 
 use std::sync::Arc;
 
@@ -103,9 +102,6 @@ pub(crate) async fn run(
                 read = read_in_order(&link, path, &ticket, is_create).await;
             }
             ticket.turn().await;
-            if is_create && !reads && ticket.is_behind_placeholder() {
-                read = Node::read_if_allowed(&link, path).await;
-            }
             if link.has_ended() { Err(Fault::Unknown) } else { read }
         };
         let read = end.run(prepare).await.ok_or_else(timed_out)?;
@@ -128,18 +124,15 @@ pub(crate) async fn run(
             true => end.run(ticket.pass(apply)).await,
             false => end.run(apply).await,
         };
-        if node.is_labelled() && !is_create {
-            ticket.note_placeholder();
-        }
         match outcome {
             None => return unknown("the timeout passed before the server answered"),
             Some(Ok(Attempt::Applied)) => return Ok(()),
             Some(Ok(Attempt::Unmarked)) => return unknown(UNMARKED),
-            // Another client has added a child since the read, and a second attempt would be out of order.
-            Some(Ok(Attempt::ReadAgain)) if node.is_plain() && !ticket.reclaim() => {
-                return Err(refused(&Refusal::NotEmpty, path, None));
+            // Another client has changed the node since the read, and a second attempt would be out of order.
+            Some(Ok(Attempt::ReadAgain(refusal))) if node.is_plain() && !ticket.reclaim() => {
+                return Err(refused(&refusal, path, None));
             }
-            Some(Ok(Attempt::ReadAgain)) => (reads, is_overtaken) = (true, false),
+            Some(Ok(Attempt::ReadAgain(_))) => (reads, is_overtaken) = (true, false),
             Some(Err(MultiFault { fault: Fault::Refused(Refusal::NodeExists), .. })) if !reads => {
                 (reads, is_overtaken) = (true, !ticket.reclaim());
             }
@@ -174,10 +167,7 @@ async fn read_in_order<'a>(
         && let Some((is_written, children)) = ticket.pending_changes()
         && let Some(node) = Node::read_if_allowed(link, path).await?.after(is_written, children)
     {
-        ticket.turn().await;
-        if !ticket.is_behind_placeholder() {
-            return Ok(node);
-        }
+        return Ok(node);
     }
     ticket.wait_for_subtree().await;
     Node::read_if_allowed(link, path).await

@@ -25,8 +25,6 @@ struct Writes {
     queue: BTreeMap<u64, Arc<Notify>>,
     /// By path and number.
     unfinished: BTreeMap<(String, u64), Unfinished>,
-    /// The number of the last write that was started before a delete may have left a placeholder.
-    last_behind_placeholder: u64,
 }
 
 #[derive(Debug)]
@@ -115,16 +113,6 @@ impl Ticket {
         let mut writes = self.order.0.lock();
         writes.queue.insert(self.number, self.is_first.clone());
         writes.last_turn == self.number
-    }
-
-    /// Tells the waiting writes that this one may have left a placeholder.
-    pub(super) fn note_placeholder(&self) {
-        let mut writes = self.order.0.lock();
-        writes.last_behind_placeholder = writes.last_started;
-    }
-
-    pub(super) fn is_behind_placeholder(&self) -> bool {
-        self.number <= self.order.0.lock().last_behind_placeholder
     }
 
     fn leave_queue(&self) {

@@ -21,7 +21,6 @@ use crate::context::{Context, PerClient};
 use crate::locks::queue::inspect::GROUP;
 use crate::once;
 use crate::path::{SWEEP_PIN, name_of};
-use crate::session::containers::Placeholder;
 use crate::session::{Connection, Fault, Link, NodeMode, Refusal, Session, Write};
 
 /// Locked while a client may have pins. Two sweeps of one session could not tell theirs apart.
@@ -95,12 +94,11 @@ async fn pin_and_delete(
     }
 
     let unchanged: Vec<_> = (0..pins.len()).filter(|index| outcomes[*index].is_ok()).collect();
-    let placeholders: Vec<_> =
-        garbage.iter().map(|node| node.leaves_placeholder.then(|| Placeholder::at(&node.path))).collect();
-    let deletes: Vec<_> = unchanged
-        .iter()
-        .map(|&index| deletes(link, &garbage[index], pins[index].as_deref(), placeholders[index].as_ref()))
-        .collect();
+    for node in unchanged.iter().map(|index| &garbage[*index]).filter(|node| node.may_be_container()) {
+        link.note_directory_delete(&node.path);
+    }
+    let deletes: Vec<_> =
+        unchanged.iter().map(|&index| deletes(&garbage[index], pins[index].as_deref())).collect();
     for (index, deleted) in unchanged.into_iter().zip(requests::write(link, &deletes).await?) {
         outcomes[index] = deleted;
     }
@@ -112,20 +110,11 @@ async fn pin_and_delete(
 }
 
 /// Returns the writes of step 3.
-fn deletes<'a>(
-    link: &Link,
-    node: &'a Garbage,
-    pin: Option<&'a str>,
-    placeholder: Option<&'a Placeholder<'a>>,
-) -> Vec<Write<'a>> {
+fn deletes<'a>(node: &'a Garbage, pin: Option<&'a str>) -> Vec<Write<'a>> {
     let nodes =
         node.parts.iter().map(|(path, version, _)| (path, *version)).chain([(&node.path, node.version)]);
     let deletes = nodes.map(|(path, version)| Write::Delete { path, version: Some(version) });
-    pin.map(unpin)
-        .into_iter()
-        .chain(deletes)
-        .chain(placeholder.into_iter().flat_map(|placeholder| placeholder.create(link)))
-        .collect()
+    pin.map(unpin).into_iter().chain(deletes).collect()
 }
 
 fn unpin(path: &str) -> Write<'_> {

@@ -228,9 +228,8 @@ impl Sweep<'_> {
         };
         let outcomes = self.request(check).await?;
         let checked = garbage.into_iter().zip(outcomes).filter_map(|((parent, node), outcome)| {
-            let leaves_placeholder =
-                outcome.inspect_err(|refusal| self.note_refusal(&node.path, refusal)).ok()?;
-            Some((parent, Garbage { leaves_placeholder, ..node }))
+            outcome.inspect_err(|refusal| self.note_refusal(&node.path, refusal)).ok()?;
+            Some((parent, node))
         });
         Ok(checked.collect())
     }

@@ -54,8 +54,13 @@ pub(super) struct Garbage {
     pub(super) czxid: i64,
     pub(super) version: i32,
     pub(super) parts: Vec<Versioned>,
-    /// Known once its ACL has been read.
-    pub(super) leaves_placeholder: bool,
+}
+
+impl Garbage {
+    /// Returns whether it is a directory or has the marker (`session/link/containers.rs`).
+    pub(super) fn may_be_container(&self) -> bool {
+        self.kind == Kind::Directory || self.parts.iter().any(|(path, ..)| name_of(path) == KEPT)
+    }
 }
 
 impl Content {
@@ -135,6 +140,6 @@ impl Node {
 
     pub(super) fn into_garbage(self, kind: Kind) -> Garbage {
         let Node { path, czxid, version, parts, .. } = self;
-        Garbage { kind, path, czxid, version, parts, leaves_placeholder: false }
+        Garbage { kind, path, czxid, version, parts }
     }
 }

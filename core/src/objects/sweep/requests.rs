@@ -33,23 +33,20 @@ pub(super) async fn read<T>(
     concatenated(join_all(groups).await)
 }
 
-/// Refuses a node if deleting it would lose an operator's ACL. Otherwise returns whether it leaves a placeholder.
+/// Refuses a node if deleting it would lose an operator's ACL.
 pub(super) async fn check_acl(
     link: &Link,
     options: &ClientOptions,
     node: &Garbage,
-) -> Result<Result<bool, Refusal>, Fault> {
+) -> Result<Result<(), Refusal>, Fault> {
     // The name of a record is never used again, and the servers delete the key of a miss guard anyway.
     if matches!(node.kind, Kind::Record | Kind::MissKey) {
-        return Ok(Ok(false));
+        return Ok(Ok(()));
     }
-    let holds_data = matches!(node.kind, Kind::RateLimiter | Kind::WindowCounter);
     let foreign = || Refusal::Other("its ACL is not the one that this client gives its nodes".to_owned());
     Ok(match answered(link.acl(&node.path).await)? {
-        Err(Refusal::NoNode) => Ok(false),
-        Err(refusal) => Err(refusal),
-        Ok(acl) if options.can_recreate(&acl) => Ok(holds_data && link.leaves_placeholder(&acl)),
-        Ok(_) => Err(foreign()),
+        Err(Refusal::NoNode) => Ok(()),
+        acl => acl.and_then(|acl| options.can_recreate(&acl).then_some(()).ok_or_else(foreign)),
     })
 }
 

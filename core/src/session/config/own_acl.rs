@@ -11,7 +11,7 @@ const ALL: i32 = 31;
 
 impl Acl {
     /// Returns whether it gives anonymous clients the same rights as the ACL of a node.
-    pub(crate) fn is_as_open_as(self, acl: &NodeAcl) -> bool {
+    fn is_as_open_as(self, acl: &NodeAcl) -> bool {
         let world = acl.entries.iter().filter(|entry| entry.scheme == "world");
         let world = world.map(|entry| entry.permissions).reduce(|all, more| all | more);
         // ClickHouse Keeper stores no entry for an open node.

@@ -178,7 +178,7 @@ impl<'a> Attempt<'a> {
         };
         lease.grant(client.session_timeout(), sent);
         facts.seen.follow(last_zxid);
-        Ok(Link::start(client, task, lease, ephemerals, features, options.acl, facts))
+        Ok(Link::start(client, task, lease, ephemerals, features, facts))
     }
 
     /// Steps 1 to 3.

@@ -10,7 +10,7 @@
 //! | --- | --- |
 //! | `requests.rs`, `exchange.rs` | the requests, and the steps that all of them take |
 //! | `fences.rs`, `parents.rs` | fences that the reads of one moment share; missing parent nodes |
-//! | `containers.rs` | keeps the servers from deleting data along with empty directories |
+//! | `containers.rs`, `deleted_paths.rs` | keep the servers from deleting data along with empty directories |
 //! | `lease.rs`, `server_clock.rs` | until when the servers must honour the session; the leader's time |
 //! | `heartbeat.rs`, `high_water.rs` | the requests of an idle holder or waiter; the newest change that the client has seen |
 //! | `traffic.rs`, `throttling.rs` | overdue responses; requests that an overloaded server throttles |
@@ -18,6 +18,7 @@
 //! | `multi_read.rs`, `unlistable.rs`, `server_facts.rs` | requests that some servers cannot answer |
 
 pub(crate) mod containers;
+mod deleted_paths;
 mod ephemerals;
 mod exchange;
 mod fences;
@@ -38,15 +39,17 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
 use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::MissedTickBehavior;
 
-use super::protocol::{Acl, Fault, LinkEnd, Operation, hexadecimal};
+use super::protocol::{Fault, LinkEnd, Operation, hexadecimal};
 use super::wire::{Client, SessionKey};
 use crate::metrics::RequestDurations;
 use crate::runtime::{OwnedTask, Task, guarded, spawn};
 use crate::util::time::{Instant, interval_at};
+use deleted_paths::DeletedPaths;
 use fences::Fences;
 use multi_read::MultiRead;
 use throttling::Throttling;
@@ -73,8 +76,7 @@ pub(crate) struct Link {
     lease: Arc<Lease>,
     ephemerals: Arc<Ephemerals>,
     features: Features,
-    /// The ACL of the nodes that it creates.
-    acl: Acl,
+    deleted_paths: Arc<Mutex<DeletedPaths>>,
     seen: Arc<HighWater>,
     /// See `heartbeat.rs`.
     has_quiet_heartbeats: AtomicBool,
@@ -98,7 +100,6 @@ impl Link {
         lease: Arc<Lease>,
         ephemerals: Arc<Ephemerals>,
         features: Features,
-        acl: Acl,
         facts: &ServerFacts,
     ) -> Arc<Link> {
         static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
@@ -121,7 +122,7 @@ impl Link {
             seen: facts.seen.clone(),
             has_quiet_heartbeats: AtomicBool::new(!features.is_keeper),
             features,
-            acl,
+            deleted_paths: facts.deleted_paths.clone(),
             failed_listings: facts.failed_listings.clone(),
             fenced: OnceCell::new(),
             fences: Fences::default(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Link;
-use super::containers::Placeholder;
+use super::containers::TRANSIENT_CHILD;
 use crate::error::Error;
 use crate::path::ZnodePath;
 use crate::session::protocol::{Fault, NodeMode, Refusal, Write};
@@ -32,7 +32,7 @@ impl ParentsError {
     }
 }
 
-/// Creates `path` and every missing node above it, as container nodes, as Curator does for its parents. Each is a [`Placeholder`], so
+/// Creates `path` and every missing node above it, as container nodes, as Curator does for its parents. Each briefly gets a child, so
 /// the server deletes it even if the caller's own create is refused or never sent. On a server without containers the nodes are
 /// persistent. Nodes that already exist are left as they are. A chroot that has been deleted is created again.
 pub(crate) async fn make_directory(link: &Link, path: &ZnodePath) -> Result<(), ParentsError> {
@@ -54,9 +54,13 @@ async fn make_chain(link: &Link, chain: &[&str], mode: NodeMode) -> Result<(), P
     let mut depth = chain.len() - 1;
     while depth < chain.len() {
         let (path, data) = (chain[depth], &b""[..]);
-        let (placeholder, create) = (Placeholder::at(path), Write::Create { path, data, mode });
+        let (child, create) = (format!("{path}/{TRANSIENT_CHILD}"), Write::Create { path, data, mode });
         let writes = match mode {
-            NodeMode::Container if link.has_containers() => placeholder.create(link).to_vec(),
+            NodeMode::Container if link.has_containers() => vec![
+                create,
+                Write::Create { path: &child, data, mode: NodeMode::Persistent },
+                Write::Delete { path: &child, version: None },
+            ],
             NodeMode::Container => vec![create],
             _ => vec![create, Write::Set { path, data, version: None }],
         };

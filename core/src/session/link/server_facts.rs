@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+
+use super::deleted_paths::DeletedPaths;
 use super::high_water::HighWater;
 use super::multi_read::RefusedIn;
 use super::unlistable::FailedListings;
@@ -13,6 +16,7 @@ use crate::session::protocol::Operations;
 pub(crate) struct ServerFacts {
     pub(super) multi_read_refused: RefusedIn,
     pub(super) failed_listings: FailedListings,
+    pub(super) deleted_paths: Arc<Mutex<DeletedPaths>>,
     pub(crate) durations: Arc<RequestDurations>,
     pub(crate) seen: Arc<HighWater>,
 }

@@ -59,7 +59,7 @@ pub(crate) struct NodeAcl {
 }
 
 impl NodeAcl {
-    /// Returns whether an entry repeats another one without permissions (`link/containers.rs`).
+    /// Returns whether an entry repeats another one without permissions, as in the containers that 0.1.3 creates.
     pub(crate) fn is_label(&self, entry: &AclEntry) -> bool {
         let is_original =
             |it: &AclEntry| it.permissions != 0 && it.scheme == entry.scheme && it.id == entry.id;

@@ -13,8 +13,6 @@ pub(crate) enum NodeMode {
     EphemeralSequential,
     /// The server deletes it some time after its last child is gone (from ZooKeeper 3.5.3).
     Container,
-    /// A persistent node that takes over the label of a container (`link/containers.rs`).
-    Labelled,
 }
 
 impl NodeMode {
@@ -156,11 +154,7 @@ impl Write<'_> {
     pub(crate) fn bytes(&self) -> usize {
         // The rest of a create, with an ACL for everyone or for the creator, has 53 bytes.
         const REST: usize = 64;
-        const LABEL: usize = 23;
         match self {
-            Write::Create { path, data, mode: NodeMode::Container | NodeMode::Labelled } => {
-                path.len() + data.len() + REST + LABEL
-            }
             Write::Create { path, data, .. } | Write::Set { path, data, .. } => {
                 path.len() + data.len() + REST
             }

@@ -28,15 +28,13 @@ impl SessionKey {
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
     zk: zk::Client,
-    /// The last entry is the label.
     acls: Vec<zk::Acl>,
     has_containers: bool,
-    is_keeper: bool,
 }
 
 impl Client {
-    pub(super) fn new(zk: zk::Client, acl: Acl, has_containers: bool, is_keeper: bool) -> Client {
-        Client { zk, acls: acl_entries(acl), has_containers, is_keeper }
+    pub(super) fn new(zk: zk::Client, acl: Acl, has_containers: bool) -> Client {
+        Client { zk, acls: acl_entries(acl), has_containers }
     }
 
     pub(crate) fn session(&self) -> SessionKey {
@@ -181,8 +179,6 @@ impl Client {
     fn create_options(&self, mode: NodeMode) -> zk::CreateOptions<'_> {
         let mode =
             if mode == NodeMode::Container && !self.has_containers { NodeMode::Persistent } else { mode };
-        let is_labelled = mode == NodeMode::Labelled || mode == NodeMode::Container && !self.is_keeper;
-        let entries = self.acls.len() - usize::from(!is_labelled);
-        create_mode(mode).with_acls(zk::Acls::new(&self.acls[..entries]))
+        create_mode(mode).with_acls(zk::Acls::new(&self.acls))
     }
 }

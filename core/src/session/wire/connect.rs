@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::time::Duration;
 
 use zookeeper_client as zk;
@@ -79,8 +79,7 @@ pub(crate) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
     });
     let (connected, task) = capture_task(connecting, settings.login).await;
     let has_containers = !settings.lacking.contains(Operation::CreateContainer);
-    let is_keeper = settings.is_keeper.load(Ordering::Relaxed);
-    let client = Client::new(connected?, settings.acl, has_containers, is_keeper);
+    let client = Client::new(connected?, settings.acl, has_containers);
     let no_task = || zk::Error::UnexpectedError("zookeeper-client spawned no task".into());
     Ok((client, task.ok_or_else(no_task)?))
 }

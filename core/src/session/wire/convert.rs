@@ -10,22 +10,20 @@ use crate::session::protocol::{
     Acl, AclEntry, Children, Entry, Fault, Found, NodeMode, Notification, Stat, WatchEvent, Written,
 };
 
-/// Returns the entries of `acl`, followed by the label of a container (`link/containers.rs`).
 pub(super) fn acl_entries(acl: Acl) -> Vec<zk::Acl> {
     use zk::{AuthId, Permission};
     // The scheme "auth" stands for every identity that the session is authenticated as.
-    let creator = |permission| zk::Acl::new(permission, AuthId::new("auth", ""));
-    let anyone = |permission| zk::Acl::new(permission, AuthId::anyone());
+    let creator = || zk::Acl::new(Permission::ALL, AuthId::new("auth", ""));
     match acl {
-        Acl::Open => vec![anyone(Permission::ALL), anyone(Permission::NONE)],
-        Acl::Creator => vec![creator(Permission::ALL), creator(Permission::NONE)],
-        Acl::Read => vec![creator(Permission::ALL), anyone(Permission::READ), anyone(Permission::NONE)],
+        Acl::Open => vec![zk::Acl::new(Permission::ALL, AuthId::anyone())],
+        Acl::Creator => vec![creator()],
+        Acl::Read => vec![creator(), zk::Acl::new(Permission::READ, AuthId::anyone())],
     }
 }
 
 pub(super) fn create_mode(mode: NodeMode) -> zk::CreateMode {
     match mode {
-        NodeMode::Persistent | NodeMode::Labelled => zk::CreateMode::Persistent,
+        NodeMode::Persistent => zk::CreateMode::Persistent,
         NodeMode::PersistentSequential => zk::CreateMode::PersistentSequential,
         NodeMode::Ephemeral => zk::CreateMode::Ephemeral,
         NodeMode::EphemeralSequential => zk::CreateMode::EphemeralSequential,

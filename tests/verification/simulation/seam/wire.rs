@@ -282,13 +282,9 @@ impl Client {
     fn model_write(&self, write: &Write<'_>) -> model::Write {
         match *write {
             Write::Create { path, data, mode } => {
-                let is_labelled =
-                    mode == NodeMode::Labelled || mode == NodeMode::Container && self.has_containers;
                 let mode = match mode {
                     NodeMode::Container if self.has_containers => model::Mode::Container,
-                    NodeMode::Container | NodeMode::Persistent | NodeMode::Labelled => {
-                        model::Mode::Persistent
-                    }
+                    NodeMode::Container | NodeMode::Persistent => model::Mode::Persistent,
                     NodeMode::PersistentSequential => model::Mode::PersistentSequential,
                     NodeMode::Ephemeral => model::Mode::Ephemeral,
                     NodeMode::EphemeralSequential => model::Mode::EphemeralSequential,
@@ -298,7 +294,6 @@ impl Client {
                     Acl::Creator => model::Acl::Creator,
                     Acl::Read => model::Acl::Read,
                 };
-                let acl = if is_labelled { labelled(&acl) } else { acl };
                 model::Write::Create { path: self.full(path), data: Data::from(data), mode, acl }
             }
             Write::Set { path, data, version } => {
@@ -324,12 +319,6 @@ impl Client {
             _ => Written::Other,
         }
     }
-}
-
-fn labelled(acl: &model::Acl) -> model::Acl {
-    let mut grants = acl.grants();
-    grants.extend(grants.last().cloned().map(|last| model::Grant { permissions: 0, ..last }));
-    model::Acl::Custom(grants)
 }
 
 fn existence(response: Result<Response, Error>) -> Result<Option<Children>, Error> {

@@ -127,6 +127,13 @@ fn batches() {
         });
         try_join_all(writes.map(Op::into_future)).await
     });
+    row!("guard: delete a node with a marker; 20 at once", |client, n| after {
+        for path in (0..20 * CALLS).map(key) {
+            let _lock = client.mutex(&path).acquire().await?;
+            client.value(path).set("done").await?;
+        }
+        let guard = client.mutex("/lock").acquire().await?;
+    } => try_join_all((20 * n..20 * (n + 1)).map(|it| guard.delete(key(it), None).into_future())).await);
 }
 
 fn directories(size: usize) {

@@ -1,7 +1,9 @@
 //! Different recipes at nested paths: data at `/orders/N`, and a lock, a job or a counter below it.
 //!
 //! An acknowledged write stays until a caller deletes or replaces it, although the servers are deleting the empty directories meanwhile.
+//! The exceptions are those of docs/znodes.md: another client has deleted the directory, or a guarded set could not add its marker.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
 
@@ -9,19 +11,21 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use zkcoord::{ErrorCode, Op, SweepOptions, Turn};
-use zkcoord_ensemble::Millis;
-use zkcoord_world as world;
+use zkcoord_ensemble::{Commit, Millis, SessionId};
+use zkcoord_world::{self as world, Host};
 
 use super::Workload;
 use super::span::{millis, value};
 use crate::caller::{Caller, Patience};
 use crate::plan::Plan;
 use crate::random::{chance, one_of};
-use crate::stored::Period;
+use crate::stored::{Node, Period};
 
 pub const NAME: &str = "nested";
 
 const ORDERS: usize = 60;
+
+const MARKER: &str = "_zkcoord-00000000000000000000000000000002-0";
 
 /// Other workloads judge the causes of these errors.
 const ERRORS: &[ErrorCode] =
@@ -42,6 +46,9 @@ pub fn plan() -> Plan {
 pub struct Nested {
     /// The path of each acknowledged write, and the time that its call took.
     writes: Mutex<Vec<(String, RangeInclusive<Millis>)>>,
+    /// The data of the guarded sets that were not acknowledged, or may have met a full quota.
+    unmarked: Mutex<BTreeSet<Vec<u8>>>,
+    hosts: Mutex<BTreeMap<SessionId, Host>>,
 }
 
 async fn call<T: Debug + Send + 'static>(caller: &Caller, what: &str, path: &str, op: Op<T>) -> Option<T> {
@@ -91,8 +98,7 @@ impl Nested {
 
     async fn change(&self, caller: &Caller, order: usize, path: &str) -> Option<()> {
         let client = &caller.client;
-        // At a full quota, a delete cannot leave a container for the servers, as documented.
-        let deletes = caller.plan.servers.quota.is_none() && chance(0.5);
+        let deletes = chance(0.5);
         match order % 4 {
             0 if deletes => call(caller, "delete", path, client.value(path).delete(None)).await.map(drop),
             0 => self.write(caller, "set", path, client.value(path).set("paid")).await,
@@ -110,10 +116,38 @@ impl Nested {
                 } else if chance(0.5) {
                     self.write(caller, "guarded create", path, guard.create(path, "paid")).await
                 } else {
-                    self.write(caller, "guarded set", path, guard.set_data(path, "paid", None)).await
+                    let data = world::order().to_string().into_bytes();
+                    self.unmarked.lock().insert(data.clone());
+                    self.write(caller, "guarded set", path, guard.set_data(path, data.clone(), None)).await?;
+                    if caller.plan.servers.quota.is_none() {
+                        self.unmarked.lock().remove(&data);
+                    }
+                    Some(())
                 }
             }
         }
+    }
+
+    /// Returns whether the servers may delete a node with data. `run` is the whole run, which is shorter than a client's memory of its deletes.
+    fn is_unprotected(&self, run: Period, node: &Node, by_servers: &[Commit]) -> bool {
+        if node.contents[0].is_empty() {
+            return self.unmarked.lock().contains(&node.contents[1]);
+        }
+        let directories = run.nodes(&node.path).into_iter().filter(|it| it.contents == [b""]);
+        let deletes: Vec<_> = directories
+            .chain(run.nodes(&format!("{}/{MARKER}", node.path)))
+            .filter_map(|it| {
+                it.deleted.filter(|delete| *delete < node.created && !by_servers.contains(delete))
+            })
+            .collect();
+        let client = |commit: &Commit| self.hosts.lock().get(&commit.session).copied().ok_or(commit.session);
+        let follows_unmarked = run.nodes(&node.path).iter().any(|it| {
+            it.created < node.created
+                && it.contents[0].is_empty()
+                && it.contents.get(1).is_some_and(|data| self.unmarked.lock().contains(data))
+        });
+        (follows_unmarked || !deletes.is_empty())
+            && deletes.iter().all(|delete| client(delete) != client(&node.created))
     }
 }
 
@@ -128,6 +162,7 @@ impl Workload for Nested {
             }
             for _ in 0..one_of(&[1, 3]) {
                 self.change(caller, order, &path).await;
+                self.hosts.lock().extend(caller.client.session_id().map(|session| (session, caller.host)));
             }
         }
         .boxed()
@@ -136,11 +171,13 @@ impl Workload for Nested {
     fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
         async move {
             let by_servers = world::observe(|ensemble| ensemble.journal().container_deletes.clone());
+            let run = Period::since(caller, 0);
             for (path, time) in self.writes.lock().iter() {
-                let lost = Period::since(caller, *time.start()).nodes(path).into_iter().find(|node| {
+                let lost = run.nodes(path).into_iter().find(|node| {
                     time.contains(&node.modified.time)
                         && node.contents.last().is_some_and(|data| !data.is_empty())
                         && node.deleted.is_some_and(|commit| by_servers.contains(&commit))
+                        && !self.is_unprotected(run, node, &by_servers)
                 });
                 check!(AcknowledgedWriteStays, lost.is_none(), "the servers deleted {lost:?}");
             }
