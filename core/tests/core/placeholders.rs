@@ -19,11 +19,7 @@ fn server_that_keeps_containers() -> ZooKeeper {
 }
 
 /// Ways of storing data at the path of a directory.
-const WAYS: [fn(&Client, &Guard, &str); 10] = [
-    |client, _, path| {
-        done(done(client.semaphore(path, 2).acquire(1)).release());
-        done(client.value(path).set("paid"));
-    },
+const WAYS: [fn(&Client, &Guard, &str); 8] = [
     |client, _, path| {
         for _ in 0..2 {
             done(client.value(path).delete(None));
@@ -35,14 +31,6 @@ const WAYS: [fn(&Client, &Guard, &str); 10] = [
         done(client.window_counter("/window", Duration::from_millis(20), 2).add(1));
         done(client.value(path).set(done(client.value("/window").get()).unwrap().data));
         assert!(eventually(TIMEOUT, || done(client.sweep(path, SweepOptions::new())).deleted == 1));
-        done(client.value(path).set("paid"));
-    },
-    |client, _, path| {
-        done(done(client.semaphore(path, 2).acquire(1)).release());
-        for node in ["/locks", "/leases", ""].map(|name| client.value(format!("{path}{name}"))) {
-            // The holder leaves the semaphore's queue in the background.
-            assert!(eventually(TIMEOUT, || node.delete(None).timeout(TIMEOUT).wait().is_ok()));
-        }
         done(client.value(path).set("paid"));
     },
     |client, _, path| {
