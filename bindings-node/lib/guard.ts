@@ -241,7 +241,7 @@ export class Guard {
 
   /**
    * Releases the lock and waits until the server has confirmed that. Can be called again. If the lock is lost, there is
-   * nothing to wait for: its node is deleted without a release.
+   * nothing to wait for: its node is deleted in the background.
    *
    * @param options - `timeout` in milliseconds, and `signal`: they end the wait only. The lock is still released, in the
    *   background, even if the signal was aborted before the call

@@ -118,8 +118,16 @@ export class LockManager {
     const [options, callback] = last === undefined ? [undefined, given] : [given as LockOptions, last]
     check.callable('callback', callback)
     const { mode, ifAvailable, wait } = requestOptions(options)
-    const work = lockedWork(async ({ token, signal }) => {
-      const lock = { name, mode, token, signal }
+    const work = lockedWork(async (guard) => {
+      const lock = {
+        name,
+        mode,
+        token: guard.token,
+        // Reading the signal counts as listening for a loss.
+        get signal(): AbortSignal {
+          return guard.signal
+        },
+      }
       bindToThread(lock)
       return check.finished('callback', await (callback as (lock: Lock) => T)(Object.freeze(lock)))
     }, options)

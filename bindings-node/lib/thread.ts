@@ -31,8 +31,7 @@ const BOUND = {
     // So that a copy such as `{ ...guard, host }` has it too, for which JSON would fail with its token.
     enumerable: true,
     value(this: Bound): object {
-      const shown = Object.entries(factsOf(this)).filter(([, value]) => !(value instanceof AbortSignal))
-      return withoutBigints(Object.fromEntries(shown))
+      return withoutBigints(factsOf(this))
     },
   },
   [inspect.custom]: {
@@ -43,7 +42,10 @@ const BOUND = {
   },
 }
 
+// Reading a guard's signal counts as listening for its loss, which logging the guard must not.
+const HIDDEN = ['thread', 'toJSON', 'signal']
+
 function factsOf(object: Bound): object {
-  const { thread: _, toJSON: __, ...properties } = object
-  return { ...object[FACTS], ...properties }
+  const shown = Object.keys(object).filter((name) => !HIDDEN.includes(name))
+  return { ...object[FACTS], ...Object.fromEntries(shown.map((name) => [name, object[name]])) }
 }

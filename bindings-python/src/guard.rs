@@ -103,6 +103,15 @@ impl Guard {
         Ok(self.core.loss().or_raise(py)?.is_some())
     }
 
+    /// Like `is_held`, for our own bookkeeping: the program has not seen a loss by that.
+    fn peek_held(&self) -> bool {
+        self.core.peek_held()
+    }
+
+    fn peek_lost(&self, py: Python<'_>) -> PyResult<bool> {
+        Ok(self.core.peek_loss().or_raise(py)?.is_some())
+    }
+
     /// Waits until the lock is lost. If it is released, this never completes.
     fn wait_lost(&self, timeout: Option<f64>) -> Op {
         Op::new(self.core.lost(), timeout, |_| None::<bool>)
@@ -163,7 +172,7 @@ impl Guard {
 
     /// Releases the lock in the background, except in a child of `fork()`, whose parent holds it.
     fn abandon(&self) {
-        let forked = matches!(self.core.check(), Err(error) if error.code() == ErrorCode::Forked);
+        let forked = matches!(self.core.peek_loss(), Err(error) if error.code() == ErrorCode::Forked);
         if !forked {
             drop(self.core.release().on_done(drop));
         }

@@ -143,7 +143,7 @@ public:
 
     /**
      * Releases the lock and waits until the server has confirmed it. May be called again. Returns at once if the lock is
-     * lost: its node is deleted without a release. Throws Status::timeout if the server does not confirm it in time; the
+     * lost: its node is deleted in the background. Throws Status::timeout if the server does not confirm it in time; the
      * release then goes on in the background. Never throws Status::lock_lost.
      */
     void release(Timeout timeout = {}) { call(zkcoord_guard_release, timeout); }

@@ -48,7 +48,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         Raises:
             InvalidArgument: ``fn`` is not callable, or does not do its work when it is called: it is async or a
                 generator function, or returns an awaitable or a generator. The run has then failed.
-            LockLost: The lock was lost while ``fn`` ran, so another client may run the job again.
+            LockLost: The lock was lost before the success was recorded, so another client may run the job again.
             Indeterminate: No server has confirmed the success within the session timeout.
             ZkcoordError: Otherwise as :meth:`begin`.
 

@@ -184,7 +184,12 @@ impl Election {
     /// # }
     /// ```
     pub fn is_leader(&self) -> bool {
-        self.leading().is_some_and(|hold| hold.held_node().is_certain())
+        let Some(hold) = self.leading() else { return false };
+        let leads = hold.held_node().is_certain();
+        if !leads {
+            hold.held_node().note_heeded();
+        }
+        leads
     }
 
     /// Stops leading. The guard is lost with [`Loss::Resigned`], which is reported as every loss. The next candidate leads when the
@@ -206,13 +211,13 @@ impl Election {
     /// ```
     pub fn resign(&self) -> bool {
         // Not only if it certainly leads: if the lease has just ended, an answer that is under way may renew it.
-        let leading = self.leading().filter(|hold| hold.held_node().is_current());
+        let leading = self.leading().map(|hold| (hold.held_node().is_current(), hold));
         if let Ok(loops) = self.loops.get() {
             loops.end_current();
         }
-        leading.is_some_and(|hold| {
-            hold.give_up_at_end(Loss::Resigned);
-            hold.state() == HoldState::Lost(Loss::Resigned)
+        leading.is_some_and(|(was_current, hold)| {
+            hold.resign();
+            was_current && hold.state() == HoldState::Lost(Loss::Resigned)
         })
     }
 

@@ -121,9 +121,7 @@ impl OwnedLockAttempt {
                 Route::Downgrade(write) => Box::pin(self.downgrade().acquire(&write)).await?,
                 Route::Queue => {
                     // Step 5.
-                    for held_node in entry.lost() {
-                        held_node.lose_if_uncertain();
-                    }
+                    entry.forfeit_lost();
                     break self.attempt.acquire().await?;
                 }
             };

@@ -1,6 +1,7 @@
 //! The turn to run a job, and the report of how it has ended.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tokio::sync::oneshot;
 
@@ -102,6 +103,7 @@ impl OnceRun {
 
     /// Notes that the caller has received the turn.
     pub(super) fn deliver(&self) {
+        self.guard.set_in_use(true);
         if let Ok(report) = self.report.get() {
             report.lock().iter_mut().for_each(|report| report.undelivered = None);
         }
@@ -147,8 +149,9 @@ impl OnceRun {
     /// also if that fails.
     ///
     /// # Errors
-    /// `LOCK_LOST` if the mutex was lost before: another client may run the job again. `INDETERMINATE` if the operation's timeout
-    /// passes first (with 0: a quarter of a second; without one: the session timeout); the report then goes on in the background.
+    /// `LOCK_LOST` if the job has seen a loss, or its node is gone: another client may run the job again. If the operation's timeout
+    /// passes first (with 0: a quarter of a second; without one: the session timeout), the report goes on in the background, and the
+    /// error is `INDETERMINATE`, or `LOCK_LOST` if the lease has ended before anything was sent.
     /// `INVALID_ARGUMENT` if it was called before; `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
@@ -201,21 +204,30 @@ impl OnceRun {
             }
             let instruments = guard.with_measured(Held::take_run).flatten();
             let (sender, written) = oneshot::channel();
+            let (lock, is_sent) = (guard.hold()?.held_node().clone(), report.node.is_sent.clone());
+            is_sent.store(false, Ordering::Relaxed);
+            let is_lost = move || lock.has_lease_ended() && !is_sent.load(Ordering::Relaxed);
+            let session_timeout = session.timeout();
             let releasing = nodes.context.spawn(async move {
-                let written = if held.is_ok() { report.write(end).await } else { held };
-                instruments.inspect(|instruments| instruments.count_run(end.result(&written)));
-                drop((sender.send(written), own, registration));
+                let reporting = Box::pin(async move {
+                    let written = if held.is_ok() { report.write(end).await } else { held };
+                    instruments.inspect(|instruments| instruments.count_run(end.result(&written)));
+                    drop((sender.send(written), own));
+                });
+                session.keep_while_reachable(registration, reporting).await;
                 guard.release().await
             });
             let releasing = releasing.ok_or_else(Error::forked)?;
             Ok(Op::new(&nodes.context.runtime().clone(), move |deadline| async move {
                 // If no server has answered for so long, the lock is lost.
                 let deadline = match deadline {
-                    Deadline::Never => Deadline::after(Some(session.timeout())),
+                    Deadline::Never => Deadline::after(Some(session_timeout)),
                     deadline => deadline.once_within(ONE_ANSWER),
                 };
-                let written =
-                    deadline.run(written).await.ok_or_else(|| end.unconfirmed(nodes.record.as_str()))?;
+                let written = deadline
+                    .run(written)
+                    .await
+                    .ok_or_else(|| end.unconfirmed(nodes.record.as_str(), is_lost()))?;
                 let written =
                     written.map_err(|_| Error::internal("the task that reports a run ended early"))?;
                 // The outcome is known, also if the release has to go on in the background.
@@ -238,8 +250,7 @@ impl Drop for OnceRun {
 /// Returns a second guard, unless the job may have returned early because it was told to stop.
 fn share_for_report(guard: &Guard) -> Option<Guard> {
     let node = guard.hold().ok().filter(|hold| !hold.has_ended())?.held_node();
-    node.lose_if_uncertain();
-    Some(Guard::new(guard.context().ok()?.clone(), node.join().or_else(|| node.join_unheeded())?))
+    Some(Guard::new(guard.context().ok()?.clone(), node.join_to_record()?))
 }
 
 fn ended() -> Error {
@@ -255,12 +266,13 @@ impl End {
         }
     }
 
-    fn unconfirmed(self, record: &str) -> Error {
+    fn unconfirmed(self, record: &str, is_lost: bool) -> Error {
         let unknown = match self {
             End::Succeeded => "the success of the run; if it is not recorded, the run has failed",
             End::Withdrawn => "that the job was not started; if that is not recorded, the run has failed",
         };
-        Error::new(ErrorCode::Indeterminate, format!("{record}: no server has confirmed {unknown}"))
+        let code = if is_lost { ErrorCode::LockLost } else { ErrorCode::Indeterminate };
+        Error::new(code, format!("{record}: no server has confirmed {unknown}"))
     }
 
     fn unrecorded(self, error: Error) -> Error {

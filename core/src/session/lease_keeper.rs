@@ -55,6 +55,9 @@ pub(crate) trait Tenant: fmt::Debug + Send + Sync {
     /// Returns whether the node is held: neither released nor lost.
     fn is_current(&self) -> bool;
 
+    /// Returns whether the node is lost, but stays because its holder does not know that.
+    fn is_retained(&self) -> bool;
+
     /// Returns whether any guard of the node has not been released, also after a loss.
     fn has_guards(&self) -> bool;
 
@@ -329,7 +332,7 @@ pub(crate) async fn watch_over(tenant: Arc<dyn Tenant>, mut watch: Option<Watch>
         let event = match &mut watch {
             // Also after a release, whose deletion ends the watch. To remove it first would take another request.
             Some(watch) => watch.wait().await,
-            None if !tenant.is_current() => return,
+            None if !tenant.is_current() && !tenant.is_retained() => return,
             None => match Box::pin(set_watch(&*tenant)).await {
                 Some(Ok(set)) => {
                     watch = Some(set);

@@ -24,7 +24,6 @@ use super::link::KnownNode;
 use super::{Fault, Link, Session, Tenant};
 use crate::path::split;
 use crate::util::hash::FastMap;
-use crate::util::time::BootInstant;
 
 /// The time between two checks whether the nodes that stay may go.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
@@ -55,8 +54,7 @@ impl Leftover {
         let Some(held) = &self.held else { return true };
         let lease = &held.session().lease;
         let is_over = !held.has_guards() || !lease.is_valid();
-        (is_over && held.loss_handlers().are_done())
-            || BootInstant::now() > lease.end() + lease.session_timeout() * 3 / 8
+        (is_over && held.loss_handlers().are_done()) || held.session().may_have_expired()
     }
 }
 

@@ -3,7 +3,7 @@
 //! No client holds such a lock, but all of them would wait for its node for as long as the session lives, its own client included. So:
 //!
 //! 1. The loss is reported. The node stays until the handlers of the loss have returned, but not beyond its grace period
-//!    (`locks/held/grace.rs`).
+//!    (`locks/held/grace.rs`). It also stays while it is retained for a holder that has not noticed (`locks/held/retention.rs`).
 //! 2. Then the node is deleted, as soon as there is a connection. The token fences off the work that the former
 //!    holder still does.
 //! 3. An attempt of the same client waits for the handlers like any other contender, but not for step 2. It sends the delete
@@ -40,11 +40,11 @@ impl LossHandlers {
         }
     }
 
-    pub(super) fn are_done(&self) -> bool {
+    pub(crate) fn are_done(&self) -> bool {
         self.count.load(Ordering::Acquire) == 0
     }
 
-    async fn done(&self) {
+    pub(crate) async fn done(&self) {
         while !self.are_done() {
             self.none_left.notified().await;
         }
@@ -71,7 +71,9 @@ impl LostNodes {
         from_prefix
             .take_while(|(node, _)| node.starts_with(&*prefix))
             .filter(|(node, lost)| {
-                directory_of(node) == directory.as_str() && lost.loss_handlers().are_done()
+                directory_of(node) == directory.as_str()
+                    && !lost.is_retained()
+                    && lost.loss_handlers().are_done()
             })
             .map(|(node, _)| node.clone())
             .collect()
@@ -94,18 +96,14 @@ impl Session {
     pub(crate) fn delete_lost(
         &self,
         lost: Arc<dyn Tenant>,
-        grace: impl Future<Output = ()> + Send + 'static,
+        deletable: impl Future<Output = ()> + Send + 'static,
     ) {
         // Not on the current runtime, because losses are reported on threads of callers too.
         let Some(runtime) = Runtime::get().ok().filter(|_| !self.is_gone()) else { return };
         self.lost_nodes.0.lock().insert(lost.node().clone(), lost.clone());
         runtime.spawn(async move {
             let (session, node) = (lost.session(), &**lost.node());
-            tokio::select! {
-                biased;
-                () = lost.loss_handlers().done() => {}
-                () = grace => {}
-            }
+            deletable.await;
             if let Err(fault) = session.delete(lost.node().clone()).await {
                 tracing::warn!(node, ?fault, "could not delete the node of a lost lock");
             }

@@ -44,6 +44,7 @@ use tokio::sync::{Semaphore, SemaphorePermit, watch};
 
 use crate::path::ZnodePath;
 use crate::runtime::{restarted, spawn};
+use crate::util::time::BootInstant;
 use crate::util::weak_map::WeakMap;
 use late_creates::LateCreates;
 use link::{Ephemerals, Lease};
@@ -157,6 +158,30 @@ impl Session {
         while self.is_alive() {
             let _gone = tokio::time::timeout(self.lease_remaining(), self.gone()).await;
         }
+    }
+
+    /// Runs `work`, and keeps `value` until it ends, or until the lease is over and there is no connection. Whoever waits for the drop of
+    /// `value` therefore does not wait for the end of an outage.
+    pub(crate) async fn keep_while_reachable<T>(&self, value: impl Send, work: impl Future<Output = T>) -> T {
+        let keep = async {
+            self.lease_ended().await;
+            while let Some(link) = self.linked_now() {
+                link.ended().await;
+                self.lease_ended().await;
+            }
+            drop(value);
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            outcome = work => outcome,
+            never = keep => never,
+        }
+    }
+
+    /// Returns whether no server has confirmed the session for its whole timeout.
+    pub(crate) fn may_have_expired(&self) -> bool {
+        BootInstant::now() > self.lease.end() + self.reserve()
     }
 
     /// Returns whether the client itself has ended the session.

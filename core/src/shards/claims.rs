@@ -86,7 +86,11 @@ impl Claims {
             guard.hold()?.keep_after_loss();
             guard.hold()?.attach(Box::new(self.in_use.subscribe()));
             let (kept, again) = (Box::new((turn, self.in_use.subscribe())), Instant::now() + PAUSE);
-            let grace = guard.hold()?.held_node().clone().grace_ended();
+            let node = guard.hold()?.held_node().clone();
+            let grace = async {
+                node.retention_ended().await;
+                node.grace_ended().await;
+            };
             let retry = tokio::select! {
                 biased;
                 retry = self.dispatcher.offer(Some(shard), guard, kept, &mut backoff) => retry?,

@@ -4,6 +4,7 @@ pub(crate) mod debug;
 pub(crate) mod few;
 pub(crate) mod hash;
 pub(crate) mod random;
+pub(crate) mod stderr;
 pub(crate) mod time;
 pub(crate) mod uuids;
 pub(crate) mod weak_map;

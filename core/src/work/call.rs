@@ -7,7 +7,6 @@ use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
 use super::running::{Function, Kind, Registration, Running};
-use super::stderr;
 use super::verdict::{Circumstances, OnError, Recipe, Ruling, Verdict, WorkOutcome};
 use crate::context::Context;
 use crate::locks::Guard;
@@ -16,6 +15,7 @@ use crate::op::Op;
 use crate::runtime::{OutageErrors, ProcessBound, callback};
 use crate::session::{Loss, Tenant};
 use crate::util::debug::debug_fields;
+use crate::util::stderr;
 use crate::util::time::Instant;
 
 /// How long the end of a function waits for the servers to confirm the release, which then goes on in the background.
@@ -104,6 +104,9 @@ impl Call {
         {
             let (active, node) = (active.clone(), self.hold.held_node().node().clone());
             let is_expected = matches!(self.hold.loss(), Some(Loss::Resigned | Loss::HeldTooLong));
+            let (session, (done, is_done)) =
+                (self.hold.held_node().session().clone(), oneshot::channel::<()>());
+            self.context.spawn(async move { session.keep_while_reachable(active, is_done).await });
             turn.succeed().on_done(move |recorded| {
                 if let Err(error) = recorded {
                     let message = "a job has returned, but may be run again";
@@ -112,7 +115,7 @@ impl Call {
                         callback::dispatch(move || stderr::print(&node, &format!("{message}: {error}")));
                     }
                 }
-                drop(active);
+                drop(done);
             });
         }
     }
@@ -171,6 +174,7 @@ impl Work {
                 true
             }
             _ => {
+                call.hold.held_node().set_in_use(false);
                 call.release(Some(active));
                 false
             }

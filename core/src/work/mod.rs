@@ -33,7 +33,6 @@ mod locked;
 mod run_loop;
 pub(crate) mod running;
 mod scope;
-mod stderr;
 mod verdict;
 
 pub use call::Work;

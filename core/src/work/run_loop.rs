@@ -16,7 +16,6 @@ use crate::locks::Guard;
 use crate::locks::held::hold::{Attachment, Hold};
 use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime, guarded};
-use crate::session::Loss;
 use crate::util::time::Instant;
 
 /// The loop behind [`Election::run`](crate::Election::run), [`Shards::run`](crate::Shards::run) and
@@ -229,7 +228,9 @@ impl Dispatcher {
             Err(error) = recipe => Err(error),
         };
         // Locks that the caller has not taken need no grace. A caller that is waiting drops them itself.
-        while self.state.try_next().is_some() {}
+        while let Some((_, guard)) = self.state.try_next() {
+            guard.set_in_use(false);
+        }
         end
     }
 
@@ -287,7 +288,7 @@ impl Dispatcher {
         };
         drop(self.offers.send((Work::new(shard, call), guard)));
         let has_failed = completed.await.unwrap_or(false);
-        node.ended().await;
+        node.retention_ended().await;
         Ok(Instant::now() + backoff.after(has_failed, offered.elapsed()))
     }
 }
@@ -299,6 +300,6 @@ impl Drop for Owned {
     fn drop(&mut self) {
         // If the session is over, that is the reason for the loss.
         self.0.held_node().lose_if_uncertain();
-        self.0.give_up_at_end(Loss::Resigned);
+        self.0.resign();
     }
 }

@@ -24,7 +24,6 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::scope::current_owners;
-use super::stderr;
 use crate::context::{Context, PerClient};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::guard::Admission;
@@ -33,6 +32,7 @@ use crate::locks::held::{HeldNode, HoldState};
 use crate::locks::{Guard, thread_owner, unique_owner};
 use crate::runtime::callback;
 use crate::session::Tenant;
+use crate::util::stderr;
 
 /// How long the errors that an exit causes are held back. The process has ended by then, unless it waits for the failing thread.
 pub(crate) const EXIT_DELAY: Duration = Duration::from_secs(3);
@@ -48,6 +48,8 @@ pub(crate) struct Running {
     is_exiting: AtomicBool,
     /// The plain locks that step 2 has told. `None` until two thirds of the grace period have passed.
     interrupted: Mutex<Option<Vec<Arc<HeldNode>>>>,
+    /// The owner and the node of all work that is running, even if a close would no longer wait for it.
+    work: Mutex<BTreeMap<u64, (u64, Arc<HeldNode>)>>,
 }
 
 /// What runs under a lock.
@@ -113,6 +115,7 @@ impl Function {
                 // A plain lock may be held for microseconds, so it gets its task only in a drain.
                 if !function.is_plain() {
                     function.watch(context, key);
+                    running.work.lock().insert(key, (function.owner, function.node().clone()));
                 }
             }
         });
@@ -153,8 +156,12 @@ impl Function {
     }
 
     fn report_overrun(&self) {
-        let message =
-            "a function is still running after its grace period; another client may now take its lock";
+        let message = match self.node().is_retained() {
+            true => {
+                "a function is still running after its lease ended; it keeps its lock only if the session has survived"
+            }
+            false => "a function is still running after its grace period, so its lock no longer protects it",
+        };
         let node = self.node().node().clone();
         tracing::warn!(node = &*node, "{message}");
         callback::dispatch(move || stderr::print(&node, message));
@@ -178,7 +185,10 @@ impl Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        self.running.remove(self.key);
+        match self.running.remove(self.key).filter(Function::is_plain) {
+            Some(nested) => self.running.pass_loss_to_callers(&nested),
+            None => drop(self.running.work.lock().remove(&self.key)),
+        }
     }
 }
 
@@ -284,7 +294,21 @@ impl Running {
             node.resign();
             node.note_heeded();
         }
+        if key.is_none() && self.check_open().is_err() {
+            // The drain did not know of the job, so it has spared none of its locks.
+            node.note_interrupted();
+        }
         drop(key.map(|key| self.remove(key)));
+    }
+
+    /// A job that has seen the lease of a nested lock end may return early, without ever looking at its own guard.
+    fn pass_loss_to_callers(&self, nested: &Function) {
+        if nested.node().is_heeded() && nested.node().has_lease_ended() {
+            let work = self.work.lock();
+            work.values()
+                .filter(|(owner, _)| nested.callers.contains(owner))
+                .for_each(|(_, node)| node.note_interrupted());
+        }
     }
 
     pub(crate) fn is_idle(&self) -> bool {

@@ -145,7 +145,7 @@ exported! {
 /// Takes ownership of the turn and frees it. NULL is allowed.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_turn_free(turn: Option<Box<zkcoord_turn>>) {
-    let is_lost = |run: &OnceRun| matches!(run.guard().loss(), Ok(Some(_)));
+    let is_lost = |run: &OnceRun| matches!(run.guard().peek_loss(), Ok(Some(_)));
     let was_stopped = matches!(turn.as_deref(), Some(zkcoord_turn(Answer::Run(run))) if is_lost(run));
     free(turn);
     if was_stopped {

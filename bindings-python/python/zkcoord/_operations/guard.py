@@ -193,12 +193,12 @@ class GuardOperations(PublicObject):
             return  # the exit of the interpreter releases all locks
         if getattr(self, "_listeners", None):
             with suppress(ForkedError):
-                if self._native.is_lost():
+                if self._native.peek_lost():
                     self._listeners.keep()
         # If _released is missing, __init__ was interrupted; then dropping the native guard releases the lock.
         if getattr(self, "_released", True):
             return
-        was_held = self.is_held
+        was_held = self._native.peek_held()
         self._native.abandon()
         # Without a frame below __del__, the program has ended, and no code follows.
         if was_held and sys._getframe(1).f_back is not None:
@@ -210,7 +210,7 @@ class GuardOperations(PublicObject):
 
     def __repr__(self) -> str:
         try:
-            state = "held" if self.is_held else "lost" if self._native.is_lost() else "not held"
+            state = "held" if self._native.peek_held() else "lost" if self._native.peek_lost() else "not held"
         except ForkedError:
             state = "forked"
         return f"<{public_name(self)} {self.node} token={self.token} {state}>"
@@ -236,4 +236,4 @@ class LostOperations(PublicObject):
         return None if limit == 0 or self.is_set() else self._native.wait_lost(limit)
 
     def __repr__(self) -> str:
-        return f"<{public_name(self)} {self._native.node} {'set' if self.is_set() else 'unset'}>"
+        return f"<{public_name(self)} {self._native.node} {'set' if self._native.peek_lost() else 'unset'}>"

@@ -87,7 +87,8 @@ class Lock(locking.Lock):
             if not self._holds:
                 self._held.discard(self)
         with translated():
-            was_held = hold.guard.is_held
+            # `with lock` discards the result, so it must not suppress the warning of a loss.
+            was_held = hold.guard._native.peek_held()
             # If no server answers, the lock is lost before the session timeout has passed, and this returns.
             hold.guard.release()
         return was_held

@@ -127,7 +127,7 @@ class Guard(GuardOperations):
     def _stop_listening(self) -> None:
         """Stops the callbacks of a lock that was released. A loss before the release is still reported."""
         with contextlib.suppress(ForkedError):
-            if not self._native.is_lost():
+            if not self._native.peek_lost():
                 for listener in self._loss_listeners:
                     listener.stop()
 

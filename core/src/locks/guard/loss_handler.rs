@@ -21,7 +21,11 @@ pub struct LossHandler {
 debug_fields!(LossHandler);
 
 #[derive(Debug)]
-struct HandledNodes(Vec<Arc<HeldNode>>);
+struct HandledNodes {
+    nodes: Vec<Arc<HeldNode>>,
+    /// The handler is the program's, rather than a binding's.
+    is_listener: bool,
+}
 
 impl Guard {
     /// Returns the grace period, for which a [`LossHandler`] keeps the nodes at most. Zero in a child of fork().
@@ -42,7 +46,34 @@ impl Guard {
     /// `FORKED` in a child of fork().
     #[doc(hidden)]
     pub fn relay_loss(&self, callback: impl FnOnce(Loss) + Send + 'static) -> Result<()> {
-        let handler = self.keep_nodes()?;
+        self.handle_loss(self.keep_nodes(false)?, callback)
+    }
+
+    /// Returns what [`loss`](Guard::loss) would, for a binding's bookkeeping: the program has not seen the loss by that.
+    ///
+    /// # Errors
+    /// `FORKED`.
+    #[doc(hidden)]
+    pub fn peek_loss(&self) -> Result<Option<Loss>> {
+        Ok(self.state.get()?.holds.iter().find_map(|hold| hold.loss()))
+    }
+
+    /// Returns what [`is_held`](Guard::is_held) would, in the manner of [`peek_loss`](Guard::peek_loss).
+    #[doc(hidden)]
+    pub fn peek_held(&self) -> bool {
+        self.state.get().is_ok_and(|state| state.holds.iter().all(|hold| hold.check().is_ok()))
+    }
+
+    /// Sets whether the program works under this guard, so that a loss that it overlooks deserves a warning.
+    pub(crate) fn set_in_use(&self, is_in_use: bool) {
+        self.holds().iter().for_each(|hold| hold.held_node().set_in_use(is_in_use));
+    }
+
+    pub(super) fn handle_loss(
+        &self,
+        handler: LossHandler,
+        callback: impl FnOnce(Loss) + Send + 'static,
+    ) -> Result<()> {
         let handle = move |loss| {
             callback(loss);
             drop(handler);
@@ -56,23 +87,28 @@ impl Guard {
     /// `FORKED` in a child of fork().
     #[doc(hidden)]
     pub fn loss_handler(&self) -> Result<LossHandler> {
-        self.note_heeded();
-        self.keep_nodes()
+        self.keep_nodes(true)
     }
 
     pub(super) fn note_heeded(&self) {
-        self.holds().iter().for_each(|hold| hold.held_node().note_heeded());
+        self.holds().iter().for_each(|hold| hold.note_heeded());
     }
 
-    fn keep_nodes(&self) -> Result<LossHandler> {
+    fn keep_nodes(&self, is_listener: bool) -> Result<LossHandler> {
         let nodes: Vec<_> = self.state.get()?.holds.iter().map(|hold| hold.held_node().clone()).collect();
         nodes.iter().for_each(|node| node.loss_handlers().add());
-        Ok(LossHandler { _nodes: ProcessBound::new(HandledNodes(nodes)) })
+        if is_listener {
+            nodes.iter().for_each(|node| node.begin_listening());
+        }
+        Ok(LossHandler { _nodes: ProcessBound::new(HandledNodes { nodes, is_listener }) })
     }
 }
 
 impl Drop for HandledNodes {
     fn drop(&mut self) {
-        self.0.iter().for_each(|node| node.loss_handlers().remove());
+        if self.is_listener {
+            self.nodes.iter().for_each(|node| node.end_listening());
+        }
+        self.nodes.iter().for_each(|node| node.loss_handlers().remove());
     }
 }

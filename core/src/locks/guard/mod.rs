@@ -35,7 +35,8 @@ pub(crate) use release::delete;
 /// A lock can be lost while it is held: if no server has confirmed the session for longer than its lease, if the session is
 /// over, or if another program deletes the lock's node. If the session lapses, the guard reports the loss before the server can
 /// grant the lock to another client. A deletion is reported as soon as the client learns of it. The
-/// [`token`](Guard::token) fences off the work that still runs after a loss.
+/// [`token`](Guard::token) fences off the work that still runs after a loss. If the session outlives its lease, other clients
+/// keep waiting until the program has seen the loss, listens for it, or drops the guard.
 ///
 /// # Examples
 /// ```no_run
@@ -314,7 +315,7 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn loss(&self) -> Result<Option<Loss>> {
-        Ok(self.state.get()?.holds.iter().find_map(|hold| hold.loss()).inspect(|_| self.note_heeded()))
+        Ok(self.peek_loss()?.inspect(|_| self.note_heeded()))
     }
 
     /// Waits until the lock is lost, and returns the reason. Never finishes if the lock is released.
@@ -346,8 +347,8 @@ impl Guard {
                 let timed_out = || Error::new(ErrorCode::Timeout, "the lock was not lost within the timeout");
                 let any = select_all(holds.iter().map(|hold| Box::pin(hold.lost())));
                 let lost = deadline.once_within(Duration::ZERO).run(any).await;
-                let (loss, index, _) = lost.ok_or_else(timed_out)?;
-                holds[index].held_node().note_heeded();
+                let (loss, ..) = lost.ok_or_else(timed_out)?;
+                holds.iter().for_each(|hold| hold.note_heeded());
                 Ok(loss)
             }))
         })
@@ -373,8 +374,7 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn on_lost(&self, callback: impl FnOnce(Loss) + Send + 'static) -> Result<()> {
-        self.note_heeded();
-        self.relay_loss(callback)
+        self.handle_loss(self.loss_handler()?, callback)
     }
 
     /// Returns whether another client has asked for the lock, with

@@ -21,7 +21,7 @@ use crate::util::few::Few;
 impl Guard {
     /// Releases the lock and waits until the server has confirmed it. May be called again. Returns at once while another guard
     /// still shares the lock, or if the lock is [handed over](crate::Mutex::handoff) or [stays](crate::Mutex::linger) with this
-    /// client. Returns at once after a loss too: a lost lock needs no release, because its node is deleted without it.
+    /// client. Returns at once after a loss that the program has seen, because that node is deleted without a release.
     /// Likewise, it stops waiting when the lease ends.
     ///
     /// # Errors
@@ -69,6 +69,7 @@ impl Drop for GuardState {
 
 /// Ends a hold. Returns its node if that is neither shared, nor handed over, nor lost: then the caller must delete it.
 fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
+    let was_retained = hold.held_node().is_retained();
     let (is_first_release, held_node) = (hold.end(), hold.held_node());
     if let Some((successor, options)) = hold.successor() {
         let is_passed_on = match is_first_release {
@@ -80,7 +81,9 @@ fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
             return None;
         }
     }
-    held_node.close().then(|| held_node.clone())
+    // A caller that knows of no loss expects the lock to be free when its release returns.
+    let is_freed = was_retained && !held_node.has_guards() && held_node.loss_handlers().are_done();
+    (held_node.close() || is_freed).then(|| held_node.clone())
 }
 
 /// Deletes the nodes of locks in a task of its own, whether or not anybody waits for the answer. Returns `None` if there are none.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Guard;
-use crate::error::Error;
+use crate::error::{Error, ErrorCode};
 use crate::locks::held::fenced_write::{self, FencedWrite};
 use crate::op::Op;
 use crate::path::ZnodePath;
@@ -81,7 +81,11 @@ impl Guard {
             write.check()?;
             let path = ZnodePath::parse("path", path)?;
             // After a release, the lock's node may still exist for a moment.
-            state.holds.iter().try_for_each(|hold| hold.check_writable())?;
+            state
+                .holds
+                .iter()
+                .try_for_each(|hold| hold.check_writable())
+                .inspect_err(|_| self.note_heeded())?;
             Ok((state, path))
         });
         Op::attempt(|| {
@@ -92,7 +96,13 @@ impl Guard {
             let (holds, order) = (state.holds.clone(), state.writes.get_or_init(Arc::default).clone());
             Ok(Op::new(state.context.runtime(), move |deadline| {
                 let ticket = order.start(path.as_str(), matches!(write, FencedWrite::Create { .. }));
-                async move { fenced_write::run(&session, &holds, &path, write, ticket, deadline).await }
+                async move {
+                    let written = fenced_write::run(&session, &holds, &path, write, ticket, deadline).await;
+                    if written.as_ref().is_err_and(|error| error.code() == ErrorCode::LockLost) {
+                        holds.iter().for_each(|hold| hold.note_heeded());
+                    }
+                    written
+                }
             }))
         })
     }

@@ -102,6 +102,7 @@ impl Hold {
 
     /// Sets what records the end of the hold.
     pub(crate) fn measure(&self, held: Held) {
+        self.held_node.set_in_use(true);
         let mut callbacks = self.callbacks.lock();
         match self.state() {
             HoldState::Lost(loss) => held.lose(self.held_node.reason_of(loss)),
@@ -146,11 +147,12 @@ impl Hold {
     }
 
     /// Gives the node up. Like a handler of the loss, the hold keeps the node from being deleted until it ends.
-    pub(crate) fn give_up_at_end(&self, loss: Loss) {
+    pub(crate) fn resign(&self) {
         let callbacks = self.callbacks.lock();
-        if !self.has_ended() && self.held_node.is_current() {
+        if !self.has_ended() && (self.held_node.is_current() || self.held_node.retains()) {
             self.count_as_handler();
-            self.held_node.give_up_under(callbacks, loss);
+            self.held_node.give_up_under(callbacks, Loss::Resigned);
+            self.held_node.resign_if_retained();
         }
     }
 
@@ -184,6 +186,13 @@ impl Hold {
             HoldState::Held => self.held_node.lose_if_uncertain(),
             HoldState::Released => None,
             HoldState::Lost(loss) => Some(loss),
+        }
+    }
+
+    /// Notes that the program has seen the loss of this hold, if there is one.
+    pub(crate) fn note_heeded(&self) {
+        if self.loss().is_some() {
+            self.held_node.note_heeded();
         }
     }
 

@@ -7,11 +7,13 @@
 //! 2. The lease keeper forgets it.
 //! 3. A node that was released is recorded as passed on, so that the client's next attempt need not list the queue
 //!    (`locks/succession.rs`), and is deleted. A node that was lost is never recorded. Its loss is reported, and it is deleted when the
-//!    handlers of the loss have returned (`session/lost_nodes.rs`).
+//!    handlers of the loss have returned (`session/lost_nodes.rs`). If only its lease has ended, it first waits for its holder to
+//!    notice (`retention.rs`).
 
 pub(crate) mod fenced_write;
 mod grace;
 pub(crate) mod hold;
+mod retention;
 pub(crate) mod write_order;
 
 use std::fmt;
@@ -32,6 +34,7 @@ use crate::util::time::Instant;
 
 use grace::Grace;
 use hold::Hold;
+use retention::Retention;
 
 /// The state of a held node, or of one hold on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +63,9 @@ pub(crate) struct HeldNode {
     revoke_requested: AtomicBool,
     loss_handlers: LossHandlers,
     grace: Grace,
+    retention: Retention,
+    /// Wakes those that wait for a change after the loss.
+    changed: Notify,
     /// The other nodes of the same guard, if it has several: the loss of one is the loss of all.
     companions: OnceLock<Arc<Mutex<Vec<Weak<HeldNode>>>>>,
     /// The companion that was lost first, if this node was given up for it.
@@ -86,6 +92,8 @@ impl HeldNode {
             revoke_requested: AtomicBool::new(false),
             loss_handlers: LossHandlers::default(),
             grace: Grace::default(),
+            retention: Retention::default(),
+            changed: Notify::new(),
             companions: OnceLock::new(),
             lost_companion: OnceLock::new(),
             position: OnceLock::new(),
@@ -104,6 +112,11 @@ impl HeldNode {
         }
     }
 
+    fn with_companions(self: &Arc<HeldNode>) -> impl Iterator<Item = Arc<HeldNode>> {
+        let companions = self.companions.get().map(|all| all.lock().clone()).unwrap_or_default();
+        companions.into_iter().filter_map(|node| node.upgrade()).chain([self.clone()])
+    }
+
     /// Notes the position of the node, once.
     pub(crate) fn set_position(&self, position: Arc<OwnPosition>) {
         position.note_ahead(0);
@@ -120,7 +133,7 @@ impl HeldNode {
 
     /// Deletes the node after its release (step 3), and returns when it is gone.
     pub(crate) async fn delete(&self) -> Result<()> {
-        let is_deleted = match self.position.get() {
+        let is_deleted = match self.position.get().filter(|_| self.state() == HoldState::Released) {
             Some(position) => position.pass_on(&self.session, &self.node).await,
             None => false,
         };
@@ -194,7 +207,13 @@ impl HeldNode {
 
     /// Removes a hold from those that are notified.
     pub(crate) fn leave(&self, hold: &Hold) {
-        self.holds.lock().retain(|other| !std::ptr::eq(other.as_ptr(), hold));
+        let mut holds = self.holds.lock();
+        holds.retain(|other| !std::ptr::eq(other.as_ptr(), hold));
+        if holds.is_empty() {
+            drop(holds);
+            self.changed.notify_waiters();
+            self.warn_if_unheeded();
+        }
     }
 
     /// Releases the node if no hold is left. Returns whether the caller must delete it then: a lost node is deleted without a
@@ -242,7 +261,7 @@ impl HeldNode {
     /// Does step 3 for a node that was lost.
     fn report_loss(self: &Arc<HeldNode>, loss: Loss, may_exist: bool) {
         if may_exist {
-            self.session.delete_lost(self.clone(), self.clone().grace_ended());
+            self.session.delete_lost(self.clone(), self.clone().deletable());
         } else {
             self.session.ephemerals().note_gone(&self.node);
         }
@@ -290,6 +309,22 @@ impl HeldNode {
         }
         self.state()
     }
+
+    /// Sets a flag that [`until`](HeldNode::until) may be waiting for.
+    fn set(&self, flag: &AtomicBool) {
+        flag.store(true, Ordering::SeqCst);
+        self.changed.notify_waiters();
+    }
+
+    async fn until(&self, condition: impl Fn() -> bool) {
+        loop {
+            let changed = self.changed.notified();
+            if condition() {
+                return;
+            }
+            changed.await;
+        }
+    }
 }
 
 impl Tenant for HeldNode {
@@ -313,6 +348,10 @@ impl Tenant for HeldNode {
         self.state() == HoldState::Held
     }
 
+    fn is_retained(&self) -> bool {
+        self.retains()
+    }
+
     fn has_guards(&self) -> bool {
         !self.holds.lock().is_empty()
     }
@@ -327,6 +366,9 @@ impl Tenant for HeldNode {
 
     fn lose(self: Arc<HeldNode>, loss: Loss) {
         self.give_up(loss);
+        if loss == Loss::NodeDeleted {
+            self.forfeit();
+        }
     }
 
     fn request_revoke(&self) {

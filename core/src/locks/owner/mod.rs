@@ -99,7 +99,10 @@ pub(crate) fn check(
     let (Requester::Asking(owner) | Requester::Owning(owner)) = requester else { return Ok(()) };
     let Some(entry) = context.shared::<Owners>().0.find(&(path.clone(), owner)) else { return Ok(()) };
     match entry.verdict(want).1 {
-        Verdict::Queue => Ok(()),
+        Verdict::Queue => {
+            entry.forfeit_lost();
+            Ok(())
+        }
         // Readers do not exclude each other.
         Verdict::Join if want == Role::Read => Ok(()),
         Verdict::Join | Verdict::Downgrade => Err(would_deadlock(path, "its owner holds it already")),
@@ -143,12 +146,13 @@ impl Entry {
         }
     }
 
-    /// Returns the nodes that the owner has lost but not released. They may still exist, and a new node of the owner would
+    /// Gives up the nodes that the owner has lost but not released. They may still exist, and a new node of the owner would
     /// queue behind them.
-    pub(crate) fn lost(&self) -> Vec<Arc<HeldNode>> {
-        let holds = self.holds().into_iter().filter(|(_, hold)| !hold.has_ended());
-        let held_nodes = holds.map(|(_, hold)| hold.held_node().clone());
-        held_nodes.filter(|held_node| !held_node.is_certain()).collect()
+    pub(crate) fn forfeit_lost(&self) {
+        for (_, hold) in self.holds().into_iter().filter(|(_, hold)| !hold.has_ended()) {
+            hold.held_node().lose_if_uncertain();
+            hold.held_node().forfeit();
+        }
     }
 
     fn holds(&self) -> Vec<(Role, Arc<Hold>)> {
