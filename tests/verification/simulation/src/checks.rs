@@ -97,6 +97,9 @@ checks! {
     StripedSumIsExact,
     // unique_numbers.rs
     NumberIsUnique, NumbersIncrease,
+    // untold.rs
+    ToldHolderBlocksNobody, NobodyJoinsAnUntoldHolder, UntoldHolderKeepsItsNodes, UntoldJobIsRecorded,
+    ToldJobDoesNotCount,
     // value.rs
     ValueIsLinearizable,
     // watches.rs

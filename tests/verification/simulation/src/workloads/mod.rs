@@ -29,6 +29,7 @@ pub mod span;
 mod stops;
 mod striped_counter;
 mod unique_numbers;
+mod untold;
 mod value;
 mod watches;
 mod window_counter;
@@ -80,6 +81,7 @@ const ALL: &[Choice] = &[
     ("semaphore", |plan| Arc::new(locks::Locks::new(locks::Recipe::Semaphore, plan))),
     ("multi-mutex", |plan| Arc::new(locks::Locks::new(locks::Recipe::Several, plan))),
     ("election", |plan| Arc::new(locks::Locks::new(locks::Recipe::Election, plan))),
+    ("untold", |_| Arc::new(untold::Untold::new())),
     ("connections", |_| Arc::new(connections::Connections)),
     ("short-lived", |plan| Arc::new(short_lived::ShortLived::new(plan))),
     (nested::NAME, |_| Arc::new(nested::Nested::default())),
