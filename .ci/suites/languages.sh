@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Programs in all languages share locks, leaders, shards and jobs, and must behave alike. See tests/languages/README.md.
 #
-#     .ci/suites/languages.sh [TEST]...    TEST is kill, election, shards, outcomes, stopping or service; the default is all of them
+#     .ci/suites/languages.sh [TEST]...    TEST is kill, election, shards, restart, outcomes, stopping or service; the default is all of them
 #     .ci/suites/languages.sh quick|slow   the part of that for `make test`, or the rest
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 quick=(kill election shards)
-slow=(outcomes stopping service)
+slow=(restart outcomes stopping service)
 case ${1:-} in
 quick) set -- "${quick[@]}" ;;
 slow) set -- "${slow[@]}" ;;
@@ -14,8 +14,8 @@ slow) set -- "${slow[@]}" ;;
 esac
 
 build
-for program in contender candidate worker; do
-    "${c11[@]}" "${warnings[@]}" -Iinclude "tests/languages/$program.c" -o "$target/debug/$program-c" \
+for program in contender candidate worker restart/main; do
+    "${c11[@]}" "${warnings[@]}" -Iinclude "tests/languages/$program.c" -o "$target/debug/${program%/main}-c" \
         -pthread -L"$target/debug" -lzkcoord -Wl,-rpath,"$target/debug"
 done
 for program in "$@"; do
@@ -27,6 +27,7 @@ done
 export CONTENDER_C=$target/debug/contender-c CONTENDER_PYTHON=$PWD/.build/venv/bin/python
 export CANDIDATE_C=$target/debug/candidate-c CANDIDATE_RUST=$target/debug/candidate-rust WORKER_C=$target/debug/worker-c
 export OUTCOMES_RUST=$target/debug/outcomes-rust OUTCOMES_CPP=$target/debug/outcomes-cpp SERVICE_CPP=$target/debug/service-cpp
+export RESTART_C=$target/debug/restart-c RESTART_CPP=$target/debug/restart-cpp RESTART_RUST=$target/debug/restart-rust
 export STOPPING_RUST=$target/debug/stopping-rust STOPPING_CPP=$target/debug/stopping-cpp
 for test in "$@"; do
     count "$test" node --test --test-reporter=spec "tests/languages/$test.test.mjs"

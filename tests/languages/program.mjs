@@ -32,8 +32,8 @@ export function killPrograms() {
 }
 
 /** Starts a program, and waits until it has printed `line` a number of times. `ended` is awaited for its end, and `output` has its further lines. */
-export async function startProgram([program, ...args], line, times = 1) {
-  const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] })
+export async function startProgram([program, ...args], line, times = 1, stderr = 'inherit') {
+  const child = spawn(program, args, { stdio: ['pipe', 'pipe', stderr] })
   children.push(child)
   const ended = once(child, 'exit')
   const output = createInterface({ input: child.stdout })[Symbol.asyncIterator]()

@@ -1,0 +1,74 @@
+// Restarts the server under holders that never look at their guards. See README.md.
+
+import assert from 'node:assert/strict'
+import { text } from 'node:stream/consumers'
+import { after, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { connect } from 'zkcoord'
+
+import { Kit } from '../kit/node/testkit.mjs'
+import { here, killPrograms, startProgram } from './program.mjs'
+
+const programs = {
+  c: [process.env.RESTART_C],
+  cpp: [process.env.RESTART_CPP],
+  rust: [process.env.RESTART_RUST],
+  python: [process.env.CONTENDER_PYTHON, here('restart/main.py')],
+  asyncio: [process.env.CONTENDER_PYTHON, here('restart/main_aio.py')],
+  node: [process.execPath, here('restart/main.mjs'), 'mutex'],
+  weblocks: [process.execPath, here('restart/main.mjs'), 'locks'],
+}
+
+/** The default, which the programs use. */
+const SESSION_TIMEOUT = 10_000
+
+const kit = new Kit()
+after(async () => {
+  killPrograms()
+  await kit.close()
+})
+
+/** Starts a holder. Returns a function that ends its work and returns its stderr. */
+async function hold(program, hosts, path) {
+  const { child, ended } = await startProgram([...program, hosts, path], 'locked', 1, 'pipe')
+  const stderr = text(child.stderr)
+  return async () => {
+    child.stdin.end()
+    assert.deepEqual(await ended, [0, null], await stderr)
+    return stderr
+  }
+}
+
+test('holders that never look at their guards', async (context) => {
+  const zookeeper = await kit.zookeeper()
+  const { hosts, observer } = zookeeper
+  const holders = []
+  for (const [name, program] of Object.entries(programs)) {
+    const [path, lostPath] = [`/restart/${name}`, `/restart/lost-${name}`]
+    const [finish, finishLost] = await Promise.all([path, lostPath].map((it) => hold(program, hosts, it)))
+    const [node] = await observer.children(lostPath)
+    await zookeeper.expire((await observer.exists(`${lostPath}/${node}`)).ephemeralOwner)
+    holders.push({ name, path, finish, finishLost })
+  }
+
+  await zookeeper.kill(0)
+  await sleep(SESSION_TIMEOUT * 0.7)
+  await zookeeper.startNode(0)
+  await zookeeper.waitReady()
+  // By then each client has reconnected, or its session has expired.
+  await sleep(SESSION_TIMEOUT)
+
+  const rival = await connect(hosts)
+  context.after(() => rival.close())
+  for (const { name, path, finish, finishLost } of holders) {
+    await context.test(`${name} keeps its lock through a restart`, async () => {
+      const lock = name === 'weblocks' ? rival.rwLock(path).write : rival.mutex(path)
+      assert.equal(await lock.tryAcquire({ timeout: 30_000 }), null)
+      assert.equal(await finish(), '')
+      await lock.run(() => {}, { timeout: 30_000 })
+    })
+    await context.test(`${name} warns if its session has expired`, async () => {
+      assert.match(await finishLost(), /^zkcoord: lock \/restart\/lost-\S+: lost while in use.*\n$/)
+    })
+  }
+})
