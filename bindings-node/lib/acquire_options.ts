@@ -54,14 +54,14 @@ export function acquireOptions<T extends AcquireOptions>(
   given: T | undefined,
   ...more: (keyof T & string)[]
 ): CheckedAcquireOptions {
-  const { timeout, signal } = callOptions(given, 'maxHold', 'maxWaiters', 'onQueued', ...more)
+  const { timeout, deadline, signal } = callOptions(given, 'maxHold', 'maxWaiters', 'onQueued', ...more)
   const { maxWaiters, onQueued } = given ?? {}
   const maxHold = check.milliseconds('maxHold', given?.maxHold)
   let native: NativeOptions | undefined
   if (maxHold !== undefined) native = { maxHold }
   if (maxWaiters !== undefined) native = { ...native, maxWaiters: check.uint32('maxWaiters', maxWaiters) }
   if (onQueued !== undefined) check.callable('onQueued', onQueued)
-  return { timeout, signal, native, onQueued }
+  return { timeout, deadline, signal, native, onQueued }
 }
 
 /**

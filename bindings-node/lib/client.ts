@@ -517,10 +517,10 @@ export class Client {
    * @throws {@link AcquireTimeoutError} if it takes longer than the timeout; the signal's reason
    */
   async close(options?: CallOptions): Promise<void> {
-    const { timeout, signal } = callbackOptions(options)
+    const { timeout, ...limits } = callbackOptions(options)
     const pending = this.#native.close(enclosingFunctions(), timeout)
     trackClose(pending)
-    await settle(() => pending, signal)
+    await settle(() => pending, limits)
   }
 
   #subject(kind: string, path: string, { name }: { name?: string | undefined }): Subject {

@@ -2,11 +2,16 @@
 
 import * as timers from 'node:timers/promises'
 
+import { onAbort } from './abort.js'
 import { ClosedError } from './error.js'
 import { enclosingFunctions } from './function_scope.js'
+import type { Limits } from './options.js'
 
-// Read now, before a test can fake it.
+// Read now, before a test can fake them.
 const { setImmediate } = timers
+const { setTimeout, clearTimeout } = globalThis
+/** Node fires a longer timer at once. */
+const LONGEST_TIMER = 2 ** 31 - 1
 const closes = new Set<Promise<unknown>>()
 
 /**
@@ -31,11 +36,23 @@ export function isClosing(): boolean {
 }
 
 /**
- * Throws `error`. A `ClosedError` waits for the closes in progress, except in a function that they may be waiting for.
+ * Throws `error`. A `ClosedError` waits for the closes in progress, except in a function that they may be waiting for. The wait ends
+ * at the call's deadline, or with the reason of its signal.
  *
  * @internal
  */
-export async function throwAfterClose(error: unknown): Promise<never> {
-  if (error instanceof ClosedError && enclosingFunctions().length === 0) await Promise.all(closes)
-  throw error
+export async function throwAfterClose(error: unknown, { deadline, signal }: Limits): Promise<never> {
+  if (!(error instanceof ClosedError) || !isClosing() || enclosingFunctions().length > 0) throw error
+  signal?.throwIfAborted()
+  const remaining = Math.max(0, (deadline ?? Infinity) - performance.now())
+  let timer: NodeJS.Timeout | undefined
+  let unsubscribe: (() => void) | undefined
+  await new Promise<void>((resolve) => {
+    void Promise.all(closes).then(() => resolve())
+    if (remaining <= LONGEST_TIMER) timer = setTimeout(resolve, remaining)
+    unsubscribe = signal && onAbort(signal, resolve)
+  })
+  clearTimeout(timer)
+  unsubscribe?.()
+  throw signal?.aborted ? signal.reason : error
 }

@@ -30,7 +30,7 @@ export async function connect(hosts: string, options?: ConnectOptions): Promise<
   publishLog()
   const connecting = settle(
     () => unwrap(native.connect(servers, checked)),
-    signal,
+    { signal },
     (client) => client.close([]),
   )
   return new Client(await connecting, locksPath)

@@ -26,7 +26,7 @@ export function follow<N, T>(
   async function* generate() {
     const watch = begin()
     try {
-      while (!isLeft) yield convert(await settle(() => (waiting = watch.next()), signal))
+      while (!isLeft) yield convert(await settle(() => (waiting = watch.next()), { signal }))
     } catch (error) {
       if (!isLeft) throw error
     } finally {

@@ -54,9 +54,9 @@ export class Group {
    */
   async join(name: string, data: string | Uint8Array = '', options?: CallOptions): Promise<Membership> {
     const checked = [check.text('name', name), check.bytes('data', data)] as const
-    const { timeout, signal } = callOptions(options)
+    const { timeout, ...limits } = callOptions(options)
     const undo = (aborted: NativeMembership) => aborted.leave(UNDO_TIMEOUT)
-    return new Membership(await settle(() => this.#native.join(...checked, timeout), signal, undo), name)
+    return new Membership(await settle(() => this.#native.join(...checked, timeout), limits, undo), name)
   }
 
   /**
@@ -183,9 +183,9 @@ export class Membership {
    * ```
    */
   async leave(options?: CallOptions): Promise<void> {
-    const { timeout, signal } = callbackOptions(options)
+    const { timeout, ...limits } = callbackOptions(options)
     const pending = this.#native.leave(timeout)
-    await settle(() => pending, signal)
+    await settle(() => pending, limits)
   }
 
   /** Leaves the group at the end of an `await using` block. Waits for the server for two seconds at most. */

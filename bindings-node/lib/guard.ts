@@ -259,10 +259,10 @@ export class Guard {
    * ```
    */
   async release(options?: CallOptions): Promise<void> {
-    const { timeout, signal } = callbackOptions(options)
+    const { timeout, ...limits } = callbackOptions(options)
     const pending = this.#native.release(timeout)
     this.unwatch()
-    await settle(() => pending, signal)
+    await settle(() => pending, limits)
   }
 
   /**
@@ -395,12 +395,15 @@ export const UNDO_TIMEOUT = 250
  * @internal
  */
 export function acquireGuard<N extends NativeGuard | null>(
-  { timeout, signal }: CheckedCallOptions,
+  options: CheckedCallOptions,
   start: (timeout: number | undefined) => Pending<N>,
 ): Promise<N extends null ? null : Guard> {
   // Not an async function, which would add a frame to the stacks of errors.
-  const acquired = settle(() => start(timeout), signal, releaseAborted)
-  return acquired.then((native) => (native && new Guard(native)) as never, throwAfterClose)
+  const acquired = settle(() => start(options.timeout), options, releaseAborted)
+  return acquired.then(
+    (native) => (native && new Guard(native)) as never,
+    (error) => throwAfterClose(error, options),
+  )
 }
 
 async function releaseAborted(guard: NativeGuard | null): Promise<void> {

@@ -145,7 +145,7 @@ export class LockManager {
       : await waitForGuard(subject, wait, (timeout, given) => side.acquire(timeout, undefined, given))
     if (!guard) return await (callback as (lock: null) => T)(null)
     if (ifAvailable && wait.native?.maxHold !== undefined) guard.maxHold(wait.native.maxHold)
-    return await runHolding(guard, work)
+    return await runHolding(guard, work, wait)
   }
 
   /**

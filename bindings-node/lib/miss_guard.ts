@@ -9,7 +9,7 @@ import type {
 } from '../native.cjs'
 import * as check from './arguments.js'
 import { call, settle } from './op.js'
-import { type CallOptions, callOptions } from './options.js'
+import { type CallOptions, type CheckedCallOptions, callOptions } from './options.js'
 import { newOwner } from './owner.js'
 import { bindToThread } from './thread.js'
 
@@ -123,18 +123,18 @@ export class MissGuard {
     fn: (key: K) => T | PromiseLike<T>,
     options?: CallOptions,
   ): Promise<NonNullable<T> | null> {
-    const { timeout, signal } = callOptions(options)
+    const checked = callOptions(options)
     const bytes = check.bytes('key', key)
     check.callable('fn', fn)
     const name = Buffer.from(bytes).toString('latin1')
     const within = [...(loads.getStore() ?? []), newOwner()]
     const turn = await withValues(name, async (values) => {
-      const turn = await settle(() => this.#native.begin(bytes, within, timeout), signal, passOn)
+      const turn = await settle(() => this.#native.begin(bytes, within, checked.timeout), checked, passOn)
       return typeof turn === 'number' ? { value: values.get(turn) as NonNullable<T> } : turn
     })
     if (turn === null) return null
     if ('value' in turn) return turn.value
-    return await loadInTurn(turn, name, () => loads.run(within, fn, key), timeout)
+    return await loadInTurn(turn, name, () => loads.run(within, fn, key), checked)
   }
 
   /**
@@ -180,7 +180,7 @@ async function loadInTurn<T>(
   turn: NativeLoadTurn,
   name: string,
   fn: () => T | PromiseLike<T>,
-  timeout: number | undefined,
+  { timeout, ...limits }: CheckedCallOptions,
 ): Promise<NonNullable<T> | null> {
   let value: T
   try {
@@ -195,7 +195,7 @@ async function loadInTurn<T>(
     waiting.get(name)?.values.set(number, found)
     turn.share(number)
   }
-  await settle(() => turn.report(found !== null, timeout))
+  await settle(() => turn.report(found !== null, timeout), { ...limits, isCancellable: false })
   return found
 }
 

@@ -4,6 +4,7 @@ import type { MultiMutex as NativeMultiMutex } from '../native.cjs'
 import {
   type AcquireOptions,
   acquireOptions,
+  type CheckedAcquireOptions,
   lockedWork,
   type RunOptions,
   tryForGuard,
@@ -54,11 +55,11 @@ export class MultiMutex {
    * @throws the errors of {@link Mutex.acquire}
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await this.#acquire(options)
+    return await this.#acquire(acquireOptions(options))
   }
 
-  #acquire(options: RunOptions | undefined, ...more: (keyof RunOptions)[]): Promise<Guard> {
-    return waitForGuard(this.#subject, acquireOptions(options, ...more), (timeout, given) =>
+  #acquire(checked: CheckedAcquireOptions): Promise<Guard> {
+    return waitForGuard(this.#subject, checked, (timeout, given) =>
       this.#native.acquire(timeout, currentOwner(), given),
     )
   }
@@ -73,7 +74,8 @@ export class MultiMutex {
    */
   async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions): Promise<T> {
     const work = lockedWork(fn, options)
-    return await runHolding(await this.#acquire(options, 'throwOnLoss'), work)
+    const checked = acquireOptions(options, 'throwOnLoss')
+    return await runHolding(await this.#acquire(checked), work, checked)
   }
 
   /**

@@ -110,7 +110,7 @@ export class Once {
       await turn.succeed()
       return result
     }
-    return await runHolding(turn.guard as Guard, job, (owner) => unwrap(run.start(owner)))
+    return await runHolding(turn.guard as Guard, job, checked, (owner) => unwrap(run.start(owner)))
   }
 
   /**
@@ -171,8 +171,9 @@ export class Once {
     return new Turn(await this.#begin(beginOptions(options)))
   }
 
-  #begin({ timeout, signal }: CheckedCallOptions): Promise<OnceRun | OtherRun> {
-    return settle(() => this.#native.begin(enclosingFunctions(), timeout), signal, passOn).catch(throwAfterClose)
+  #begin(options: CheckedCallOptions): Promise<OnceRun | OtherRun> {
+    const answer = settle(() => this.#native.begin(enclosingFunctions(), options.timeout), options, passOn)
+    return answer.catch((error) => throwAfterClose(error, options))
   }
 
   /**
@@ -295,8 +296,9 @@ function printFailure(error: unknown): void {
 }
 
 function beginOptions(options: CallOptions | undefined): CheckedCallOptions {
-  const { timeout, signal } = callOptions(options)
-  return { timeout: options?.timeout === undefined ? 0 : timeout, signal }
+  // The default sets no deadline, so that a worker that loops over jobs outlives a close.
+  const { timeout, ...limits } = callOptions(options)
+  return { timeout: options?.timeout === undefined ? 0 : timeout, ...limits }
 }
 
 /** Withdraws the turn of an aborted call. */

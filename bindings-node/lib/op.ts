@@ -5,31 +5,30 @@ import native from '../native.cjs'
 import { onAbort } from './abort.js'
 import { isClosing, throwAfterClose } from './closing.js'
 import { argumentError, errorClasses, InternalError, InvalidArgumentError, type ZkcoordError } from './error.js'
-import type { CheckedCallOptions } from './options.js'
+import type { CheckedCallOptions, Limits } from './options.js'
 
 /**
  * Starts a native call that takes a timeout, and waits for it.
  *
  * @internal
  */
-export function call<T>(
-  { timeout, signal }: CheckedCallOptions,
-  start: (timeout: number | undefined) => Pending<T>,
-): Promise<T> {
-  return settle(() => start(timeout), signal)
+export function call<T>(options: CheckedCallOptions, start: (timeout: number | undefined) => Pending<T>): Promise<T> {
+  return settle(() => start(options.timeout), options)
 }
 
 /**
  * Starts a native call and waits for it. If the signal aborts, the native call is cancelled and the promise rejects with
- * the signal's reason. If the call succeeds at the moment of the abort, `undo` reverts it first.
+ * the signal's reason. If the call succeeds at the moment of the abort, `undo` reverts it first. For a call that is not
+ * cancellable, the signal only ends the delay of a `ClosedError`.
  *
  * @internal
  */
 export async function settle<T>(
   start: () => Pending<T>,
-  signal?: AbortSignal,
+  limits: Limits & { isCancellable?: false },
   undo?: (value: T) => Promise<unknown>,
 ): Promise<T> {
+  const signal = limits.isCancellable === false ? undefined : limits.signal
   signal?.throwIfAborted()
   const beganDuringClose = isClosing()
   const pending = start()
@@ -42,7 +41,7 @@ export async function settle<T>(
   }
   if ('value' in outcome) return outcome.value
   const error = toError(outcome, settle)
-  if (beganDuringClose) await throwAfterClose(error)
+  if (beganDuringClose) await throwAfterClose(error, limits)
   throw error
 }
 

@@ -84,9 +84,21 @@ export interface ConnectOptions {
   signal?: AbortSignal | undefined
 }
 
+/**
+ * The limits that the caller has put on a call.
+ *
+ * @internal
+ */
+export interface Limits {
+  /** The end of the caller's timeout, by `performance.now()`. */
+  deadline?: number | undefined
+  signal?: AbortSignal | undefined
+}
+
 /** @internal */
-export interface CheckedCallOptions {
+export interface CheckedCallOptions extends Limits {
   timeout: number | undefined
+  deadline: number | undefined
   signal: AbortSignal | undefined
 }
 
@@ -99,8 +111,10 @@ export function callOptions<T extends CallOptions>(
   given: T | undefined,
   ...more: (keyof T & string)[]
 ): CheckedCallOptions {
-  const { timeout, signal } = check.options(given, ['timeout', 'signal', ...more])
-  return { timeout: check.milliseconds('timeout', timeout), signal: check.abortSignal(signal) }
+  const options = check.options(given, ['timeout', 'signal', ...more])
+  const timeout = check.milliseconds('timeout', options.timeout)
+  const deadline = timeout === undefined ? undefined : performance.now() + timeout
+  return { timeout, deadline, signal: check.abortSignal(options.signal) }
 }
 
 /**

@@ -4,6 +4,7 @@ import type { ReentrantMutex as NativeReentrantMutex } from '../native.cjs'
 import {
   type AcquireOptions,
   acquireOptions,
+  type CheckedAcquireOptions,
   lockedWork,
   type RunOptions,
   tryForGuard,
@@ -73,7 +74,8 @@ export class ReentrantMutex {
    */
   async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions): Promise<T> {
     const work = lockedWork(fn, options)
-    const runLocked = async () => runHolding(await this.#acquire(options, 'throwOnLoss'), work)
+    const checked = acquireOptions(options, 'throwOnLoss')
+    const runLocked = async () => runHolding(await this.#acquire(checked), work, checked)
     return currentOwner() === undefined ? asOwner(runLocked) : runLocked()
   }
 
@@ -87,11 +89,11 @@ export class ReentrantMutex {
    *   {@link Mutex.acquire}
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await this.#acquire(options)
+    return await this.#acquire(acquireOptions(options))
   }
 
-  #acquire(options: RunOptions | undefined, ...more: (keyof RunOptions)[]): Promise<Guard> {
-    return waitForGuard(this.#subject, acquireOptions(options, ...more), (timeout, given) =>
+  #acquire(checked: CheckedAcquireOptions): Promise<Guard> {
+    return waitForGuard(this.#subject, checked, (timeout, given) =>
       this.#native.acquire(callingOwner(), timeout, given),
     )
   }

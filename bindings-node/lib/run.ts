@@ -4,6 +4,7 @@ import * as check from './arguments.js'
 import { throwAfterClose } from './closing.js'
 import { enclosingFunctions, inFunctionScope } from './function_scope.js'
 import { Guard } from './guard.js'
+import type { Limits } from './options.js'
 import { newOwner } from './owner.js'
 
 /** The guards of running functions. A function that never ends holds its lock, although nothing else refers to its guard. */
@@ -17,6 +18,7 @@ const held = new Set<Guard>()
 export async function runHolding<T>(
   guard: Guard,
   fn: (guard: Guard) => T | PromiseLike<T>,
+  limits: Limits,
   start = (owner: number) => Guard.start(guard, enclosingFunctions(), owner),
 ): Promise<T> {
   held.add(guard)
@@ -32,7 +34,7 @@ export async function runHolding<T>(
   } catch (error) {
     // The core logs a failed release, which must not hide the function's error.
     await release().catch(() => {})
-    return await throwAfterClose(error)
+    return await throwAfterClose(error, limits)
   }
   await release()
   return result

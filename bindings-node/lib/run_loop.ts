@@ -85,7 +85,7 @@ export async function drive<T>(
 
   const unsubscribe = signal && onAbort(signal, () => isLeaving?.() || leave(signal.reason))
   for (;;) {
-    const offer = await settle(() => loop.next()).catch(leave)
+    const offer = await settle(() => loop.next(), { signal, isCancellable: false }).catch(leave)
     if (!offer) break
     const performing: Promise<void> = perform(...offer).finally(() => calls.delete(performing))
     calls.add(performing)

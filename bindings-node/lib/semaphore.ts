@@ -4,6 +4,7 @@ import type { Semaphore as NativeSemaphore } from '../native.cjs'
 import {
   type AcquireOptions,
   acquireOptions,
+  type CheckedAcquireOptions,
   lockedWork,
   type RunOptions,
   tryForGuard,
@@ -62,12 +63,10 @@ export class Semaphore {
    * ```
    */
   async acquire(options?: AcquireOptions & PermitOptions): Promise<Guard> {
-    return await this.#acquire(options)
+    return await this.#acquire(acquireOptions(options, 'permits'), permitCount(options))
   }
 
-  #acquire(options: (RunOptions & PermitOptions) | undefined, ...more: (keyof RunOptions)[]): Promise<Guard> {
-    const checked = acquireOptions(options, 'permits', ...more)
-    const permits = permitCount(options)
+  #acquire(checked: CheckedAcquireOptions, permits: number): Promise<Guard> {
     return waitForGuard(this.#subject, checked, (timeout, given) => this.#native.acquire(permits, timeout, given))
   }
 
@@ -81,7 +80,8 @@ export class Semaphore {
    */
   async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions & PermitOptions): Promise<T> {
     const work = lockedWork(fn, options)
-    return await runHolding(await this.#acquire(options, 'throwOnLoss'), work)
+    const checked = acquireOptions(options, 'permits', 'throwOnLoss')
+    return await runHolding(await this.#acquire(checked, permitCount(options)), work, checked)
   }
 
   /**

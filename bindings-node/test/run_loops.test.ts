@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { subscribe } from 'node:diagnostics_channel'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { ClosedError, type Guard, type LogMessage } from 'zkcoord'
+import { type CallOptions, type Client, ClosedError, type Guard, type LogMessage } from 'zkcoord'
 
 import * as page from './page.js'
 import { endsWith, run } from './process.js'
@@ -243,4 +243,57 @@ scenario('a run that a close aborts rejects while the close still waits', async 
   await own.counter('/requeued').increment()
   other()
   await closed
+})
+
+/** Calls `fn` while a close of the client waits for a function, which runs until `fn` has ended. */
+async function duringClose(client: Client, fn: () => Promise<void>): Promise<void> {
+  const finish = await new Promise<() => void>((started) => {
+    void client.mutex('/slow').run(() => new Promise<void>((end) => started(end)))
+  })
+  let isClosed = false
+  const closed = client.close().then(() => (isClosed = true))
+  await fn().finally(finish)
+  assert(!isClosed, 'a refusal has waited for the close')
+  await closed
+}
+
+scenario('a delayed refusal ends at the timeout or signal of its call', async ({ client }) => {
+  const [closing, closed] = [await client({ ...LONG_SESSION, gracePeriod: 60_000 }), await client()]
+  const work = () => assert.fail()
+  const runs = (zk: Client): ((options: CallOptions) => Promise<unknown>)[] => [
+    ...[
+      zk.mutex('/a'),
+      zk.reentrantMutex('/b'),
+      zk.multiMutex(['/c']),
+      zk.semaphore('/d', { permits: 1 }),
+      zk.once('/e'),
+    ].map((recipe) => (options: CallOptions) => recipe.run(work, options)),
+    (options) => zk.locks.request('f', options, work),
+  ]
+  const [mutex, counter, group] = [closed.mutex('/g'), closed.counter('/h'), closed.group('/i')]
+  const calls = [...runs(closing), ...runs(closed)]
+  calls.push(
+    (options) => mutex.tryAcquire(options),
+    (options) => counter.get(options),
+    (options) => group.join('member', '', options),
+  )
+  await closed.close()
+  await duringClose(closing, async () => {
+    for (const call of calls) {
+      // On a slow machine, the acquire times out before the close can refuse it.
+      await assert.rejects(call({ timeout: 200 }), { name: /^(Closed|AcquireTimeout)Error$/ })
+      await assert.rejects(call({ signal: AbortSignal.timeout(200) }), { name: 'TimeoutError' })
+    }
+  })
+})
+
+scenario('a refusal waits for the close if its call has no timeout, or a long one', async ({ client }) => {
+  const own = await client(LONG_SESSION)
+  let refusals: Promise<void>[] = []
+  await duringClose(own, async () => {
+    const calls = [own.once('/job').run(() => {}), own.mutex('/lock').run(() => {}, { timeout: 2 ** 32 })]
+    refusals = calls.map((call) => assert.rejects(call, ClosedError))
+    assert.equal(await Promise.race([...refusals, sleep(300, 'pending')]), 'pending')
+  })
+  await Promise.all(refusals)
 })
