@@ -50,7 +50,7 @@ full_searches() {
     suites 2 simulation fuzz threads
 }
 
-full_releases() { suites 1 releases "releases tests" "releases rust_tests"; }
+full_releases() { suites 1 releases "releases tests" "releases rust_tests" "releases languages"; }
 
 full_servers() {
     suites 1 "${matrix_versions[@]/#/matrix }"
@@ -73,8 +73,8 @@ if [ "${1:-}" = full ]; then
         [[ " ${parts[*]} " = *" $part "* ]] || { echo "there is no part \"$part\"; there are: ${parts[*]}" >&2 && exit 2; }
     done
     steps=("${@/#/full_}")
-    # It would narrow a suite that is then recorded as passed.
-    unset RELEASE
+    # They would narrow a suite that is then recorded as passed.
+    unset RELEASE ZKCOORD_TEST_MATCH
     tree=$(source_tree)
     records=.build/passed/$tree-$ZKCOORD_TEST_LONG_SEED
     mkdir -p "$records"

@@ -5,6 +5,7 @@
 #     .ci/suites/releases.sh [PART]...     by default rust, c, python, node and formats
 #     .ci/suites/releases.sh tests         the last release's Python and Node tests
 #     .ci/suites/releases.sh rust_tests    its Rust tests, which need a quiet machine
+#     .ci/suites/releases.sh languages     its tests across languages; ZKCOORD_TEST_MATCH=REGEX runs only those ways of stopping
 #
 # RELEASE=COMMIT checks only that release, as if it were the last.
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
@@ -220,6 +221,27 @@ check_tests() {
     count_report "$copy/node.xml" env --chdir "$copy/bindings-node" --unset ZKCOORD_FULL node --test --test-concurrency=3 \
         --test-reporter=spec --test-reporter-destination=stdout --test-reporter=junit --test-reporter-destination=../node.xml \
         --test-name-pattern="^(?!(<root>|$node_tests)$)" "$copy"/bindings-node/dist-test/*.test.js
+}
+
+prepare_languages() { prepare_rust; }
+
+# The release's own script runs its tests/languages, in a copy that has the headers, libraries and packages of this build.
+check_languages() {
+    [ "$release" = "${releases[-1]}" ] || return 0
+    local copy=$sources-languages program differences
+    rm -rf "$copy"
+    mkdir -p "$copy"/{.build,target/debug}
+    git archive "$release" .ci tests/{kit,languages} | tar -x -C "$copy"
+    ln -s "$PWD"/{include,node_modules} "$copy"
+    ln -s "$PWD/.build/venv" "$copy/.build"
+    ln -s "$kit" "$libraries"/libzkcoord.so* "$copy/target/debug"
+    for program in candidate {outcomes,stopping}/main; do
+        rust_compiles "$copy/tests/languages/$program.rs" -o "$copy/target/debug/${program%/*}-rust"
+    done
+    differences=$(grep -soP '^stopping\.test\.mjs::\K.*' "tests/distribution/releases/differences/$release.txt" | paste -sd '|' || true)
+    count "$release: tests/languages" env --unset ZKCOORD_FULL CARGO_TARGET_DIR="$copy/target" \
+        ZKCOORD_TEST_MATCH="^(?!($differences)$).*(${ZKCOORD_TEST_MATCH:-})" \
+        "$copy/.ci/suites/languages.sh" ${ZKCOORD_TEST_MATCH:+stopping}
 }
 
 # Stored formats -------------------------------------------------------------------------------------------------------
