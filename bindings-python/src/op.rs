@@ -102,7 +102,7 @@ fn boxed<P: for<'py> IntoPyObject<'py> + Send + 'static>(value: P) -> Value {
 
 /// The time for which the main thread waits between two checks for signals. Ctrl-C takes effect within this time, and so
 /// does cancelling an interruptible operation.
-const SLICE: Duration = Duration::from_millis(50);
+pub(crate) const SLICE: Duration = Duration::from_millis(50);
 
 impl Op {
     /// `op` with a timeout in seconds, its result converted by `convert`.
@@ -134,7 +134,7 @@ impl Op {
     }
 
     /// Blocks this thread until the operation is done.
-    pub(crate) fn block(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
+    fn block(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
         let stage = mem::replace(&mut *self.stage(), Stage::Over);
         let mut pending = match stage {
             Stage::Pending(pending) => pending,

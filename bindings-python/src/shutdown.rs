@@ -7,10 +7,11 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use pyo3::exceptions::{PyKeyboardInterrupt, PySystemExit};
 use pyo3::prelude::*;
 use zkcoord::{ErrorCode, Result};
 
-use crate::op::{Op, none};
+use crate::op::{Op, SLICE, none};
 
 static HAS_BEGUN: AtomicBool = AtomicBool::new(false);
 
@@ -22,17 +23,37 @@ pub(crate) fn drain(callers: Vec<u64>) -> Option<Op> {
     zkcoord::drain_at_exit(&callers).map(|draining| Op::new(draining, None, none))
 }
 
-/// Closes all clients because the interpreter exits, and waits for the servers as long as the end of any process does. The exception
-/// of a signal handler, such as that of Ctrl-C, ends the grace period.
+/// Closes all clients because the interpreter exits, and waits for the servers as long as the end of any process does. Only
+/// `KeyboardInterrupt` ends the grace period.
 #[pyfunction]
 pub(crate) fn shut_down(py: Python<'_>) -> PyResult<()> {
     HAS_BEGUN.store(true, Ordering::Relaxed);
-    let drained = drain(vec![zkcoord::thread_owner()]).map(|draining| draining.block(py)).transpose();
+    let drained = wait_for_other_threads(py);
     if drained.is_err() {
         let _finished_below = py.detach(|| zkcoord::shutdown().timeout(Duration::ZERO).wait());
     }
     py.detach(|| zkcoord::close_at_exit(None));
-    drained.map(drop)
+    drained.and_then(|()| check_interrupt(py))
+}
+
+fn wait_for_other_threads(py: Python<'_>) -> PyResult<()> {
+    if let Some(mut draining) = zkcoord::drain_at_exit(&[zkcoord::thread_owner()]) {
+        while py.detach(|| draining.wait_for(SLICE)).is_none() {
+            check_interrupt(py)?;
+        }
+    }
+    Ok(())
+}
+
+/// Runs the pending signal handlers, and fails only with `KeyboardInterrupt`. A process often gets SIGTERM twice, from its supervisor
+/// and from a wrapper script, and the second must not cut a step short.
+fn check_interrupt(py: Python<'_>) -> PyResult<()> {
+    match py.check_signals() {
+        Err(error) if error.is_instance_of::<PyKeyboardInterrupt>(py) => return Err(error),
+        Err(error) if !error.is_instance_of::<PySystemExit>(py) => error.write_unraisable(py, None),
+        _ => {}
+    }
+    Ok(())
 }
 
 /// The delay in seconds before this thread raises the error that its client is closed.

@@ -201,3 +201,42 @@ def test_an_exit_does_not_wait_for_a_function_that_has_lost_its_lock(sandbox: Sa
         lost.wait()
     """)
     assert (program.communicate(timeout=TIMEOUT)[0], program.returncode) == ("", 0)
+
+
+@pytest.mark.unix("signals")
+@pytest.mark.parametrize(("handler", "error"), [("sys.exit()", ""), ("1 / 0", "ZeroDivisionError")])
+def test_other_signals_do_not_end_the_grace_period(sandbox: Sandbox, handler: str, error: str) -> None:
+    program = sandbox.run_python(f"""
+        client = zkcoord.connect(hosts, session_timeout=60, grace_period=3600)
+        started, handled = threading.Event(), threading.Event()
+        signal.signal(signal.SIGTERM, lambda *_: (handled.set(), {handler}))
+        def lead(guard):
+            started.set()
+            guard.lost.wait()
+            os.kill(os.getpid(), signal.SIGTERM)
+            handled.wait()
+            time.sleep(0.5)
+            guard.create("/checkpoint", b"")
+        threading.Thread(target=client.election("/leader").run, args=[lead], daemon=True).start()
+        started.wait()
+    """)
+    errors = program.communicate(timeout=TIMEOUT)[1]
+    assert "checkpoint" in sandbox.children("")
+    assert error in errors if error else errors == ""
+
+
+@pytest.mark.unix("signals")
+def test_repeated_signals_do_not_extend_the_grace_period(sandbox: Sandbox) -> None:
+    program = sandbox.run_python("""
+        client, started = zkcoord.connect(hosts, session_timeout=60, grace_period=1), threading.Event()
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+        def lead(guard):
+            started.set()
+            guard.lost.wait()
+            while True:
+                os.kill(os.getpid(), signal.SIGTERM)
+                time.sleep(0.1)
+        threading.Thread(target=client.election("/leader").run, args=[lead], daemon=True).start()
+        started.wait()
+    """)
+    assert "grace period" in program.communicate(timeout=TIMEOUT)[1]

@@ -241,3 +241,28 @@ def test_the_exit_lets_the_greenlets_of_shards_store_their_checkpoints(sandbox, 
     """
     _run(sandbox, library, program)
     assert {"checkpoint-0", "checkpoint-1"} <= set(sandbox.children(""))
+
+
+def test_a_handler_that_exits_again_does_not_end_the_grace_period(sandbox: Sandbox, library: str) -> None:
+    program = """
+        import signal
+        def stop(*_):
+            # In the leader's own greenlet, the exception would end its step.
+            if sys.modules["greenlet"].getcurrent() is not leader:
+                signal.setitimer(signal.ITIMER_REAL, 0)
+                sys.exit()
+        def lead(guard):
+            global leader
+            leader = sys.modules["greenlet"].getcurrent()
+            started.release()
+            guard.lost.wait()
+            signal.setitimer(signal.ITIMER_REAL, 0.2, 0.2)
+            time.sleep(1)
+            guard.create("/checkpoint", b"")
+        signal.signal(signal.SIGALRM, stop)
+        client, started = zkcoord.connect(sys.argv[1], grace_period=3600), threading.Semaphore(0)
+        threading.Thread(target=client.election("/leader").run, args=[lead], daemon=True).start()
+        started.acquire()
+    """
+    _run(sandbox, library, program)
+    assert "checkpoint" in sandbox.children("")

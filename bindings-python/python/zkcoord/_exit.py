@@ -2,7 +2,7 @@
 
 1. Give the functions on other threads or greenlets their grace period, and close all clients. The core
    does this in the same way for all languages (core/src/client/shutdown.rs). From then on, daemon threads do not
-   print ``ClosedError`` or ``LockLost``.
+   print ``ClosedError`` or ``LockLost``. Only ``KeyboardInterrupt`` ends the grace period early.
 2. Refuse further callbacks, and wait for one that is running.
 
 A child of ``fork()`` does none of this to the clients of its parent.
@@ -32,8 +32,9 @@ def _at_exit() -> None:
     _silence_stopped_threads()
     try:
         # Greenlets run only while this one waits through the hub, which shut_down() does not.
-        if cooperative.Dispatcher.main and (draining := _zkcoord.drain(enclosing_functions())):
-            draining.wait()
+        dispatcher = cooperative.Dispatcher.main and cooperative.dispatcher()
+        if dispatcher and (draining := _zkcoord.drain(enclosing_functions())):
+            dispatcher.wait(draining, SystemExit)  # the hub itself reports a signal handler's errors
         _zkcoord.shut_down()
     finally:
         cooperative.flush()  # a thread may be waiting for its callback of a loss

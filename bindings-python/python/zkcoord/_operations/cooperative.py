@@ -42,14 +42,20 @@ class Dispatcher:
         self._is_calling = False
         self._watch()
 
-    def wait(self, operation: _zkcoord.Op[_T]) -> _T:
-        """Runs the operation and returns its result, while other greenlets run."""
+    def wait(self, operation: _zkcoord.Op[_T], *ignored: type[BaseException]) -> _T:
+        """Runs the operation and returns its result, while other greenlets run.
+
+        The ``ignored`` exceptions do not end the wait.
+        """
         number, done = next(self._numbers), self._hub.semaphore(0)
         operation.start(self._queue, number)
         try:
             self._waiters[number] = done.release
-            self._watch()
-            done.acquire()
+            while True:
+                with suppress(*ignored):
+                    self._watch()
+                    done.acquire()
+                    break
             return operation.result()
         finally:
             operation.abandon()
