@@ -8,6 +8,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
@@ -219,6 +220,26 @@ def test_fastapi_leads_and_locks(
         assert http.get("/health").status_code == 200
         assert http.post("/orders/7/payment").json() == {"order": 7, "fenced": True}
     assert client.election("/services/reminders").leader() is None
+
+
+def test_fastapi_queues_requests_at_a_dependency(
+    sandbox: Sandbox, load: Callable[[str], dict[str, Any]]
+) -> None:
+    from fastapi.testclient import TestClient
+
+    fences: list[int] = []
+
+    def add_deposit(account: int, fence: int) -> None:
+        sandbox.await_children(f"/locks/accounts/{account}", 3 - len(fences))
+        fences.append(fence)
+
+    app, names = load("/services/reminders")["app"], load("lock_account")
+    names["add_deposit"] = add_deposit
+    app.include_router(names["router"])
+    with TestClient(app) as http, ThreadPoolExecutor(3) as pool:
+        responses = list(pool.map(http.post, ["/accounts/7/deposits"] * 3))
+    assert [each.status_code for each in responses] == [200] * 3
+    assert len(set(fences)) == 3
 
 
 def test_fastapi_leads_again_after_an_error(

@@ -10,6 +10,7 @@ from zkcoord._lock import Lock
 from zkcoord._operations.acquire_options import checked
 from zkcoord._operations.mutex import MutexOperations
 from zkcoord._operations.owner import current_greenlet
+from zkcoord._reentry import check_reentry
 from zkcoord.contender import Queue
 from zkcoord.guard import Guard
 
@@ -69,7 +70,10 @@ class Mutex(MutexOperations, Lock):
                 write_report(fence=guard.token)
         """
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
-        return self._acquire(given, lambda options: self._native.acquire(limit, options, current_greenlet()))
+        guard = self._acquire(given, lambda options: self._native.acquire(limit, options, current_greenlet()))
+        if self._is_reentrant():
+            check_reentry(guard, self._subject)
+        return guard
 
     def try_acquire(self, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires the lock if it is free. Returns ``None`` if it is not.
@@ -88,7 +92,10 @@ class Mutex(MutexOperations, Lock):
                 with guard:
                     write_report(fence=guard.token)
         """
-        return self._try_acquire(self._native.try_acquire(_arguments.timeout(timeout), current_greenlet()))
+        guard = self._try_acquire(self._native.try_acquire(_arguments.timeout(timeout), current_greenlet()))
+        if guard is not None and self._is_reentrant():
+            check_reentry(guard, self._subject)
+        return guard
 
     def inspect(self, timeout: float | timedelta | None = None) -> Queue:
         """Returns the holders and waiters of the lock, in order. Two round trips.

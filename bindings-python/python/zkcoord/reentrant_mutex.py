@@ -13,7 +13,8 @@ class ReentrantMutex(Mutex):
     lost lock does not count as held: its guards stay lost, and :meth:`acquire` queues again.
 
     The owner is the thread, or the greenlet where there are greenlets. Tasks of asyncio that run in one thread would
-    all be granted the lock: use :mod:`zkcoord.aio` there. Towards all other clients it is an ordinary mutex.
+    all be granted the lock, and so would requests whose FastAPI ``def`` dependencies share a pool thread. Both cause a
+    ``RuntimeWarning``: use :mod:`zkcoord.aio` there. Towards all other clients it is an ordinary mutex.
 
     Example::
 

@@ -14,7 +14,8 @@ class RwLock(RwLockSides[Mutex]):
     A thread acquires a side that it already holds at once, without a request. While it holds the write side it may
     acquire the read side and then release the write side; nobody writes in between. While it holds only the read side,
     acquiring the write side raises :class:`~zkcoord.WouldDeadlock`, because two such threads would wait for each other.
-    The owner is the thread that acquired, even if another thread has the guard.
+    The owner is the thread that acquired, even if another thread has the guard. So, like a
+    :class:`~zkcoord.ReentrantMutex`, it does not separate tasks or requests that share a thread.
 
     On the same path it works with Curator's ``InterProcessReadWriteLock`` or, with ``scheme="kazoo"``, with kazoo's
     ``ReadLock`` and ``WriteLock``.

@@ -1,0 +1,78 @@
+"""Warns when a thread re-enters a lock that it holds for another request.
+
+A reentrant lock belongs to a thread. A pool or an event loop may leave one request inside its block and start the
+next, which is then granted the same lock. Two signs tell real nesting from that, and either is enough:
+
+1. The :mod:`contextvars` context is the one that acquired the lock, or a later copy of it. Each request has its own.
+2. A function that was running at the acquire has moved on to another line. A pool or an event loop starts every
+   request from the same line.
+"""
+
+from __future__ import annotations
+
+import sys
+import weakref
+from contextvars import ContextVar
+from traceback import walk_stack
+from typing import NamedTuple, TypeAlias
+
+from zkcoord._operations.mistakes import warn_once
+from zkcoord._operations.owner import current_thread
+from zkcoord._operations.spans import Subject
+from zkcoord.guard import Guard
+
+# The owner, client, path and token, which all guards of one grant share.
+_Grant: TypeAlias = tuple[int, int, str, int]
+# The current line of each frame, by the ids of the frame and its code. A frame would keep dropped guards alive.
+_Lines: TypeAlias = dict[tuple[int, int], int]
+
+
+class _Holder(NamedTuple):
+    guard: weakref.ref[Guard]
+    lines: _Lines
+
+    def is_active(self) -> bool:
+        guard = self.guard()
+        return guard is not None and not guard._released
+
+    def has_moved_on(self) -> bool:
+        return any(self.lines.get(frame, line) != line for frame, line in _lines().items())
+
+
+_holders: dict[_Grant, _Holder] = {}
+_acquired: ContextVar[tuple[_Grant, ...]] = ContextVar("zkcoord grants", default=())
+
+
+def check_reentry(guard: Guard, subject: Subject) -> None:
+    """Records a new guard of a reentrant or read/write lock, or warns if it shares another request's exclusive lock."""
+    kind, _, path = subject
+    grant = current_thread(), id(guard._client), path, guard.token
+    holder = _holders.get(grant)
+    if holder is None or not holder.is_active():
+        if kind != "read_lock":
+            _record(grant, guard)
+    elif grant not in _acquired.get() and not holder.has_moved_on():
+        try:
+            warn_once(
+                f"lock {path} has two holders: this thread already holds it for another request or task, and the lock "
+                "is reentrant for its thread; acquire and release it within one plain function, such as the route, "
+                "or use zkcoord.aio in an `async def` dependency or task"
+            )
+        except RuntimeWarning:
+            guard.release()
+            raise
+
+
+def _record(grant: _Grant, guard: Guard) -> None:
+    forget = _holders.pop  # a guard may outlive this module's globals
+    _holders[grant] = _Holder(weakref.ref(guard, lambda _: forget(grant, None)), _lines())
+    acquired = _acquired.get()
+    # Pruned only at powers of two, because a thread may hold thousands of locks.
+    if len(acquired).bit_count() == 1:
+        acquired = tuple(filter(_holders.__contains__, acquired))
+    _acquired.set((*acquired, grant))
+
+
+def _lines() -> _Lines:
+    # Starts at the caller of check_reentry.
+    return {(id(frame), id(frame.f_code)): line for frame, line in walk_stack(sys._getframe(3))}
