@@ -6,12 +6,15 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Literal, Self
 
+from zkcoord._operations.skipped_turn import SkippedTurn
+
 
 @dataclass(frozen=True, slots=True)
-class NoTurn:
+class NoTurn(SkippedTurn):
     """The answer to a client that is not to run a job, which is false. Made by ``once.begin()``.
 
-    Like the :class:`Turn` that others get, it may be entered by ``with``, and by ``async with``.
+    Like the :class:`Turn` that others get, it may be entered by ``with``, and by ``async with``. The block still
+    runs, so one that never examines its turn ends with a ``RuntimeWarning``.
 
     Attributes:
         why: ``"running"`` if another client runs the job, ``"done"`` if it has been run.
@@ -26,14 +29,17 @@ class NoTurn:
     guard: None = None
 
     def __bool__(self) -> Literal[False]:
+        self._note_examined()
         return False
 
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None: ...
+    def __exit__(self, *exception: object) -> None:
+        self._end_block(*exception)
 
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, *_: object) -> None: ...
+    async def __aexit__(self, *exception: object) -> None:
+        self._end_block(*exception)
