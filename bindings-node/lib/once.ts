@@ -11,6 +11,7 @@ import { call, settle, settleOrLeave, unwrap } from './op.js'
 import { type CallOptions, type CheckedCallOptions, callbackOptions, callOptions } from './options.js'
 import { runHolding } from './run.js'
 import { drive, loopOptions } from './run_loop.js'
+import { warnIfIgnored, watchTurn } from './skipped_turn.js'
 import { bindToThread } from './thread.js'
 import { bindMethods } from './unbound.js'
 
@@ -168,7 +169,11 @@ export class Once {
    * ```
    */
   async begin(options?: CallOptions): Promise<Turn> {
-    return new Turn(await this.#begin(beginOptions(options)))
+    const caller = {}
+    Error.captureStackTrace(caller, Once.prototype.begin)
+    const turn = new Turn(await this.#begin(beginOptions(options)))
+    if (!turn.guard) watchTurn(turn, ['guard', 'why', 'by', 'since'], caller)
+    return turn
   }
 
   #begin(options: CheckedCallOptions): Promise<OnceRun | OtherRun> {
@@ -281,8 +286,12 @@ export class Turn {
     await settleOrLeave(pending, signal)
   }
 
-  /** Ends the turn at the end of an `await using` block. Without {@link Turn.succeed} before, the run has failed. */
+  /**
+   * Ends the turn at the end of an `await using` block. Without {@link Turn.succeed} before, the run has failed. A skipped turn that
+   * was never read emits the warning `ZKCOORD_TURN_IGNORED`.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
+    warnIfIgnored(this)
     // A report releases the lock itself, perhaps in the background.
     if (!this.#isReported) await this.guard?.[Symbol.asyncDispose]()
   }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 
 import { InvalidArgumentError, LockLostError, type Once } from 'zkcoord'
 
+import { run } from './process.js'
 import { scenario, TIMEOUT } from './support.js'
 
 const HOUR = 3_600_000
@@ -123,4 +124,20 @@ scenario('maxDelay skips an old time', async ({ client }) => {
   const own = await client()
   assert.equal(await own.once('/job', { schedule: '0 9 29 2 *', maxDelay: 1 }).run(() => 'ran'), null)
   assert.throws(() => own.once('/job', { maxDelay: 1 }), { message: /^maxDelay .*needs a schedule/ })
+})
+
+scenario('a skipped turn that is never examined warns once for each place', async ({ hosts }) => {
+  const code = `
+    for (const key of ['a', 'b']) {
+      const job = client.once('/job', { key })
+      await job.run(() => {})
+      await job.run(() => {})
+      const ignored = [await job.begin(), await job.begin()]
+      const examined = [await job.begin(), await job.begin()]
+      console.log(examined[0].guard, { ...examined[1] }.why)
+      for (const turn of [...ignored, ...examined]) await turn[Symbol.asyncDispose]()
+    }`
+  const { output, errors } = await run(hosts, code).ended
+  assert.equal(output, 'undefined done\n'.repeat(2))
+  assert.equal(errors.match(/ZKCOORD_TURN_IGNORED.*\n +at .*eval/g)?.length, 2, errors)
 })
