@@ -9,6 +9,9 @@ from typing import Any
 
 import pytest
 import zkcoord
+from conftest import TIMEOUT, Sandbox
+from documents import ROOT
+from kazoo.client import KazooClient
 from zkcoord import Client, aio
 
 
@@ -25,7 +28,6 @@ def test_a_lock_explains_that_its_guard_releases_it(client: Client) -> None:
     ("name", "advice"),
     [
         ("lock", r"mutex\(path\)"),
-        ("Lock", r"mutex\(path\)"),
         ("start", "nothing"),
         ("stop", r"close\(\)"),
         ("retry", "nothing: each call tries again"),
@@ -41,6 +43,37 @@ def test_a_client_names_its_method_for_that_of_another_library(
         getattr(client, name)
     with pytest.raises(AttributeError, match=r"'Client' object has no attribute 'other'$"):
         client.other  # type: ignore[attr-defined]  # noqa: B018
+
+
+def advice_for(client: Client, name: str) -> str:
+    with pytest.raises(AttributeError) as raised:
+        getattr(client, name)
+    return str(raised.value).partition(": use ")[2]
+
+
+@pytest.mark.parametrize(
+    ("name", "rival"), [("Lock", "Lock"), ("ReadLock", "WriteLock"), ("WriteLock", "ReadLock")]
+)
+def test_the_advised_lock_excludes_kazoo(sandbox: Sandbox, client: Client, name: str, rival: str) -> None:
+    kazoo = KazooClient(sandbox.hosts)
+    kazoo.start(TIMEOUT)
+    try:
+        with eval(f"client.{advice_for(client, name)}", {"client": client, "path": "/lock"}):
+            assert not getattr(kazoo, rival)("/lock").acquire(blocking=False)
+    finally:
+        kazoo.stop()
+        kazoo.close()
+
+
+@pytest.mark.parametrize(
+    "name", ["Counter", "Election", "Party", "Semaphore", "SetPartitioner", "NonBlockingLease"]
+)
+def test_advice_for_kazoo_agrees_with_the_manual(client: Client, name: str) -> None:
+    page = (ROOT / "docs/migration.md").read_text(encoding="utf-8")
+    ((call, remark),) = re.findall(rf"^\| `{name}`[^|]*\| `(.+?)`(.*)", page, re.MULTILINE)
+    advice = advice_for(client, name)
+    assert advice.startswith(call)
+    assert ("new path" in advice) == ("new path" in remark)
 
 
 def test_other_objects_name_their_methods_too(client: Client) -> None:
@@ -103,6 +136,7 @@ def test_a_class_names_the_method_that_makes_its_objects(client: Client, module:
         (lambda: module.Client(hosts="zk1:2181"), "Client is not to be called: use connect(hosts)"),
         (lambda: module.Mutex(client, "/lock"), "Mutex is not to be called: use client.mutex(path)"),
         (lambda: module.RwLock("/lock"), "RwLock is not to be called: use client.rw_lock(path)"),
+        (lambda: module.Election(client, "/e"), 'Election, use client.election(path, scheme="kazoo")'),
         (lambda: module.Guard(), "Guard is not to be called: use lock.acquire()"),
     ]
     for make, message in made:

@@ -11,26 +11,30 @@ from typing import TYPE_CHECKING, Any, NoReturn
 # Members of kazoo's client for which zkcoord has nothing.
 _NODE_CALLS = ("ensure_path", "transaction")
 _RECIPES = ("ChildrenWatch", "Queue", "LockingQueue", "Barrier", "DoubleBarrier")
+# Other hosts may still run kazoo, so each call shares kazoo's nodes or says that it does not (docs/migration.md).
+_NEW_PATH = "on a new path, because kazoo does not see it"
+_FOR_KAZOO_RECIPES = {
+    "Lock": 'mutex(path, scheme="kazoo")',
+    "ReadLock": 'rw_lock(path, scheme="kazoo").read',
+    "WriteLock": 'rw_lock(path, scheme="kazoo").write',
+    "Election": 'election(path, scheme="kazoo")',
+    "Counter": 'counter(path, format="text"), for integers only',
+    "Semaphore": f"semaphore(path, permits) {_NEW_PATH}",
+    "SetPartitioner": f"shards(path, count) {_NEW_PATH}",
+    "NonBlockingLease": f"mutex(path).try_acquire(), or once(path, every=...) for a job, {_NEW_PATH}",
+    **dict.fromkeys(("Party", "ShallowParty"), "group(path), whose members kazoo's Party does not see"),
+}
 # The members of kazoo's client, and of locks in general, that people look for.
 _ON_CLIENTS = {
     **dict.fromkeys(_NODE_CALLS + _RECIPES, "kazoo beside zkcoord, which is no general client"),
     **dict.fromkeys(("get", "exists"), "value(path).get()"),
     "set": "value(path).set(data)",
-    "create": "value(path).compare_and_set(None, data)",
+    "create": "value(path).compare_and_set(None, data), or kazoo for an ephemeral or sequential node",
     "delete": "value(path).delete()",
     "get_children": "value(path).children()",
     "DataWatch": "value(path).watch()",
-    "NonBlockingLease": "mutex(path).try_acquire(), or once(path, every=...) for a job",
-    "lock": "mutex(path)",
-    "Lock": "mutex(path)",
-    "ReadLock": "rw_lock(path).read",
-    "WriteLock": "rw_lock(path).write",
-    "Semaphore": "semaphore(path, permits)",
-    "Counter": "counter(path)",
-    "Election": "election(path)",
-    "Party": "group(path)",
-    "ShallowParty": "group(path)",
-    "SetPartitioner": "shards(path, count)",
+    "lock": 'mutex(path), with scheme="kazoo" if kazoo locks the same path',
+    **_FOR_KAZOO_RECIPES,
     "start": "nothing: connect() returns a client that is connected",
     "stop": "close()",
     "add_listener": "on_state(fn)",
@@ -44,7 +48,7 @@ _ON_LOCKS = {
     "lock": "acquire()",
     "is_acquired": "is_held of the guard that acquire() returns",
     "contenders": "inspect()",
-    "cancel": "a timeout, or client.election(path): resign() ends its run(fn), also while it waits",
+    "cancel": "a timeout, or client.election(path) with this lock's scheme: leave() ends its wait and its run(fn)",
 }
 _ON_ELECTIONS = {
     "contenders": "client.mutex(path).inspect(), which lists the leader first",
@@ -92,9 +96,10 @@ class ObjectAdvice:
         def __new__(cls, *made_from: object, **_: object) -> object:
             if not made_from or isinstance(made_from[0], str) or _is_client(made_from[0]):
                 maker = re.search("Made by ``(.+?)``", cls.__doc__ or "")
-                raise TypeError(
-                    f"{cls.__name__} is not to be called: use {maker[1] if maker else 'a client'}"
-                )
+                message = f"{cls.__name__} is not to be called: use {maker[1] if maker else 'a client'}"
+                if advice := _FOR_KAZOO_RECIPES.get(cls.__name__):
+                    message += f"; to replace kazoo's {cls.__name__}, use client.{advice}"
+                raise TypeError(message)
             return super().__new__(cls)
 
 
