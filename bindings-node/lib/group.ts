@@ -179,7 +179,7 @@ export class Membership {
    *
    * @example
    * ```ts
-   * await membership.leave()
+   * await membership.leave({ timeout: 5_000 })
    * ```
    */
   async leave(options?: CallOptions): Promise<void> {
