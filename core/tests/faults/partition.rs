@@ -161,13 +161,13 @@ fn assert_told_in_every_partition(has_leader: bool) {
 }
 
 #[test]
-#[ignore = "needs a quiet machine: a slow fsync ends the shortest leases before the partition"]
+#[ignore = "needs a quiet machine: under load, the shortest leases can end before the partition"]
 fn timed_long_holders_beside_the_leader_are_told_before_the_lock_is_granted_in_every_partition() {
     assert_told_in_every_partition(true);
 }
 
 #[test]
-#[ignore = "needs a quiet machine: a slow fsync ends the shortest leases before the partition"]
+#[ignore = "needs a quiet machine: under load, the shortest leases can end before the partition"]
 fn timed_long_holders_without_the_leader_are_told_before_the_lock_is_granted_in_every_partition() {
     assert_told_in_every_partition(false);
 }
