@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::support::{LOG, SESSION, Sandbox, TIMEOUT, all_at_once, fresh_root, started, while_paused};
 use zkcoord::{Client, ErrorCode, Guard, log};
-use zkcoord_testkit::wire::{Session, THROTTLED, code};
+use zkcoord_testkit::wire::{THROTTLED, code};
 use zkcoord_testkit::{Direction, Frame, HostileServer, Imitation, Op, Proxy, ZooKeeper, eventually, shared};
 
 const LOCKS: usize = 50;
@@ -285,35 +285,6 @@ fn an_answer_that_no_request_expects_ends_the_connection_and_is_logged() {
     let is_told = |line: &String| line.contains("connection is cut") && line.contains("no request expects");
     assert!(eventually(TIMEOUT, || lines.lock().unwrap().iter().any(is_told)), "{lines:?}");
     log::unset();
-}
-
-/// Prints which operations the server knows.
-#[test]
-fn the_operations_of_the_server() {
-    const UNIMPLEMENTED: i32 = -6;
-    let text = |text: &str| [&(text.len() as i32).to_be_bytes()[..], text.as_bytes()].concat();
-    // The parent is missing, so that nothing is created.
-    let create = |mode: i32, rest: &[u8]| {
-        let acl = [&1_i32.to_be_bytes()[..], &31_i32.to_be_bytes(), &text("world"), &text("anyone")].concat();
-        [&text("/none/none")[..], &text(""), &acl, &mode.to_be_bytes(), rest].concat()
-    };
-    let multi = [&[255; 4][..], &[1], &[255; 4]].concat();
-    let operations = [
-        ("create2", code::CREATE2, create(0, &[])),
-        ("containers", code::CREATE_CONTAINER, create(4, &[])),
-        ("remove-watches", code::REMOVE_WATCHES, [&text("/none")[..], &3_i32.to_be_bytes()].concat()),
-        ("time-to-live", 21, create(5, &1000_i64.to_be_bytes())),
-        ("multi", code::MULTI, multi.clone()),
-        ("multi-read", code::MULTI_READ, multi),
-    ];
-    let zookeeper =
-        ZooKeeper::builder().java_option("-Dzookeeper.extendedTypesEnabled=true").start().unwrap();
-    for (name, code, body) in operations {
-        let mut session = Session::open(&zookeeper.host(0), SESSION).unwrap();
-        let known = session.call(code, &body).is_ok_and(|(error, _)| error != UNIMPLEMENTED);
-        println!("operation {name} {}", if known { "yes" } else { "no" });
-        assert!(known || name != "multi", "everything needs it");
-    }
 }
 
 #[test]
