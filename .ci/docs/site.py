@@ -29,6 +29,18 @@ API_PAGE = """# API references
 - [C++](c/namespacezkcoord.html)
 - [Members that differ between the languages](parity.md)
 """
+# Pages that the index does not list are folded into the first group whose pattern matches: its part, title and pattern.
+GROUPS = (
+    ("Examples", "A web service", r"examples/tutorial/.*"),
+    ("Examples", "Python examples", r"examples/.*\.py"),
+    ("Examples", "Node examples", r"examples/.*\.mjs"),
+    ("Examples", "Rust examples", r"examples/.*\.rs"),
+    ("Examples", "C and C++ examples", r"examples/.*\.(c|cpp)"),
+    ("Project", "About the project", r"[A-Z]+(\.md)?"),
+    ("Project", "Tests and benchmarks", r"(benches|tests|core/tests)/.*\.md"),
+    ("Project", "Packages", r".*\.md"),
+    ("Project", "Source files", r".*"),
+)
 # The languages of code blocks, by the ends of file names.
 LANGUAGES = {".h": "c", ".hpp": "cpp", ".mjs": "js", ".py": "python", ".rs": "rust", ".sh": "sh"}
 IMAGES = (".svg", ".png")
@@ -93,30 +105,30 @@ def reachable() -> list[str]:
 
 def title(path: str) -> str:
     """Returns the heading of a document, or the path of another file."""
-    return read(path).headings[0].text if path.endswith(".md") else path
+    return read(path).headings[0].text if path.endswith(".md") else path.removeprefix("examples/")
 
 
-def is_source(path: str) -> bool:
-    """Returns whether a page shows a folder or a source, and not a document."""
-    return not path.endswith((".md", "LICENSE"))
-
-
-def chapters(pages: list[str]) -> dict[str, list[str]]:
-    """Returns the pages of each part of the site, in the order of the index. The last part has the others."""
-    parts: dict[str, list[str]] = {}
+def chapters(pages: list[str]) -> dict[str, dict[str, list[str]]]:
+    """Returns the pages of each part of the site by their group, which is empty for those that the index lists."""
+    parts: dict[str, dict[str, list[str]]] = {}
     left = [path for path in pages if path not in (README, TRANSLATION, INDEX) and not path.endswith(IMAGES)]
     index = read(INDEX)
     for number, target, _ in index.links:
         above = [heading.text for heading in index.headings[1:] if heading.line <= number]
         path = resolve(INDEX, target)
         if above and path in left and path.endswith(".md"):
-            parts.setdefault(above[-1], []).append(path)
+            parts.setdefault(above[-1], {}).setdefault("", []).append(path)
             left.remove(path)
-    # Folders last, then the sources, which the summary puts below them.
-    documents = [path for path in left if not is_source(path)]
-    sources = sorted(filter(is_source, left), key=lambda path: ((ROOT / path).is_file(), path))
-    parts["Project"] = documents + sources
+    for part, group, pattern in GROUPS:
+        members = sorted(path for path in left if re.fullmatch(pattern, path))
+        parts.setdefault(part, {})[group] = members
+        left = [path for path in left if path not in members]
     return parts
+
+
+def items(paths: list[str]) -> list[str]:
+    """Returns a Markdown list of links, for a page at the root of the site."""
+    return [f"- [{title(path)}]({page_of(path)})" for path in paths]
 
 
 def make(source: Path) -> None:
@@ -139,13 +151,16 @@ def make(source: Path) -> None:
         f"[zkcoord]({page_of(README)})",
         f"[中文]({TRANSLATION})",
         f"[All pages]({page_of(INDEX)})",
+        "",
+        f"- [API references]({API})",
+        f"  - [Members that differ]({PARITY})",
     ]
-    for part, paths in chapters(pages).items():
-        summary += ["", f"# {part}", ""]
-        for path in paths:
-            below = is_source(path) and (ROOT / path).is_file()
-            summary.append(f"{'  ' * below}- [{title(path)}]({page_of(path)})")
-    summary += ["", "# API", "", f"- [API references]({API})", f"- [Members that differ]({PARITY})"]
+    for part, groups in chapters(pages).items():
+        summary += ["", f"# {part}", "", *items(groups.pop("", []))]
+        for group, paths in groups.items():
+            contents = re.sub(r"\W+", "-", group.lower()) + ".md"
+            (source / contents).write_text("\n".join([f"# {group}", "", *items(paths)]) + "\n")
+            summary += [f"- [{group}]({contents})", *(f"  {item}" for item in items(paths))]
     (source / "SUMMARY.md").write_text("\n".join(summary) + "\n")
 
 
@@ -201,8 +216,8 @@ def write_llms_txt(book: Path) -> None:
     pages = reachable()
     lead = (ROOT / README).read_text().split("\n\n")[1].split(" [")[0].replace("\n", " ")
     text = ["# zkcoord", "", f"> {lead}", "", f"- [README]({page_of(README)})"]
-    for part, paths in chapters(pages).items():
-        text += ["", f"## {part}", "", *(f"- [{title(path)}]({page_of(path)})" for path in paths)]
+    for part, groups in chapters(pages).items():
+        text += ["", f"## {part}", "", *(item for paths in groups.values() for item in items(paths))]
     (book / "llms.txt").write_text("\n".join(text) + "\n")
     for path in pages:
         if not path.endswith(IMAGES):
