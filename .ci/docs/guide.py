@@ -135,7 +135,7 @@ class Suite:
 SUITES = (
     Suite(
         ("python", "crontab", "ini", "yaml", "sh"),
-        (".ci/suites/python.sh test tests/test_readme.py tests/test_docs.py tests/test_frameworks.py",),
+        (".ci/suites/python.sh test tests/test_{readme,docs,frameworks,migration}.py",),
         lambda: [ROOT / ".build/logs/documents.txt"],
     ),
     Suite(

@@ -11,7 +11,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 package=bindings-python
 report=$logs/python${1:+-$1}.xml
-documents=("$package"/tests/test_{readme,docs,frameworks}.py)
+documents=("$package"/tests/test_{readme,docs,frameworks,migration}.py)
 
 run_tests() { count_report "$report" pytest --quiet --junit-xml "$report" "$@"; }
 

@@ -6,6 +6,7 @@ import { blocks, example, find, prints, run, write } from './page.js'
 import { eventually, scenario, unix } from './support.js'
 
 const page = ['node', 'election'].flatMap((name) => blocks(name))
+const consumer = page.find((block) => block.includes('requeue'))!
 
 scenario('the program with a lock', async ({ hosts, client }) => {
   const file = write('lock.mjs', find(page, 'AcquireTimeoutError').replace('localhost:2181', hosts))
@@ -99,8 +100,22 @@ scenario('the worker of shards', async ({ hosts }) => {
   assert.deepEqual(await run(write('shards.mjs', code), hosts).ended, prints('left\n'))
 })
 
+scenario('the consumer puts a waiting message back before it exits', async ({ hosts, client }) => {
+  const guard = await (await client()).mutex('/locks/stock').acquire()
+  const code = `
+    import { setTimeout as sleep } from 'node:timers/promises'
+    import { connect } from 'zkcoord'
+    const client = await connect(process.env.ZKCOORD_HOSTS)
+    const requeue = () => sleep(200).then(() => console.log('requeued'))
+    const queue = { subscribe(deliver) { deliver({ requeue }); return { stop() {} } } }
+    ${consumer}
+    process.emit('SIGTERM')`
+  assert.deepEqual(await run(write('consumer.mjs', code), hosts).ended, prints('requeued\n'))
+  guard.check()
+})
+
 scenario('the snippets between the programs', async ({ hosts }) => {
-  const snippets = page.filter((block) => !block.startsWith('import '))
+  const snippets = page.filter((block) => !block.startsWith('import ') && block !== consumer)
   assert(snippets.length >= 4)
   const prologue = `
     import { connect } from 'zkcoord'

@@ -1,4 +1,4 @@
-// Runs the Node service of docs/tutorial.md, and its own tests.
+// Runs the program of docs/tutorial.md, and the service of examples/tutorial with its own tests.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -6,13 +6,25 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 
-import { run, write } from './page.js'
+import { blocks, run, write } from './page.js'
 import { eventually, scenario, TIMEOUT } from './support.js'
 
-// The copies find their imports, and .ci/docs/guide.py finds the page's excerpts in them.
+// The copies find their imports.
 const [main, tests] = ['main.mjs', 'shop.test.mjs', 'shop.mjs'].map((name) =>
   write(name, readFileSync(new URL(`../../examples/tutorial/${name}`, import.meta.url), 'utf8')),
 )
+
+scenario('the tutorial prints what it shows', async ({ hosts }) => {
+  const file = write('tutorial.mjs', blocks('tutorial').join('').replace('localhost:2181', hosts))
+  const [counted, locked, , reported] = blocks('tutorial', 'text')
+  const shown = [counted, locked, reported].join('').replaceAll(/token \d+/g, 'token \\d+')
+  for (const terminal of 'AB') {
+    const lines = shown.match(new RegExp(`(?<=${terminal}: ).*\n`, 'g'))!
+    const { code, output } = await run(file, hosts).ended
+    assert.equal(code, 0)
+    assert.match(output, new RegExp(`^${lines.join('')}$`))
+  }
+})
 
 test('the tests of the tutorial pass', () => {
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined }

@@ -5,9 +5,9 @@ import asyncio
 import inspect
 import os
 import re
+import signal
 import subprocess
 import sys
-import threading
 from pathlib import Path
 from types import CodeType
 from typing import Any
@@ -29,7 +29,7 @@ SERVED_JOB = blocks("once")[0]
 PAGES = [
     page.stem
     for page in sorted((ROOT / "docs").glob("*.md"))
-    if page.stem not in ("frameworks", "tls-and-acls", "tutorial")
+    if page.stem not in ("frameworks", "migration", "shutdown", "tls-and-acls", "tutorial")
 ]
 SNIPPETS = [
     pytest.param(block, id=f"{page}: {block.strip().splitlines()[0]}")
@@ -85,6 +85,21 @@ def test_the_served_job_finishes_after_sigterm(sandbox: Sandbox, client: Client)
     assert client.once("/jobs/invoices").status().last_success
 
 
+@pytest.mark.unix("signals")
+def test_the_leader_stops_at_sigterm(sandbox: Sandbox) -> None:
+    lead = "def lead(guard):\n    os.kill(os.getpid(), signal.SIGTERM)\n    print(guard.lost.wait())\n"
+    (service,) = blocks("shutdown")
+    running = sandbox.run_python(lead + noted(service))
+    assert running.communicate(timeout=TIMEOUT) == ("True\n", "")
+    assert running.returncode == 0
+
+
+def test_an_uninterrupted_step_returns_its_result() -> None:
+    names: dict[str, Any] = {}
+    exec(next(block for block in blocks("python") if "def uninterrupted" in block), names)
+    assert asyncio.run(names["uninterrupted"](asyncio.sleep(0, "result"))) == "result"
+
+
 def test_workers_process_each_order_once(
     sandbox: Sandbox, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -101,7 +116,6 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
         "client": client,
         "asyncio": asyncio,
         "hosts": sandbox.hosts,
-        "old_lock": threading.Lock(),
         "process_orders": lambda shard, fence: names["shards"].leave(),
         "query": lambda key: None,
         "pytest": pytest,
@@ -143,9 +157,32 @@ def test_the_commands_run(sandbox: Sandbox, page: str, tmp_path: Path) -> None:
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
-def test_the_tutorial_quotes_a_service_whose_tests_pass() -> None:
+def _assert_prints(running: "subprocess.Popen[str]", terminal: str, shown: str) -> None:
+    """Checks that a program prints what the tutorial shows for its terminal, apart from the tokens."""
+    lines = "".join(re.findall(rf"{terminal}: (.*\n)", shown))
+    printed = "".join(running.communicate(timeout=TIMEOUT))
+    assert re.fullmatch(re.sub(r"token \d+", r"token \\d+", lines), printed), printed
+
+
+def test_the_tutorial_prints_what_it_shows(sandbox: Sandbox) -> None:
+    counted, locked, _, reported = blocks("tutorial", "text")
+    for terminal in "AB":
+        _assert_prints(_run(sandbox, "".join(blocks("tutorial"))), terminal, counted + locked + reported)
+
+
+@pytest.mark.unix("signals")
+def test_the_suspended_program_of_the_tutorial_loses_its_lock(sandbox: Sandbox) -> None:
+    counted, _, lost, _ = blocks("tutorial", "text")
+    program = "".join(blocks("tutorial")[:2])
+    suspend = "import signal; signal.raise_signal(signal.SIGSTOP)"
+    first = _run(sandbox, program.replace("time.sleep(5)", suspend))
+    os.waitpid(first.pid, os.WUNTRACED)
+    _assert_prints(_run(sandbox, program), "B", counted + lost)
+    first.send_signal(signal.SIGCONT)
+    _assert_prints(first, "A", counted + lost)
+
+
+def test_the_tests_of_the_web_shop_pass() -> None:
     folder = ROOT / "examples/tutorial"
-    code = noted("".join(file.read_text() for file in folder.glob("*.py")))
-    assert [block for block in blocks("tutorial") if block not in code] == []
     ran = subprocess.run([sys.executable, "-m", "pytest", folder], capture_output=True, text=True)
     assert ran.returncode == 0, ran.stdout + ran.stderr

@@ -1,4 +1,4 @@
-// The service of docs/tutorial.md. Run it with `node main.mjs`.
+// A payment service; see README.md. Run it with `node main.mjs`.
 
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'

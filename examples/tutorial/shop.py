@@ -1,4 +1,4 @@
-"""The service of docs/tutorial.md. Run it with `uvicorn --factory shop:main`."""
+"""A payment service; see README.md. Run it with `uvicorn --factory shop:main`."""
 
 import logging
 import os
