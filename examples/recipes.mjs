@@ -30,7 +30,7 @@ console.log(decision.allowed ? 'allowed' : `retry in ${decision.retryAfter} ms`)
 const group = client.group('/examples/workers')
 const membership = await group.join('web-1', '10.0.0.7:8080')
 for (const member of await group.members()) console.log(`${member.name} is alive`)
-await membership.leave()
+await membership.leave({ timeout: 5_000 }) // without a timeout, it would wait out an outage
 
 // A value, whose data is a Buffer. Counters and groups have the same watch().
 const primary = client.value('/examples/primary')
