@@ -13,6 +13,7 @@ use zkcoord_world::{self as world, Host};
 use crate::outages;
 use crate::plan::Plan;
 use crate::random::{chance, up_to};
+use crate::stored::Period;
 use crate::workloads::span::Span;
 
 /// One task of a program.
@@ -29,6 +30,8 @@ pub struct Caller {
     pub connected: Span,
     /// The time after which a call may give up, whatever its caller's timeout.
     pub own_timeout: Option<Millis>,
+    /// The path of a guarded set, which is indeterminate if its directory is deleted before it gets the marker.
+    pub marks: Option<String>,
     /// Set when the program's service is to end. The service holds a receiver until it has.
     pub service: Arc<watch::Sender<bool>>,
 }
@@ -160,9 +163,13 @@ impl Caller {
                 );
             }
             ErrorCode::Indeterminate => {
+                let has_vanished =
+                    self.marks.iter().flat_map(|path| Period::since(self, 0).nodes(path)).any(|node| {
+                        node.contents[0].is_empty() && node.modified.time >= started && node.deleted.is_some()
+                    });
                 check!(
                     ResponseWasMissed,
-                    is_due || self.is_closing() || self.host.has_disconnected_since(started),
+                    is_due || has_vanished || self.is_closing() || self.host.has_disconnected_since(started),
                     "{what}"
                 );
             }

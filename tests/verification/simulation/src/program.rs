@@ -40,6 +40,7 @@ pub async fn connect(plan: &Plan, grace: Millis) -> Caller {
                     closed: Arc::default(),
                     connected: Span::since(began),
                     own_timeout: None,
+                    marks: None,
                     service: Arc::default(),
                 };
             }

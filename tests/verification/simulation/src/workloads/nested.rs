@@ -116,6 +116,7 @@ impl Nested {
                 } else if chance(0.5) {
                     self.write(caller, "guarded create", path, guard.create(path, "paid")).await
                 } else {
+                    let caller = &Caller { marks: Some(path.to_owned()), ..caller.clone() };
                     let data = world::order().to_string().into_bytes();
                     self.unmarked.lock().insert(data.clone());
                     self.write(caller, "guarded set", path, guard.set_data(path, data.clone(), None)).await?;

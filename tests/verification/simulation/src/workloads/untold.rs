@@ -15,6 +15,7 @@ use zkcoord_ensemble::{Millis, SessionId};
 use zkcoord_world as world;
 
 use super::Workload;
+use super::groups::LATE_JOINS;
 use super::span::{millis, value};
 use crate::caller::{Caller, Patience};
 use crate::random::{chance, one_of};
@@ -224,6 +225,11 @@ impl Workload for Untold {
             }
         }
         .boxed()
+    }
+
+    /// A worker whose join had no response watches for its late node.
+    fn settling_time(&self) -> Millis {
+        LATE_JOINS
     }
 
     fn finish<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, ()> {
