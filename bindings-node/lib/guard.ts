@@ -240,7 +240,7 @@ export class Guard {
   }
 
   /**
-   * Releases the lock and waits until the server has confirmed that. Can be called again. If the lock is lost, there is
+   * Releases the lock and waits until the server has confirmed that. Can be called again. If a loss was seen, there is
    * nothing to wait for: its node is deleted in the background.
    *
    * @param options - `timeout` in milliseconds, and `signal`: they end the wait only. The lock is still released, in the

@@ -2,6 +2,7 @@
 
 import signal
 import threading
+import time
 from functools import partial
 
 import pytest
@@ -26,12 +27,12 @@ def holder(server):
 
 def restart(server, client, meanwhile=lambda: None):
     """Ends the lease of a client, but not its session."""
-    session, witness = client.session_id, client.mutex("/witness").acquire()
+    session = client.session_id
     server.kill(0)
-    assert witness.lost.wait(TIMEOUT)
+    time.sleep(client.session_timeout * 0.7)
     meanwhile()
     server.start_node(0)
-    client.mutex("/witness").acquire(timeout=2 * TIMEOUT).release()
+    client.value("/none").get(timeout=2 * TIMEOUT)
     assert client.session_id == session
 
 
@@ -99,14 +100,9 @@ def test_a_job_counts_unless_it_has_seen_a_loss(server, holder):
         with holder.once("/looks", key="a").begin(timeout=TIMEOUT) as turn:
             looks(turn.guard)
 
-    def looks_at_a_nested_lock():
-        with holder.mutex("/inner") as guard:
-            looks(guard)
-
     jobs = {
         "/after": lambda: wait(is_back),
         "/during": lambda: wait(is_down),
-        "/nested": looks_at_a_nested_lock,
     }
     runs = [Background(lambda it=it: holder.once(it, key="a").run(jobs[it], timeout=TIMEOUT)) for it in jobs]
     runs.append(Background(looks_at_its_turn))
@@ -115,10 +111,25 @@ def test_a_job_counts_unless_it_has_seen_a_loss(server, holder):
     is_back.set()
 
     runs[0].finish()
-    for run in runs[2:]:
-        pytest.raises(zkcoord.LockLost, run.finish)
+    pytest.raises(zkcoord.LockLost, runs[2].finish)
     repeated = [it for it in ["/looks", *jobs] if holder.once(it, key="a").run(lambda: True, timeout=TIMEOUT)]
-    assert repeated == ["/looks", "/nested"]
+    assert repeated == ["/looks"]
+
+
+@pytest.mark.parametrize("watched", ["mutex", "leader"])
+def test_a_job_that_stops_at_the_loss_of_another_guard_does_not_count(server, holder, watched):
+    once, election = holder.once("/job", key="a"), holder.election("/leader")
+
+    def under(guard):
+        with pytest.raises(zkcoord.LockLost):
+            once.run(lambda: restart(server, holder) or guard.is_held, timeout=TIMEOUT)
+        election.leave()
+
+    if watched == "leader":
+        election.run(under)
+    else:
+        under(holder.mutex("/mutex").acquire())
+    assert once.run(lambda: "again", timeout=TIMEOUT) == "again"
 
 
 @pytest.mark.unix("SIGSTOP")

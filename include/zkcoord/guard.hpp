@@ -142,8 +142,8 @@ public:
     }
 
     /**
-     * Releases the lock and waits until the server has confirmed it. May be called again. Returns at once if the lock is
-     * lost: its node is deleted in the background. Throws Status::timeout if the server does not confirm it in time; the
+     * Releases the lock and waits until the server has confirmed it. May be called again. Returns at once if a loss was
+     * seen: its node is deleted in the background. Throws Status::timeout if the server does not confirm it in time; the
      * release then goes on in the background. Never throws Status::lock_lost.
      */
     void release(Timeout timeout = {}) { call(zkcoord_guard_release, timeout); }

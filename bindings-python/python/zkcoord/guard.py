@@ -128,7 +128,7 @@ class Guard(GuardOperations):
     def release(self, timeout: float | timedelta | None = None) -> None:
         """Releases the lock and waits until the servers confirm it. May be called again.
 
-        Returns at once if the lock is lost: its node is deleted in the background. Likewise, it stops waiting when
+        Returns at once if a loss was seen: its node is deleted in the background. Likewise, it stops waiting when
         the lease ends.
 
         Args:

@@ -312,6 +312,7 @@ impl Call {
     /// Does steps 3 and 4.
     async fn decide(&mut self, guard: Guard) -> Result<Turn> {
         guard.set_in_use(false);
+        guard.hold()?.held_node().set_independent(true);
         let stored = self.nodes.stored_for_holder().await?;
         let mut node = RecordNode::new(self.nodes.clone(), &guard, &stored)?;
         let mut last = stored.record;

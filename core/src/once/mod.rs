@@ -49,7 +49,7 @@ use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
 use crate::util::debug::debug_fields;
 use crate::work::Loops;
-use crate::work::running::ClosedDelay;
+use crate::work::running::{ClosedDelay, Running};
 
 use begin::Call;
 use expression::Expression;
@@ -199,6 +199,7 @@ impl Once {
             let (runtime, counted) = (nodes.context.runtime().clone(), self.counted);
             // The span of the mutex is then a child of the caller's.
             let span = tracing::Span::current();
+            nodes.context.shared::<Running>().nest_job();
             let delay = ClosedDelay::new(&nodes.context);
             let turn = move |deadline| {
                 let limit = nodes.context.bounded(deadline);

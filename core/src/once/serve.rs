@@ -92,6 +92,7 @@ impl Once {
         {
             return Err(closed);
         }
+        nodes.context.shared::<Running>().nest_job();
         let job = self.clone();
         Ok(self.loops.get()?.start(&nodes.context, Recipe::Job, OnError::Retry, |dispatcher| {
             async move { dispatcher.run(job.keep_schedule(&dispatcher)).await }.in_current_span()

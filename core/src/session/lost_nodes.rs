@@ -20,6 +20,7 @@ use tokio::sync::{Notify, oneshot};
 use super::{Connection, Fault, Session, Tenant};
 use crate::path::{ZnodePath, directory_of};
 use crate::runtime::Runtime;
+use crate::util::time::Instant;
 
 /// Counts the handlers of one node's loss. Each counts from its registration, so that no loss can come in between, until it has
 /// returned or will not be called any more.
@@ -53,16 +54,19 @@ impl LossHandlers {
 
 /// The nodes of lost locks that may still exist, by their paths. The end of a lease adds all that the client holds at once.
 #[derive(Debug, Default)]
-pub(crate) struct LostNodes(Mutex<BTreeMap<Arc<str>, Arc<dyn Tenant>>>);
+pub(crate) struct LostNodes {
+    nodes: Mutex<BTreeMap<Arc<str>, Arc<dyn Tenant>>>,
+    last_interruption: Mutex<Option<Instant>>,
+}
 
 impl LostNodes {
     pub(super) fn tenants(&self) -> Vec<Arc<dyn Tenant>> {
-        self.0.lock().values().cloned().collect()
+        self.nodes.lock().values().cloned().collect()
     }
 
     /// Returns those in this directory whose handlers have returned.
     fn deletable_in(&self, directory: &ZnodePath) -> Vec<Arc<str>> {
-        let lost = self.0.lock();
+        let lost = self.nodes.lock();
         if lost.is_empty() {
             return Vec::new();
         }
@@ -81,6 +85,15 @@ impl LostNodes {
 }
 
 impl Session {
+    /// Notes that the program has learned of a loss that may make its running jobs return early.
+    pub(crate) fn note_interruption(&self) {
+        *self.lost_nodes.last_interruption.lock() = Some(Instant::now());
+    }
+
+    pub(crate) fn is_interrupted_since(&self, time: Instant) -> bool {
+        *self.lost_nodes.last_interruption.lock() >= Some(time)
+    }
+
     /// Deletes the nodes of locks that this session has lost in a directory, as far as they may go and still exist (step 3). The
     /// deletes go out ahead of all that is requested after this call, whether the caller waits for the answers or not.
     pub(crate) fn delete_lost_in(
@@ -100,14 +113,14 @@ impl Session {
     ) {
         // Not on the current runtime, because losses are reported on threads of callers too.
         let Some(runtime) = Runtime::get().ok().filter(|_| !self.is_gone()) else { return };
-        self.lost_nodes.0.lock().insert(lost.node().clone(), lost.clone());
+        self.lost_nodes.nodes.lock().insert(lost.node().clone(), lost.clone());
         runtime.spawn(async move {
             let (session, node) = (lost.session(), &**lost.node());
             deletable.await;
             if let Err(fault) = session.delete(lost.node().clone()).await {
                 tracing::warn!(node, ?fault, "could not delete the node of a lost lock");
             }
-            session.lost_nodes.0.lock().remove(node);
+            session.lost_nodes.nodes.lock().remove(node);
         });
     }
 }

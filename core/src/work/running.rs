@@ -48,8 +48,6 @@ pub(crate) struct Running {
     is_exiting: AtomicBool,
     /// The plain locks that step 2 has told. `None` until two thirds of the grace period have passed.
     interrupted: Mutex<Option<Vec<Arc<HeldNode>>>>,
-    /// The owner and the node of all work that is running, even if a close would no longer wait for it.
-    work: Mutex<BTreeMap<u64, (u64, Arc<HeldNode>)>>,
 }
 
 /// What runs under a lock.
@@ -115,7 +113,6 @@ impl Function {
                 // A plain lock may be held for microseconds, so it gets its task only in a drain.
                 if !function.is_plain() {
                     function.watch(context, key);
-                    running.work.lock().insert(key, (function.owner, function.node().clone()));
                 }
             }
         });
@@ -185,10 +182,7 @@ impl Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        match self.running.remove(self.key).filter(Function::is_plain) {
-            Some(nested) => self.running.pass_loss_to_callers(&nested),
-            None => drop(self.running.work.lock().remove(&self.key)),
-        }
+        self.running.remove(self.key);
     }
 }
 
@@ -294,21 +288,18 @@ impl Running {
             node.resign();
             node.note_heeded();
         }
-        if key.is_none() && self.check_open().is_err() {
+        if key.is_none() && node.has_lease_ended() && self.check_open().is_err() {
             // The drain did not know of the job, so it has spared none of its locks.
-            node.note_interrupted();
+            node.note_heeded();
         }
         drop(key.map(|key| self.remove(key)));
     }
 
-    /// A job that has seen the lease of a nested lock end may return early, without ever looking at its own guard.
-    fn pass_loss_to_callers(&self, nested: &Function) {
-        if nested.node().is_heeded() && nested.node().has_lease_ended() {
-            let work = self.work.lock();
-            work.values()
-                .filter(|(owner, _)| nested.callers.contains(owner))
-                .for_each(|(_, node)| node.note_interrupted());
-        }
+    /// Notes that a job starts within the calling code, whose guards it may watch instead of its own.
+    pub(crate) fn nest_job(&self) {
+        let (callers, entries) = (current_owners(), self.entries.borrow());
+        let enclosing = entries.values().flatten().filter(|it| callers.contains(&it.owner));
+        enclosing.for_each(|function| function.node().set_independent(false));
     }
 
     pub(crate) fn is_idle(&self) -> bool {

@@ -242,7 +242,7 @@ exported! {
 
 exported! {
     /// Releases the lock, and blocks until the server has confirmed it. May be called more than once. Returns at once if
-    /// the lock is lost: its node is deleted in the background. The guard must still be freed.
+    /// the guard has reported a loss: its node is deleted in the background. The guard must still be freed.
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the release continues in the
     /// background. Never fails with ZKCOORD_STATUS_LOCK_LOST.

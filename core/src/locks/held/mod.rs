@@ -260,6 +260,10 @@ impl HeldNode {
 
     /// Does step 3 for a node that was lost.
     fn report_loss(self: &Arc<HeldNode>, loss: Loss, may_exist: bool) {
+        if self.is_heeded() {
+            // Before a listener can stop a job.
+            self.note_heeded();
+        }
         if may_exist {
             self.session.delete_lost(self.clone(), self.clone().deletable());
         } else {

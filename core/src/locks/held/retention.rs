@@ -7,7 +7,8 @@
 //!    (`grace.rs`). The guard is lost all the same.
 //! 3. Whatever would have ended the hold without an outage ends the retention too: `max_hold`, a resignation, or the end of the node or
 //!    its session. So does an owner that asks for its lock again, because it would wait for itself.
-//! 4. A job that has finished undisturbed retains its node until it is recorded.
+//! 4. A job that has finished undisturbed retains its node until it is recorded. It may have returned early if the program has heeded
+//!    the loss of any lock that it can depend on: a plain lock of any thread, or that of the work in which it is nested.
 //! 5. If the last hold ends unheeded and the node really was gone, a warning is printed, once for each process.
 
 use std::sync::Arc;
@@ -29,15 +30,20 @@ pub(super) struct Retention {
     is_in_use: AtomicBool,
     /// The retained node has been or is being deleted under its holder.
     is_forfeited: AtomicBool,
-    /// The job may have returned early because of another lock's loss.
-    is_interrupted: AtomicBool,
+    /// It belongs to a loop or a job in which no job is nested.
+    is_independent: AtomicBool,
     is_recording: AtomicBool,
 }
 
 impl HeldNode {
     /// Notes that the program has seen the loss. Code that returns afterwards may have stopped early.
     pub(crate) fn note_heeded(&self) {
-        self.set(&self.retention.is_seen);
+        if !self.retention.is_seen.load(SeqCst) {
+            if self.has_lease_ended() && !self.retention.is_independent.load(SeqCst) {
+                self.session.note_interruption();
+            }
+            self.set(&self.retention.is_seen);
+        }
     }
 
     pub(crate) fn begin_listening(&self) {
@@ -96,9 +102,8 @@ impl HeldNode {
         }
     }
 
-    /// Keeps a job from being recorded after the end of its lease.
-    pub(crate) fn note_interrupted(&self) {
-        self.retention.is_interrupted.store(true, SeqCst);
+    pub(crate) fn set_independent(&self, is_independent: bool) {
+        self.retention.is_independent.store(is_independent, SeqCst);
     }
 
     /// Returns a hold for step 4, unless the job may have returned early because it was told to stop.
@@ -107,7 +112,7 @@ impl HeldNode {
         let hold = self.join().or_else(|| {
             let may_exist = self.has_lease_ended() && !self.is_overdue();
             let may_count =
-                self.is_handing_over() || may_exist && !self.retention.is_interrupted.load(SeqCst);
+                self.is_handing_over() || may_exist && !self.session.is_interrupted_since(self.since);
             let hold = (may_count && !self.is_heeded()).then(|| self.add_hold(&mut self.holds.lock()));
             hold.inspect(|hold| hold.keep_after_loss())
         })?;
