@@ -6,9 +6,8 @@ import time
 from functools import partial
 
 import pytest
-from conftest import SHORT_SESSION_TIMEOUT, TIMEOUT, Background, eventually
-
 import zkcoord
+from conftest import SHORT_SESSION_TIMEOUT, TIMEOUT, Background, eventually
 
 pytestmark = pytest.mark.slow
 
@@ -41,13 +40,14 @@ def is_taken(client, path):
 
 
 def test_a_node_stays_until_the_program_sees_the_loss_or_moves_on(server, holder):
-    def refused(call):
-        return lambda guard: pytest.raises(zkcoord.LockLost, call, guard)
+    def refused(call, *arguments):
+        with pytest.raises(zkcoord.LockLost):
+            call(*arguments)
 
     ends = {
         "/is_held": lambda guard: guard.is_held,
-        "/check": refused(lambda guard: guard.check()),
-        "/write": refused(lambda guard: guard.create("/data", b"")),
+        "/check": lambda guard: refused(guard.check),
+        "/write": lambda guard: refused(guard.create, "/data", b""),
         "/lease": lambda guard: guard.lease_remaining,
         "/lost": lambda guard: guard.lost.is_set(),
         "/on_lost": lambda guard: guard.on_lost(lambda: None),
@@ -111,7 +111,8 @@ def test_a_job_counts_unless_it_has_seen_a_loss(server, holder):
     is_back.set()
 
     runs[0].finish()
-    pytest.raises(zkcoord.LockLost, runs[2].finish)
+    with pytest.raises(zkcoord.LockLost):
+        runs[2].finish()
     repeated = [it for it in ["/looks", *jobs] if holder.once(it, key="a").run(lambda: True, timeout=TIMEOUT)]
     assert repeated == ["/looks"]
 
