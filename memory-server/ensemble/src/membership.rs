@@ -59,6 +59,11 @@ impl Ensemble {
         self.look_for_leaders();
     }
 
+    /// Adds a delay to the logging of each write, for a time.
+    pub fn delay_log(&mut self, delay: Millis, time: Millis) {
+        (self.config.log_delay, self.config.backlog_end) = (delay, self.now + time);
+    }
+
     /// Kills all servers, and replaces their data. The epoch keeps growing, so the last zxid does not reveal that.
     pub fn restore(&mut self, backup: &Tree) {
         (0..self.peers.len()).for_each(|at| self.inject(at, Fault::Kill));

@@ -44,6 +44,7 @@ usage: zkcoord-simulation [--workload NAME] OPTIONS
         --twice                runs each twice, and compares the histories
         --until-violation      stops at the first
     --costs                    prints costs.md
+    --outages                  prints its table of outages
     --reconnects N             prints its table of reconnects for N clients";
 
 fn main() -> ExitCode {
@@ -61,6 +62,9 @@ fn main() -> ExitCode {
 fn simulate(mut arguments: pico_args::Arguments) -> Result<bool, Box<dyn Error>> {
     if arguments.contains("--costs") {
         costs::print();
+        return Ok(true);
+    } else if arguments.contains("--outages") {
+        costs::recoveries::print();
         return Ok(true);
     } else if let Some(clients) = arguments.opt_value_from_str("--reconnects")? {
         costs::reconnects::print(clients);

@@ -3,12 +3,16 @@
 //! | file | content |
 //! | --- | --- |
 //! | `calls.rs` | the requests, round trips and bytes of ordinary calls |
+//! | `contention.rs` | clients that compete for one mutex or counter |
 //! | `reconnects.rs` | a fleet that reconnects to slow servers, or beside a silent one |
+//! | `recoveries.rs` | the sessions that outlast an outage, and the time until their clients work again |
 //! | `rates.rs` | the share of its limit that a rate limiter grants |
 
 mod calls;
+mod contention;
 mod rates;
 pub mod reconnects;
+pub mod recoveries;
 
 use zkcoord_ensemble::{Config, Ensemble};
 use zkcoord_world::{self as world, Detail, Host, Setup};
@@ -19,6 +23,8 @@ use crate::run::on_virtual_time;
 const SEEDS: [u64; 3] = [1, 2, 3];
 
 const FIRST_SERVER: &str = "127.0.0.1:1";
+const LIST: &str = "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3";
+const BALANCER: &str = "127.0.0.1:2181";
 
 pub fn print() {
     println!(
@@ -27,7 +33,9 @@ pub fn print() {
          A commit that makes a figure worse must say why. [src/costs/](src/costs/) has the programs."
     );
     calls::print();
+    contention::print();
     reconnects::print(100);
+    recoveries::print();
     rates::print();
 }
 

@@ -9,10 +9,8 @@ use zkcoord_world::balancer::{self, Policy};
 use zkcoord_world::network::{self, Direction};
 use zkcoord_world::{self as world, Host};
 
-use super::{FIRST_SERVER, SEEDS, mean, measure};
+use super::{BALANCER, FIRST_SERVER, LIST, SEEDS, mean, measure};
 
-const LIST: &str = "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3";
-const BALANCER: &str = "127.0.0.1:2181";
 const SERVERS: usize = 3;
 
 /// A run ends when all clients have been connected for this time, which is longer than a lease.

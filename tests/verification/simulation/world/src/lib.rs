@@ -7,12 +7,14 @@
 //! | `host.rs` | processes that can be paused and killed, and their clocks |
 //! | `network.rs` | connections that are slow, stall, and break |
 //! | `balancer.rs` | one address for several servers |
+//! | `disk.rs` | the slow disk of a standalone server |
 //! | `client.rs` | the client of one connection, in place of zookeeper-client |
 //! | `traffic.rs` | the requests and bytes that were sent |
 //! | `history.rs` | what has happened, and which promises were broken |
 
 pub mod balancer;
 pub mod client;
+pub mod disk;
 mod history;
 mod host;
 pub mod network;
@@ -36,6 +38,7 @@ struct World {
     hosts: Vec<host::State>,
     network: network::Network,
     balancer: Option<balancer::Balancer>,
+    disk: disk::Disk,
     traffic: traffic::Traffic,
     history: History,
     /// The time at which [`drive`] looks next, and the means to make it look earlier.
@@ -72,6 +75,7 @@ pub fn begin(setup: Setup, ensemble: Ensemble, detail: Detail) {
         hosts,
         network,
         balancer: None,
+        disk: disk::Disk::default(),
         traffic: traffic::Traffic::default(),
         history,
         next_look: 0,

@@ -40,6 +40,10 @@ pub(crate) struct Network {
     busy_until: BTreeMap<usize, Millis>,
     /// The delays of the next responses, as a cycle.
     response_delays: VecDeque<Millis>,
+    /// For each server, a further delay of all its responses.
+    server_delays: BTreeMap<usize, Millis>,
+    /// The end of a [`blackhole`].
+    blackhole_until: Millis,
     /// The server whose address leads to another ensemble, which began empty.
     stray: Option<(usize, Ensemble)>,
 }
@@ -54,6 +58,8 @@ struct Connection {
     inbox: Option<UnboundedSender<ToClient>>,
     /// Nothing more is sent to the server.
     is_closed: bool,
+    /// Nothing more arrives at either end.
+    is_blackholed: bool,
     writes: usize,
     /// The number of the latest request whose response has reached the client.
     answered: i32,
@@ -82,6 +88,7 @@ impl Socket {
             server,
             inbox: Some(sender),
             is_closed: false,
+            is_blackholed: false,
             writes: 0,
             answered: 0,
             last_arrival: [0; 2],
@@ -112,6 +119,11 @@ pub fn stall(host: Host, server: usize, direction: Direction, time: Millis) {
     });
 }
 
+/// Discards all messages for a time, as a broken proxy does. A connection that has lost one stays silent for good.
+pub fn blackhole(time: Millis) {
+    with(|world| world.network.blackhole_until = world.now() + time);
+}
+
 /// Delays the handshakes of a host at a server. They arrive even if the host has closed the connection by then.
 pub fn delay_handshakes(host: Host, server: usize, delay: Millis) {
     with(|world| world.network.handshake_delays.insert((host.0, server), delay));
@@ -125,6 +137,11 @@ pub fn set_handshake_time(time: Millis) {
 /// Delays the servers' messages by these times in turn.
 pub fn delay_responses(delays: impl IntoIterator<Item = Millis>) {
     with(|world| world.network.response_delays = delays.into_iter().collect());
+}
+
+/// Delays all messages of one server.
+pub fn delay_server(server: usize, delay: Millis) {
+    with(|world| world.network.server_delays.insert(server, delay));
 }
 
 /// Returns the number of connections that a host has opened, and of those that are still open.
@@ -250,11 +267,16 @@ impl World {
             }
             Message::ToClient(message) => {
                 self.traffic.count_received(message);
-                (Direction::ToClient, self.network.next_response_delay())
+                let server_delay = self.network.server_delays.get(&server).copied().unwrap_or(0);
+                (Direction::ToClient, server_delay + self.network.next_response_delay())
             }
         };
         let sent = now + delay + wait;
         let connection = &mut self.network.connections[id];
+        connection.is_blackholed |= now < self.network.blackhole_until;
+        if connection.is_blackholed {
+            return;
+        }
         let stalled = self.hosts[connection.host.0].stalled[connection.server][direction as usize];
         let last = &mut connection.last_arrival[direction as usize];
         *last = (*last).max(sent.max(stalled) + fastrand::u64(1..=self.setup.latency));
@@ -281,7 +303,12 @@ impl World {
                         }
                         stray.receive(server, id, message);
                     }
-                    _ => self.ensemble.receive(server, id, message),
+                    _ => {
+                        let response =
+                            &mut self.network.connections[id].last_arrival[Direction::ToClient as usize];
+                        *response = self.disk.response_time(&message, now).max(*response);
+                        self.ensemble.receive(server, id, message);
+                    }
                 },
                 (Message::ToClient(message), Some(inbox)) => {
                     if !matches!(message, ToClient::Response { xid: crate::client::PING, .. }) {
