@@ -353,6 +353,32 @@ fn no_connection_starts_beside_one_that_the_server_has_begun_to_answer() {
 }
 
 #[test]
+fn a_server_that_is_too_slow_for_a_connection_keeps_the_session() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    client.counter("/counter").add(1).timeout(TIMEOUT).wait().unwrap();
+    let session = client.session_id().unwrap();
+    // A round trip takes longer than the silence that ends a live connection.
+    proxy.delay(OUTLASTING_SESSION / 6);
+    proxy.clear_frames();
+    proxy.cut();
+    thread::sleep(OUTLASTING_SESSION * 5 / 2);
+    let resumptions = proxy.frames().iter().filter(|frame| frame.resumes).count();
+    proxy.delay(Duration::ZERO);
+    assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Connected));
+    assert_eq!((client.session_id().unwrap(), resumptions), (session, 1));
+    // The connection sent no pings while it waited, and an idle client depends on them.
+    proxy.clear_frames();
+    assert!(
+        proxy
+            .wait_for(TIMEOUT, |frames| frames.iter().filter(|frame| frame.is_request(Op::Ping)).count() > 3)
+    );
+    client.counter("/counter").add(1).timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(client.session_id().unwrap(), session);
+}
+
+#[test]
 fn a_server_that_stays_silent_gets_fewer_and_fewer_connections() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let timeout = Duration::from_secs(1);

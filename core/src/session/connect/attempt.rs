@@ -2,18 +2,22 @@
 //!
 //! 1. Make the handshake. With SASL, it includes a login (`logins.rs`).
 //! 2. Without our transport, a server that resumes a session has to apply the session's earlier writes first (`barrier.rs`).
-//! 3. The server must have every change that the client has seen (`catch_up.rs`).
+//! 3. The server must have every change that the client has seen (`catch_up.rs`). If it has resumed the session but is too slow for
+//!    a link, the attempt is *parked*: it repeats this step until a response comes in time. Each read renews the session, and unlike a new
+//!    handshake it costs a busy server next to nothing. That needs our transport.
 //! 4. Find out what the server supports, as far as that is not known (`support.rs`).
 //! 5. For a new session, create the chroot if it is missing (`link/parents.rs`).
 
 use std::ops::{Range, RangeInclusive};
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt, OptionFuture, join_all};
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::addresses::{Candidate, SAMPLES};
@@ -44,7 +48,7 @@ type Result<T> = std::result::Result<T, ConnectFault>;
 
 pub(super) struct Attempt<'a> {
     connector: &'a Connector,
-    pace: &'a Mutex<Pace>,
+    pub(super) pace: &'a Mutex<Pace>,
     pub(super) candidate: Candidate,
     /// The address in the form that zookeeper-client accepts.
     endpoint: String,
@@ -55,6 +59,8 @@ pub(super) struct Attempt<'a> {
     handshake_timeout: Duration,
     /// From the start of the latest handshake to its latest response.
     activity: Mutex<Range<Instant>>,
+    /// Notified when the attempt is parked (step 3).
+    pub(super) parked: Arc<Notify>,
 }
 
 impl<'a> Attempt<'a> {
@@ -81,6 +87,7 @@ impl<'a> Attempt<'a> {
             // Only our transport can keep zookeeper-client from giving up.
             handshake_timeout: if wire::has_our_sockets() { handshake_timeout } else { session_timeout / 4 },
             activity: Mutex::new(Instant::now()..Instant::now()),
+            parked: Arc::default(),
         }
     }
 
@@ -126,7 +133,13 @@ impl<'a> Attempt<'a> {
     /// Returns an attempt at the same address that does not wait for a busy server.
     pub(super) fn brief(&self) -> Attempt<'a> {
         let (endpoint, activity) = (self.endpoint.clone(), Mutex::new(self.activity.lock().clone()));
-        Attempt { endpoint, activity, handshake_timeout: self.longest_silence, ..*self }
+        Attempt {
+            endpoint,
+            activity,
+            parked: Arc::default(),
+            handshake_timeout: self.longest_silence,
+            ..*self
+        }
     }
 
     /// zookeeper-client panics at responses that are too short; see `Link::distrust`.
@@ -166,7 +179,7 @@ impl<'a> Attempt<'a> {
                 }
             }
         }
-        let Opened { task, client, sent, last_zxid } = opened;
+        let Opened { task, client, sent, last_zxid, .. } = opened;
         let refused = || ConnectFault::Unreachable(format!("zookeeper-client refused the chroot {chroot}"));
         let client = client.with_chroot(chroot).ok_or_else(refused)?;
         // A server may open a new session in place of an expired one.
@@ -197,7 +210,11 @@ impl<'a> Attempt<'a> {
             chroot: options.hosts.chroot.as_ref().map_or("", |chroot| chroot.as_str()),
             is_keeper: support.is_keeper(),
         };
-        let has_caught_up = self.in_time(catch_up.wait()).await?.map_err(failed)?;
+        let has_caught_up = match session {
+            Some(_) => self.park_while_slow(&catch_up).await?,
+            None => self.in_time(catch_up.wait()).await?.map_err(failed)?,
+        };
+        opened.start_timers.notify_one();
         let is_suspect = !has_caught_up || addresses.lock().has_backup(self.candidate);
         let is_alone = is_suspect && self.in_time(catch_up.is_alone()).await?.map_err(failed)?;
         // The address of a single server with a backup may also lead to the real ensemble.
@@ -216,6 +233,26 @@ impl<'a> Attempt<'a> {
         Err(ConnectFault::Behind(why))
     }
 
+    /// Repeats step 3 until the server is fast enough for a link. Returns whether it has the client's history.
+    async fn park_while_slow(&self, catch_up: &CatchUp<'_>) -> Result<bool> {
+        // After a longer silence, there is no session left to keep.
+        let limit = self.handshake_timeout.min(catch_up.client.session_timeout());
+        loop {
+            self.pace.lock().last_renewal = Some(Instant::now());
+            let mut response = pin!(async {
+                let response = timeout(limit, catch_up.wait()).await.map_err(|_| ConnectFault::Silent)?;
+                response.map_err(|error| connect_fault(error, &self.connector.options))
+            });
+            if let Ok(prompt) = self.in_time(&mut response).await {
+                return prompt;
+            }
+            self.parked.notify_waiters();
+            if !response.await? {
+                return Ok(false);
+            }
+        }
+    }
+
     /// Opens a connection, and makes the handshake for this session or a new one.
     async fn handshake(&self, session: Option<&SessionKey>) -> Result<Opened> {
         let Connector { options, support, logins, .. } = self.connector;
@@ -224,7 +261,7 @@ impl<'a> Attempt<'a> {
         let tls = tls.transpose().map_err(|error| ConnectFault::Unreachable(error.to_string()))?;
         let login = options.sasl.as_ref().map(|sasl| logins.prepare(sasl, name, self.longest_silence));
         let login = OptionFuture::from(login).await.transpose()?;
-        let last_zxid = Arc::default();
+        let (last_zxid, start_timers) = Default::default();
         let (started, responses) = (Instant::now(), AtomicUsize::new(0));
         *self.activity.lock() = started..started;
         let on_response = || {
@@ -239,6 +276,7 @@ impl<'a> Attempt<'a> {
             session,
             session_timeout: options.session_timeout,
             longest_silence: self.longest_silence,
+            start_timers: &start_timers,
             auth: &options.auth,
             login: login.as_ref(),
             tls: tls.as_ref(),
@@ -254,7 +292,7 @@ impl<'a> Attempt<'a> {
         login.iter().try_for_each(|login| logins::check(login, connected.as_ref().err(), server, options))?;
         let (client, task) = connected.map_err(|error| connect_fault(error, options))?;
         on_response();
-        let opened = Opened { task, client, sent, last_zxid };
+        let opened = Opened { task, client, sent, last_zxid, start_timers };
         check_granted(server, opened.client.session_timeout())?;
         Ok(opened)
     }
@@ -281,6 +319,7 @@ struct Opened {
     /// The time just before the handshake was sent.
     sent: BootInstant,
     last_zxid: Arc<AtomicI64>,
+    start_timers: Arc<Notify>,
 }
 
 impl Opened {

@@ -12,6 +12,7 @@
 //!    It may still die, so before the deadline they wait at most for half of the remaining time, or for its latency if that is longer.
 //! 5. If little of the lease is left, the last server went silent, and may well be in rotation still. Until the deadline, a hedge
 //!    then follows the last attempt or response after a fifth of the remaining time.
+//! 6. After the deadline, the pause after an attempt that was too slow doubles each time, so that the server's queue can drain.
 
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ const URGENT_HEDGES: u32 = 5;
 /// The multiple in step 4. A connection takes about this many round trips.
 const ROUND_TRIPS: u32 = 4;
 
-/// The longest wait for a busy server, in session timeouts.
+/// The longest wait for a busy server, in session timeouts, before the jitter. With it, a client's limit is between 9 and 27.
 const LONGEST_WAIT: u32 = 18;
 
 /// How often the pause after a timeout doubles. It must come close to the longest wait even for the shortest queue that causes timeouts.
@@ -49,6 +50,9 @@ pub(super) struct Pace {
     /// The time of the latest response to a handshake, or else the start of the search.
     last_response: Instant,
     latency: Duration,
+    /// The time of the latest request on a connection that has resumed the session, or else the start of the search.
+    /// `None` once a server has called the session expired.
+    pub(super) last_renewal: Option<Instant>,
 }
 
 impl Pace {
@@ -69,6 +73,7 @@ impl Pace {
             last_hedge: now,
             last_response: now,
             latency,
+            last_renewal: Some(now),
         }
     }
 

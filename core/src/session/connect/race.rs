@@ -3,13 +3,14 @@
 //! 1. Each name is resolved on its own, again and again. While that is slow or fails, its last addresses are used.
 //! 2. An attempt starts when that at the previous address has failed, or has had its head start (`pace.rs`).
 //! 3. A failed attempt is repeated with back-off. A slow one keeps its place in the server's queue, and hedges start beside it.
+//!    One that is parked (`attempt.rs`) is repeated as if it had timed out, because its address may also lead to a faster server.
 //! 4. The first link wins. Attempts that resume a session take turns (`resumption.rs`).
 //! 5. If the servers stay behind (`addresses.rs`), the client accepts that they have lost its history, and gives up its session.
 
 use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::future::{FutureExt, OptionFuture, select_all};
+use futures_util::future::{BoxFuture, FutureExt, OptionFuture, select_all};
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard};
@@ -30,12 +31,14 @@ const PATIENT_HANDSHAKE: u32 = 6;
 
 type HeadStart<'a> = Option<MutexGuard<'a, ()>>;
 
-enum AttemptEnd {
+enum AttemptEnd<'a> {
     /// The race ends with this outcome.
     Decisive(Outcome),
     FailedPromptly,
     FailedSlowly,
     Overtaken,
+    /// The attempt goes on in this future, to keep the session alive at a slow server.
+    Parked(BoxFuture<'a, AttemptEnd<'a>>),
 }
 
 /// One search for a connection.
@@ -120,23 +123,31 @@ impl<'a> Race<'a> {
         let (mut attempts, mut backoff) =
             (FuturesUnordered::new(), Backoff::after_failure(self.session_timeout));
         let (mut next, mut has_patient) = (self.retry(Duration::ZERO, true).boxed(), false);
+        let mut parked = FuturesUnordered::new();
         loop {
             tokio::select! {
                 biased;
-                Some((end, was_patient)) = attempts.next() => {
+                Some(end) = parked.next() => match end {
+                    AttemptEnd::Decisive(outcome) => return outcome,
+                    AttemptEnd::Overtaken => {}
+                    // The pause was meant for a slow server, but this one has gone silent or closed the connection.
+                    _ => next = self.retry(backoff.next(), false).boxed(),
+                },
+                Some((mut end, was_patient)) = attempts.next() => {
                     if was_patient {
                         has_patient = false;
+                    }
+                    if let AttemptEnd::Parked(attempt) = end {
+                        parked.push(attempt);
+                        end = AttemptEnd::FailedSlowly;
                     }
                     next = match end {
                         AttemptEnd::Decisive(outcome) => return outcome,
                         AttemptEnd::FailedPromptly => self.retry(backoff.next(), attempts.is_empty()).boxed(),
                         _ if !attempts.is_empty() => continue,
                         // An address that keeps timing out must not hold up the others each time.
-                        AttemptEnd::FailedSlowly => {
-                            let pause = backoff.next() + self.pace.lock().next_pause(Instant::now());
-                            self.retry(pause, false).boxed()
-                        }
-                        AttemptEnd::Overtaken => self.hedge(candidate).boxed(),
+                        AttemptEnd::FailedSlowly => self.retry_slow(backoff.next()).boxed(),
+                        _overtaken => self.hedge(candidate).boxed(),
                     };
                 }
                 head_start = &mut next => {
@@ -162,6 +173,17 @@ impl<'a> Race<'a> {
             sleep(pause).await;
         }
         OptionFuture::from(takes_head_start.then(|| self.head_start.lock())).await
+    }
+
+    /// Waits until an address that was too slow may be tried again.
+    async fn retry_slow(&self, backoff: Duration) -> HeadStart<'_> {
+        let pause = self.pace.lock().next_pause(Instant::now());
+        sleep(backoff).await;
+        match &self.resumption {
+            Some(resumption) => _ = timeout(pause, resumption.renewal_due(&self.pace)).await,
+            None => sleep(pause).await,
+        }
+        None
     }
 
     /// Waits until another attempt may start beside the one that starts now.
@@ -204,15 +226,26 @@ impl<'a> Race<'a> {
         }
     }
 
-    async fn attempt(
-        &self,
+    /// Runs an attempt until it ends or is parked.
+    async fn attempt<'r>(
+        &'r self,
         candidate: Candidate,
-        mut head_start: HeadStart<'_>,
+        head_start: HeadStart<'r>,
         is_patient: bool,
-    ) -> AttemptEnd {
+    ) -> AttemptEnd<'r> {
         let limit = self.session_timeout * if is_patient { PATIENT_HANDSHAKE } else { 1 };
-        let attempt = &Attempt::new(self.connector, &self.pace, candidate, self.session_timeout, limit);
-        let (started, mut is_overdue) = (Instant::now(), false);
+        let attempt = Attempt::new(self.connector, &self.pace, candidate, self.session_timeout, limit);
+        let parked = attempt.parked.clone();
+        let mut running = async move { self.complete(&attempt, head_start).await }.boxed();
+        tokio::select! {
+            biased;
+            end = &mut running => end,
+            () = parked.notified() => AttemptEnd::Parked(running),
+        }
+    }
+
+    async fn complete(&self, attempt: &Attempt<'_>, mut head_start: HeadStart<'_>) -> AttemptEnd<'_> {
+        let (candidate, started, mut is_overdue) = (attempt.candidate, Instant::now(), false);
         let mut linking = match &self.resumption {
             Some(resumption) => resumption.attempt(attempt).boxed(),
             None => attempt.link(None).boxed(),
@@ -233,6 +266,7 @@ impl<'a> Race<'a> {
                     self.pace.lock().note_end_of_head_start();
                     head_start = None;
                 }
+                () = attempt.parked.notified() => head_start = None,
                 // The attempt goes on, but conclusions about the other addresses do not wait for it.
                 () = sleep_until(started + attempt.longest_silence), if !is_overdue => {
                     is_overdue = true;

@@ -11,6 +11,8 @@
 //!    of the session, and if further handshakes agree.
 //! 6. A server that is behind is asked whether it knows the session (`catch_up.rs`). If it does, it only gets probes from then on,
 //!    so that the session expires there, and with it the locks in the backup.
+//! 7. Probes and pauses do not renew the session. They are cut short if no attempt has the turn and half of the session timeout has
+//!    passed since the last renewal. After the whole timeout, there is no hurry any more.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,10 +23,11 @@ use tokio::sync::watch;
 
 use super::addresses::{Candidate, SAMPLES};
 use super::attempt::Attempt;
+use super::pace::Pace;
 use super::{ConnectFault, Connector, Outcome};
 use crate::session::link::Link;
 use crate::session::protocol::Fault;
-use crate::util::time::{Instant, timeout_at};
+use crate::util::time::{Instant, sleep_until, timeout_at};
 
 /// The attempts of one reconnect.
 pub(super) struct Resumption<'a> {
@@ -86,9 +89,14 @@ impl<'a> Resumption<'a> {
         let has_backup = self.connector.addresses.lock().has_backup(candidate);
         let needed = match probed {
             Some((_, needed)) => needed,
-            None if is_unsettled || has_backup || self.turn.borrow().is_some() => {
+            None if is_unsettled || has_backup || self.turn.borrow().is_some() => 'probe: {
                 let started = Instant::now();
-                match attempt.probe(self.lost, &[]).await {
+                let probed = tokio::select! {
+                    biased;
+                    () = self.renewal_due(attempt.pace), if !has_backup => break 'probe Duration::ZERO,
+                    probed = attempt.probe(self.lost, &[]) => probed,
+                };
+                match probed {
                     Err(behind @ ConnectFault::Behind(_)) if !has_backup => {
                         return self.look_for_backup(attempt, behind).await;
                     }
@@ -105,6 +113,20 @@ impl<'a> Resumption<'a> {
         match self.resume(attempt, needed).await {
             Err(ConnectFault::Expired) => self.verify_expiry(attempt).await,
             outcome => outcome,
+        }
+    }
+
+    /// Waits until the session needs a resuming handshake to stay alive (step 7).
+    pub(super) async fn renewal_due(&self, pace: &Mutex<Pace>) {
+        let (mut turn, timeout) = (self.turn.subscribe(), self.lost.session_timeout());
+        loop {
+            let is_free = turn.borrow_and_update().is_none();
+            let renewed = pace.lock().last_renewal.filter(|renewed| is_free && renewed.elapsed() < timeout);
+            match renewed {
+                Some(renewed) if renewed.elapsed() >= timeout / 2 => return,
+                Some(renewed) => sleep_until(renewed + timeout / 2).await,
+                None => _ = turn.changed().await,
+            }
         }
     }
 
@@ -194,6 +216,7 @@ impl<'a> Resumption<'a> {
     /// Step 5.
     async fn verify_expiry(&self, attempt: &Attempt<'_>) -> Outcome {
         let started = Instant::now();
+        attempt.pace.lock().last_renewal = None;
         self.is_verifying.store(true, Ordering::Relaxed);
         let probed = attempt.probe(self.lost, &self.lost.ephemerals().known_nodes()).await;
         self.is_verifying.store(false, Ordering::Relaxed);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::time::Duration;
 
+use tokio::sync::Notify;
 use zookeeper_client as zk;
 
 use super::client::{Client, SessionKey};
@@ -25,8 +26,10 @@ pub(crate) struct Settings<'a> {
     /// The session to resume. Without one, a new session is opened.
     pub(crate) session: Option<&'a SessionKey>,
     pub(crate) session_timeout: Duration,
-    /// The longest time for which the server may say nothing on a live connection. With our transport, the handshake has no limit.
+    /// The longest time for which the server may say nothing on a live connection.
     pub(crate) longest_silence: Duration,
+    /// With our transport, the connection neither times out nor pings until this is notified.
+    pub(crate) start_timers: &'a Arc<Notify>,
     /// Schemes with their credentials.
     pub(crate) auth: &'a [(String, Vec<u8>)],
     pub(crate) login: Option<&'a Login>,
@@ -77,7 +80,7 @@ pub(crate) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
         }
         polled
     });
-    let (connected, task) = capture_task(connecting, settings.login).await;
+    let (connected, task) = capture_task(connecting, settings.login, settings.start_timers.clone()).await;
     let has_containers = !settings.lacking.contains(Operation::CreateContainer);
     let client = Client::new(connected?, settings.acl, has_containers);
     let no_task = || zk::Error::UnexpectedError("zookeeper-client spawned no task".into());

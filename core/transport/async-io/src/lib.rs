@@ -40,7 +40,8 @@ impl Timer {
     /// Runs `step`, in which no timer fires.
     ///
     /// `zookeeper-client` has one timeout for both the handshake and a silence on a live connection. The second has to be short, and a
-    /// busy server needs longer for the first. So the core polls the handshake in here, and applies a timeout of its own.
+    /// busy server needs longer for the first. So the core polls a connection in here until it is ready for use, and applies timeouts
+    /// of its own.
     pub fn without_timeouts<T>(step: impl FnOnce() -> T) -> T {
         struct Restore(bool);
         impl Drop for Restore {

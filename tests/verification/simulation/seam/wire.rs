@@ -9,6 +9,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use futures_util::{FutureExt, TryFutureExt};
+use tokio::sync::Notify;
 use zkcoord_ensemble::{self as model, Code, Data, Event, Request, Response, Stat};
 use zkcoord_world::client::{self, Failure, Watcher};
 
@@ -82,6 +83,7 @@ pub(crate) struct Settings<'a> {
     pub(crate) session: Option<&'a SessionKey>,
     pub(crate) session_timeout: Duration,
     pub(crate) longest_silence: Duration,
+    pub(crate) start_timers: &'a Arc<Notify>,
     pub(crate) auth: &'a [(String, Vec<u8>)],
     pub(crate) login: Option<&'a Login>,
     pub(crate) tls: Option<&'a TlsOptions>,
@@ -103,6 +105,7 @@ pub(super) async fn connect(endpoint: &str, settings: &Settings<'_>) -> Result<(
         session,
         timeout,
         settings.longest_silence,
+        settings.start_timers.clone(),
         user,
         settings.on_response,
     )

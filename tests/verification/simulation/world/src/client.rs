@@ -2,10 +2,11 @@
 //! silence, and closes the session when its last handle is dropped.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, WeakUnboundedSender, unbounded_channel};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 use zkcoord_ensemble::{
     Code, Event, Read, Request, Response, SessionId, ToClient, ToServer, User, WatchKind,
@@ -57,6 +58,7 @@ pub async fn connect(
     session: Option<SessionId>,
     session_timeout: Duration,
     longest_silence: Duration,
+    start_timers: Arc<Notify>,
     user: Option<User>,
     on_response: &(dyn Fn() + Sync),
 ) -> Result<(Client, impl Future<Output = ()> + use<>), Failure> {
@@ -85,7 +87,7 @@ pub async fn connect(
         is_pinging: false,
     };
     let work = async move {
-        let failure = connection.serve(longest_silence).await;
+        let failure = connection.serve(longest_silence, &start_timers).await;
         connection.in_flight.drain(..).for_each(|request| drop(request.reply.send(Err(failure))));
         ended.send_replace(Some(failure));
     };
@@ -161,7 +163,8 @@ struct InFlight {
 }
 
 impl Connection {
-    async fn serve(&mut self, longest_silence: Duration) -> Failure {
+    async fn serve(&mut self, longest_silence: Duration, start_timers: &Notify) -> Failure {
+        let mut has_timers = !crate::setup().is_patched;
         let (mut last_heard, mut is_closing) = (Instant::now(), false);
         while !(is_closing && self.in_flight.is_empty()) {
             tokio::select! {
@@ -179,11 +182,12 @@ impl Connection {
                         self.send(Request::CloseSession, oneshot::channel().0, None);
                     }
                 },
-                () = sleep_until(self.last_sent + longest_silence / 2), if !self.is_pinging => {
+                () = start_timers.notified(), if !has_timers => has_timers = true,
+                () = sleep_until(self.last_sent + longest_silence / 2), if has_timers && !self.is_pinging => {
                     (self.is_pinging, self.last_sent) = (true, Instant::now());
                     self.socket.send(ToServer::Request { xid: PING, request: Request::Ping });
                 }
-                () = sleep_until(last_heard + longest_silence) => {
+                () = sleep_until(last_heard + longest_silence), if has_timers => {
                     // Our transport does not blame the server for a short pause of this host.
                     let was_paused = !Host::current().has_run_since(crate::now());
                     if !(crate::setup().is_patched && was_paused && last_heard.elapsed() < 2 * longest_silence) {
