@@ -1,5 +1,6 @@
 //! The calls of each recipe, with a specification that shares no code with the core.
 
+mod bursts;
 mod connections;
 mod counter;
 mod crash_loop;

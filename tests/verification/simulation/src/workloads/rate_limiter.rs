@@ -8,10 +8,10 @@ use parking_lot::Mutex;
 use zkcoord::{Decision, ErrorCode, OnUnreachable, RateLimiter};
 use zkcoord_world::{self as world, Host, sleep};
 
-use super::Workload;
 use super::limits::{Limit, Limits};
 use super::permits::{Permits, Transfer};
 use super::span::{Clocks, Moment, Span, millis, value};
+use super::{Workload, bursts};
 use crate::caller::{Caller, Patience};
 use crate::faults::Kind;
 use crate::outages;
@@ -38,8 +38,8 @@ pub struct RateLimiters {
 }
 
 impl Limit {
-    fn limiter(self, caller: &Caller) -> RateLimiter {
-        let limiter = caller.client.rate_limiter(PATH, self.permits, millis(self.per));
+    pub fn limiter(self, caller: &Caller, path: &str) -> RateLimiter {
+        let limiter = caller.client.rate_limiter(path, self.permits, millis(self.per));
         self.burst.into_iter().fold(limiter, RateLimiter::burst)
     }
 }
@@ -90,7 +90,7 @@ impl RateLimiters {
         } else {
             OnUnreachable::Raise
         };
-        let limiter = limit.limiter(caller).on_unreachable(choice);
+        let limiter = limit.limiter(caller, PATH).on_unreachable(choice);
         let permits = if chance(0.5) { 1 } else { fastrand::u64(1..=limit.at_once()) };
         let may_be_too_many = self.limits.iter().any(|limit| limit.permits.min(limit.at_once()) < permits);
         let expected: &[_] = if may_be_too_many { &[ErrorCode::InvalidArgument] } else { &[] };
@@ -227,8 +227,14 @@ impl RateLimiters {
     }
 
     /// Checks that a small burst spreads the permits. Each may be used up to an eighth of the period late, or two round trips.
-    /// A fault lengthens the round trips, and slots shrink only with further responses, however much later those come.
-    fn check_burst(&self, limit: Limit, round_trip: u64) {
+    /// `may_be_slow` tells whether a client's slots may still reflect a slow response at a time.
+    fn check_burst(
+        &self,
+        permits: &mut Permits,
+        limit: Limit,
+        round_trip: u64,
+        may_be_slow: fn(u64) -> bool,
+    ) {
         let length = limit.per / 8;
         let slot = |round_trip: u64| length.max(2 * round_trip + 4);
         let most = |slot: u64| {
@@ -237,17 +243,15 @@ impl RateLimiters {
         };
         let (usual, longest) = (slot(round_trip), slot(round_trip.max(SLOWEST_RESPONSE)));
         if most(usual) < limit.permits {
-            let excess = self
-                .permits
-                .lock()
-                .excess(length, |_, until| most(if outages::overlap(0, until) { longest } else { usual }));
+            let excess =
+                permits.excess(length, |_, until| most(if may_be_slow(until) { longest } else { usual }));
             check!(BurstIsKept, excess.is_none(), "{limit:?}: {excess:?}");
         }
     }
 
     /// Checks that the only client gets a whole burst under its own limit, in the time that the limiter names.
     async fn check_free(&self, caller: &Caller, limit: Limit) {
-        let (limiter, permits) = (limit.limiter(caller), limit.at_once());
+        let (limiter, permits) = (limit.limiter(caller, PATH), limit.at_once());
         let decision = caller.expect("check", limiter.check(permits)).await;
         check!(
             IdleLimiterGrantsABurst,
@@ -285,13 +289,15 @@ impl Workload for RateLimiters {
                 check!(LimitIsKept, excess.is_none(), "{excess:?}");
             }
             if let [limit] = self.limits[..] {
-                self.check_burst(limit, caller.plan.round_trip());
+                // Slots shrink only with further responses, however long after a fault those come.
+                let follows_fault = |time| outages::overlap(0, time);
+                self.check_burst(&mut self.permits.lock(), limit, caller.plan.round_trip(), follows_fault);
             }
             // A limit that is new ends the queue of the old one, but not the permits that were used. An update may combine limits.
             let most = self.limits.iter().map(|limit| limit.window().0).max().unwrap_or(1);
             let longest = self.limits.iter().map(|limit| limit.per).max().unwrap_or(0);
             let limit = Limit { permits: most + 1, per: longest, burst: None };
-            let limiter = limit.limiter(caller);
+            let limiter = limit.limiter(caller, PATH);
             caller.expect("try", limiter.try_acquire(1)).await;
             if chance(0.5) {
                 caller.expect("update", limiter.update(None, None, None)).await;
@@ -307,6 +313,11 @@ impl Workload for RateLimiters {
             }
             if chance(0.3) {
                 super::rates::check(caller).await;
+            }
+            // With a short session, a slow response ends the connection.
+            if caller.plan.session_timeout >= 2000 && chance(0.3) {
+                let mut permits = bursts::grants_after_slow_responses(caller, SLOWEST_RESPONSE).await;
+                self.check_burst(&mut permits, bursts::LIMIT, caller.plan.round_trip(), |_| false);
             }
         }
         .boxed()
