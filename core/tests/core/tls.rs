@@ -4,9 +4,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use crate::support::{DEADLINE, SESSION, TIMEOUT, all_at_once, fresh_root, in_own_process};
+use crate::support::{SESSION, TIMEOUT, all_at_once, fresh_root, in_own_process};
 use zkcoord::{Acl, Client, ClientBuilder, Error, ErrorCode, State, Tls};
 use zkcoord_testkit::{Certificates, Observer, ZooKeeper, eventually, refusing_address, shared_tls};
+
+/// The connect timeout of a client that is refused. A server's first refusal is slow, and the reason takes a second handshake.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(crate) fn certificates() -> &'static Certificates {
     shared_tls().certificates().unwrap()
@@ -23,7 +26,7 @@ fn misnamed() -> String {
 }
 
 fn builder(hosts: &str) -> ClientBuilder {
-    Client::builder(hosts).session_timeout(SESSION).connect_timeout(DEADLINE)
+    Client::builder(hosts).session_timeout(SESSION).connect_timeout(REFUSAL_TIMEOUT)
 }
 
 fn connected(builder: ClientBuilder) -> Client {
@@ -64,8 +67,7 @@ fn many_large_requests_at_once_succeed() {
 }
 
 #[test]
-#[ignore = "needs a quiet machine"]
-fn timed_servers_of_an_unknown_authority_are_refused() {
+fn servers_of_an_unknown_authority_are_refused() {
     let stranger = accepted(certificates()).ca(certificates().stranger());
     for tls in [stranger.clone(), stranger.verify_hostname(false)] {
         let message = connect_error(builder(&shared_tls().secure_hosts()).tls(tls));
@@ -98,13 +100,12 @@ fn a_slow_server_of_an_unknown_authority_is_named_as_such() {
         }
     });
     let stranger = accepted(certificates()).ca(certificates().stranger());
-    let message = connect_error(builder(&address).connect_timeout(DELAY + DEADLINE * 2).tls(stranger));
+    let message = connect_error(builder(&address).connect_timeout(DELAY + REFUSAL_TIMEOUT).tls(stranger));
     assert!(message.contains("failed the TLS handshake: UnknownIssuer"), "{message}");
 }
 
 #[test]
-#[ignore = "needs a quiet machine"]
-fn timed_a_certificate_for_another_host_is_refused_unless_host_names_are_ignored() {
+fn a_certificate_for_another_host_is_refused_unless_host_names_are_ignored() {
     let tls = accepted(certificates());
     let message = connect_error(builder(&misnamed()).tls(tls.clone()));
     assert!(message.contains("not valid for name \"127.0.0.1\""), "{message}");
@@ -114,8 +115,7 @@ fn timed_a_certificate_for_another_host_is_refused_unless_host_names_are_ignored
 }
 
 #[test]
-#[ignore = "needs a quiet machine"]
-fn timed_servers_refuse_clients_without_a_trusted_certificate() {
+fn servers_refuse_clients_without_a_trusted_certificate() {
     let (secure, made) = (shared_tls().secure_hosts(), certificates());
     let anonymous = Tls::new().ca(made.ca());
     let stranger = anonymous.clone().cert(made.stranger()).key(made.stranger_key());
@@ -127,8 +127,7 @@ fn timed_servers_refuse_clients_without_a_trusted_certificate() {
 }
 
 #[test]
-#[ignore = "needs a quiet machine"]
-fn timed_a_mixed_up_port_is_reported() {
+fn a_mixed_up_port_is_reported() {
     let message = connect_error(builder(&shared_tls().secure_hosts()));
     assert!(message.contains("check whether its port expects TLS"), "{message}");
     let message = connect_error(builder(&shared_tls().hosts()).tls(accepted(certificates())));
@@ -204,9 +203,8 @@ fn a_reconnect_reads_the_files_again() {
     let zookeeper = zookeeper.property("ssl.protocol", "TLSv1.3").property("ssl.enabledProtocols", "TLSv1.3");
     let zookeeper = zookeeper.property("ssl.ciphersuites", "TLS_AES_128_GCM_SHA256").start().unwrap();
     let made = zookeeper.certificates().unwrap();
-    // A server's first refusal is slow, and the reason takes a second handshake.
     let anonymous = builder(&zookeeper.secure_hosts()).tls(Tls::new().ca(made.ca()));
-    let message = connect_error(anonymous.connect_timeout(TIMEOUT / 4));
+    let message = connect_error(anonymous);
     assert!(message.contains("failed the TLS handshake: it refused with"), "{message}");
 
     let folder = Folder::new();
