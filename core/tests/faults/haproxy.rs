@@ -1,6 +1,7 @@
 //! Three servers behind one HAProxy, and the same servers in a list: no fault gives a lock two holders or miscounts an add.
 //!
-//! How many locks are lost depends on the speed of the machine, so the simulator's table of costs has that figure.
+//! Most locks must also survive a frozen follower. The exact number depends on the speed of the machine, so the simulator's table of
+//! costs has that figure.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -56,8 +57,8 @@ impl Fleet {
     }
 }
 
-/// Asserts that no lock has two holders during a fault, or in the session timeout after it.
-fn assert_one_holder(fleets: &[Fleet; 2], name: &str, fault: impl FnOnce() + Send) {
+/// Asserts that no lock has two holders during a fault, or in the session timeout after it. Returns each fleet's lost locks.
+fn assert_one_holder(fleets: &[Fleet; 2], name: &str, fault: impl FnOnce() + Send) -> [usize; 2] {
     let held = fleets.each_ref().map(|fleet| all_at_once(fleet.acquire_all(name, 0)));
     let rivals = started(fleets.iter().flat_map(|fleet| fleet.acquire_all(name, 1)));
     let mut pairs: Vec<_> = held.iter().flatten().zip(rivals).collect();
@@ -77,6 +78,7 @@ fn assert_one_holder(fleets: &[Fleet; 2], name: &str, fault: impl FnOnce() + Sen
     });
     let lost = held.each_ref().map(|held| held.iter().filter(|guard| !guard.is_held()).count());
     println!("{name}: of {HOLDERS} locks, {} lost with one address, {} with a list", lost[0], lost[1]);
+    lost
 }
 
 #[test]
@@ -121,7 +123,9 @@ fn timed_long_one_address_is_as_safe_as_a_list() {
     let added = thread::scope(|scope| {
         let counting = fleets.each_ref().map(|fleet| scope.spawn(|| fleet.count(&is_over)));
         let end = SetOnDrop(&is_over);
-        assert_one_holder(&fleets, "frozen follower", freeze);
+        let lost = assert_one_holder(&fleets, "frozen follower", freeze);
+        // A third of the clients are at that server, and a client that cannot leave it loses its lock.
+        assert!(lost.iter().all(|lost| *lost < HOLDERS / 3), "{lost:?} of {HOLDERS} locks were lost");
         assert_one_holder(&fleets, "rolling restart", || (0..3).for_each(restart));
         assert_one_holder(&fleets, "empty server in rotation", empty_in_rotation);
         assert_one_holder(&fleets, "only the empty server in rotation", only_empty);
