@@ -76,8 +76,8 @@ simulate:     ## Search for faults on virtual time (MINUTES=30 WORKLOAD=), or pr
 		$(if $(SEED),--seed $(SEED),--from $$(date +%s)000 --seconds $$((60 * $(or $(MINUTES),30))))
 costs:        ## Rewrite the table of costs, tests/verification/simulation/costs.md
 	@.ci/suites/simulation.sh costs
-faults: setup ## Kill, pause and partition real servers under zkcoord, kazoo and Curator, and check the histories (MINUTES=30 SEED=)
-	@.ci/suites/campaign.sh --minutes $(or $(MINUTES),30) $(if $(SEED),--seed $(SEED))
+faults: setup ## Kill, pause and partition real servers under zkcoord, kazoo and Curator, and check the histories (MINUTES=30 SEED=), or compare their recoveries (OUTAGES=all)
+	@.ci/suites/campaign.sh $(if $(OUTAGES),outages $(OUTAGES),--minutes $(or $(MINUTES),30) $(if $(SEED),--seed $(SEED)))
 fuzz: setup   ## Run each fuzz target of the parsers (MINUTES=5, TARGETS="path job" for some of them)
 	@.ci/suites/fuzz.sh $(or $(MINUTES),5) $(TARGETS)
 clean:        ## Remove everything that was built
