@@ -95,8 +95,8 @@ impl RunLoop {
         self.state.get().ok()?.try_next()
     }
 
-    /// Ends the loop, in the background: no further work starts, and the guards are lost with [`Loss::Resigned`], except that of a
-    /// running job. May be called again.
+    /// Ends the loop, in the background: no further work starts, and the guards are lost with
+    /// [`Loss::Resigned`](crate::Loss::Resigned), except that of a running job. May be called again.
     pub fn leave(&self) {
         if let Ok(state) = self.state.get() {
             state.control.leave();
