@@ -3,7 +3,7 @@
 import * as timers from 'node:timers/promises'
 
 import { onAbort } from './abort.js'
-import { ClosedError } from './error.js'
+import { AcquireTimeoutError, ClosedError } from './error.js'
 import { enclosingFunctions } from './function_scope.js'
 import type { Limits } from './options.js'
 
@@ -37,22 +37,25 @@ export function isClosing(): boolean {
 
 /**
  * Throws `error`. A `ClosedError` waits for the closes in progress, except in a function that they may be waiting for. The wait ends
- * at the call's deadline, or with the reason of its signal.
+ * with the reason of the call's signal, or with a timeout at its deadline: those are the errors that the caller has to expect anyway.
  *
  * @internal
  */
-export async function throwAfterClose(error: unknown, { deadline, signal }: Limits): Promise<never> {
+export async function throwAfterClose(error: unknown, { deadline, signal }: Limits, hasRun = false): Promise<never> {
   if (!(error instanceof ClosedError) || !isClosing() || enclosingFunctions().length > 0) throw error
   signal?.throwIfAborted()
   const remaining = Math.max(0, (deadline ?? Infinity) - performance.now())
   let timer: NodeJS.Timeout | undefined
   let unsubscribe: (() => void) | undefined
-  await new Promise<void>((resolve) => {
-    void Promise.all(closes).then(() => resolve())
-    if (remaining <= LONGEST_TIMER) timer = setTimeout(resolve, remaining)
-    unsubscribe = signal && onAbort(signal, resolve)
+  const hasTimedOut = await new Promise<boolean>((resolve) => {
+    void Promise.all(closes).then(() => resolve(false))
+    if (remaining <= LONGEST_TIMER) timer = setTimeout(resolve, remaining, true)
+    unsubscribe = signal && onAbort(signal, () => resolve(false))
   })
   clearTimeout(timer)
   unsubscribe?.()
-  throw signal?.aborted ? signal.reason : error
+  signal?.throwIfAborted()
+  // A timeout would claim that the caller's function has not run.
+  if (!hasTimedOut || hasRun) throw error
+  throw new AcquireTimeoutError(`timed out: ${error.message}`, { cause: error })
 }

@@ -27,14 +27,16 @@ export async function runHolding<T>(
     return guard[Symbol.asyncDispose]()
   }
   let result: T
+  let hasRun = false
   try {
     const owner = newOwner()
     start(owner)
+    hasRun = true
     result = check.finished('fn', await inFunctionScope(owner, () => fn(guard)))
   } catch (error) {
     // The core logs a failed release, which must not hide the function's error.
     await release().catch(() => {})
-    return await throwAfterClose(error, limits)
+    return await throwAfterClose(error, limits, hasRun)
   }
   await release()
   return result

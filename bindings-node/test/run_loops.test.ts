@@ -280,8 +280,7 @@ scenario('a delayed refusal ends at the timeout or signal of its call', async ({
   await closed.close()
   await duringClose(closing, async () => {
     for (const call of calls) {
-      // On a slow machine, the acquire times out before the close can refuse it.
-      await assert.rejects(call({ timeout: 200 }), { name: /^(Closed|AcquireTimeout)Error$/ })
+      await assert.rejects(call({ timeout: 200 }), { name: 'AcquireTimeoutError' })
       await assert.rejects(call({ signal: AbortSignal.timeout(200) }), { name: 'TimeoutError' })
     }
   })
