@@ -3,6 +3,7 @@
 import signal
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
@@ -117,7 +118,7 @@ def test_a_job_counts_unless_it_has_seen_a_loss(server, holder):
     assert repeated == ["/looks"]
 
 
-@pytest.mark.parametrize("watched", ["mutex", "leader"])
+@pytest.mark.parametrize("watched", ["mutex", "leader", "leader in another thread"])
 def test_a_job_that_stops_at_the_loss_of_another_guard_does_not_count(server, holder, watched):
     once, election = holder.once("/job", key="a"), holder.election("/leader")
 
@@ -128,8 +129,11 @@ def test_a_job_that_stops_at_the_loss_of_another_guard_does_not_count(server, ho
 
     if watched == "leader":
         election.run(under)
-    else:
+    elif watched == "mutex":
         under(holder.mutex("/mutex").acquire())
+    else:
+        with ThreadPoolExecutor() as pool:
+            election.run(lambda guard: pool.submit(under, guard).result())
     assert once.run(lambda: "again", timeout=TIMEOUT) == "again"
 
 

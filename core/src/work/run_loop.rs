@@ -274,7 +274,6 @@ impl Dispatcher {
             (guard.hold()?.clone(), oneshot::channel(), Instant::now());
         let (context, control, node) =
             (self.context.clone(), self.state.control.clone(), hold.held_node().clone());
-        node.set_independent(true);
         let outage_errors = context.runtime().outage_errors();
         let call = Call {
             context,

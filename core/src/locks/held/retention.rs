@@ -8,7 +8,7 @@
 //! 3. Whatever would have ended the hold without an outage ends the retention too: `max_hold`, a resignation, or the end of the node or
 //!    its session. So does an owner that asks for its lock again, because it would wait for itself.
 //! 4. A job that has finished undisturbed retains its node until it is recorded. It may have returned early if the program has heeded
-//!    the loss of any lock that it can depend on: a plain lock of any thread, or that of the work in which it is nested.
+//!    the loss of any other lock of the client, except that of a job in which it is not nested.
 //! 5. If the last hold ends unheeded and the node really was gone, a warning is printed, once for each process.
 
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub(super) struct Retention {
     is_in_use: AtomicBool,
     /// The retained node has been or is being deleted under its holder.
     is_forfeited: AtomicBool,
-    /// It belongs to a loop or a job in which no job is nested.
+    /// It belongs to a job in which no other job is nested.
     is_independent: AtomicBool,
     is_recording: AtomicBool,
 }
