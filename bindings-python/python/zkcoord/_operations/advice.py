@@ -54,7 +54,7 @@ _ON_ELECTIONS = {
     "contenders": "client.mutex(path).inspect(), which lists the leader first",
     "acquire": "run(fn), which calls fn while this client leads",
     "campaign": "run(fn), which calls fn while this client leads",
-    "cancel": "resign()",
+    "cancel": "leave()",
     "release": "resign()",
 }
 _ON_RW_LOCKS = {
