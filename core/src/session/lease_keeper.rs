@@ -10,7 +10,7 @@
 //!    ([`Runtime::for_losses`]), because the lease ends also while the worker that renews it is busy.
 //!
 //! A node that a waiting call holds on its way, such as the gate of a semaphore, is [provisional](LeaseKeeper::set_provisional). No
-//! work depends on it, so it outlasts the lease: the call keeps its place as long as the session lives.
+//! work depends on it, so it outlasts the lease, and the call keeps its place.
 
 use std::fmt;
 use std::sync::Arc;
@@ -143,6 +143,12 @@ impl LeaseKeeper {
         if !is_provisional {
             self.held_again.notify_one();
         }
+    }
+
+    /// Gives up the provisional nodes. Their calls start over.
+    pub(super) fn give_up_provisional(&self) {
+        let provisional = std::mem::take(&mut self.held.lock().provisional);
+        in_order(provisional.into_values()).into_iter().for_each(|tenant| tenant.lose(Loss::Resigned));
     }
 
     /// Returns all held nodes.

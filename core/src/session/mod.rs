@@ -11,6 +11,7 @@
 //! | `lost_nodes.rs` | deletes the nodes of lost locks if the session lives on |
 //! | `late_creates.rs` | deletes nodes that a server creates after their create was given up |
 //! | `leftovers.rs` | deletes the nodes of a session that the servers cannot resume |
+//! | `slow_server.rs` | deletes the nodes of a session whose server stays too slow for a link |
 //! | `followed.rs` | follows a value that the servers keep |
 //! | `connect/` | makes a link, or finds out why no server accepts one |
 //! | `group_commit/` | sends the requests of many tasks as few requests |
@@ -31,6 +32,7 @@ mod loss;
 mod lost_nodes;
 mod outage;
 mod protocol;
+mod slow_server;
 mod state;
 mod supervisor;
 #[cfg_attr(simulation, path = "../../../tests/verification/simulation/seam/wire.rs")]

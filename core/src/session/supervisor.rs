@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, OptionFuture};
+use futures_util::future::{BoxFuture, FutureExt, OptionFuture};
 use tokio::sync::watch;
 
 use super::config::ClientOptions;
-use super::connect::{Backoff, ConnectFault, Connector, Diagnosis};
+use super::connect::{Backoff, ConnectFault, Connector, Diagnosis, Resumed};
 use super::leftovers::Leftovers;
 use super::outage::Outage;
 use super::protocol::{LinkEnd, hexadecimal};
@@ -328,7 +328,7 @@ impl Supervisor {
             self.set_state(State::Suspended);
             tracing::info!(session = %hexadecimal(session.id()), "the connection is lost; connecting again");
             backoff.after_link(linked_at.elapsed());
-            let mut reconnecting = Box::pin(self.explain(self.reconnect(&link, &mut backoff)));
+            let mut reconnecting = Box::pin(self.explain(self.reconnect(session, &link, &mut backoff)));
             let reconnected = tokio::select! {
                 link = &mut reconnecting => link,
                 () = self.close_requested() => {
@@ -356,11 +356,18 @@ impl Supervisor {
     ///
     /// zookeeper-client would declare the session expired on its own after 1.4 timeouts. The supervisor goes on asking:
     /// after an outage of the whole ensemble the servers still know the session, and only they can say whether it lives.
-    async fn reconnect(&self, lost: &Link, backoff: &mut Backoff) -> Option<Arc<Link>> {
+    async fn reconnect(
+        &self,
+        session: &Arc<Session>,
+        lost: &Link,
+        backoff: &mut Backoff,
+    ) -> Option<Arc<Link>> {
+        let chroot = self.options().hosts.chroot.as_ref().map_or("", |chroot| chroot.as_str());
+        let while_parked = &|client| session.clone().unblock_others(client, chroot.to_owned()).boxed();
         let mut refused_since = None;
         loop {
             tokio::time::sleep(backoff.next()).await;
-            match self.connector.connect(Some(lost)).await {
+            match self.connector.connect(Some(Resumed { lost, while_parked })).await {
                 Ok(link) if link.session_id() == lost.session_id() => return Some(link),
                 Ok(link) => {
                     // The server has opened a new session in place of the expired one.

@@ -1,4 +1,6 @@
-//! A waiter keeps its place through an outage that ends its lease, as long as its session lives.
+//! A waiter keeps its place through an outage that ends its lease, unless its session expires or its server stays slow.
+
+use std::time::Duration;
 
 use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, is_waiting};
 use zkcoord::{Client, Guard, Loss, Op};
@@ -49,4 +51,53 @@ fn the_first_waiter_stays_the_first_when_its_lease_ends() {
         drop(guard);
         assert!(granted(&mut second).is_held());
     }
+}
+
+#[test]
+fn a_client_at_a_slow_server_keeps_only_the_locks_that_it_is_using() {
+    let sandbox = Sandbox::new();
+    let (proxy, healthy) = (sandbox.proxy(), sandbox.client());
+    let slow = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let session = slow.session_id().unwrap();
+    let mut held: Vec<_> = LOCKS[..5].iter().map(|(_, acquire)| granted(&mut acquire(&healthy))).collect();
+    held.push(granted(&mut healthy.mutex("/multi/b").acquire()));
+    sandbox.await_children("/semaphore/locks", 0);
+    let waiters = LOCKS.map(|(directory, acquire)| {
+        let (before, mut waiting) = (sandbox.children(directory).len(), acquire(&slow));
+        assert!(is_waiting(&mut waiting));
+        sandbox.await_children(directory, before + 1);
+        waiting
+    });
+    sandbox.await_children("/multi/b", 2);
+    let [released, told, untold] =
+        ["/released", "/told", "/untold"].map(|path| granted(&mut slow.mutex(path).acquire()));
+    let _member = slow.group("/group").join("slow", "").timeout(TIMEOUT).wait().unwrap();
+
+    // A round trip takes longer than the silence that ends a connection, so this create is never confirmed.
+    proxy.delay(OUTLASTING_SESSION / 6);
+    let mut unconfirmed = slow.mutex("/write").acquire();
+    assert!(is_waiting(&mut unconfirmed));
+    assert_eq!(told.lost().timeout(TIMEOUT).wait().unwrap(), Loss::LeaseEnded);
+    drop((released, held));
+
+    let take = |acquire: Op<Guard>| acquire.timeout(TIMEOUT * 2).wait().unwrap();
+    let held = LOCKS.map(|(_, acquire)| take(acquire(&healthy)));
+    drop(["/released", "/told"].map(|path| take(healthy.mutex(path).acquire())));
+    sandbox.await_children("/group", 0);
+    assert_eq!(sandbox.children("/untold").len(), 1);
+    drop((untold, unconfirmed));
+    sandbox.await_children("/untold", 0);
+
+    proxy.delay(Duration::ZERO);
+    sandbox.await_children("/group", 1);
+    for (mut waiting, guard) in waiters.into_iter().zip(held) {
+        assert!(is_waiting(&mut waiting), "a second holder of {}", guard.node());
+        drop(guard);
+        let guard = granted(&mut waiting);
+        for (node, _) in guard.tokens().unwrap() {
+            let (directory, name) = node.rsplit_once('/').unwrap();
+            assert!(sandbox.children(directory).iter().any(|child| child == name), "{node} is gone");
+        }
+    }
+    assert_eq!(slow.session_id().unwrap(), session);
 }

@@ -24,7 +24,7 @@ use super::addresses::{Candidate, SAMPLES};
 use super::catch_up::CatchUp;
 use super::pace::Pace;
 use super::support::Unanswered;
-use super::{ConnectFault, Connector, logins};
+use super::{ConnectFault, Connector, Resumed, logins};
 use crate::runtime::{OwnedTask, spawn};
 use crate::session::config::ClientOptions;
 use crate::session::link::parents::find_or_create_chroot;
@@ -92,7 +92,7 @@ impl<'a> Attempt<'a> {
     }
 
     /// Makes a link for a new session, or for that of `resumed`.
-    pub(super) async fn link(&self, resumed: Option<&Link>) -> Result<Arc<Link>> {
+    pub(super) async fn link(&self, resumed: Option<Resumed<'_>>) -> Result<Arc<Link>> {
         self.catch_panic(self.make_link(resumed).boxed()).await
     }
 
@@ -153,9 +153,10 @@ impl<'a> Attempt<'a> {
         timeout(self.longest_silence, step).await.map_err(|_| ConnectFault::Silent)
     }
 
-    async fn make_link(&self, resumed: Option<&Link>) -> Result<Arc<Link>> {
+    async fn make_link(&self, resumed: Option<Resumed<'_>>) -> Result<Arc<Link>> {
         let Connector { options, support, facts, .. } = self.connector;
-        let opened = self.open(resumed.map(Link::session)).await?;
+        let opened = self.open(resumed).await?;
+        let resumed = resumed.map(|resumed| resumed.lost);
         // Half of the time, because zookeeper-client takes a connection for lost after all of it.
         let features = match support.ask(&opened.client, self.longest_silence / 2).await {
             Ok(features) => features,
@@ -195,7 +196,8 @@ impl<'a> Attempt<'a> {
     }
 
     /// Steps 1 to 3.
-    async fn open(&self, session: Option<&SessionKey>) -> Result<Opened> {
+    async fn open(&self, resumed: Option<Resumed<'_>>) -> Result<Opened> {
+        let session = resumed.map(|resumed| resumed.lost.session());
         let Connector { options, addresses, barrier, support, facts, .. } = self.connector;
         let failed = |error| connect_fault(error, options);
         let mut opened = self.handshake(session).await?;
@@ -210,8 +212,12 @@ impl<'a> Attempt<'a> {
             chroot: options.hosts.chroot.as_ref().map_or("", |chroot| chroot.as_str()),
             is_keeper: support.is_keeper(),
         };
-        let has_caught_up = match session {
-            Some(_) => self.park_while_slow(&catch_up).await?,
+        let has_caught_up = match resumed {
+            Some(Resumed { while_parked, .. }) => tokio::select! {
+                biased;
+                has_caught_up = self.park_while_slow(&catch_up) => has_caught_up?,
+                never = while_parked(opened.client.clone()) => match never {},
+            },
             None => self.in_time(catch_up.wait()).await?.map_err(failed)?,
         };
         opened.start_timers.notify_one();

@@ -21,11 +21,13 @@ mod race;
 mod resumption;
 mod support;
 
+use std::convert::Infallible;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -43,6 +45,14 @@ pub(super) use backoff::Backoff;
 pub(super) use diagnosis::Diagnosis;
 
 type Outcome = Result<Arc<Link>, ConnectFault>;
+
+/// A session that has lost its connection.
+#[derive(Clone, Copy)]
+pub(super) struct Resumed<'a> {
+    pub(super) lost: &'a Link,
+    /// Runs on the connection of a parked attempt (`attempt.rs`), and is dropped before that becomes a link.
+    pub(super) while_parked: &'a (dyn Fn(wire::Client) -> BoxFuture<'static, Infallible> + Sync),
+}
 
 /// The reason why no link was made.
 #[derive(Clone, Debug)]
@@ -113,7 +123,7 @@ impl Connector {
 
     /// Connects to any of the servers, for a new session or to continue the session of `resumed`. Keeps trying while they are
     /// unreachable.
-    pub(super) async fn connect(&self, resumed: Option<&Link>) -> Outcome {
+    pub(super) async fn connect(&self, resumed: Option<Resumed<'_>>) -> Outcome {
         wire::check_transport(self.options.tls.is_some()).map_err(ConnectFault::Unsupported)?;
         self.addresses.lock().clear_faults();
         let outcome = Race::new(self, resumed).run().await;

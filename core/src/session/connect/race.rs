@@ -20,7 +20,7 @@ use super::addresses::Candidate;
 use super::attempt::Attempt;
 use super::pace::{Pace, STAGGER};
 use super::resumption::Resumption;
-use super::{Backoff, ConnectFault, Connector, Outcome};
+use super::{Backoff, ConnectFault, Connector, Outcome, Resumed};
 use crate::session::link::Link;
 use crate::session::wire;
 use crate::util::random;
@@ -55,9 +55,10 @@ pub(super) struct Race<'a> {
 }
 
 impl<'a> Race<'a> {
-    pub(super) fn new(connector: &'a Connector, resumed: Option<&'a Link>) -> Race<'a> {
-        let session_timeout = resumed.map_or(connector.options.session_timeout, Link::session_timeout);
-        let time_left = match resumed.map(Link::lease) {
+    pub(super) fn new(connector: &'a Connector, resumed: Option<Resumed<'a>>) -> Race<'a> {
+        let lost = resumed.map(|resumed| resumed.lost);
+        let session_timeout = lost.map_or(connector.options.session_timeout, Link::session_timeout);
+        let time_left = match lost.map(Link::lease) {
             Some(lease) if lease.is_valid() => lease.remaining(),
             // It can take a quarter of the timeout to notice that a connection is lost.
             Some(_) => session_timeout * 3 / 4,
@@ -65,7 +66,7 @@ impl<'a> Race<'a> {
         };
         let pace = Pace::new(session_timeout, time_left, *connector.latency.lock(), Instant::now());
         let (stagger, (head_start, next_hedge)) = (pace.stagger(), Default::default());
-        let resumption = resumed.map(|lost| Resumption::new(connector, lost, stagger));
+        let resumption = resumed.map(|resumed| Resumption::new(connector, resumed, stagger));
         Race {
             connector,
             session_timeout,

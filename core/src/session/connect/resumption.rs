@@ -24,7 +24,7 @@ use tokio::sync::watch;
 use super::addresses::{Candidate, SAMPLES};
 use super::attempt::Attempt;
 use super::pace::Pace;
-use super::{ConnectFault, Connector, Outcome};
+use super::{ConnectFault, Connector, Outcome, Resumed};
 use crate::session::link::Link;
 use crate::session::protocol::Fault;
 use crate::util::time::{Instant, sleep_until, timeout_at};
@@ -32,7 +32,7 @@ use crate::util::time::{Instant, sleep_until, timeout_at};
 /// The attempts of one reconnect.
 pub(super) struct Resumption<'a> {
     connector: &'a Connector,
-    lost: &'a Link,
+    session: Resumed<'a>,
     /// The least time that an attempt gets.
     head_start: Duration,
     /// Since when an attempt has had the turn. Any change ends that attempt.
@@ -52,11 +52,15 @@ pub(super) struct Resumption<'a> {
 }
 
 impl<'a> Resumption<'a> {
-    pub(super) fn new(connector: &'a Connector, lost: &'a Link, head_start: Duration) -> Resumption<'a> {
+    pub(super) fn new(
+        connector: &'a Connector,
+        session: Resumed<'a>,
+        head_start: Duration,
+    ) -> Resumption<'a> {
         let (turn, probed, waiting, has_abandoned, is_verifying, contradicted) = Default::default();
         Resumption {
             connector,
-            lost,
+            session,
             head_start,
             turn,
             probed,
@@ -82,7 +86,7 @@ impl<'a> Resumption<'a> {
         let candidate = attempt.candidate;
         let probed = self.probed.lock().pop_if(|(probed, _)| *probed == candidate);
         // If each probe followed a handshake, a round-robin balancer could send them all to a silent server.
-        if self.is_verifying.load(Ordering::Relaxed) && !self.lost.lease().is_valid() {
+        if self.is_verifying.load(Ordering::Relaxed) && !self.session.lost.lease().is_valid() {
             return self.verify_expiry(attempt).await;
         }
         let is_unsettled = self.has_abandoned.load(Ordering::Relaxed) || self.setbacks() > 0;
@@ -94,7 +98,7 @@ impl<'a> Resumption<'a> {
                 let probed = tokio::select! {
                     biased;
                     () = self.renewal_due(attempt.pace), if !has_backup => break 'probe Duration::ZERO,
-                    probed = attempt.probe(self.lost, &[]) => probed,
+                    probed = attempt.probe(self.session.lost, &[]) => probed,
                 };
                 match probed {
                     Err(behind @ ConnectFault::Behind(_)) if !has_backup => {
@@ -118,7 +122,7 @@ impl<'a> Resumption<'a> {
 
     /// Waits until the session needs a resuming handshake to stay alive (step 7).
     pub(super) async fn renewal_due(&self, pace: &Mutex<Pace>) {
-        let (mut turn, timeout) = (self.turn.subscribe(), self.lost.session_timeout());
+        let (mut turn, timeout) = (self.turn.subscribe(), self.session.lost.session_timeout());
         loop {
             let is_free = turn.borrow_and_update().is_none();
             let renewed = pace.lock().last_renewal.filter(|renewed| is_free && renewed.elapsed() < timeout);
@@ -142,7 +146,7 @@ impl<'a> Resumption<'a> {
             }
         }
         self.waiting.lock().retain(|waiting| *waiting != attempt.candidate);
-        let link = self.in_turn(Duration::ZERO, attempt.link(Some(self.lost))).await?;
+        let link = self.in_turn(Duration::ZERO, attempt.link(Some(self.session))).await?;
         if link.lease().is_running_out() {
             // Step 4. A server that has come this far is more likely to be busy than replaced, so it gets more time.
             let mut unproven = CutOnDrop(Some(link.clone()));
@@ -185,7 +189,8 @@ impl<'a> Resumption<'a> {
 
     /// Step 3. Keeping the locks matters more than settling, so a turn that began at `since` leaves half of the lease for others.
     fn patience(&self, since: Instant) -> Duration {
-        let (patience, lease) = (self.head_start * 3u32.pow(self.setbacks().min(4)), self.lost.lease());
+        let (patience, lease) =
+            (self.head_start * 3u32.pow(self.setbacks().min(4)), self.session.lost.lease());
         let half = (since.elapsed() + lease.remaining()) / 2;
         if lease.is_valid() { half.clamp(self.head_start, patience) } else { patience }
     }
@@ -199,7 +204,7 @@ impl<'a> Resumption<'a> {
         if self.strangers.lock().contains(&attempt.candidate) {
             return Err(behind);
         }
-        match attempt.brief().link(Some(self.lost)).await {
+        match attempt.brief().link(Some(self.session)).await {
             Ok(link) => {
                 // A balancer has chosen another server this time.
                 if self.turn.borrow().is_some() {
@@ -218,7 +223,7 @@ impl<'a> Resumption<'a> {
         let started = Instant::now();
         attempt.pace.lock().last_renewal = None;
         self.is_verifying.store(true, Ordering::Relaxed);
-        let probed = attempt.probe(self.lost, &self.lost.ephemerals().known_nodes()).await;
+        let probed = attempt.probe(self.session.lost, &self.session.lost.ephemerals().known_nodes()).await;
         self.is_verifying.store(false, Ordering::Relaxed);
         let has_node = match probed {
             Err(ConnectFault::NotAuthorized(_))
@@ -239,7 +244,8 @@ impl<'a> Resumption<'a> {
         }
         // A node that outlives its session through a fault of the servers must not keep the client from opening another one.
         if has_node
-            && self.contradicted.lock().get_or_insert(started).elapsed() < 2 * self.lost.session_timeout()
+            && self.contradicted.lock().get_or_insert(started).elapsed()
+                < 2 * self.session.lost.session_timeout()
         {
             return Err(ConnectFault::Unreachable(
                 "a server does not know the session, but another does".into(),

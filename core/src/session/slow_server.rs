@@ -1,0 +1,69 @@
+//! Keeps a session that survives at a slow server from blocking other clients.
+//!
+//! A parked attempt (`connect/attempt.rs`) renews the session, but the recipes have no link. They can neither release a lock nor take
+//! their turn in a queue, while other clients may be perfectly healthy. So the attempt does what an expiry would have done:
+//!
+//! 1. Wait for [`PATIENCE`] session timeouts, so that a short spell costs no waiter its place.
+//! 2. Give up the provisional nodes (`lease_keeper.rs`).
+//! 3. Delete the session's nodes, except those whose holders may still be working (`lost_nodes.rs`). Those follow once they may go.
+//!
+//! The recipes send a fence over the next link before they look for their nodes, and recover as if another program had deleted them.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use tokio::time::sleep;
+
+use super::link::KnownNode;
+use super::wire::Client;
+use super::{Fault, Session};
+use crate::path::split;
+
+const PATIENCE: u32 = 3;
+
+/// Few enough for one fsync, because the read that renews the session waits behind them.
+const MAX_AT_ONCE: usize = 500;
+
+impl Session {
+    /// Runs for as long as an attempt is parked. `client` is its connection, which has no chroot yet.
+    pub(super) async fn unblock_others(self: Arc<Session>, client: Client, chroot: String) -> Infallible {
+        sleep(self.timeout() * PATIENCE).await;
+        self.lease_keeper.give_up_provisional();
+        let mut deleted = BTreeSet::new();
+        loop {
+            sleep(self.timeout() / 20).await;
+            let held: BTreeSet<_> = self.lease_keeper.tenants().iter().map(|it| it.node().clone()).collect();
+            let is_in_use = |path: &str| held.contains(path) || self.lost_nodes.must_stay(path);
+            let nodes = self.ephemerals.known_nodes().into_iter();
+            let due = nodes.filter(|node| !deleted.contains(node) && !is_in_use(&node.path));
+            let deletes = due.take(MAX_AT_ONCE).map(async |node| {
+                let outcome = self.delete_known(&client, &chroot, &node).await;
+                matches!(outcome, Ok(()) | Err(Fault::Refused(_))).then_some(node)
+            });
+            let outcomes = join_all(deletes).await;
+            deleted.extend(outcomes.into_iter().flatten());
+        }
+    }
+
+    async fn delete_known(&self, client: &Client, chroot: &str, node: &KnownNode) -> Result<(), Fault> {
+        let path = format!("{chroot}{}", node.path);
+        if !node.lacks_number {
+            return self.delete_if_owned(client, path).await;
+        }
+        let (directory, marker) = split(&path);
+        let names = client.children(directory).await?;
+        let own = names.iter().filter(|name| name.starts_with(marker));
+        let deletes = own.map(|name| self.delete_if_owned(client, format!("{directory}/{name}")));
+        join_all(deletes).await.into_iter().collect()
+    }
+
+    /// A member's name has no uuid, so the node may be another session's.
+    async fn delete_if_owned(&self, client: &Client, path: String) -> Result<(), Fault> {
+        if client.get(&path).await?.owner == self.id {
+            client.delete(&path).await?;
+        }
+        Ok(())
+    }
+}
