@@ -66,8 +66,8 @@ impl LostNodes {
         self.nodes.lock().values().cloned().collect()
     }
 
-    pub(super) fn must_stay(&self, node: &str) -> bool {
-        self.staying.lock().contains(node)
+    pub(super) fn staying(&self) -> BTreeSet<Arc<str>> {
+        self.staying.lock().clone()
     }
 
     /// Returns those in this directory whose handlers have returned.

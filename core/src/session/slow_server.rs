@@ -34,10 +34,15 @@ impl Session {
         let mut deleted = BTreeSet::new();
         loop {
             sleep(self.timeout() / 20).await;
-            let held: BTreeSet<_> = self.lease_keeper.tenants().iter().map(|it| it.node().clone()).collect();
-            let is_in_use = |path: &str| held.contains(path) || self.lost_nodes.must_stay(path);
+            let mut in_use: BTreeSet<_> =
+                self.lease_keeper.tenants().iter().map(|it| it.node().clone()).collect();
+            in_use.extend(self.lost_nodes.staying());
+            let is_in_use = |node: &KnownNode| match node.lacks_number {
+                true => in_use.iter().any(|path| path.starts_with(&*node.path)),
+                false => in_use.contains(&*node.path),
+            };
             let nodes = self.ephemerals.known_nodes().into_iter();
-            let due = nodes.filter(|node| !deleted.contains(node) && !is_in_use(&node.path));
+            let due = nodes.filter(|node| !deleted.contains(node) && !is_in_use(node));
             let deletes = due.take(MAX_AT_ONCE).map(async |node| {
                 let outcome = self.delete_known(&client, &chroot, &node).await;
                 matches!(outcome, Ok(()) | Err(Fault::Refused(_))).then_some(node)

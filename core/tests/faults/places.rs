@@ -59,6 +59,11 @@ fn a_client_at_a_slow_server_keeps_only_the_locks_that_it_is_using() {
     let (proxy, healthy) = (sandbox.proxy(), sandbox.client());
     let slow = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
     let session = slow.session_id().unwrap();
+    // The client learns this node's number only from a list.
+    slow.value("/recovered").set("").timeout(TIMEOUT).wait().unwrap();
+    let rule = proxy.swallow_reply(zkcoord_testkit::Op::Create, 1);
+    let _recovered = granted(&mut slow.mutex("/recovered").acquire());
+    assert_eq!(rule.fired(), 1);
     let mut held: Vec<_> = LOCKS[..5].iter().map(|(_, acquire)| granted(&mut acquire(&healthy))).collect();
     held.push(granted(&mut healthy.mutex("/multi/b").acquire()));
     sandbox.await_children("/semaphore/locks", 0);
@@ -87,6 +92,7 @@ fn a_client_at_a_slow_server_keeps_only_the_locks_that_it_is_using() {
     assert_eq!(sandbox.children("/untold").len(), 1);
     drop((untold, unconfirmed));
     sandbox.await_children("/untold", 0);
+    assert_eq!(sandbox.children("/recovered").len(), 1);
 
     proxy.delay(Duration::ZERO);
     sandbox.await_children("/group", 1);

@@ -187,6 +187,7 @@ impl LockAttempt {
             let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
             match link.get(&path).await {
                 Ok(entry) => {
+                    session.ephemerals().note_found(&self.directory, marker, std::slice::from_ref(name));
                     return Ok(Some(Created { path: path.into(), czxid: entry.czxid }));
                 }
                 Err(Fault::Refused(Refusal::NoNode)) => return Ok(None),
