@@ -403,6 +403,7 @@ impl Session {
             lost_nodes: Default::default(),
             grace_period: None,
             late_creates: Default::default(),
+            slow_spell: Default::default(),
             first_link: 0,
             confirming: Default::default(),
             listings: Default::default(),

@@ -52,6 +52,7 @@ use late_creates::LateCreates;
 use link::{Ephemerals, Lease};
 use lost_nodes::LostNodes;
 use protocol::hexadecimal;
+use slow_server::SlowSpell;
 
 pub(crate) use config::{ClientOptions, ConnectString, TlsCredentials, without_credentials};
 pub use config::{Sasl, Tls};
@@ -104,6 +105,7 @@ pub(crate) struct Session {
     lost_nodes: LostNodes,
     grace_period: Option<Duration>,
     late_creates: LateCreates,
+    slow_spell: SlowSpell,
     /// The number of its first link.
     first_link: u64,
     /// The listings for waiters that list again after a lost connection, by directory and link.
@@ -125,6 +127,7 @@ impl Session {
             lost_nodes: LostNodes::default(),
             grace_period,
             late_creates: LateCreates::default(),
+            slow_spell: SlowSpell::default(),
             first_link: link.number(),
             listings: WeakMap::default(),
             setting_watches: Semaphore::new(MAX_SETTING_WATCHES),

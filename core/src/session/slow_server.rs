@@ -3,7 +3,8 @@
 //! A parked attempt (`connect/attempt.rs`) renews the session, but the recipes have no link. They can neither release a lock nor take
 //! their turn in a queue, while other clients may be perfectly healthy. So the attempt does what an expiry would have done:
 //!
-//! 1. Wait for [`PATIENCE`] session timeouts, so that a short spell costs no waiter its place.
+//! 1. Wait until the spell has lasted for [`PATIENCE`] session timeouts, so that a short one costs no waiter its place. The lease must
+//!    be long over too, so that no node is just being granted or lost.
 //! 2. Give up the provisional nodes (`lease_keeper.rs`).
 //! 3. Delete the session's nodes, except those whose holders may still be working (`lost_nodes.rs`). Those follow once they may go.
 //!
@@ -11,29 +12,58 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use super::link::KnownNode;
 use super::wire::Client;
 use super::{Fault, Session};
 use crate::path::split;
+use crate::util::time::Instant;
 
 const PATIENCE: u32 = 3;
+
+/// The number of session timeouts without a parked attempt that end a spell.
+const LONGEST_GAP: u32 = 2;
 
 /// Few enough for one fsync, because the read that renews the session waits behind them.
 const MAX_AT_ONCE: usize = 500;
 
+/// The time during which a session's attempts keep getting parked. With jitter, each ends at one prompt response, which is too little
+/// for the recipes to get anything done.
+#[derive(Debug, Default)]
+pub(super) struct SlowSpell(Mutex<Option<Range<Instant>>>);
+
+impl SlowSpell {
+    /// Extends the spell to the present if an attempt is parked, and returns its length.
+    fn update(&self, is_parked: bool, longest_gap: Duration) -> Duration {
+        let (mut spell, now) = (self.0.lock(), Instant::now());
+        spell.take_if(|spell| spell.end.elapsed() > longest_gap);
+        if is_parked {
+            spell.get_or_insert(now..now).end = now;
+        }
+        spell.as_ref().map_or(Duration::ZERO, |spell| spell.end - spell.start)
+    }
+}
+
 impl Session {
-    /// Runs for as long as an attempt is parked. `client` is its connection, which has no chroot yet.
+    /// Runs until an attempt gets a prompt response. `client` is its connection, which has no chroot yet.
     pub(super) async fn unblock_others(self: Arc<Session>, client: Client, chroot: String) -> Infallible {
-        sleep(self.timeout() * PATIENCE).await;
-        self.lease_keeper.give_up_provisional();
-        let mut deleted = BTreeSet::new();
+        let (started, timeout, mut deleted) = (Instant::now(), self.timeout(), BTreeSet::new());
         loop {
-            sleep(self.timeout() / 20).await;
+            let spell = self.slow_spell.update(started.elapsed() >= timeout / 4, timeout * LONGEST_GAP);
+            let is_due = spell >= timeout * PATIENCE && self.may_have_expired();
+            // After the check, so that a process that was paused has time to report its losses.
+            sleep(timeout / 20).await;
+            if !is_due {
+                continue;
+            }
+            self.lease_keeper.give_up_provisional();
             let mut in_use: BTreeSet<_> =
                 self.lease_keeper.tenants().iter().map(|it| it.node().clone()).collect();
             in_use.extend(self.lost_nodes.staying());

@@ -107,3 +107,19 @@ fn a_client_at_a_slow_server_keeps_only_the_locks_that_it_is_using() {
     }
     assert_eq!(slow.session_id().unwrap(), session);
 }
+
+#[test]
+fn a_released_lock_is_freed_although_no_connection_to_a_slow_server_lasts() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let slow = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let guard = granted(&mut slow.mutex("/lock").acquire());
+    proxy.delay(OUTLASTING_SESSION / 6);
+    guard.lost().timeout(TIMEOUT).wait().unwrap();
+    drop(guard);
+    let healthy = sandbox.client();
+    let mut rival = healthy.mutex("/lock").acquire().timeout(TIMEOUT * 3);
+    while rival.wait_for(OUTLASTING_SESSION * 2).map(Result::unwrap).is_none() {
+        proxy.cut();
+    }
+}
