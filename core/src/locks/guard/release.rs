@@ -83,7 +83,8 @@ fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
     }
     // A caller that knows of no loss expects the lock to be free when its release returns.
     let is_freed = was_retained && !held_node.has_guards() && held_node.loss_handlers().are_done();
-    (held_node.close() || is_freed).then(|| held_node.clone())
+    // Without a lease the release does not wait, and its delete would only fail the transaction that deletes the lost node.
+    (held_node.close() || is_freed && held_node.session().is_alive()).then(|| held_node.clone())
 }
 
 /// Deletes the nodes of locks in a task of its own, whether or not anybody waits for the answer. Returns `None` if there are none.
