@@ -1,9 +1,11 @@
 //! A waiter keeps its place through an outage that ends its lease, unless its session expires or its server stays slow.
 
+use std::thread;
 use std::time::Duration;
 
 use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, is_waiting};
 use zkcoord::{Client, Guard, Loss, Op};
+use zkcoord_testkit::Op as Request;
 
 /// The directories in which the waiters of a lock queue, and a way to acquire it.
 type Lock = (&'static str, fn(&Client) -> Op<Guard>);
@@ -61,7 +63,7 @@ fn a_client_at_a_slow_server_keeps_only_the_locks_that_it_is_using() {
     let session = slow.session_id().unwrap();
     // The client learns this node's number only from a list.
     slow.value("/recovered").set("").timeout(TIMEOUT).wait().unwrap();
-    let rule = proxy.swallow_reply(zkcoord_testkit::Op::Create, 1);
+    let rule = proxy.swallow_reply(Request::Create, 1);
     let _recovered = granted(&mut slow.mutex("/recovered").acquire());
     assert_eq!(rule.fired(), 1);
     let mut held: Vec<_> = LOCKS[..5].iter().map(|(_, acquire)| granted(&mut acquire(&healthy))).collect();
@@ -122,4 +124,24 @@ fn a_released_lock_is_freed_although_no_connection_to_a_slow_server_lasts() {
     while rival.wait_for(OUTLASTING_SESSION * 2).map(Result::unwrap).is_none() {
         proxy.cut();
     }
+}
+
+/// A link to a slow server may not last until a retry.
+#[test]
+fn a_lock_that_is_released_in_an_outage_is_deleted_by_one_request() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let guard = granted(&mut client.mutex("/lock").acquire());
+    proxy.delay(OUTLASTING_SESSION / 6);
+    proxy.cut();
+    // Outlasts the lease without looking at the guard.
+    thread::sleep(OUTLASTING_SESSION);
+    guard.release().timeout(TIMEOUT).wait().unwrap();
+    proxy.delay(Duration::ZERO);
+    sandbox.await_children("/lock", 0);
+    let mut writes = proxy.frames();
+    writes.retain(|frame| frame.is_request(Request::Delete) || frame.is_request(Request::Multi));
+    writes.retain(|frame| frame.path == Some(sandbox.path(guard.node())));
+    assert_eq!(writes.len(), 1, "{writes:?}");
 }
