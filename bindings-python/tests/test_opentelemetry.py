@@ -150,7 +150,10 @@ async def test_the_span_of_a_task_has_its_position(sandbox: Sandbox, sdk: Sdk) -
 
 
 # Under Wine, a semaphore reaches this bound even without spans.
-@pytest.mark.parametrize("permits", [None, pytest.param(4, marks=pytest.mark.unix("its request counts"))])
+# Permits share requests only if their holders release them at about the same time.
+@pytest.mark.parametrize(
+    "permits", [None, pytest.param(4, marks=[pytest.mark.timed, pytest.mark.unix("its request counts")])]
+)
 async def test_a_span_costs_no_requests(sandbox: Sandbox, sdk: Sdk, permits: int | None) -> None:
     async with aio.connect(sandbox.hosts) as client:
         instrument(client, **sdk.providers)
