@@ -50,6 +50,8 @@ skipped_in_keeper=(a_lost_reply_is_indeterminate that_waits_for_a_connection a_r
 # These count on the requests that are sent. Without create2, a lock's create goes out as a multi, which uses two sequence numbers.
 skipped_in_keeper+=(an_acquire_sends_create_and_list lookups_and_verdicts_send a_permit_that_is_deleted_before_its_holder
     a_waiter_behind_its_own_client_watches a_start_that_is_not_confirmed_in_time)
+# Without containers, no data needs a marker.
+skipped_before_keeper_26=(deletes_of_marked_nodes)
 # These need multi-reads.
 skipped_in_keeper_22=(striped_counter all_kinds_of_objects one_request_reads_many_nodes a_change_among_five_hundred_members
     the_stripes_of_clients_that_are_gone nodes_share_requests_and_two_sweeps a_close_with_nothing_to_flush)
@@ -80,7 +82,8 @@ filter() {
     case $1 in
     3.5*) skipped+=("${skipped_in_3_5[@]}") ;;
     3.6*) skipped+=("${skipped_in_3_6[@]}") ;;
-    keeper-22) skipped+=("${skipped_in_keeper[@]}" "${skipped_in_keeper_22[@]}") ;;
+    keeper-22) skipped+=("${skipped_in_keeper[@]}" "${skipped_before_keeper_26[@]}" "${skipped_in_keeper_22[@]}") ;;
+    keeper-25) skipped+=("${skipped_in_keeper[@]}" "${skipped_before_keeper_26[@]}") ;;
     keeper-*) skipped+=("${skipped_in_keeper[@]}") ;;
     esac
     # Peers and several servers are not behind the proxy, or need what Keeper lacks.
