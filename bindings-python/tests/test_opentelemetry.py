@@ -149,15 +149,10 @@ async def test_the_span_of_a_task_has_its_position(sandbox: Sandbox, sdk: Sdk) -
     assert seen == [("acquired", 0), ("cancelled", 2), ("acquired", 1)]
 
 
-# Under Wine, a semaphore reaches this bound even without spans.
-# Permits share requests only if their holders release them at about the same time.
-@pytest.mark.parametrize(
-    "permits", [None, pytest.param(4, marks=[pytest.mark.timed, pytest.mark.unix("its request counts")])]
-)
-async def test_a_span_costs_no_requests(sandbox: Sandbox, sdk: Sdk, permits: int | None) -> None:
+async def test_a_span_costs_no_requests(sandbox: Sandbox, sdk: Sdk) -> None:
     async with aio.connect(sandbox.hosts) as client:
         instrument(client, **sdk.providers)
-        lock = client.semaphore("/lock", permits) if permits else client.mutex("/lock")
+        lock = client.mutex("/lock")
 
         async def use() -> None:
             async with lock.acquire():
@@ -168,6 +163,29 @@ async def test_a_span_costs_no_requests(sandbox: Sandbox, sdk: Sdk, permits: int
             await asyncio.gather(*(use() for _ in range(200)))
         # A waiter that asks for its position makes more than five.
         assert client.metrics().value("zkcoord.request.duration") < 200 * 4
+    assert max(span.attributes["zkcoord.position"] for span in sdk.acquires()) > 1
+
+
+async def test_a_span_costs_no_requests_in_the_queue_of_a_semaphore(sandbox: Sandbox, sdk: Sdk) -> None:
+    async with aio.connect(sandbox.hosts) as client:
+        instrument(client, **sdk.providers)
+        semaphore = client.semaphore("/permits", 4)
+
+        async def use() -> None:
+            async with semaphore.acquire():
+                pass
+
+        with sdk.request():
+            # Count before any release: how many permits are then granted in one request depends on scheduling.
+            async with semaphore.acquire(permits=4):
+                waiters = asyncio.gather(*(use() for _ in range(200)))
+                await asyncio.to_thread(sandbox.await_children, "/permits/locks", 200)
+                # Responses arrive in order, so this waits for the requests that are in flight.
+                await client.value("/missing").get()
+                requests = client.metrics().value("zkcoord.request.duration")
+            await waiters
+        # A waiter that asks for its position makes more than three.
+        assert requests < 200 * 2
     assert max(span.attributes["zkcoord.position"] for span in sdk.acquires()) > 1
 
 
