@@ -89,7 +89,7 @@ pub use groups::{Group, GroupWatch, Member, Membership};
 pub use limits::{Decision, LoadTurn, Lookup, MissGuard, OnUnreachable, RateLimiter, SharedLookup};
 pub use locks::{
     Contender, Guard, Library, LossHandler, MultiMutex, Mutex, Queue, ReentrantMutex, RwLock, Scheme,
-    Semaphore, thread_owner, unique_owner,
+    Semaphore, thread_owner, unique_owner, within,
 };
 pub use metrics::{Metric, MetricType, Metrics, Series};
 pub use objects::{Depth, ObjectInfo, ObjectKind, SweepOptions, SweepReport};
@@ -101,7 +101,7 @@ pub use session::{Acl, Loss, Sasl, State, Tls};
 pub use shards::{ShardWorker, Shards};
 pub use stats::{HoldStats, WaitStats};
 pub use values::{Stored, Value, ValueWatch};
-pub use work::{OnError, RunLoop, Verdict, Work, WorkOutcome, within};
+pub use work::{OnError, RunLoop, Verdict, Work, WorkOutcome};
 
 /// An in-memory server for your tests. Requires the feature `testing`.
 #[cfg(feature = "testing")]

@@ -10,12 +10,12 @@ use super::Client;
 use crate::context::Context;
 use crate::counters::striped_counter::Adders;
 use crate::error::{Error, ErrorCode, Result};
+use crate::locks::current_owners;
 use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op};
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::Supervisor;
 use crate::util::debug::debug_fields;
-use crate::work::current_owners;
 use crate::work::running::{Kind, Running};
 
 /// A reference to a client that does not keep it open. Returned by [`Client::downgrade`].

@@ -21,10 +21,10 @@ use futures_util::stream;
 
 use crate::context::{Context, SharedContext};
 use crate::error::Result;
+use crate::locks::current_owners;
 use crate::op::Op;
 use crate::runtime::Subscription;
 use crate::session::{State, Supervisor};
-use crate::work::current_owners;
 
 pub use access::Access;
 pub use builder::ClientBuilder;

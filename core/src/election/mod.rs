@@ -20,7 +20,7 @@ use crate::locks::held::HoldState;
 use crate::locks::held::hold::Hold;
 use crate::locks::queue::inspect::Contender;
 use crate::locks::queue::only_holder;
-use crate::locks::{Guard, Mutex, Scheme};
+use crate::locks::{Guard, Mutex, Scheme, current_owners};
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
 use crate::runtime::{ProcessBound, Subscription};
@@ -187,7 +187,7 @@ impl Election {
         let Some(hold) = self.leading() else { return false };
         let leads = hold.held_node().is_certain();
         if !leads {
-            hold.held_node().note_heeded();
+            hold.note_look(&current_owners());
         }
         leads
     }

@@ -6,6 +6,7 @@
 //! | `owned_attempt.rs` | acquiring a lock for an owner that may already hold it |
 //! | `handoff/` | handing a mutex over within the process |
 //! | `owner/` | the holds of each owner, and what it may acquire beside them |
+//! | `scope.rs` | the owners that a call comes from |
 //! | `queue/` | the queue in a lock's directory |
 //! | `acquire.rs` | the part of acquiring that all locks share: the deadline, a single try or a wait, the cleanup |
 //! | `wait_reason.rs` | the cause of a timeout |
@@ -26,6 +27,7 @@ pub(crate) mod owner;
 pub(crate) mod queue;
 pub(crate) mod reentrant_mutex;
 pub(crate) mod rw_lock;
+mod scope;
 pub(crate) mod semaphore;
 pub(crate) mod succession;
 pub(crate) mod wait_reason;
@@ -33,9 +35,10 @@ pub(crate) mod wait_reason;
 pub use guard::{Guard, LossHandler};
 pub use multi_mutex::MultiMutex;
 pub use mutex::Mutex;
-pub use owner::{thread_owner, unique_owner};
 pub use queue::inspect::{Contender, Queue};
 pub use queue::node_name::{Library, Scheme};
 pub use reentrant_mutex::ReentrantMutex;
 pub use rw_lock::RwLock;
+pub(crate) use scope::current_owners;
+pub use scope::{thread_owner, unique_owner, within};
 pub use semaphore::Semaphore;

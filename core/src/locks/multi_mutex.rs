@@ -297,6 +297,9 @@ struct MultiLockAttempt {
 
 impl Attempt for MultiLockAttempt {
     async fn acquire(&mut self) -> Result<Option<Guard>> {
+        if !self.retry.is_never() {
+            self.paths.iter().for_each(|path| owner::give_up_abandoned(&self.context, path, self.requester));
+        }
         // All paths first: an acquire that must fail with `WOULD_DEADLOCK` does not wait for other locks.
         self.paths
             .iter()

@@ -1,6 +1,7 @@
 //! Acquiring a lock for an owner that may hold it already:
 //!
-//! 1. An owner that may share the lock with itself runs one attempt at a time. Further attempts wait for that one.
+//! 1. An owner that may share the lock with itself runs one attempt at a time. Further attempts wait for that one. If it holds
+//!    the lock during a lapse of the lease, the attempt also waits for the end of that.
 //! 2. If it holds the lock in a role that it can share, it gets one more hold, without any request.
 //! 3. If it holds the write lock and asks for the read lock, the write lock is downgraded at its position in the queue
 //!    (`owner/downgrade.rs`).
@@ -92,9 +93,7 @@ impl OwnedLockAttempt {
             &self.local_queue_key(),
             handoff,
         )?;
-        if let Requester::Owning(owner) = self.requester {
-            self.context.shared::<Owners>().entry(&self.path, owner).record(self.role, guard.holds());
-        }
+        owner::record_mutex(&self.context, &self.path, self.requester, guard.holds());
         Some(guard)
     }
 
@@ -111,8 +110,11 @@ impl OwnedLockAttempt {
     /// Steps 1 to 6, for an owner that will hold the lock itself.
     async fn acquire_for(&mut self, owner: u64) -> Result<Option<Guard>> {
         let entry = self.context.shared::<Owners>().entry(&self.path, owner);
-        if self.role.is_reentrant() && !self.take_turn(&entry).await {
-            return Ok(None);
+        if self.role.is_reentrant() {
+            if !self.take_turn(&entry).await {
+                return Ok(None);
+            }
+            entry.lapse_ended().await;
         }
         let guard = loop {
             let hold = match entry.route(&self.path, self.role)? {
@@ -145,6 +147,9 @@ impl OwnedLockAttempt {
 
 impl Attempt for OwnedLockAttempt {
     async fn acquire(&mut self) -> Result<Option<Guard>> {
+        if self.role == Role::Mutex && !self.retry.is_never() {
+            owner::give_up_abandoned(&self.context, &self.path, self.requester);
+        }
         if self.role == Role::Mutex || matches!(self.requester, Requester::Asking(_)) {
             owner::check(&self.context, &self.path, self.role, self.requester)?;
         }
@@ -157,7 +162,11 @@ impl Attempt for OwnedLockAttempt {
         match self.requester {
             // Boxed, because a thousand others may wait.
             Requester::Owning(owner) => Box::pin(self.acquire_for(owner)).await,
-            Requester::Asking(_) | Requester::Unknown => self.attempt.acquire().await,
+            Requester::Asking(_) | Requester::Unknown => Ok(self.attempt.acquire().await?.inspect(|guard| {
+                if self.role == Role::Mutex {
+                    owner::record_mutex(&self.context, &self.path, self.requester, guard.holds());
+                }
+            })),
         }
     }
 

@@ -3,9 +3,9 @@
 use crate::error::Result;
 use crate::locks::guard::Guard;
 use crate::locks::mutex::Mutex;
-use crate::locks::owner::thread_owner;
 use crate::locks::queue::inspect::Queue;
 use crate::locks::queue::node_name::Scheme;
+use crate::locks::scope::thread_owner;
 use crate::op::Op;
 use crate::stats::WaitStats;
 

@@ -7,7 +7,6 @@
 //! 4. If the record is missing, the job was forgotten. A run that is under way counts nevertheless, so its record is created again.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::history::History;
 use super::nodes::{Nodes, Stored, first_set};
@@ -23,8 +22,6 @@ pub(super) struct RecordNode {
     pub(super) nodes: Nodes,
     /// The hold on the mutex.
     pub(super) lock: Arc<Hold>,
-    /// Set whenever a write is sent.
-    pub(super) is_sent: Arc<AtomicBool>,
     /// The version of the node, or `None` if it is missing.
     version: Option<i32>,
     /// `true` if the history's node exists, as far as is known.
@@ -35,13 +32,7 @@ impl RecordNode {
     /// Returns the node that was read as `stored` while the guard was held.
     pub(super) fn new(nodes: Nodes, guard: &Guard, stored: &Stored) -> Result<RecordNode> {
         let lock = guard.hold()?.clone();
-        Ok(RecordNode {
-            nodes,
-            lock,
-            is_sent: Arc::default(),
-            version: stored.version,
-            has_history: stored.has_history,
-        })
+        Ok(RecordNode { nodes, lock, version: stored.version, has_history: stored.has_history })
     }
 
     /// Writes the record of a run that is under way or has succeeded, and the history.
@@ -78,7 +69,6 @@ impl RecordNode {
             };
             let writes = self.writes(&data, history.as_deref());
             let of_history = history.is_some().then(|| writes.len() - 1);
-            self.is_sent.store(true, Ordering::Relaxed);
             let fault = match link.multi(&writes).await {
                 Ok(written) => {
                     let no_result = || Error::internal("a transaction has no result for its write");
@@ -119,16 +109,12 @@ impl RecordNode {
     }
 
     /// Waits for a connection. Returns `None` as soon as the mutex is lost: its node may exist for a moment, so nothing may be sent.
-    /// The end of a run outlasts the lease, because the check of step 1 then proves that nobody else has had the mutex.
     async fn link(&self) -> Option<Arc<Connection>> {
         let held_node = self.lock.held_node();
-        let is_end = held_node.is_recording();
-        let may_write = || self.lock.check_writable().is_ok() || is_end && held_node.has_lease_ended();
         tokio::select! {
             biased;
-            link = held_node.session().link() => link.ok().filter(|_| may_write()),
-            _ = held_node.ended(), if !is_end => None,
-            _ = held_node.retention_ended() => None,
+            link = held_node.session().link() => link.ok().filter(|_| self.lock.check_writable().is_ok()),
+            _ = held_node.ended() => None,
         }
     }
 

@@ -1,7 +1,6 @@
 //! The turn to run a job, and the report of how it has ended.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use tokio::sync::oneshot;
 
@@ -149,9 +148,9 @@ impl OnceRun {
     /// also if that fails.
     ///
     /// # Errors
-    /// `LOCK_LOST` if the job has seen a loss, or its node is gone: another client may run the job again. If the operation's timeout
-    /// passes first (with 0: a quarter of a second; without one: the session timeout), the report goes on in the background, and the
-    /// error is `INDETERMINATE`, or `LOCK_LOST` if the lease has ended before anything was sent.
+    /// `LOCK_LOST` if the lock is lost first, as in an outage that outlasts the lease. The success is then never recorded, and the job
+    /// runs again. `INDETERMINATE` if the operation's timeout passes first (with 0: a quarter of a second; without one: the session
+    /// timeout). The report then goes on in the background, and may still be recorded.
     /// `INVALID_ARGUMENT` if it was called before; `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
@@ -204,9 +203,6 @@ impl OnceRun {
             }
             let instruments = guard.with_measured(Held::take_run).flatten();
             let (sender, written) = oneshot::channel();
-            let (lock, is_sent) = (guard.hold()?.held_node().clone(), report.node.is_sent.clone());
-            is_sent.store(false, Ordering::Relaxed);
-            let is_lost = move || lock.has_lease_ended() && !is_sent.load(Ordering::Relaxed);
             let session_timeout = session.timeout();
             let releasing = nodes.context.spawn(async move {
                 let reporting = Box::pin(async move {
@@ -224,10 +220,8 @@ impl OnceRun {
                     Deadline::Never => Deadline::after(Some(session_timeout)),
                     deadline => deadline.once_within(ONE_ANSWER),
                 };
-                let written = deadline
-                    .run(written)
-                    .await
-                    .ok_or_else(|| end.unconfirmed(nodes.record.as_str(), is_lost()))?;
+                let written =
+                    deadline.run(written).await.ok_or_else(|| end.unconfirmed(nodes.record.as_str()))?;
                 let written =
                     written.map_err(|_| Error::internal("the task that reports a run ended early"))?;
                 // The outcome is known, also if the release has to go on in the background.
@@ -266,13 +260,12 @@ impl End {
         }
     }
 
-    fn unconfirmed(self, record: &str, is_lost: bool) -> Error {
+    fn unconfirmed(self, record: &str) -> Error {
         let unknown = match self {
             End::Succeeded => "the success of the run; if it is not recorded, the run has failed",
             End::Withdrawn => "that the job was not started; if that is not recorded, the run has failed",
         };
-        let code = if is_lost { ErrorCode::LockLost } else { ErrorCode::Indeterminate };
-        Error::new(code, format!("{record}: no server has confirmed {unknown}"))
+        Error::new(ErrorCode::Indeterminate, format!("{record}: no server has confirmed {unknown}"))
     }
 
     fn unrecorded(self, error: Error) -> Error {

@@ -6,8 +6,9 @@
 //!    their grant. They only check that their server reaches the leader, or the session could expire and cost them their places.
 //! 2. It watches every node that has been held for longer than [`WATCH_AFTER`], because another client may delete it, and much
 //!    earlier if somebody listens for its loss.
-//! 3. It declares every node lost when the lease ends or the session ends. This happens on a thread of its own
-//!    ([`Runtime::for_losses`]), because the lease ends also while the worker that renews it is busy.
+//! 3. It declares every node lost when the session ends. When only the lease ends, each node [decides](Tenant::check_lease) whether
+//!    that is a loss. This happens on a thread of its own ([`Runtime::for_losses`]), because the lease can end while the worker that
+//!    renews it is busy.
 //!
 //! A node that a waiting call holds on its way, such as the gate of a semaphore, is [provisional](LeaseKeeper::set_provisional). No
 //! work depends on it, so it outlasts the lease, and the call keeps its place.
@@ -20,7 +21,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::{Connection, Fault, Link, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent, hexadecimal};
+use super::{Connection, Fault, Link, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent};
 use crate::runtime::{Runtime, restarted, spawn};
 use crate::util::hash::FastMap;
 use crate::util::time::BootInstant;
@@ -55,7 +56,7 @@ pub(crate) trait Tenant: fmt::Debug + Send + Sync {
     /// Returns whether the node is held: neither released nor lost.
     fn is_current(&self) -> bool;
 
-    /// Returns whether the node is lost, but stays because its holder does not know that.
+    /// Returns whether the node is lost, but stays because the block that runs under it does not know that.
     fn is_retained(&self) -> bool;
 
     /// Returns whether any guard of the node has not been released, also after a loss.
@@ -69,6 +70,15 @@ pub(crate) trait Tenant: fmt::Debug + Send + Sync {
 
     /// Declares the node lost, unless it has been released or lost before.
     fn lose(self: Arc<Self>, loss: Loss);
+
+    /// Declares the node lost if the lease is over and that cannot wait until the program looks.
+    fn check_lease(self: Arc<Self>);
+
+    /// Notes that the node is held during a lapse of the lease. Returns the thread or task that has asked for it, if that is known.
+    fn note_lapse(&self) -> Option<u64>;
+
+    /// Notes that a call of the same client is about to wait for the node, which was held during a lapse. `asker` makes the call.
+    fn note_own_waiter(self: Arc<Self>, asker: Option<u64>);
 
     /// Notes that another client asks for the lock.
     fn request_revoke(&self);
@@ -118,12 +128,13 @@ impl LeaseKeeper {
         };
         if first {
             self.wake.notify_one();
-            self.held_again.notify_one();
             self.start_to_report(tenant.session());
         }
+        // Not only for the first, because the task also sleeps during a lapse.
+        self.held_again.notify_one();
         // The keeper may already have made its last check.
         if tenant.session().is_gone() {
-            self.lose_all(Loss::SessionGone);
+            self.lose_all();
         }
     }
 
@@ -179,21 +190,18 @@ impl LeaseKeeper {
         !held.leased.is_empty() || !held.provisional.is_empty() || self.next.load(Ordering::Acquire) > 0
     }
 
-    fn has_leased_nodes(&self) -> bool {
+    pub(super) fn has_leased_nodes(&self) -> bool {
         !self.held.lock().leased.is_empty()
     }
 
-    /// Declares the held nodes lost that this loss concerns, and returns their number.
-    fn lose_all(&self, loss: Loss) -> usize {
-        let mut held = self.held.lock();
-        let mut lost = std::mem::take(&mut held.leased);
-        if loss != Loss::LeaseEnded {
-            lost.extend(held.provisional.drain());
-        }
-        drop(held);
-        let count = lost.len();
-        in_order(lost.into_values()).into_iter().for_each(|tenant| tenant.lose(loss));
-        count
+    /// Returns the held nodes that depend on the lease.
+    pub(super) fn leased(&self) -> Vec<Arc<dyn Tenant>> {
+        in_order(self.held.lock().leased.values().cloned())
+    }
+
+    /// Declares all held nodes lost, because the session has ended.
+    fn lose_all(&self) {
+        self.tenants().into_iter().for_each(|tenant| tenant.lose(Loss::SessionGone));
     }
 
     /// Returns the nodes to be watched from now on, and notes them as watched.
@@ -257,25 +265,21 @@ async fn report_losses(session: Arc<Session>) {
         tokio::select! {
             () = &mut gone => break,
             () = lease_keeper.held_again.notified(), if is_idle => {}
-            () = lease.shortened(), if !is_idle => {}
+            () = lease.changed() => {}
             () = tokio::time::sleep(pause), if !is_idle => {}
         }
-        if !lease.is_valid() {
-            let lost = lease_keeper.lose_all(Loss::LeaseEnded);
-            if lost > 0 {
-                lease.note_loss();
-                tracing::warn!(
-                    session = %hexadecimal(session.id),
-                    locks = lost,
-                    "no server confirmed the session within its lease; its locks are lost"
-                );
-            }
+        if lease.is_valid() {
+            // A pause follows also if the node was released already, so that a series of short holds wakes this thread only once for
+            // each pause.
+            is_idle = !is_idle && !lease_keeper.has_leased_nodes();
+        } else {
+            session.note_lapse();
+            lease_keeper.leased().into_iter().for_each(Tenant::check_lease);
+            // The renewal wakes this task, unless it came too early to end a lapse.
+            is_idle = !lease.is_valid();
         }
-        // A pause follows also if the node was released already, so that a series of short holds wakes this thread only once for
-        // each pause.
-        is_idle = !is_idle && !lease_keeper.has_leased_nodes();
     }
-    lease_keeper.lose_all(Loss::SessionGone);
+    lease_keeper.lose_all();
 }
 
 /// Renews the lease of one session, until the session has ended.
@@ -400,6 +404,7 @@ impl Session {
             link_state: tokio::sync::watch::Sender::new(super::LinkState::Unlinked),
             is_closed: AtomicBool::new(false),
             lease_keeper: LeaseKeeper::default(),
+            lapses: Default::default(),
             lost_nodes: Default::default(),
             grace_period: None,
             late_creates: Default::default(),

@@ -11,12 +11,22 @@ pub(crate) fn print(node: &str, message: &str) {
     }
 }
 
-/// Like [`print()`], but only the first call in each process prints. A child of fork() is another process.
-pub(crate) fn print_once(node: &str, message: &str) {
-    static PRINTED_BY: AtomicU32 = AtomicU32::new(0);
-    let process = std::process::id();
-    if PRINTED_BY.swap(process, Ordering::Relaxed) != process {
-        print(node, message);
+/// A warning that is printed only once in each process. A child of fork() is another process.
+pub(crate) struct OnceEachProcess {
+    printed_by: AtomicU32,
+}
+
+impl OnceEachProcess {
+    pub(crate) const fn new() -> OnceEachProcess {
+        OnceEachProcess { printed_by: AtomicU32::new(0) }
+    }
+
+    /// Like [`print()`], for the first call.
+    pub(crate) fn print(&self, node: &str, message: &str) {
+        let process = std::process::id();
+        if self.printed_by.swap(process, Ordering::Relaxed) != process {
+            print(node, message);
+        }
     }
 }
 

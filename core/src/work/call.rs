@@ -74,12 +74,20 @@ pub(super) struct Call {
 }
 
 impl Call {
+    /// Returns the reason if the lock is lost. A function that starts or ends during a lapse loses it, because the outage may be the cause.
+    fn loss(&self) -> Option<Loss> {
+        if !self.hold.has_ended() {
+            self.hold.held_node().lose_if_uncertain();
+        }
+        self.hold.peek_loss()
+    }
+
     fn is_stopped(&self) -> bool {
-        self.hold.loss().is_some() || *self.control.is_leaving.borrow()
+        self.loss().is_some() || *self.control.is_leaving.borrow()
     }
 
     fn circumstances(&self, outcome: &WorkOutcome) -> Circumstances {
-        let loss = self.hold.loss();
+        let loss = self.loss();
         let is_caused_by_outage = match outcome {
             WorkOutcome::Failed(error) | WorkOutcome::Interrupted(error) => {
                 self.outage_errors.is_any_quoted(self.offered, error)
@@ -89,7 +97,10 @@ impl Call {
         Circumstances {
             was_stopped: self.is_stopped(),
             was_overdue: loss == Some(Loss::HeldTooLong),
-            was_cut_off: matches!(loss, Some(Loss::LeaseEnded | Loss::SessionGone)) || is_caused_by_outage,
+            // The outage may have hit the function's other connections too, even if its lock has survived.
+            was_cut_off: matches!(loss, Some(Loss::LeaseEnded | Loss::SessionGone))
+                || self.hold.held_node().has_lapsed()
+                || is_caused_by_outage,
         }
     }
 
@@ -103,7 +114,7 @@ impl Call {
             (self.turn.take(), &self.started, outcome)
         {
             let (active, node) = (active.clone(), self.hold.held_node().node().clone());
-            let is_expected = matches!(self.hold.loss(), Some(Loss::Resigned | Loss::HeldTooLong));
+            let is_expected = matches!(self.loss(), Some(Loss::Resigned | Loss::HeldTooLong));
             let (session, (done, is_done)) =
                 (self.hold.held_node().session().clone(), oneshot::channel::<()>());
             self.context.spawn(async move { session.keep_while_reachable(active, is_done).await });
@@ -169,6 +180,7 @@ impl Work {
                 if !call.is_stopped() && call.context.shared::<Running>().check_open().is_ok() =>
             {
                 call.turn.iter().for_each(|turn| turn.accept());
+                call.hold.attach(Box::new(call.hold.held_node().open_block(owner, &[])));
                 call.started = Some((registration, active));
                 *slot.lock() = Some(call);
                 true
@@ -199,6 +211,7 @@ impl Work {
             return if outcome == WorkOutcome::Returned { Verdict::Return } else { Verdict::Raise };
         };
         let Some(mut call) = slot.lock().take() else { return Verdict::Continue };
+        call.hold.held_node().lose_if_interrupted();
         let mut at_end = call.circumstances(&outcome);
         at_end.was_cut_off |= may_be_loss;
         let Ruling { verdict, has_failed } =

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
 use super::running::{Function, Kind};
-use super::{RunLoop, Verdict, WorkOutcome, within};
+use super::{RunLoop, Verdict, WorkOutcome};
 use crate::context::Context;
 use crate::error::Error;
-use crate::locks::held::HoldState;
 use crate::locks::held::hold::Hold;
-use crate::locks::{Guard, unique_owner};
+use crate::locks::held::{HeldNode, HoldState};
+use crate::locks::{Guard, unique_owner, within};
 use crate::path::name_of;
 use crate::session::Loss;
 
@@ -45,11 +45,21 @@ impl Drop for Lent {
     }
 }
 
+/// Attached to the guard that a function was given. Without that guard the function cannot look, so a lapse must cancel it.
+struct CancelAtLapse(Arc<HeldNode>);
+
+impl Drop for CancelAtLapse {
+    fn drop(&mut self) {
+        self.0.set_cancellable();
+    }
+}
+
 impl<F: Future> Called<F> {
     /// Calls `function`, unless the lock is lost.
     pub(crate) fn new(guard: &Guard, owner: u64, function: impl FnOnce(Guard) -> F) -> Option<Called<F>> {
         let guard = guard.share()?;
         let (context, hold) = (guard.context().ok()?.clone(), guard.hold().ok()?.clone());
+        hold.attach(Box::new(CancelAtLapse(hold.held_node().clone())));
         let lent = Lent { context, hold, has_returned: false };
         Some(Called { owner, future: Box::pin(within([owner], || function(guard))), lent })
     }
@@ -59,7 +69,7 @@ impl<F: Future> Called<F> {
         let output = self.output().await;
         match output {
             Some(_) => self.lent.has_returned = true,
-            None => self.lent.hold.held_node().note_heeded(),
+            None => self.lent.hold.held_node().note_heard(&[]),
         }
         output
     }
@@ -68,7 +78,8 @@ impl<F: Future> Called<F> {
         let Called { owner, future, lent: Lent { hold, .. } } = self;
         let node = hold.held_node();
         // The lock may have been lost before the first poll.
-        if node.lose_if_uncertain().is_some() || node.state() != HoldState::Held {
+        node.lose_if_uncertain();
+        if node.state() != HoldState::Held {
             return None;
         }
         let is_lost_unheard = async {
@@ -134,7 +145,7 @@ where
                             Some(Err(error)) => classify(error, &guard),
                             _ => Some(WorkOutcome::Returned),
                         };
-                        let loss = guard.hold().ok().and_then(|hold| hold.loss());
+                        let loss = guard.hold().ok().and_then(|hold| hold.peek_loss());
                         let may_be_loss = loss.is_some_and(|loss| loss != Loss::Resigned)
                             || (outcome.is_none() && work.may_wrap_outage());
                         let outcome =

@@ -36,6 +36,7 @@ impl Guard {
     pub(crate) fn start(&self, kind: Kind, owner: u64, can_stop: bool) -> Result<()> {
         let hold = self.hold()?;
         hold.attach(Box::new(Function::new(kind, hold, owner, can_stop).register(self.context()?)?));
+        self.open_block(owner, if let Kind::Block(entered_by) = kind { entered_by } else { owner });
         Ok(())
     }
 }

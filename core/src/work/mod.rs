@@ -25,21 +25,18 @@
 //! 5. No failure is silent: it reaches the caller, the error handler or stderr, and a back-off follows. Exceeding `max_hold` is a
 //!    failure. A planned hand-over prints nothing.
 //! 6. The caller's timeout wins, and no call waits for something that can no longer matter.
-//! 7. A job that returns while it still has its node is recorded, unless a loss may have made it stop early.
+//! 7. A job is recorded only while it holds its lock, and only if no loss may have made it stop early (`locks/held/lapse.rs`).
 
 mod call;
 pub(crate) mod future;
 mod locked;
 mod run_loop;
 pub(crate) mod running;
-mod scope;
 mod verdict;
 
 pub use call::Work;
 pub(crate) use call::{JobTurn, RELEASE_TIMEOUT};
 pub use run_loop::RunLoop;
 pub(crate) use run_loop::{Dispatcher, Loops};
-pub(crate) use scope::current_owners;
-pub use scope::within;
 pub(crate) use verdict::{Backoff, Recipe};
 pub use verdict::{OnError, Verdict, WorkOutcome};

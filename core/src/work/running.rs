@@ -14,6 +14,7 @@
 //!    that is nested in running code fails at once, since the drain waits for it.
 
 use std::collections::BTreeMap;
+use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -23,13 +24,12 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::scope::current_owners;
 use crate::context::{Context, PerClient};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::guard::Admission;
 use crate::locks::held::hold::Hold;
 use crate::locks::held::{HeldNode, HoldState};
-use crate::locks::{Guard, thread_owner, unique_owner};
+use crate::locks::{Guard, current_owners, thread_owner, unique_owner};
 use crate::runtime::callback;
 use crate::session::Tenant;
 use crate::util::stderr;
@@ -141,9 +141,21 @@ impl Function {
 
     /// Removes the entry when its grace period is over.
     fn watch(&mut self, context: &Context, key: u64) {
-        let (running, grace) = (context.shared::<Running>(), self.node().clone().grace_ended());
+        let (running, node) = (context.shared::<Running>(), self.node().clone());
         self.watchdog = context.spawn(async move {
-            grace.await;
+            // A lapse that nobody has seen starts no grace period, but must not prolong a close either.
+            let is_unprotected = async {
+                running.draining().await;
+                node.session().possible_expiry().await;
+                if node.state() == HoldState::Released {
+                    pending::<()>().await;
+                }
+            };
+            tokio::select! {
+                biased;
+                () = node.clone().grace_ended() => {}
+                () = is_unprotected => {}
+            }
             running.remove(key).iter().for_each(Function::report_overrun);
         });
     }
@@ -153,7 +165,9 @@ impl Function {
     }
 
     fn report_overrun(&self) {
-        let message = match self.node().is_retained() {
+        let message = match self.node().is_retained()
+            || (self.node().is_current() && !self.node().is_certain())
+        {
             true => {
                 "a function is still running after its lease ended; it keeps its lock only if the session has survived"
             }
@@ -224,7 +238,7 @@ impl Running {
 
     /// Returns whether step 2 has stopped code that a job may depend on.
     fn is_work_interrupted(&self) -> bool {
-        self.interrupted.lock().iter().flatten().any(|lock| lock.is_heeded())
+        self.interrupted.lock().iter().flatten().any(|lock| lock.is_loss_seen())
     }
 
     /// Waits until the drain begins.
@@ -246,7 +260,7 @@ impl Running {
                 Some(function) if is_exempt(function) => false,
                 Some(function) if function.watchdog.is_none() => {
                     function.watch(context, *key);
-                    function.node().is_current() || function.node().is_handing_over()
+                    function.node().is_certain() || function.node().is_handing_over()
                 }
                 _ => true,
             });
@@ -286,11 +300,7 @@ impl Running {
             self.entries.borrow().iter().find_map(|(key, it)| it.as_ref().is_some_and(is_it).then_some(*key));
         if key.is_some() && self.is_work_interrupted() {
             node.resign();
-            node.note_heeded();
-        }
-        if key.is_none() && node.has_lease_ended() && self.check_open().is_err() {
-            // The drain did not know of the job, so it has spared none of its locks.
-            node.note_heeded();
+            node.note_seen(&[]);
         }
         drop(key.map(|key| self.remove(key)));
     }

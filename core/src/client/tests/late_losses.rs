@@ -5,7 +5,7 @@
 use std::sync::mpsc;
 use std::time::Duration;
 
-use zkcoord_testkit::{Proxy, eventually, shared};
+use zkcoord_testkit::{Proxy, shared};
 
 use super::panics::ALONE;
 use crate::client::Client;
@@ -29,6 +29,12 @@ fn delay_reports() -> mpsc::Sender<()> {
     resume
 }
 
+/// Sleeps for longer than any lease. Asking whether a lock is held would declare its loss.
+fn end_lease(client: &Client, proxy: &Proxy) {
+    proxy.stall(true);
+    std::thread::sleep(client.session_timeout().unwrap() * 5 / 8 + Duration::from_millis(50));
+}
+
 #[test]
 fn a_guard_names_its_loss_as_soon_as_its_lease_has_ended() {
     let _alone = ALONE.lock();
@@ -36,9 +42,7 @@ fn a_guard_names_its_loss_as_soon_as_its_lease_has_ended() {
     let client = connect(&proxy);
     let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     let _resume = delay_reports();
-    proxy.stall(true);
-    // Longer than any lease. Asking the guard whether it is held would declare the loss.
-    std::thread::sleep(client.session_timeout().unwrap() * 5 / 8 + Duration::from_millis(50));
+    end_lease(&client, &proxy);
     assert!(guard.loss().unwrap().is_some());
 }
 
@@ -50,8 +54,7 @@ fn a_leader_whose_lease_has_just_ended_resigns_for_good() {
     let election = client.election("/leader");
     let guard = election.campaign().timeout(TIMEOUT).wait().unwrap();
     let resume = delay_reports();
-    proxy.stall(true);
-    assert!(eventually(TIMEOUT, || !election.is_leader()));
+    end_lease(&client, &proxy);
     assert!(election.resign() && !election.resign());
     // The answer to this renews the lease, if the session lives.
     proxy.stall(false);

@@ -58,7 +58,7 @@ use crate::context::{Context, PerClient, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
 use crate::limits::on_unreachable::OnUnreachable;
 use crate::locks::labels::keep_error;
-use crate::locks::owner::unique_owner;
+use crate::locks::unique_owner;
 use crate::metrics::labels::Decision;
 use crate::metrics::{Instruments, Kind};
 use crate::op::Op;

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use super::Guard;
 use crate::error::Result;
-use crate::locks::held::HeldNode;
-use crate::locks::held::hold::Hold;
+use crate::locks::held::hold::{Hold, Listener};
+use crate::locks::held::{HeldNode, HoldState};
+use crate::locks::scope::{current_owners, thread_owner};
 use crate::runtime::ProcessBound;
 use crate::session::{Loss, Tenant};
 use crate::util::debug::debug_fields;
@@ -23,8 +24,8 @@ debug_fields!(LossHandler);
 #[derive(Debug)]
 struct HandledNodes {
     nodes: Vec<Arc<HeldNode>>,
-    /// The handler is the program's, rather than a binding's.
-    is_listener: bool,
+    /// Set if the handler is the program's, rather than a binding's.
+    _listener: Option<Listener>,
 }
 
 impl Guard {
@@ -46,25 +47,25 @@ impl Guard {
     /// `FORKED` in a child of fork().
     #[doc(hidden)]
     pub fn relay_loss(&self, callback: impl FnOnce(Loss) + Send + 'static) -> Result<()> {
-        self.handle_loss(self.keep_nodes(false)?, callback)
+        self.handle_loss(self.keep_nodes(None)?, callback)
     }
 
-    /// Returns what [`loss`](Guard::loss) would, for a binding's bookkeeping: the program has not seen the loss by that.
+    /// Like [`loss`](Guard::loss), for a binding's bookkeeping. It does not count as a look, so it never turns a lapse into a loss.
     ///
     /// # Errors
     /// `FORKED`.
     #[doc(hidden)]
     pub fn peek_loss(&self) -> Result<Option<Loss>> {
-        Ok(self.state.get()?.holds.iter().find_map(|hold| hold.loss()))
+        Ok(self.state.get()?.holds.iter().find_map(|hold| hold.peek_loss()))
     }
 
     /// Returns what [`is_held`](Guard::is_held) would, in the manner of [`peek_loss`](Guard::peek_loss).
     #[doc(hidden)]
     pub fn peek_held(&self) -> bool {
-        self.state.get().is_ok_and(|state| state.holds.iter().all(|hold| hold.check().is_ok()))
+        self.state.get().is_ok_and(|state| state.holds.iter().all(|hold| hold.is_certain()))
     }
 
-    /// Sets whether the program works under this guard, so that a loss that it overlooks deserves a warning.
+    /// Sets whether the program works under this guard, rather than a recipe (`held/lapse.rs`).
     pub(crate) fn set_in_use(&self, is_in_use: bool) {
         self.holds().iter().for_each(|hold| hold.held_node().set_in_use(is_in_use));
     }
@@ -87,28 +88,44 @@ impl Guard {
     /// `FORKED` in a child of fork().
     #[doc(hidden)]
     pub fn loss_handler(&self) -> Result<LossHandler> {
-        self.keep_nodes(true)
+        self.keep_nodes(Some(current_owners().into()))
     }
 
-    pub(super) fn note_heeded(&self) {
-        self.holds().iter().for_each(|hold| hold.note_heeded());
-    }
-
-    fn keep_nodes(&self, is_listener: bool) -> Result<LossHandler> {
-        let nodes: Vec<_> = self.state.get()?.holds.iter().map(|hold| hold.held_node().clone()).collect();
-        nodes.iter().for_each(|node| node.loss_handlers().add());
-        if is_listener {
-            nodes.iter().for_each(|node| node.begin_listening());
+    /// Notes that a block runs under the lock until the guard is released, without making a close wait for it. `entered_by` is its
+    /// thread or task.
+    #[doc(hidden)]
+    pub fn open_block(&self, owner: u64, entered_by: u64) {
+        for hold in self.holds() {
+            hold.attach(Box::new(hold.held_node().open_block(owner, &[entered_by, thread_owner()])));
         }
-        Ok(LossHandler { _nodes: ProcessBound::new(HandledNodes { nodes, is_listener }) })
+    }
+
+    /// Notes that the calling code has found that the lock is not certainly held.
+    pub(super) fn note_look(&self) {
+        note_look(self.holds(), &current_owners());
+    }
+
+    fn keep_nodes(&self, listener: Option<Listener>) -> Result<LossHandler> {
+        let holds = &self.state.get()?.holds;
+        let nodes: Vec<_> = holds.iter().map(|hold| hold.held_node().clone()).collect();
+        nodes.iter().for_each(|node| node.loss_handlers().add());
+        if let Some(listener) = &listener {
+            holds.iter().for_each(|hold| hold.listen(listener));
+        }
+        Ok(LossHandler { _nodes: ProcessBound::new(HandledNodes { nodes, _listener: listener }) })
+    }
+}
+
+/// Notes that code with these owners has found that a guard's lock is not certainly held.
+pub(super) fn note_look(holds: &[Arc<Hold>], owners: &[u64]) {
+    // The cause may be a release on another thread, which ends one hold after another.
+    if holds.iter().all(|hold| hold.state() != HoldState::Released) {
+        holds.iter().for_each(|hold| hold.note_look(owners));
     }
 }
 
 impl Drop for HandledNodes {
     fn drop(&mut self) {
-        if self.is_listener {
-            self.nodes.iter().for_each(|node| node.end_listening());
-        }
         self.nodes.iter().for_each(|node| node.loss_handlers().remove());
     }
 }

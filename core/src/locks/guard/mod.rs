@@ -14,8 +14,9 @@ use parking_lot::Mutex;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::held::HeldNode;
-use crate::locks::held::hold::{Callback, Hold};
+use crate::locks::held::hold::{Callback, Hold, Listener};
 use crate::locks::held::write_order::WriteOrder;
+use crate::locks::scope::current_owners;
 use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{Loss, Session, Tenant};
@@ -32,11 +33,12 @@ pub(crate) use release::delete;
 /// Dropping a guard releases the lock in the background, from any thread. [`release`](Guard::release) also waits for
 /// the server's answer.
 ///
-/// A lock can be lost while it is held: if no server has confirmed the session for longer than its lease, if the session is
-/// over, or if another program deletes the lock's node. If the session lapses, the guard reports the loss before the server can
-/// grant the lock to another client. A deletion is reported as soon as the client learns of it. The
-/// [`token`](Guard::token) fences off the work that still runs after a loss. If the session outlives its lease, other clients
-/// keep waiting until the program has seen the loss, listens for it, or drops the guard.
+/// A lock is lost if its session ends, or if another program deletes its node. It is also lost if the lease lapses, because no server
+/// has confirmed the session in time, and the program checks the guard or listens for its loss before the lease is renewed. So a guard
+/// reports a loss before the servers can grant the lock to another client, and an outage between two checks costs nothing if the
+/// session survives it. A deletion is reported as soon as the client learns of it.
+///
+/// A loss is final. The [`token`](Guard::token) fences off the work that still runs after it.
 ///
 /// # Examples
 /// ```no_run
@@ -103,6 +105,7 @@ impl Guard {
 
     /// Sets what records the end of the guard. If there are several nodes, the first counts.
     pub(crate) fn measure(&self, held: Held) {
+        self.set_in_use(true);
         if let Some(hold) = self.holds().first() {
             hold.measure(held);
         }
@@ -243,13 +246,18 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn check(&self) -> Result<()> {
-        self.state.get()?.holds.iter().try_for_each(|hold| hold.check()).inspect_err(|_| self.note_heeded())
+        let holds = &self.state.get()?.holds;
+        if self.peek_held() {
+            return Ok(());
+        }
+        self.note_look();
+        holds.iter().try_for_each(|hold| hold.check_state())
     }
 
     /// Returns how much longer the lock is certainly held if no server answers from now on; zero if it is not held any more.
     /// Costs no round trip.
     ///
-    /// It never exceeds 5/8 of the session timeout, and stays above 3/8 while servers commit writes promptly. When it reaches
+    /// It never exceeds 5/8 of the session timeout, and stays above 3/8 while servers commit writes promptly. If it returns
     /// zero, the lock is lost. It thus announces a loss, and says how much time is left to stop the protected work. If another
     /// program deletes the lock's node, the lock is lost without such a warning.
     ///
@@ -270,7 +278,7 @@ impl Guard {
         let remaining = self.state.get()?.holds.iter().map(|hold| hold.lease_remaining());
         let remaining = remaining.min().unwrap_or_default();
         if remaining.is_zero() {
-            self.note_heeded();
+            self.note_look();
         }
         Ok(remaining)
     }
@@ -315,7 +323,7 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn loss(&self) -> Result<Option<Loss>> {
-        Ok(self.peek_loss()?.inspect(|_| self.note_heeded()))
+        if self.is_held() { Ok(None) } else { self.peek_loss() }
     }
 
     /// Waits until the lock is lost, and returns the reason. Never finishes if the lock is released.
@@ -340,15 +348,17 @@ impl Guard {
     pub fn lost(&self) -> Op<Loss> {
         Op::attempt(|| {
             let state = self.state.get()?;
-            let holds = state.holds.clone();
+            let (holds, listener) = (state.holds.clone(), Listener::from(current_owners()));
             // Not on the worker, which may be busy while a lock is lost.
             let runtime = Runtime::for_losses().unwrap_or_else(|_| state.context.runtime().clone());
             Ok(Op::new(&runtime, |deadline| async move {
                 let timed_out = || Error::new(ErrorCode::Timeout, "the lock was not lost within the timeout");
+                holds.iter().for_each(|hold| hold.listen(&listener));
                 let any = select_all(holds.iter().map(|hold| Box::pin(hold.lost())));
                 let lost = deadline.once_within(Duration::ZERO).run(any).await;
                 let (loss, ..) = lost.ok_or_else(timed_out)?;
-                holds.iter().for_each(|hold| hold.note_heeded());
+                // The caller may go on before the report of the loss has reached the holds.
+                holds.iter().for_each(|hold| hold.held_node().note_heard(&listener));
                 Ok(loss)
             }))
         })

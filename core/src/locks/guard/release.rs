@@ -81,7 +81,7 @@ fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
             return None;
         }
     }
-    // A caller that knows of no loss expects the lock to be free when its release returns.
+    // A block that knows of no loss expects the lock to be free when its release returns.
     let is_freed = was_retained && !held_node.has_guards() && held_node.loss_handlers().are_done();
     // Without a lease the release does not wait, and its delete would only fail the transaction that deletes the lost node.
     (held_node.close() || is_freed && held_node.session().is_alive()).then(|| held_node.clone())

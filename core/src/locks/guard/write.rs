@@ -3,10 +3,13 @@
 use std::sync::Arc;
 
 use super::Guard;
+use super::loss_handler::note_look;
 use crate::error::{Error, ErrorCode};
 use crate::locks::held::fenced_write::{self, FencedWrite};
+use crate::locks::scope::current_owners;
 use crate::op::Op;
 use crate::path::ZnodePath;
+use crate::session::Loss;
 
 impl Guard {
     /// Sets the data of the node at `path`, below the client's chroot, if the lock is still held. With a `version`, only if the
@@ -80,12 +83,11 @@ impl Guard {
         let parts = self.state.get().and_then(|state| {
             write.check()?;
             let path = ZnodePath::parse("path", path)?;
+            if !self.peek_held() && self.peek_loss()? != Some(Loss::Resigned) {
+                self.note_look();
+            }
             // After a release, the lock's node may still exist for a moment.
-            state
-                .holds
-                .iter()
-                .try_for_each(|hold| hold.check_writable())
-                .inspect_err(|_| self.note_heeded())?;
+            state.holds.iter().try_for_each(|hold| hold.check_writable())?;
             Ok((state, path))
         });
         Op::attempt(|| {
@@ -94,12 +96,13 @@ impl Guard {
                 return Err(Error::closed());
             };
             let (holds, order) = (state.holds.clone(), state.writes.get_or_init(Arc::default).clone());
+            let owners = current_owners();
             Ok(Op::new(state.context.runtime(), move |deadline| {
                 let ticket = order.start(path.as_str(), matches!(write, FencedWrite::Create { .. }));
                 async move {
                     let written = fenced_write::run(&session, &holds, &path, write, ticket, deadline).await;
                     if written.as_ref().is_err_and(|error| error.code() == ErrorCode::LockLost) {
-                        holds.iter().for_each(|hold| hold.note_heeded());
+                        note_look(&holds, &owners);
                     }
                     written
                 }

@@ -31,8 +31,7 @@ use crate::locks::acquire::{self, Attempt, limit_hold, lock_name};
 use crate::locks::guard::{self, Guard};
 use crate::locks::held::HeldNode;
 use crate::locks::held::hold::{HandoffOptions, Successor};
-use crate::locks::owner::Owners;
-use crate::locks::owner::role::{Requester, Role};
+use crate::locks::owner;
 use crate::locks::queue::node_name::{Kind, Scheme};
 use crate::locks::queue::{Blocker, LockAttempt};
 use crate::op::Deadline;
@@ -165,7 +164,9 @@ impl LocalQueue {
         state.client.get_or_insert_with(|| context.clone());
         let number = state.waiters.push(waiter);
         let had_task = std::mem::replace(&mut state.has_task, true);
+        let lapsed = state.held_node.as_ref().filter(|held_node| held_node.has_lapsed()).cloned();
         drop(state);
+        lapsed.into_iter().for_each(|held_node| held_node.note_own_waiter(None));
         if let Some(held_node) = self.take_idle() {
             self.grant_or_release(context, &held_node);
         } else if !had_task {
@@ -197,9 +198,7 @@ impl LocalQueue {
                 waiter.fail(closed);
                 continue;
             }
-            if let Requester::Owning(owner) = waiter.requester {
-                context.shared::<Owners>().entry(&self.path, owner).record(Role::Mutex, guard.holds());
-            }
+            owner::record_mutex(context, &self.path, waiter.requester, guard.holds());
             // Recorded before the guard is sent, because the waiter may read its statistics at once.
             if !waiter.is_cancelled() {
                 guard.measure(waiter.wait.succeed(guard.token()));

@@ -3,7 +3,7 @@
 //! 1. After an unplanned loss it is the reserve of the lease. By then the servers could have given the lock away themselves.
 //! 2. A holder that resigns gets the client's `grace_period`, and the lease is renewed meanwhile.
 //! 3. Any time beyond the reserve ends with the lease or with `max_hold`, so that the option extends neither.
-//! 4. The grace period of a retained node begins when its retention ends (`retention.rs`).
+//! 4. The grace period of a retained node begins when its retention ends (`lapse.rs`).
 
 use std::future::pending;
 use std::sync::Arc;

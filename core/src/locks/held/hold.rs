@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -21,6 +21,9 @@ pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
 
 /// A value that is kept only to be dropped at the right moment.
 pub(crate) type Attachment = Box<dyn Any + Send + Sync>;
+
+/// The program's interest in the loss of a hold, until this is dropped or the hold ends. It has the owners of the listening code.
+pub(crate) type Listener = Arc<[u64]>;
 
 /// The options of the handle that acquired a lock, as far as they concern the end of its guard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -56,6 +59,7 @@ pub(crate) struct Hold {
     successor: OnceLock<(Arc<dyn Successor>, HandoffOptions)>,
     /// `true` while the hold counts as a handler of its node's loss.
     handles_loss: AtomicBool,
+    listeners: Mutex<Vec<Weak<[u64]>>>,
     attachments: Mutex<Vec<Attachment>>,
 }
 
@@ -63,7 +67,8 @@ pub(crate) struct Hold {
 struct Callbacks {
     /// Called when the node is lost; dropped uncalled if the hold ends before.
     on_lost: Vec<Callback<Loss>>,
-    /// Called when another client asks for the lock; dropped uncalled if the hold ends before, or the node is lost.
+    /// Called when another client asks for the lock; dropped uncalled if the hold ends before, or the node is lost and
+    /// not retained.
     on_revoke: Vec<Callback<()>>,
     /// Ended together with the hold, or by a loss. `None` if no caller has got the hold.
     measured: Option<Held>,
@@ -79,6 +84,7 @@ impl Hold {
             limit: Mutex::default(),
             successor: OnceLock::new(),
             handles_loss: AtomicBool::new(false),
+            listeners: Mutex::default(),
             attachments: Mutex::default(),
         }
     }
@@ -102,7 +108,6 @@ impl Hold {
 
     /// Sets what records the end of the hold.
     pub(crate) fn measure(&self, held: Held) {
-        self.held_node.set_in_use(true);
         let mut callbacks = self.callbacks.lock();
         match self.state() {
             HoldState::Lost(loss) => held.lose(self.held_node.reason_of(loss)),
@@ -149,7 +154,7 @@ impl Hold {
     /// Gives the node up. Like a handler of the loss, the hold keeps the node from being deleted until it ends.
     pub(crate) fn resign(&self) {
         let callbacks = self.callbacks.lock();
-        if !self.has_ended() && (self.held_node.is_current() || self.held_node.retains()) {
+        if self.keeps_others_waiting() {
             self.count_as_handler();
             self.held_node.give_up_under(callbacks, Loss::Resigned);
             self.held_node.resign_if_retained();
@@ -179,36 +184,54 @@ impl Hold {
         self.ended.get().copied().unwrap_or_else(|| self.held_node.state())
     }
 
-    /// Returns the reason if the lock is lost. Looks at the clock, because a process that was paused may ask before the loss is
-    /// reported.
-    pub(crate) fn loss(&self) -> Option<Loss> {
+    /// Returns the reason if the lock is lost. This is no look: a lapse that nobody listens to is no loss yet.
+    pub(crate) fn peek_loss(&self) -> Option<Loss> {
+        if !self.has_ended() {
+            // A process that was paused may ask before the lease keeper has run.
+            self.held_node.lose_if_listened_to();
+        }
         match self.state() {
-            HoldState::Held => self.held_node.lose_if_uncertain(),
-            HoldState::Released => None,
             HoldState::Lost(loss) => Some(loss),
+            HoldState::Held | HoldState::Released => None,
         }
     }
 
-    /// Notes that the program has seen the loss of this hold, if there is one.
-    pub(crate) fn note_heeded(&self) {
-        if self.loss().is_some() {
-            self.held_node.note_heeded();
+    /// Returns whether the lock is certainly held at this moment. This is no look.
+    pub(crate) fn is_certain(&self) -> bool {
+        !self.has_ended() && self.held_node.is_certain()
+    }
+
+    /// Notes that code with these owners has found that the lock is not certainly held. Unless it was released, it is then lost, even if
+    /// the lease has been renewed since.
+    pub(crate) fn note_look(&self, owners: &[u64]) {
+        self.held_node.session().note_lapse();
+        // `end` takes this lock too, so the node cannot be handed over in between.
+        let callbacks = self.callbacks.lock();
+        match self.has_ended() {
+            false => self.held_node.give_up_under(callbacks, self.held_node.likely_loss()),
+            true => drop(callbacks),
+        }
+        if self.state() != HoldState::Released {
+            self.held_node.note_seen(owners);
         }
     }
 
-    /// Checks that the lock is certainly held at this moment.
-    ///
-    /// # Errors
-    /// `LOCK_LOST` if it is not.
-    pub(crate) fn check(&self) -> Result<()> {
-        self.check_state()?;
-        match self.held_node.lose_if_uncertain() {
-            Some(loss) => Err(self.lost_error(loss)),
-            None => Ok(()),
+    /// Notes that the program listens for the loss, which the end of the lease then is.
+    pub(crate) fn listen(&self, listener: &Listener) {
+        let mut listeners = self.listeners.lock();
+        listeners.retain(|other| other.strong_count() > 0);
+        listeners.push(Arc::downgrade(listener));
+        drop(listeners);
+        if self.peek_loss().is_some() {
+            self.held_node.note_heard(listener);
         }
     }
 
-    /// Checks the same as [`check`](Hold::check), without looking at the clock.
+    pub(super) fn is_listened_to(&self) -> bool {
+        !self.has_ended() && self.listeners.lock().iter().any(|listener| listener.strong_count() > 0)
+    }
+
+    /// Fails with `LOCK_LOST` if the hold was released or is known to be lost. Does not read the clock.
     pub(crate) fn check_state(&self) -> Result<()> {
         match self.state() {
             HoldState::Held => Ok(()),
@@ -231,13 +254,7 @@ impl Hold {
     /// Returns how much longer the lock is certainly held if no server answers any more.
     pub(crate) fn lease_remaining(&self) -> Duration {
         match self.state() {
-            HoldState::Held => {
-                let remaining = self.held_node.session().lease_remaining();
-                if remaining.is_zero() {
-                    self.held_node.lose_if_uncertain();
-                }
-                remaining
-            }
+            HoldState::Held => self.held_node.session().lease_remaining(),
             HoldState::Released | HoldState::Lost(_) => Duration::ZERO,
         }
     }
@@ -280,13 +297,21 @@ impl Hold {
     /// Logs a loss, and dispatches its callbacks.
     pub(crate) fn notify_lost(&self, loss: Loss) {
         self.held_node.log_loss(loss);
+        // Before a callback can stop a job.
+        let listeners: Vec<_> = self.listeners.lock().iter().filter_map(Weak::upgrade).collect();
+        listeners.iter().for_each(|listener| self.held_node.note_heard(listener));
         let mut callbacks = self.callbacks.lock();
         // Counted under the lock: a release that follows the loss then returns after the count.
         callbacks.measured.take().into_iter().for_each(|held| held.lose(self.held_node.reason_of(loss)));
-        let Callbacks { on_lost, on_revoke, .. } = std::mem::take(&mut *callbacks);
+        let on_lost = std::mem::take(&mut callbacks.on_lost);
+        let on_revoke = (!self.keeps_others_waiting()).then(|| std::mem::take(&mut callbacks.on_revoke));
         drop(callbacks);
         drop(on_revoke);
         on_lost.into_iter().for_each(|callback| dispatch_at_once(move || callback(loss)));
+    }
+
+    fn keeps_others_waiting(&self) -> bool {
+        !self.has_ended() && (self.held_node.is_current() || self.held_node.retains())
     }
 
     pub(crate) fn notify_revoke_requested(&self) {
@@ -310,7 +335,7 @@ impl Hold {
     pub(crate) fn on_revoke(&self, callback: Callback<()>) {
         self.held_node.add_listener();
         let mut callbacks = self.callbacks.lock();
-        if self.state() != HoldState::Held {
+        if !self.keeps_others_waiting() {
             return;
         }
         if self.held_node.is_revoke_requested() {

@@ -7,13 +7,13 @@
 //! 2. The lease keeper forgets it.
 //! 3. A node that was released is recorded as passed on, so that the client's next attempt need not list the queue
 //!    (`locks/succession.rs`), and is deleted. A node that was lost is never recorded. Its loss is reported, and it is deleted when the
-//!    handlers of the loss have returned (`session/lost_nodes.rs`). If only its lease has ended, it first waits for its holder to
-//!    notice (`retention.rs`).
+//!    handlers of the loss have returned (`session/lost_nodes.rs`). If only its lease has ended, it may first wait for the block
+//!    that runs under it (`lapse.rs`).
 
 pub(crate) mod fenced_write;
 mod grace;
 pub(crate) mod hold;
-mod retention;
+mod lapse;
 pub(crate) mod write_order;
 
 use std::fmt;
@@ -34,7 +34,7 @@ use crate::util::time::Instant;
 
 use grace::Grace;
 use hold::Hold;
-use retention::Retention;
+use lapse::Retention;
 
 /// The state of a held node, or of one hold on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,8 +53,6 @@ pub(crate) struct HeldNode {
     token: u64,
     since: Instant,
     state: Mutex<HoldState>,
-    /// Wakes those that wait for the end of the hold.
-    ended: Notify,
     /// Each is removed when it ends.
     holds: Mutex<Few<Weak<Hold>>>,
     watched: AtomicBool,
@@ -64,7 +62,7 @@ pub(crate) struct HeldNode {
     loss_handlers: LossHandlers,
     grace: Grace,
     retention: Retention,
-    /// Wakes those that wait for a change after the loss.
+    /// Wakes those that wait for the end of the hold, or for a change after it.
     changed: Notify,
     /// The other nodes of the same guard, if it has several: the loss of one is the loss of all.
     companions: OnceLock<Arc<Mutex<Vec<Weak<HeldNode>>>>>,
@@ -84,7 +82,6 @@ impl HeldNode {
             token,
             since: Instant::now(),
             state: Mutex::new(HoldState::Held),
-            ended: Notify::new(),
             holds: Mutex::default(),
             watched: AtomicBool::new(false),
             has_listener: AtomicBool::new(false),
@@ -173,16 +170,11 @@ impl HeldNode {
         self.lost_companion.get().unwrap_or(&self.node)
     }
 
-    /// Declares the node lost if the lease of its session has ended, so that an answer that comes later does not make it held
-    /// again. Returns the reason if it is lost.
-    pub(crate) fn lose_if_uncertain(self: &Arc<HeldNode>) -> Option<Loss> {
-        if self.session.is_alive() {
-            return None;
-        }
-        self.give_up(self.likely_loss());
-        match self.state() {
-            HoldState::Lost(loss) => Some(loss),
-            HoldState::Held | HoldState::Released => Some(self.likely_loss()),
+    /// Declares the node lost if the lease of its session has ended, so that a renewal does not make it held again.
+    pub(crate) fn lose_if_uncertain(self: &Arc<HeldNode>) {
+        if !self.session.is_alive() {
+            self.session.note_lapse();
+            self.give_up(self.likely_loss());
         }
     }
 
@@ -211,8 +203,7 @@ impl HeldNode {
         holds.retain(|other| !std::ptr::eq(other.as_ptr(), hold));
         if holds.is_empty() {
             drop(holds);
-            self.changed.notify_waiters();
-            self.warn_if_unheeded();
+            self.warn_if_unseen();
         }
     }
 
@@ -236,7 +227,7 @@ impl HeldNode {
         *state = new_state;
         drop(state);
         self.session.lease_keeper().remove(self);
-        self.ended.notify_waiters();
+        self.changed.notify_waiters();
         true
     }
 
@@ -260,10 +251,6 @@ impl HeldNode {
 
     /// Does step 3 for a node that was lost.
     fn report_loss(self: &Arc<HeldNode>, loss: Loss, may_exist: bool) {
-        if self.is_heeded() {
-            // Before a listener can stop a job.
-            self.note_heeded();
-        }
         if may_exist {
             self.session.delete_lost(self.clone(), self.clone().deletable());
         } else {
@@ -306,11 +293,7 @@ impl HeldNode {
 
     /// Waits until the node is not held any more. Returns its final state.
     pub(crate) async fn ended(&self) -> HoldState {
-        // Made before the look at the state, so that it notices an end in between.
-        let ended = self.ended.notified();
-        if self.is_current() {
-            ended.await;
-        }
+        self.until(|| !self.is_current()).await;
         self.state()
     }
 
@@ -373,6 +356,18 @@ impl Tenant for HeldNode {
         if loss == Loss::NodeDeleted {
             self.forfeit();
         }
+    }
+
+    fn check_lease(self: Arc<HeldNode>) {
+        self.lose_if_listened_to();
+    }
+
+    fn note_lapse(&self) -> Option<u64> {
+        self.set_lapsed()
+    }
+
+    fn note_own_waiter(self: Arc<HeldNode>, asker: Option<u64>) {
+        self.yield_or_warn(asker);
     }
 
     fn request_revoke(&self) {

@@ -7,9 +7,9 @@
 pub(crate) mod downgrade;
 pub(crate) mod role;
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
+use futures_util::future::select;
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
 
@@ -18,41 +18,10 @@ use crate::error::{Error, ErrorCode};
 use crate::locks::held::HeldNode;
 use crate::locks::held::hold::Hold;
 use crate::path::ZnodePath;
+use crate::session::Tenant;
 use crate::util::weak_map::WeakMap;
 
 use role::{Requester, Role, Verdict, verdict};
-
-/// Returns the number of the calling thread as an owner. No other thread of the process ever gets the same number, not even
-/// after this one has ended. Numbers below 2^63, which callers choose, never equal a thread's.
-///
-/// # Examples
-/// ```no_run
-/// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-/// // Fails with `WOULD_DEADLOCK`, instead of waiting forever, if this thread holds the lock already.
-/// let mutex = client.mutex("/locks/report").owned_by(zkcoord::thread_owner());
-/// let guard = mutex.acquire().wait()?;
-/// # Ok(()) }
-/// ```
-pub fn thread_owner() -> u64 {
-    thread_local! {
-        static OWN: u64 = unique_owner();
-    }
-    OWN.with(|own| *own)
-}
-
-/// Returns the number of a new owner, which equals no thread's and no number below 2^63.
-///
-/// # Examples
-/// ```no_run
-/// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-/// // Not even its own thread can acquire this lock again.
-/// let guard = client.reentrant_mutex("/locks/report").owned_by(zkcoord::unique_owner()).acquire().await?;
-/// # Ok(()) }
-/// ```
-pub fn unique_owner() -> u64 {
-    static NEXT: AtomicU64 = AtomicU64::new(1 << 63);
-    NEXT.fetch_add(1, Ordering::Relaxed)
-}
 
 /// The holds of one client's owners.
 #[derive(Debug, Default)]
@@ -83,6 +52,30 @@ impl PerClient for Owners {
 impl Owners {
     pub(crate) fn entry(&self, path: &ZnodePath, owner: u64) -> Arc<Entry> {
         self.0.get((path.clone(), owner), |_| Entry::default())
+    }
+}
+
+/// Notes the requester of a mutex that it has just been granted.
+pub(crate) fn record_mutex(context: &Context, path: &ZnodePath, requester: Requester, holds: &[Arc<Hold>]) {
+    holds.iter().for_each(|hold| hold.held_node().grant_to(requester.asker()));
+    if let Requester::Owning(owner) = requester {
+        context.shared::<Owners>().entry(path, owner).record(Role::Mutex, holds);
+    }
+}
+
+/// Gives up the mutex at `path` if the requester, which is about to wait for it, has abandoned it in an outage (`held/lapse.rs`, step 4).
+pub(crate) fn give_up_abandoned(context: &Context, path: &ZnodePath, requester: Requester) {
+    match requester {
+        Requester::Unknown => {}
+        Requester::Asking(owner) => {
+            context.supervisor().session_now().inspect(|session| session.note_waiter_in(path, Some(owner)));
+        }
+        Requester::Owning(owner) => {
+            let holds = context.shared::<Owners>().0.find(&(path.clone(), owner)).map(|entry| entry.holds());
+            let mutexes =
+                holds.iter().flatten().filter(|(role, hold)| *role == Role::Mutex && !hold.has_ended());
+            mutexes.for_each(|(_, hold)| hold.held_node().yield_to_owner());
+        }
     }
 }
 
@@ -130,8 +123,7 @@ impl Entry {
     }
 
     fn verdict(&self, want: Role) -> (Vec<(Role, Arc<Hold>)>, Verdict) {
-        let is_certain = |hold: &Hold| !hold.has_ended() && hold.held_node().is_certain();
-        let held: Vec<_> = self.holds().into_iter().filter(|(_, hold)| is_certain(hold)).collect();
+        let held: Vec<_> = self.holds().into_iter().filter(|(_, hold)| hold.is_certain()).collect();
         let roles: Vec<_> = held.iter().map(|(role, _)| *role).collect();
         (held, verdict(want, &roles))
     }
@@ -143,6 +135,16 @@ impl Entry {
         for hold in holds {
             hold.set_owner(self.clone());
             held.push((role, Arc::downgrade(hold)));
+        }
+    }
+
+    /// Waits until a lapse has ended in the renewal of the lease, or in the loss of the owner's locks.
+    pub(crate) async fn lapse_ended(&self) {
+        for (_, hold) in self.holds() {
+            let node = hold.held_node();
+            if !hold.is_certain() && !hold.has_ended() && hold.peek_loss().is_none() {
+                select(Box::pin(node.ended()), Box::pin(node.session().confirm())).await;
+            }
         }
     }
 
@@ -163,16 +165,4 @@ impl Entry {
 
 fn would_deadlock(path: &ZnodePath, why: &str) -> Error {
     Error::new(ErrorCode::WouldDeadlock, format!("lock {}: {why}", path.as_str()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_thread_has_its_own_number() {
-        let own = thread_owner();
-        assert_eq!(own, thread_owner());
-        assert_ne!(own, std::thread::spawn(thread_owner).join().unwrap());
-    }
 }

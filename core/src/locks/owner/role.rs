@@ -13,6 +13,16 @@ pub(crate) enum Requester {
     Owning(u64),
 }
 
+impl Requester {
+    /// Returns the owner that asks, if the guard may be passed on.
+    pub(crate) fn asker(self) -> Option<u64> {
+        match self {
+            Requester::Asking(owner) => Some(owner),
+            Requester::Unknown | Requester::Owning(_) => None,
+        }
+    }
+}
+
 /// The role in which a lock is asked for or held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {

@@ -99,7 +99,7 @@ checks! {
     NumberIsUnique, NumbersIncrease,
     // untold.rs
     ToldHolderBlocksNobody, NobodyJoinsAnUntoldHolder, UntoldHolderKeepsItsNodes, UntoldJobIsRecorded,
-    ToldJobDoesNotCount,
+    ToldJobDoesNotCount, LostJobIsNotRecorded, HeldLockHadNoOtherHolder, LossIsFinal, UnseenLapseLosesNothing,
     // value.rs
     ValueIsLinearizable,
     // watches.rs

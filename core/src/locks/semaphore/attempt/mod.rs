@@ -39,7 +39,7 @@ use crate::locks::queue::{LockAttempt, ReadAhead, is_connected};
 use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, OneAcquire, Retry};
 use crate::path::ZnodePath;
-use crate::session::{Search, Watch};
+use crate::session::{Search, Tenant, Watch};
 use grant::Round;
 use transaction::{Transaction, Wish, settle};
 
@@ -277,7 +277,8 @@ impl PermitAttempt {
 
     /// Step 4. Returns also if the gate is lost.
     async fn await_change(&mut self, mut watch: Watch) {
-        let Some(gate) = &self.gate else { return };
+        let Some(Ok(gate)) = self.gate.as_ref().map(Guard::hold) else { return };
+        gate.held_node().session().note_waiter_in(&self.leases, None);
         let number = self.number.as_mut();
         let has_new_number = async {
             match number {

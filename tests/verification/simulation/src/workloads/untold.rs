@@ -1,16 +1,20 @@
-//! Holders that never look at their guard, or only between long steps.
+//! Holders that never look at their guard, or only between long steps. A health check may look at it all the time.
 //!
 //! 1. While such a holder's session lives and it has not seen a loss, it keeps its nodes and nobody else enters. That ends only with its
-//!    `max_hold`, a close, or the grace period after it has asked to stop.
+//!    `max_hold`, a close, or the grace period after it has asked to stop. A health check counts as the holder unless a block is running.
 //! 2. Once it has seen the loss or released its guard, or that time is over, its nodes go promptly.
-//! 3. A job that finishes under rule 1 is recorded. One that has seen the loss is not.
+//! 3. A guard says that it is held only if nobody else has had the lock since its grant, and never after it has reported a loss. After
+//!    an outage that nobody has seen, it says so again.
+//! 4. A job that finishes under rule 1 on a healthy host is recorded. One that has seen the loss is not, nor is any that got `LOCK_LOST`.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use zkcoord::{ErrorCode, Guard, OnError, OnceRun, RunLoop, Turn, WorkOutcome, unique_owner};
+use zkcoord::{ErrorCode, Guard, OnError, OnceRun, RunLoop, Turn, WorkOutcome, unique_owner, within};
 use zkcoord_ensemble::{Millis, SessionId};
 use zkcoord_world as world;
 
@@ -40,6 +44,18 @@ pub struct Untold {
     recipe: Recipe,
     /// The holders that are working and have not seen a loss.
     working: Mutex<BTreeMap<u64, Holder>>,
+    /// The last holder of each path.
+    last: Mutex<BTreeMap<String, u64>>,
+    /// The jobs whose report has failed with `LOCK_LOST`.
+    lost_jobs: Mutex<Vec<String>>,
+}
+
+/// A guard, and what it has said so far.
+struct Watched<'a> {
+    guard: &'a Guard,
+    path: &'a str,
+    key: u64,
+    has_reported_loss: AtomicBool,
 }
 
 #[derive(Clone)]
@@ -82,7 +98,12 @@ impl Untold {
     pub fn new() -> Untold {
         use Recipe::*;
         let recipe = one_of(&[Mutex, Handoff, Reentrant, Write, Semaphore, Several, Election, Shard, Job]);
-        Untold { recipe, working: Default::default() }
+        Untold {
+            recipe,
+            working: Default::default(),
+            last: Default::default(),
+            lost_jobs: Default::default(),
+        }
     }
 
     async fn lock(&self, caller: &Caller) -> Option<Holder> {
@@ -104,7 +125,11 @@ impl Untold {
             }
             guard = value(caller.call_with("again", acquire(), patience(caller)).await, &[])?;
         }
-        self.work(caller, PATH, &guard, None).await
+        let block = chance(0.5).then_some(owner);
+        if let Some(owner) = block {
+            guard.start_block(owner, owner).ok()?;
+        }
+        self.work(caller, PATH, &guard, block, None).await
     }
 
     async fn lead(&self, caller: &Caller) -> Option<Holder> {
@@ -117,8 +142,9 @@ impl Untold {
         };
         let (work, guard) = value(caller.call_with("next", run_loop.next(), patience(caller)).await, &[])??;
         // A `ShardWorker` hands out the guard alone.
-        let work = (chance(0.7) && work.start(unique_owner())).then_some(work);
-        let holder = self.work(caller, &path, &guard, Some(&run_loop)).await;
+        let owner = unique_owner();
+        let work = (chance(0.7) && work.start(owner)).then_some(work);
+        let holder = self.work(caller, &path, &guard, work.is_some().then_some(owner), Some(&run_loop)).await;
         work.map(|work| work.complete(WorkOutcome::Returned));
         holder
     }
@@ -126,22 +152,72 @@ impl Untold {
     async fn job(&self, caller: &Caller) -> Option<Holder> {
         let path = format!("{PATH}/{}", world::order());
         let Turn::Run(run) = caller.client.once(&path).key("ship").begin().await.ok()? else { return None };
-        run.start(unique_owner(), true).ok()?;
-        let holder = self.work(caller, &path, run.guard(), None).await;
-        record(caller, &run, holder.as_ref()).await;
+        let owner = unique_owner();
+        run.start(owner, true).ok()?;
+        let holder = self.work(caller, &path, run.guard(), Some(owner), None).await;
+        self.record(caller, path, &run, holder.as_ref()).await;
         holder
     }
 
-    /// Works under a guard. Returns `None` if it has seen a loss.
+    /// Looks at a guard in one of the possible ways, and checks rule 3. Returns whether it is held.
+    fn look(&self, watched: &Watched) -> bool {
+        let guard = watched.guard;
+        let is_held = match fastrand::u8(..3) {
+            0 => guard.is_held(),
+            1 => guard.lease_remaining().is_ok_and(|remaining| !remaining.is_zero()),
+            _ => guard.loss().is_ok_and(|loss| loss.is_none()),
+        };
+        if watched.has_reported_loss.fetch_or(!is_held, Ordering::Relaxed) {
+            check!(LossIsFinal, !is_held, "{}", guard.node());
+        }
+        if is_held {
+            check!(
+                HeldLockHadNoOtherHolder,
+                self.last.lock()[watched.path] == watched.key,
+                "{}",
+                guard.node()
+            );
+        }
+        is_held
+    }
+
+    async fn check_health(&self, watched: &Watched<'_>, interval: Millis, is_block: bool) -> Infallible {
+        loop {
+            world::sleep(interval).await;
+            if !self.look(watched) && !is_block {
+                self.working.lock().remove(&watched.key);
+            }
+        }
+    }
+
+    /// Works under a guard, in a block with this owner if there is one. Returns `None` if it has seen a loss.
     async fn work(
         &self,
         caller: &Caller,
         path: &str,
         guard: &Guard,
+        block: Option<u64>,
         run_loop: Option<&RunLoop>,
     ) -> Option<Holder> {
-        guard.check().ok()?;
-        let (plan, key, looks) = (&caller.plan, world::order(), chance(0.5));
+        within(block, || guard.check()).ok()?;
+        let watched = Watched { guard, path, key: world::order(), has_reported_loss: AtomicBool::new(false) };
+        self.last.lock().insert(path.into(), watched.key);
+        let interval = caller.plan.session_timeout / fastrand::u64(1..8);
+        tokio::select! {
+            biased;
+            holder = self.take_steps(caller, &watched, block, run_loop) => holder,
+            never = self.check_health(&watched, interval, block.is_some()), if chance(0.3) => match never {},
+        }
+    }
+
+    async fn take_steps(
+        &self,
+        caller: &Caller,
+        watched: &Watched<'_>,
+        block: Option<u64>,
+        run_loop: Option<&RunLoop>,
+    ) -> Option<Holder> {
+        let (&Watched { guard, path, key, .. }, plan, looks) = (watched, &caller.plan, chance(0.5));
         let session = Period::begin(caller).nodes(guard.node()).first()?.owner;
         let nodes = guard.tokens().ok()?.into_iter().map(|(node, _)| node).collect();
         let mut holder =
@@ -160,7 +236,8 @@ impl Untold {
         self.working.lock().insert(key, holder.clone());
         for _ in 0..fastrand::u8(1..3) {
             world::sleep(fastrand::u64(..2 * plan.session_timeout)).await;
-            if holder.is_protected() {
+            let is_untold = self.working.lock().contains_key(&key);
+            if is_untold && holder.is_protected() {
                 check!(
                     UntoldHolderKeepsItsNodes,
                     holder.nodes_left() == holder.nodes.len(),
@@ -168,9 +245,17 @@ impl Untold {
                     guard.node()
                 );
             }
-            if looks && !guard.is_held() {
+            let must_be_held = holder.is_protected()
+                && caller.is_calm_since(world::now())
+                && !watched.has_reported_loss.load(Ordering::Relaxed);
+            let is_held = is_untold && (!looks || within(block, || self.look(watched)));
+            if looks && must_be_held {
+                check!(UnseenLapseLosesNothing, is_held, "{}", guard.node());
+            }
+            if !is_held {
                 self.working.lock().remove(&key);
                 holder.check_gone_after(wind_down).await;
+                self.look(watched);
                 return None;
             }
         }
@@ -184,31 +269,33 @@ impl Untold {
                 None => guard.max_hold(millis(1000)).map(|()| (1000, 1000 + wind_down)).ok()?,
             };
             holder.limit = world::now() + time;
-            self.working.lock().insert(key, holder.clone());
+            self.working.lock().entry(key).and_modify(|working| working.limit = holder.limit);
             holder.check_gone_after(latest).await;
         }
-        self.working.lock().remove(&key)
+        self.working.lock().remove(&key).filter(|_| !watched.has_reported_loss.load(Ordering::Relaxed))
+    }
+
+    /// Checks rule 4.
+    async fn record(&self, caller: &Caller, path: String, run: &OnceRun, untold: Option<&Holder>) {
+        let (began, outcome) = (world::now(), run.succeed().await.map_err(|error| error.code()));
+        match untold {
+            Some(holder) if holder.is_protected() && caller.is_calm_since(began) => {
+                check!(UntoldJobIsRecorded, outcome.is_ok(), "{path}: {outcome:?}");
+            }
+            None if !caller.is_closing() => {
+                check!(ToldJobDoesNotCount, outcome == Err(ErrorCode::LockLost), "{outcome:?}");
+            }
+            _ => {}
+        }
+        if outcome == Err(ErrorCode::LockLost) {
+            self.lost_jobs.lock().push(path);
+        }
     }
 }
 
 /// Holds are long, so a whole queue could not be served by the end of the run.
 fn patience(caller: &Caller) -> Patience {
     Patience::Timeout(2 * caller.plan.session_timeout)
-}
-
-/// Checks rule 3.
-async fn record(caller: &Caller, run: &OnceRun, untold: Option<&Holder>) {
-    let (began, outcome) = (world::now(), run.succeed().await.map_err(|error| error.code()));
-    let has_timed_out = world::now() + 100 >= began + caller.plan.session_timeout;
-    match untold {
-        Some(holder) if holder.is_protected() && !has_timed_out => {
-            check!(UntoldJobIsRecorded, outcome.is_ok(), "{}: {outcome:?}", holder.path);
-        }
-        None if !caller.is_closing() => {
-            check!(ToldJobDoesNotCount, outcome == Err(ErrorCode::LockLost), "{outcome:?}");
-        }
-        _ => {}
-    }
 }
 
 impl Workload for Untold {
@@ -232,7 +319,13 @@ impl Workload for Untold {
         LATE_JOINS
     }
 
-    fn finish<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, ()> {
-        Box::pin(async {})
+    fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let paths = std::mem::take(&mut *self.lost_jobs.lock());
+            for path in paths {
+                let turn = caller.expect("begin", caller.client.once(&path).key("ship").begin()).await;
+                check!(LostJobIsNotRecorded, !matches!(turn, Turn::Done { .. }), "{path}");
+            }
+        })
     }
 }

@@ -1,6 +1,7 @@
 //! The models. Each runs many times, and its assertions must hold in every order of the threads.
 
 mod hold;
+mod lapse;
 mod lease_keeper;
 mod lending;
 mod op;
@@ -24,6 +25,8 @@ pub(crate) const ALL: &[(&str, fn())] = named![
     hold::a_loss_reaches_all_that_begin_to_listen,
     hold::the_nodes_of_one_guard_are_lost_together,
     hold::max_hold_spares_the_next_holder,
+    lapse::a_look_a_listener_the_renewal_and_a_release_agree,
+    lapse::a_listener_is_told_in_time_of_the_lapse_after_a_renewal,
     lease_keeper::a_loss_is_reported_when_the_lease_ends_although_the_worker_is_busy,
     lease_keeper::the_end_of_a_session_reaches_nodes_that_are_granted_meanwhile,
     op::an_outcome_is_taken_once_or_dropped,

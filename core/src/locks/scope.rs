@@ -1,0 +1,88 @@
+//! The numbers of owners, and the running functions that a call comes from. A close never waits for those functions, and only they
+//! learn of a loss that the call sees.
+
+use std::cell::RefCell;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+thread_local! {
+    /// The owners of the functions that this thread is inside of.
+    static ENTERED: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Returns the number of the calling thread as an owner. No other thread of the process ever gets the same number, not even
+/// after this one has ended. Numbers below 2^63, which callers choose, never equal a thread's.
+///
+/// # Examples
+/// ```no_run
+/// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+/// // Fails with `WOULD_DEADLOCK`, instead of waiting forever, if this thread holds the lock already.
+/// let mutex = client.mutex("/locks/report").owned_by(zkcoord::thread_owner());
+/// let guard = mutex.acquire().wait()?;
+/// # Ok(()) }
+/// ```
+pub fn thread_owner() -> u64 {
+    thread_local! {
+        static OWN: u64 = unique_owner();
+    }
+    OWN.with(|own| *own)
+}
+
+/// Returns the number of a new owner, which equals no thread's and no number below 2^63.
+///
+/// # Examples
+/// ```no_run
+/// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+/// // Not even its own thread can acquire this lock again.
+/// let guard = client.reentrant_mutex("/locks/report").owned_by(zkcoord::unique_owner()).acquire().await?;
+/// # Ok(()) }
+/// ```
+pub fn unique_owner() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(1 << 63);
+    NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
+/// Returns the owners of all functions that the caller is a part of.
+pub(crate) fn current_owners() -> Vec<u64> {
+    // An exit handler may run after the thread's storage is destroyed.
+    let mut owners = ENTERED.try_with(|owners| owners.borrow().clone()).unwrap_or_default();
+    owners.push(thread_owner());
+    owners
+}
+
+/// Runs `body` as a part of the functions that were [started](crate::Work::start) with these owners. A close, a run loop or a job that
+/// `body` creates does not wait for those functions, and a loss that it sees counts as seen by these owners. There is no need for this
+/// under `run`, or if the owner is the calling thread.
+///
+/// # Examples
+/// ```no_run
+/// # async fn example(client: zkcoord::Client, owner: u64) -> zkcoord::Result<()> {
+/// zkcoord::within([owner], || client.close()).await
+/// # }
+/// ```
+pub fn within<T>(owners: impl IntoIterator<Item = u64>, body: impl FnOnce() -> T) -> T {
+    struct Exit(usize);
+    impl Drop for Exit {
+        fn drop(&mut self) {
+            ENTERED.with(|entered| entered.borrow_mut().truncate(self.0));
+        }
+    }
+    let _exit = ENTERED.with(|entered| {
+        let mut entered = entered.borrow_mut();
+        let exit = Exit(entered.len());
+        entered.extend(owners);
+        exit
+    });
+    body()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_thread_has_its_own_number() {
+        let own = thread_owner();
+        assert_eq!(own, thread_owner());
+        assert_ne!(own, std::thread::spawn(thread_owner).join().unwrap());
+    }
+}

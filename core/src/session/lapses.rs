@@ -1,0 +1,76 @@
+//! What a session remembers of the lapses of its lease: the nodes that were held then, and who has seen a loss since.
+//!
+//! `locks/held/lapse.rs` has the rules that use this. Nothing is recorded before the first lapse.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+
+use super::lost_nodes::children_in;
+use super::{Session, Tenant, hexadecimal};
+use crate::path::ZnodePath;
+use crate::util::time::Instant;
+
+#[derive(Debug, Default)]
+pub(super) struct Lapses(Mutex<Record>);
+
+#[derive(Debug, Default)]
+struct Record {
+    /// The nodes that were held during a lapse, by their paths.
+    nodes: BTreeMap<Arc<str>, Weak<dyn Tenant>>,
+    /// The threads and tasks that have asked for those nodes, each with the time at which it last saw a loss.
+    askers: BTreeMap<u64, Option<Instant>>,
+    /// The last time at which any code saw a loss.
+    seen: Option<Instant>,
+}
+
+impl Session {
+    /// Records a lapse, if the lease is over while nodes are held. Whoever finds the lease over calls this before it reports a loss.
+    pub(crate) fn note_lapse(&self) {
+        // Taken first, so that no caller returns before the record is complete.
+        let mut record = self.lapses.0.lock();
+        if self.is_gone() || !self.lease_keeper.has_leased_nodes() || !self.lease.begin_lapse() {
+            return;
+        }
+        let (before, leased) = (std::mem::take(&mut record.askers), self.lease_keeper.leased());
+        record.nodes.retain(|_, tenant| tenant.strong_count() > 0);
+        for tenant in &leased {
+            record.nodes.insert(tenant.node().clone(), Arc::downgrade(tenant));
+            record
+                .askers
+                .extend(tenant.note_lapse().map(|asker| (asker, before.get(&asker).copied().flatten())));
+        }
+        drop(record);
+        tracing::warn!(
+            session = %hexadecimal(self.id),
+            locks = leased.len(),
+            "no server confirmed the session within its lease; its locks are lost if the program checks or listens to them now"
+        );
+    }
+
+    /// Notes that code with these owners has seen a loss that a lapse has caused.
+    pub(crate) fn note_loss_seen(&self, owners: &[u64]) {
+        let (mut record, now) = (self.lapses.0.lock(), Some(Instant::now()));
+        record.seen = now;
+        for owner in owners {
+            record.askers.entry(*owner).and_modify(|seen| *seen = now);
+        }
+    }
+
+    /// Returns whether `asker` has seen such a loss since `time`. `None` stands for any code.
+    pub(crate) fn is_loss_seen_since(&self, asker: Option<u64>, time: Instant) -> bool {
+        let record = self.lapses.0.lock();
+        asker.map_or(record.seen, |asker| record.askers.get(&asker).copied().flatten()) >= Some(time)
+    }
+
+    /// Tells the nodes in `directory` that were held during a lapse that a call of this client is about to wait there.
+    pub(crate) fn note_waiter_in(&self, directory: &ZnodePath, asker: Option<u64>) {
+        let record = self.lapses.0.lock();
+        let tenants: Vec<_> = children_in(&record.nodes, directory.as_str())
+            .filter_map(|(_, tenant)| tenant.upgrade())
+            .collect();
+        drop(record);
+        tenants.into_iter().for_each(|tenant| tenant.note_own_waiter(asker));
+    }
+}
