@@ -4,6 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use pyo3::prelude::*;
+use pyo3::types::PyTuple;
 use zkcoord::ErrorCode;
 
 use crate::callback;
@@ -139,6 +140,10 @@ impl Guard {
         zkcoord::within(callers, || self.core.start_block(owner, entered_by)).or_raise(py)
     }
 
+    fn open_block(&self, owner: u64, entered_by: u64) {
+        self.core.open_block(owner, entered_by);
+    }
+
     fn loss_handler(&self, py: Python<'_>) -> PyResult<LossHandler> {
         Ok(LossHandler { _core: self.core.loss_handler().or_raise(py)? })
     }
@@ -177,6 +182,16 @@ impl Guard {
             drop(self.core.release().on_done(drop));
         }
     }
+}
+
+/// Calls a native method as a part of the code with these owners.
+#[pyfunction]
+pub(crate) fn within<'py>(
+    owners: Vec<u64>,
+    call: &Bound<'py, PyAny>,
+    arguments: Bound<'py, PyTuple>,
+) -> PyResult<Bound<'py, PyAny>> {
+    zkcoord::within(owners, || call.call1(arguments))
 }
 
 fn expected(version: i32) -> Option<i32> {

@@ -45,6 +45,7 @@ def test_a_loss_that_the_session_survives_names_the_timeout_that_was_needed(prox
     # The server still hears from the client, and keeps its session.
     proxied.proxy.hold_replies()
     assert eventually(lambda: "its locks are lost" in caplog.text)
+    assert not guard.is_held
     proxied.proxy.hold_replies(False)
     assert eventually(lambda: "would have kept them" in caplog.text)
     assert int(re.search(r"session timeout of (\d+) s", caplog.text)[1]) > SHORT_SESSION_TIMEOUT

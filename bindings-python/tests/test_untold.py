@@ -4,6 +4,7 @@ import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from functools import partial
 
 import pytest
@@ -32,7 +33,8 @@ def restart(server, client, meanwhile=lambda: None):
     time.sleep(client.session_timeout * 0.7)
     meanwhile()
     server.start_node(0)
-    client.value("/none").get(timeout=2 * TIMEOUT)
+    # A lock is granted only once the lease is renewed.
+    client.mutex("/renewal").acquire(timeout=2 * TIMEOUT).release()
     assert client.session_id == session
 
 
@@ -40,7 +42,7 @@ def is_taken(client, path):
     return bool(client.value(path).children())
 
 
-def test_a_node_stays_until_the_program_sees_the_loss_or_moves_on(server, holder):
+def test_a_look_during_a_restart_loses_the_lock_and_one_after_it_does_not(server, holder):
     def refused(call, *arguments):
         with pytest.raises(zkcoord.LockLost):
             call(*arguments)
@@ -53,69 +55,61 @@ def test_a_node_stays_until_the_program_sees_the_loss_or_moves_on(server, holder
         "/lost": lambda guard: guard.lost.is_set(),
         "/on_lost": lambda guard: guard.on_lost(lambda: None),
         "/max_hold": lambda guard: guard.max_hold(0.01),
-        "/again": lambda _: holder.reentrant_mutex("/again").acquire(timeout=TIMEOUT).release(),
     }
-    guards = {path: holder.reentrant_mutex(path).acquire() for path in [*ends, "/released"]}
-    restart(server, holder)
+    early, late = ({path: holder.mutex(when + path).acquire() for path in ends} for when in ("/early", "/late"))
+    restart(server, holder, lambda: [end(early[path]) for path, end in ends.items()])
 
-    assert all("lost>" in repr(guard) and " set>" in repr(guard.lost) for guard in guards.values())
-    for path, end in ends.items():
-        # Another thread is a rival like any other.
-        assert Background(partial(holder.mutex(path).try_acquire, timeout=TIMEOUT)).finish() is None, path
-        end(guards[path])
-        assert eventually(lambda path=path: not is_taken(holder, path)), path
-    assert is_taken(holder, "/released")
-    guards["/released"].release()
-    assert eventually(lambda: not is_taken(holder, "/released"))
+    for path in ends:
+        assert eventually(lambda path=path: not is_taken(holder, "/early" + path)), path
+        assert not early[path].is_held, path
+    for path, guard in late.items():
+        assert guard.is_held, path
+        assert is_taken(holder, "/late" + path), path
+        guard.release()
 
 
-def test_a_leader_stays_until_it_asks_whether_it_leads_or_resigns(server, holder):
+def test_a_leader_stays_until_it_resigns_although_another_thread_has_seen_the_loss(server, holder):
     asking, resigning, finish = holder.election("/asking"), holder.election("/resigning"), threading.Event()
     runs = [Background(lambda it=it: it.run(lambda _: finish.wait())) for it in (asking, resigning)]
     assert eventually(lambda: asking.is_leader and resigning.is_leader)
-    restart(server, holder)
+    restart(server, holder, lambda: asking.is_leader)
 
-    assert is_taken(holder, "/asking")
-    assert not asking.is_leader
-    assert eventually(lambda: not is_taken(holder, "/asking"))
-    assert is_taken(holder, "/resigning")
-    resigning.resign()
-    assert eventually(lambda: not is_taken(holder, "/resigning"))
-    asking.leave()
+    assert (asking.is_leader, resigning.is_leader) == (False, True)
+    for path, election in {"/asking": asking, "/resigning": resigning}.items():
+        assert is_taken(holder, path)
+        election.leave()
+        assert eventually(lambda path=path: not is_taken(holder, path))
     finish.set()
     assert [run.finish() for run in runs] == [None, None]
 
 
-def test_a_job_counts_unless_it_has_seen_a_loss(server, holder):
+def test_a_job_counts_unless_it_looks_or_ends_during_the_restart(server, holder):
     started, is_down, is_back = threading.Semaphore(0), threading.Event(), threading.Event()
 
-    def wait(event):
-        started.release()
-        event.wait()
-
-    def looks(guard):
-        wait(is_back)
-        return guard.is_held
-
-    def looks_at_its_turn():
-        with holder.once("/looks", key="a").begin(timeout=TIMEOUT) as turn:
-            looks(turn.guard)
+    def job(path, looks_at, ends_at):
+        with holder.once(path, key="a").begin(timeout=TIMEOUT) as turn:
+            started.release()
+            if looks_at:
+                looks_at.wait()
+                assert turn.guard.is_held == (looks_at is is_back)
+            ends_at.wait()
 
     jobs = {
-        "/after": lambda: wait(is_back),
-        "/during": lambda: wait(is_down),
+        "/ends_after": (None, is_back),
+        "/looks_after": (is_back, is_back),
+        "/ends_during": (None, is_down),
+        "/looks_during": (is_down, is_back),
     }
-    runs = [Background(lambda it=it: holder.once(it, key="a").run(jobs[it], timeout=TIMEOUT)) for it in jobs]
-    runs.append(Background(looks_at_its_turn))
+    runs = {path: Background(partial(job, path, *events)) for path, events in jobs.items()}
     assert all(started.acquire(timeout=TIMEOUT) for _ in runs)
     restart(server, holder, is_down.set)
     is_back.set()
 
-    runs[0].finish()
-    with pytest.raises(zkcoord.LockLost):
-        runs[2].finish()
-    repeated = [it for it in ["/looks", *jobs] if holder.once(it, key="a").run(lambda: True, timeout=TIMEOUT)]
-    assert repeated == ["/looks"]
+    for path, run in runs.items():
+        has_failed = path.endswith("during")
+        with pytest.raises(zkcoord.LockLost) if has_failed else nullcontext():
+            run.finish()
+        assert bool(holder.once(path, key="a").run(lambda: True, timeout=TIMEOUT)) == has_failed, path
 
 
 @pytest.mark.parametrize("watched", ["mutex", "leader", "leader in another thread"])
@@ -124,7 +118,7 @@ def test_a_job_that_stops_at_the_loss_of_another_guard_does_not_count(server, ho
 
     def under(guard):
         with pytest.raises(zkcoord.LockLost):
-            once.run(lambda: restart(server, holder) or guard.is_held, timeout=TIMEOUT)
+            once.run(lambda: restart(server, holder, lambda: guard.is_held), timeout=TIMEOUT)
         election.leave()
 
     if watched == "leader":

@@ -11,7 +11,7 @@ from zkcoord._operations import cooperative
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, after_signals, exiting_block
 from zkcoord._operations.client import ClientOperations
 from zkcoord._operations.guard import GuardOperations, LostOperations
-from zkcoord._operations.owner import current_thread
+from zkcoord._operations.owner import as_caller, current_thread
 from zkcoord.errors import AcquireTimeout, WouldDeadlock
 
 
@@ -56,7 +56,7 @@ class Guard(GuardOperations):
         listener = self._listeners.add(_work.callback("fn", fn))
         # A third of the time between a loss and the next holder.
         patience = cast("ClientOperations", self._client).session_timeout / 8
-        self._native.on_lost(cooperative.loss_callback(listener, patience))
+        as_caller(self._native.on_lost, cooperative.loss_callback(listener, patience))
 
     def on_revoke(self, fn: Callable[[], object]) -> None:
         """Calls ``fn()`` once if another client asks for the lock. Otherwise as :meth:`on_lost`.

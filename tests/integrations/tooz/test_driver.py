@@ -148,3 +148,31 @@ def test_a_try_waits_for_a_reconnect_within_the_timeout_of_the_url() -> None:
             assert lock.acquire(blocking=False)
             assert lock.release()
         driver.stop()
+
+
+def test_a_block_keeps_its_lock_although_another_thread_has_seen_a_lapse() -> None:
+    with Kit() as kit, kit.proxy(HOSTS) as proxy:
+        namespace = uuid.uuid4().hex
+        ours, rival = drivers = [
+            coordination.get_coordinator(f"zkcoord://{hosts}?namespace={namespace}&timeout=4", member)
+            for hosts, member in [(proxy.address, b"a"), (HOSTS, b"b")]
+        ]
+        for driver in drivers:
+            driver.start()
+
+        def check_health(lock: Any) -> None:
+            while lock.is_still_owner():
+                time.sleep(0.01)
+
+        with ours.get_lock(b"unseen") as unseen, ours.get_lock(b"l") as lock:
+            proxy.hold_replies()
+            health = threading.Thread(target=check_health, args=(lock,))
+            health.start()
+            health.join()
+            proxy.hold_replies(False)
+            with ours.get_lock(b"renewal"):
+                assert unseen.is_still_owner()
+            assert not rival.get_lock(b"l").acquire(blocking=1)
+        assert rival.get_lock(b"l").acquire(blocking=30)
+        for driver in drivers:
+            driver.stop()

@@ -8,7 +8,7 @@ from typing import Protocol
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations.listeners import Listener, Subscriptions
-from zkcoord._operations.owner import enclosing_functions
+from zkcoord._operations.owner import as_caller, enclosing_functions
 from zkcoord._operations.recipe import Recipe
 from zkcoord.contender import Contender
 
@@ -29,7 +29,7 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
     @property
     def is_leader(self) -> bool:
         """``True`` if this object certainly leads at this moment, in a call of :meth:`run`. Makes no request."""
-        return self._native.is_leader()
+        return self._native.is_leader() or as_caller(self._native.is_leader)
 
     def resign(self) -> bool:
         """Ends every :meth:`run` of this object. Makes no request, and may be called by any thread.

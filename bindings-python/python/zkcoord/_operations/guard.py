@@ -12,7 +12,7 @@ from typing import Self, TypeVar
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations import PublicObject, public_name
 from zkcoord._operations.listeners import Listeners
-from zkcoord._operations.owner import FunctionScope, enclosing_functions
+from zkcoord._operations.owner import FunctionScope, as_caller, current_thread, enclosing_functions
 from zkcoord.errors import ForkedError
 
 _T = TypeVar("_T")
@@ -63,7 +63,7 @@ class GuardOperations(PublicObject):
     @property
     def is_held(self) -> bool:
         """``True`` if the lock is certainly held at this moment. Makes no request."""
-        return self._native.is_held()
+        return self._native.peek_held() or as_caller(self._native.is_held)
 
     def check(self) -> None:
         """Checks that the lock is certainly held at this moment. Makes no request.
@@ -78,14 +78,15 @@ class GuardOperations(PublicObject):
                 guard.check()
                 write(row, fence=guard.token)
         """
-        self._native.check()
+        if not self._native.peek_held():
+            as_caller(self._native.check)
 
     @property
     def lease_remaining(self) -> float:
         """The seconds for which the lock is certainly held if no server answers from now on. Makes no request.
 
-        It is at most 5/8 of the session timeout, and above 3/8 while servers commit writes promptly. The lock is lost
-        when it reaches 0. So it shows in advance that a loss is near, and how much time is left to stop. If somebody
+        It is at most 5/8 of the session timeout, and above 3/8 while servers commit writes promptly. Once it returns 0,
+        the lock is lost. So it shows in advance that a loss is near, and how much time is left to stop. If somebody
         deletes the lock's node, the lock is lost without this warning. 0 if the lock is not held.
 
         Raises:
@@ -96,7 +97,7 @@ class GuardOperations(PublicObject):
             if guard.lease_remaining > 2:
                 write_what_takes_a_second()
         """
-        return self._native.lease_remaining()
+        return self._native.lease_remaining() or as_caller(self._native.lease_remaining)
 
     def max_hold(self, limit: float | timedelta) -> None:
         """Gives the lock up when it has been held for ``limit`` seconds from now on, even if the program hangs.
@@ -145,6 +146,12 @@ class GuardOperations(PublicObject):
         else:
             self.check()
 
+    def _open_block(self) -> None:
+        """Announces a block for which a close does not wait."""
+        self._scope = FunctionScope()
+        self._scope.enter()
+        self._native.open_block(self._scope.owner, current_thread())
+
     def _start(self, announce: Callable[[list[int], int, _T], None], argument: _T) -> None:
         self.check()
         callers, self._scope = enclosing_functions(), FunctionScope()
@@ -161,17 +168,17 @@ class GuardOperations(PublicObject):
         self, path: str, data: bytes | bytearray | memoryview, version: int, timeout: float | timedelta | None
     ) -> _zkcoord.Op[None]:
         checked = _arguments.text("path", path), _arguments.data(data), _arguments.version(version)
-        return self._native.set_data(*checked, _arguments.timeout(timeout))
+        return as_caller(self._native.set_data, *checked, _arguments.timeout(timeout))
 
     def _create(
         self, path: str, data: bytes | bytearray | memoryview, timeout: float | timedelta | None
     ) -> _zkcoord.Op[None]:
         checked = _arguments.text("path", path), _arguments.data(data)
-        return self._native.create(*checked, _arguments.timeout(timeout))
+        return as_caller(self._native.create, *checked, _arguments.timeout(timeout))
 
     def _delete(self, path: str, version: int, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         checked = _arguments.text("path", path), _arguments.version(version)
-        return self._native.delete(*checked, _arguments.timeout(timeout))
+        return as_caller(self._native.delete, *checked, _arguments.timeout(timeout))
 
     def _release(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         operation = self._native.release(_arguments.timeout(timeout))
@@ -210,7 +217,8 @@ class GuardOperations(PublicObject):
 
     def __repr__(self) -> str:
         try:
-            state = "held" if self._native.peek_held() else "lost" if self._native.peek_lost() else "not held"
+            other = "not held" if self._released else "unconfirmed"
+            state = "held" if self._native.peek_held() else "lost" if self._native.peek_lost() else other
         except ForkedError:
             state = "forked"
         return f"<{public_name(self)} {self.node} token={self.token} {state}>"
@@ -228,12 +236,12 @@ class LostOperations(PublicObject):
         Raises:
             ForkedError: This process is a child of the one that acquired the lock.
         """
-        return self._native.is_lost()
+        return not self._native.peek_held() and as_caller(self._native.is_lost)
 
     def _wait(self, timeout: float | timedelta | None) -> _zkcoord.Op[None] | None:
         """Returns ``None`` if there is nothing to wait for."""
         limit = _arguments.timeout(timeout)
-        return None if limit == 0 or self.is_set() else self._native.wait_lost(limit)
+        return None if limit == 0 or self.is_set() else as_caller(self._native.wait_lost, limit)
 
     def __repr__(self) -> str:
         return f"<{public_name(self)} {self._native.node} {'set' if self._native.peek_lost() else 'unset'}>"

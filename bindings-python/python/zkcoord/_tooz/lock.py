@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 from tooz import coordination, locking, utils
 
@@ -49,6 +49,13 @@ class Lock(locking.Lock):
                 self._holds.append(_Hold(threading.get_ident(), guard))
                 self._held.add(self)
         return guard is not None
+
+    def __enter__(self, *arguments: object, **keywords: object) -> Self:
+        super().__enter__(*arguments, **keywords)
+        # If another thread's is_still_owner() finds the lock lost, other clients must still wait for this block.
+        if (hold := self._hold()) is not None:
+            hold.guard._open_block()
+        return self
 
     def _acquire(self, shared: bool, timeout: float | None) -> zkcoord.Guard | None:
         client = self._client()
