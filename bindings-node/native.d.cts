@@ -865,3 +865,6 @@ export interface Versioned {
   /** The version of the node; -1 if it is missing. */
   version: number
 }
+
+/** Core's `within`, around a function that makes native calls. */
+export declare function within<T>(callers: number[], body: () => T): T

@@ -1,11 +1,12 @@
 // A held lock.
 
-import type { LossHandler, Guard as NativeGuard, Pending } from '../native.cjs'
+import type { LossHandler, Guard as NativeGuard, Outcome, Pending } from '../native.cjs'
 import * as check from './arguments.js'
 import { throwAfterClose } from './closing.js'
 import { defer } from './defer.js'
 import { AcquireTimeoutError, LockLostError } from './error.js'
 import { listen, unlisten } from './events.js'
+import { asCaller } from './function_scope.js'
 import { withJson } from './json.js'
 import { call, settle, unwrap } from './op.js'
 import { type CallOptions, type CheckedCallOptions, callbackOptions, callOptions } from './options.js'
@@ -29,9 +30,10 @@ export interface NodeToken {
 /**
  * A lock that is held until it is released or lost. Made by {@link Mutex.acquire}.
  *
- * A lock can be lost while it is held: if no server confirms the session for longer than its lease, if the session ends,
- * or if the lock's node is deleted. If the session lapses, the guard knows of the loss before the servers can grant the lock to
- * another client; a deletion by another program is reported when the client learns of it. Work that still runs then is fenced off by {@link Guard.token}.
+ * A lock is lost if its session ends, or if its node is deleted. It is also lost if no server confirms the session within its lease,
+ * and the program checks the guard before the lease is renewed, or has read its {@link Guard.signal}. So a guard reports a loss before
+ * the servers can grant the lock to another client, and a deletion when the client learns of it. A loss is final. Work that still runs
+ * then is fenced off by {@link Guard.token}.
  *
  * A held lock does not keep the process alive. If a guard is garbage collected, its lock is released, with a process
  * warning. So keep the guard, or its {@link Guard.signal}, for as long as the work lasts.
@@ -67,7 +69,7 @@ export class Guard {
   static readonly #signal = {
     enumerable: true,
     get(this: Guard): AbortSignal {
-      return this.#listen().loss.signal
+      return this.#listenForLoss().signal
     },
   }
 
@@ -85,12 +87,23 @@ export class Guard {
     forgotten.register(this, this.#hold, this)
   }
 
-  /** Returns the listeners, and makes them at the first call: a signal is slow to make, and most short holds never read it. */
+  /** Returns the listeners, and makes them at the first call, because most short holds have none. */
   #listen(): GuardListeners {
     if (this.#listeners) return this.#listeners
+    this.#listeners = { loss: undefined, revoke: [] }
+    this.#hold.listeners = new WeakRef(this.#listeners)
+    return this.#listeners
+  }
+
+  /** Returns the controller of the signal. From the first call on, the end of the lease is a loss. */
+  #listenForLoss(): AbortController {
+    const listeners = this.#listen()
+    if (listeners.loss) return listeners.loss
     const loss = new AbortController()
+    const handler = asCaller(() => this.#native.lossHandler())
     if (this.#hold.loss) loss.abort(new LockLostError(this.#hold.loss))
-    else if (this.#hold.listener) this.#hold.handler = this.#native.lossHandler()
+    if (this.#hold.listener && !this.#hold.loss) this.#hold.handler = handler
+    else handler.end()
     try {
       this.check()
     } catch (error) {
@@ -98,9 +111,8 @@ export class Guard {
       if (this.isLost && !isAbortPostponed) loss.abort(error)
     }
     guards.set(loss.signal, this)
-    this.#listeners = { loss, revoke: [] }
-    this.#hold.listeners = new WeakRef(this.#listeners)
-    return this.#listeners
+    listeners.loss = loss
+    return loss
   }
 
   /**
@@ -121,7 +133,7 @@ export class Guard {
    * ```
    */
   get leaseRemaining(): number {
-    return unwrap(this.#native.leaseRemaining)
+    return unwrap(this.#native.leaseRemaining) || unwrap(asCaller(() => this.#native.leaseRemaining))
   }
 
   /**
@@ -143,7 +155,7 @@ export class Guard {
 
   /** `true` if the lock is certainly held at this moment. Costs no round trip. */
   get isHeld(): boolean {
-    return 'value' in this.#native.check()
+    return 'value' in this.#look()
   }
 
   /**
@@ -161,7 +173,13 @@ export class Guard {
    * @throws {@link LockLostError} if it is not held any more, or may not be
    */
   check(): void {
-    unwrap(this.#native.check())
+    unwrap(this.#look())
+  }
+
+  /** Checks the lock. Finding out who asks is slow, so that happens only after a failure, which is final. */
+  #look(): Outcome<void> {
+    const outcome = this.#native.check()
+    return 'value' in outcome ? outcome : asCaller(() => this.#native.check())
   }
 
   /**
@@ -208,7 +226,7 @@ export class Guard {
   async setData(path: string, data: string | Uint8Array, options?: WriteOptions): Promise<void> {
     const { version, ...rest } = writeOptions(options)
     const [node, bytes] = [check.text('path', path), check.bytes('data', data)]
-    await call(rest, (timeout) => this.#native.setData(node, bytes, version, timeout))
+    await call(rest, (timeout) => asCaller(() => this.#native.setData(node, bytes, version, timeout)))
   }
 
   /**
@@ -222,7 +240,7 @@ export class Guard {
    */
   async create(path: string, data: string | Uint8Array, options?: CallOptions): Promise<void> {
     const [node, bytes] = [check.text('path', path), check.bytes('data', data)]
-    await call(callOptions(options), (timeout) => this.#native.create(node, bytes, timeout))
+    await call(callOptions(options), (timeout) => asCaller(() => this.#native.create(node, bytes, timeout)))
   }
 
   /**
@@ -236,7 +254,7 @@ export class Guard {
   async delete(path: string, options?: WriteOptions): Promise<void> {
     const { version, ...rest } = writeOptions(options)
     const node = check.text('path', path)
-    await call(rest, (timeout) => this.#native.delete(node, version, timeout))
+    await call(rest, (timeout) => asCaller(() => this.#native.delete(node, version, timeout)))
   }
 
   /**
@@ -305,7 +323,8 @@ const guards = new WeakMap<AbortSignal, Guard>()
  * being garbage collected.
  */
 interface GuardListeners {
-  loss: AbortController
+  /** Made when the signal is first read. */
+  loss: AbortController | undefined
   revoke: (() => void)[]
 }
 
@@ -335,8 +354,9 @@ function toListeners(hold: Hold): (text: string) => void {
   return (loss) => {
     if (loss) {
       hold.loss = loss
-      hold.listeners?.deref()?.loss.abort(new LockLostError(loss))
-      stopListening(hold)
+      hold.listeners?.deref()?.loss?.abort(new LockLostError(loss))
+      // A request to release may still follow, if the node stays for a function that is running.
+      hold.handler?.end()
     } else {
       const listener = hold.listeners?.deref()?.revoke.shift()
       // An exception of the listener is uncaught, and does not stop other events.

@@ -1,0 +1,57 @@
+// Which code has seen that the lease has lapsed, and what that means for its lock. The sessions survive.
+
+import assert from 'node:assert/strict'
+
+import { asOwner, type Client, type Guard } from 'zkcoord'
+
+import { aborted, proxied, SHORT_SESSION, TIMEOUT } from './support.js'
+
+/** Calls `meanwhile` while the lease is over. The server still hears from the client, and keeps its session. */
+async function lapse(client: Client, proxy: { holdReplies(on?: boolean): unknown }, meanwhile: () => unknown) {
+  const session = client.sessionId
+  const { signal } = await client.mutex('/probe').acquire({ timeout: TIMEOUT })
+  await proxy.holdReplies()
+  await aborted(signal)
+  await meanwhile()
+  await proxy.holdReplies(false)
+  await client.mutex('/probe').run(() => {}, { timeout: TIMEOUT })
+  assert.equal(client.sessionId, session)
+}
+
+/** A try deletes the lost nodes that may go, before it looks. */
+async function isTaken(client: Client, path: string): Promise<boolean> {
+  await using guard = await client.mutex(path).tryAcquire({ timeout: TIMEOUT })
+  return guard === null
+}
+
+proxied('a function keeps its node until it sees the loss itself', async ({ client, proxy }) => {
+  const own = await client(SHORT_SESSION)
+  let share = (_: Guard) => {}
+  const outside = new Promise<Guard>((resolve) => (share = resolve)).then((guard) => guard.isHeld)
+  await own.mutex('/lock').run(async (guard) => {
+    const asked = new Promise<void>((resolve) => guard.onRevoke(resolve))
+    await lapse(own, proxy, async () => {
+      share(guard)
+      assert.equal(await outside, false)
+      // A timer inherits the function's scope, but may be a health check too.
+      assert.equal(await new Promise((resolve) => setTimeout(() => resolve(guard.isHeld))), false)
+    })
+    assert.equal(await isTaken(own, '/lock'), true)
+    assert.equal(await own.requestRevoke(guard.node), true)
+    await asked
+    assert.equal(guard.isHeld, false)
+    assert.equal(await isTaken(own, '/lock'), false)
+  })
+})
+
+proxied('an owner that has seen a loss acquires its other mutexes again', async ({ client, proxy }) => {
+  const own = await client(SHORT_SESSION)
+  await asOwner(async () => {
+    const [a, b] = [await own.mutex('/a').acquire(), await own.mutex('/b').acquire()]
+    await lapse(own, proxy, () => assert.equal(a.isHeld, false))
+    assert.equal(b.isHeld, true)
+    await using again = await own.mutex('/b').acquire({ timeout: TIMEOUT })
+    assert(again.token > b.token)
+    assert.equal(b.isHeld, false)
+  })
+})
