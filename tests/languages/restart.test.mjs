@@ -1,4 +1,4 @@
-// Restarts the server under holders that never look at their guards. See README.md.
+// Restarts the server under holders that do not look at their guards meanwhile. See README.md.
 
 import assert from 'node:assert/strict'
 import { text } from 'node:stream/consumers'
@@ -29,8 +29,8 @@ after(async () => {
 })
 
 /** Starts a holder. Returns a function that ends its work and returns its stderr. */
-async function hold(program, hosts, path) {
-  const { child, ended } = await startProgram([...program, hosts, path], 'locked', 1, 'pipe')
+async function hold(program, hosts, path, ...options) {
+  const { child, ended } = await startProgram([...program, hosts, path, ...options], 'locked', 1, 'pipe')
   const stderr = text(child.stderr)
   return async () => {
     child.stdin.end()
@@ -39,7 +39,7 @@ async function hold(program, hosts, path) {
   }
 }
 
-test('holders that never look at their guards', async (context) => {
+test('holders that do not look at their guards during a restart', async (context) => {
   const zookeeper = await kit.zookeeper()
   const { hosts, observer } = zookeeper
   const holders = []
@@ -48,7 +48,8 @@ test('holders that never look at their guards', async (context) => {
     const [finish, finishLost] = await Promise.all([path, lostPath].map((it) => hold(program, hosts, it)))
     const [node] = await observer.children(lostPath)
     await zookeeper.expire((await observer.exists(`${lostPath}/${node}`)).ephemeralOwner)
-    holders.push({ name, path, finish, finishLost })
+    const finishChecking = await hold(program, hosts, `${path}-checks`, 'checks')
+    holders.push({ name, path, finish, finishLost, finishChecking })
   }
 
   await zookeeper.kill(0)
@@ -60,12 +61,15 @@ test('holders that never look at their guards', async (context) => {
 
   const rival = await connect(hosts)
   context.after(() => rival.close())
-  for (const { name, path, finish, finishLost } of holders) {
+  for (const { name, path, finish, finishLost, finishChecking } of holders) {
     await context.test(`${name} keeps its lock through a restart`, async () => {
       const lock = name === 'weblocks' ? rival.rwLock(path).write : rival.mutex(path)
       assert.equal(await lock.tryAcquire({ timeout: 30_000 }), null)
       assert.equal(await finish(), '')
       await lock.run(() => {}, { timeout: 30_000 })
+    })
+    await context.test(`${name} goes on after a restart between two checks`, async () => {
+      assert.equal(await finishChecking(), '')
     })
     await context.test(`${name} warns if its session has expired`, async () => {
       assert.match(await finishLost(), /^zkcoord: lock \/restart\/lost-\S+: lost while in use.*\n$/)

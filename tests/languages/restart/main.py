@@ -1,9 +1,14 @@
-"""A holder in Python that never looks at its guard. ../README.md describes it."""
+"""A holder in Python that takes one long step. ../README.md describes it."""
 
 import sys
 
 import zkcoord
 
-with zkcoord.connect(sys.argv[1]) as client, client.mutex(sys.argv[2]):
+hosts, path, *checks = sys.argv[1:]
+with zkcoord.connect(hosts) as client, client.mutex(path) as guard:
+    if checks:
+        guard.check()
     print("locked", flush=True)
     sys.stdin.read()
+    if checks:
+        guard.check()

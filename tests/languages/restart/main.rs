@@ -1,10 +1,12 @@
-//! A holder in Rust that never looks at its guard. ../README.md describes it.
+//! A holder in Rust that takes one long step. ../README.md describes it.
 
 fn main() -> zkcoord::Result<()> {
     let arguments: Vec<String> = std::env::args().collect();
     let client = zkcoord::Client::builder(&arguments[1]).connect().wait()?;
-    let _guard = client.mutex(&arguments[2]).acquire().wait()?;
+    let guard = client.mutex(&arguments[2]).acquire().wait()?;
+    let check = || if arguments.len() > 3 { guard.check() } else { Ok(()) };
+    check()?;
     println!("locked");
     std::io::stdin().lines().for_each(drop);
-    Ok(())
+    check()
 }

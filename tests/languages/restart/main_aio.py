@@ -1,4 +1,4 @@
-"""A holder in asyncio that never looks at its guard. ../README.md describes it."""
+"""A holder in asyncio that takes one long step. ../README.md describes it."""
 
 import asyncio
 import sys
@@ -16,6 +16,8 @@ async def main() -> None:
             pass
         print("locked", flush=True)
         await asyncio.to_thread(sys.stdin.read)
+        if sys.argv[3:]:
+            guard.check()
 
 
 asyncio.run(main())
