@@ -2,6 +2,7 @@
 
 import configparser
 import io
+import re
 import shlex
 import shutil
 import subprocess
@@ -10,7 +11,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -23,13 +24,22 @@ from zkcoord import Client, connect
 
 # The folder of the programs that the recipes start.
 PROGRAMS = "/usr/local/bin/"
+# Replaces the hour of the nightly jobs, so that it does not come during a test.
+HOUR = (datetime.now(UTC).hour + 12) % 24
 
 
 def recipe(language: str, mark: str) -> str:
     """Returns the only block of the page in the language, or the only middleware, that contains the mark."""
     middleware = [file.read_text() for file in ROOT.glob("examples/middleware/*.py")]
     (found,) = (code for code in blocks("frameworks", language) + middleware if mark in code)
-    return noted(found)
+    return re.sub(r"(?<=0 )3(?= \* \* \*)|(?<=hour=)3|(?<=OnCalendar=)03", str(HOUR), noted(found))
+
+
+def assert_is_due_tonight(client: Client) -> None:
+    """Checks that the test's run, which is like a trial by hand in the afternoon, has not cost the night's run."""
+    now, due = datetime.now(UTC), client.once("/jobs/report").status().next_due
+    tonight = now.replace(hour=HOUR, minute=0, second=0, microsecond=0)
+    assert due == tonight + timedelta(days=tonight < now)
 
 
 @pytest.fixture
@@ -78,7 +88,7 @@ def prints(command: list[str], output: str) -> None:
     assert (ran.returncode, ran.stdout, ran.stderr) == (0, output, "")
 
 
-def test_cron_starts_the_job_on_one_host(programs: Path) -> None:
+def test_cron_starts_the_job_on_one_host(programs: Path, client: Client) -> None:
     from apscheduler.triggers.cron import CronTrigger
 
     hosts, line = recipe("crontab", "make-report").splitlines()
@@ -87,6 +97,16 @@ def test_cron_starts_the_job_on_one_host(programs: Path) -> None:
     assert CronTrigger.from_crontab(" ".join(schedule))
     for output in ("make-report has run\n", ""):
         prints(["sh", "-c", command.replace(PROGRAMS, f"{programs}/")], output)
+    assert_is_due_tonight(client)
+
+
+def test_the_systemd_service_keeps_the_time_of_its_timer(programs: Path, client: Client) -> None:
+    settings = configparser.ConfigParser()
+    for name in ("report.timer", "report.service"):
+        settings.read_string(recipe("ini", f"# {name}\n").replace(PROGRAMS, f"{programs}/"))
+    prints(shlex.split(settings["Service"]["ExecStart"]), "make-report has run\n")
+    assert_is_due_tonight(client)
+    assert settings["Timer"]["OnCalendar"] == f"{HOUR}:00 UTC"
 
 
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="systemd is not installed")
@@ -102,7 +122,7 @@ def test_systemd_accepts_the_units(programs: Path) -> None:
         prints(shlex.split(settings["Service"]["ExecStart"]), output)
 
 
-def test_kubernetes_accepts_the_cron_job(programs: Path) -> None:
+def test_kubernetes_accepts_the_cron_job(programs: Path, client: Client) -> None:
     import kubernetes_validate
     import yaml
 
@@ -110,10 +130,12 @@ def test_kubernetes_accepts_the_cron_job(programs: Path) -> None:
     kubernetes_validate.validate(job, "1.37", strict=True)
     (container,) = job["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"]
     prints(container["command"], "make-report has run\n")
+    assert_is_due_tonight(client)
+    assert (job["spec"]["schedule"], job["spec"]["timeZone"]) == (f"0 {HOUR} * * *", "Etc/UTC")
 
 
 def test_celery_runs_a_task_once_though_every_host_has_a_beat(
-    load: Callable[[str], dict[str, Any]], written: list[object]
+    load: Callable[[str], dict[str, Any]], written: list[object], client: Client
 ) -> None:
     from celery.beat import Scheduler
 
@@ -125,6 +147,7 @@ def test_celery_runs_a_task_once_though_every_host_has_a_beat(
         assert beat.apply_async(beat.schedule["report"]).successful()
     names["client"]().close()
     assert written == ["report"]
+    assert_is_due_tonight(client)
 
 
 def test_celery_closes_the_client_of_a_child(load: Callable[[str], dict[str, Any]], client: Client) -> None:
@@ -154,7 +177,7 @@ def test_a_gevent_pool_shares_one_session(sandbox: Sandbox, mark: str) -> None:
 
 
 def test_apscheduler_runs_a_job_in_one_process(
-    load: Callable[[str], dict[str, Any]], written: list[object]
+    load: Callable[[str], dict[str, Any]], written: list[object], client: Client
 ) -> None:
     from apscheduler.events import EVENT_JOB_EXECUTED
 
@@ -166,6 +189,7 @@ def test_apscheduler_runs_a_job_in_one_process(
         names["scheduler"].shutdown()
         names["client"].close()
     assert written == ["report"]
+    assert_is_due_tonight(client)
 
 
 def test_celery_beat_runs_on_one_host(sandbox: Sandbox, client: Client, programs: Path) -> None:
@@ -198,7 +222,7 @@ def django(sandbox: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("django")
 def test_a_django_command_writes_the_report_once(
-    load: Callable[[str], dict[str, Any]], written: list[object]
+    load: Callable[[str], dict[str, Any]], written: list[object], client: Client
 ) -> None:
     from django.core.management import call_command
 
@@ -207,6 +231,7 @@ def test_a_django_command_writes_the_report_once(
         call_command(command(), stdout=printed)
     assert written == ["report"]
     assert printed.getvalue().endswith(" has written the report\n")
+    assert_is_due_tonight(client)
 
 
 def test_fastapi_leads_and_locks(
