@@ -109,26 +109,38 @@ for (const framework of ['Express', 'Fastify']) {
     assert.equal((await ended).code, 0)
   })
 
-  unix(scenario)(`${framework} limits every kind of route, and ignores the caller's port`, async (context) => {
-    const code = recipe.replace('timeout: 500', 'timeout: 30_000').replace("app.get('/',", `${ROUTES}$&`)
-    await serve(write(`routes-${framework}.mjs`, code), context, async (address) => {
-      for (const [path, caller, status, remaining] of [
-        ['/own', '203.0.113.7', 200, '9'],
-        ['/denied', '203.0.113.7:4711', 403, '8'],
-        ['/crash', 'forged, 203.0.113.7:4712', 500, '7'],
-        ['/unknown', '203.0.113.7', 404, '6'],
-        ['/strict', '203.0.113.7', 429, '0'],
-        ['/', '2001:db8::7', 200, '9'],
-        ['/', '[2001:db8::7]:4711', 200, '8'],
-        ['/', '[2001:db8::7]', 200, '7'],
-        ['/', '2001:db8::8', 200, '9'],
-      ] as const) {
-        const response = await fetch(address + path, { headers: { connection: 'close', 'x-forwarded-for': caller } })
-        const seen = [response.status, response.headers.get('ratelimit-remaining')]
-        assert.deepEqual(seen, [status, remaining], `${path} from ${caller}`)
-      }
-    })
-  })
+  unix(scenario)(
+    `${framework} limits every kind of route, by the caller's address or IPv6 network`,
+    async (context) => {
+      const code = recipe.replace('timeout: 500', 'timeout: 30_000').replace("app.get('/',", `${ROUTES}$&`)
+      await serve(write(`routes-${framework}.mjs`, code), context, async (address) => {
+        for (const [path, caller, status, remaining] of [
+          ['/own', '203.0.113.7', 200, '9'],
+          ['/denied', '203.0.113.7:4711', 403, '8'],
+          ['/crash', 'forged, 203.0.113.7:4712', 500, '7'],
+          ['/unknown', '203.0.113.7', 404, '6'],
+          ['/strict', '203.0.113.7', 429, '0'],
+          ['/', '2001:db8::7', 200, '9'],
+          ['/', '[2001:db8::7]:4711', 200, '8'],
+          ['/', '[2001:db8::7]', 200, '7'],
+          // One subscriber's network, and then the next one's.
+          ['/', '2001:db8:0:100::1', 200, '9'],
+          ['/', '2001:DB8:0:100:a:b:c:d', 200, '8'],
+          ['/', '2001:db8:0:1ff::2%eth0', 200, '7'],
+          ['/', '2001:db8:0:200::1', 200, '9'],
+          // A server that listens on IPv6 gets IPv4 addresses in these forms.
+          ['/', '203.0.113.8', 200, '9'],
+          ['/', '::ffff:203.0.113.8', 200, '8'],
+          ['/', '::ffff:cb00:7108', 200, '7'],
+          ['/', '::ffff:203.0.113.9', 200, '9'],
+        ] as const) {
+          const response = await fetch(address + path, { headers: { connection: 'close', 'x-forwarded-for': caller } })
+          const seen = [response.status, response.headers.get('ratelimit-remaining')]
+          assert.deepEqual(seen, [status, remaining], `${path} from ${caller}`)
+        }
+      })
+    },
+  )
 
   unix(scenario)(`${framework} starts and serves during an outage`, async (context) => {
     await serve(write(`outage-${framework}.mjs`, recipe), { ...context, hosts: REFUSING }, async (address) => {

@@ -383,7 +383,12 @@ def assert_fits_an_application(get: Callable[..., Any]) -> None:
     for spellings in (
         ["203.0.113.7", "203.0.113.7:4711", "forged, 203.0.113.7:4712"],
         ["2001:db8::7", "[2001:db8::7]:4711", "[2001:db8::7]"],
-        ["2001:db8::8"] * 3,
+        # One subscriber's network, and then the next one's.
+        ["2001:db8:0:100::1", "2001:DB8:0:100:a:b:c:d", "2001:db8:0:1ff::2%eth0"],
+        ["2001:db8:0:200::1"] * 3,
+        # A server that listens on IPv6 gets IPv4 addresses in these forms.
+        ["203.0.113.8", "::ffff:203.0.113.8", "::ffff:cb00:7108"],
+        ["::ffff:203.0.113.9"] * 3,
     ):
         answers = [get("/own", headers={"X-Forwarded-For": caller}) for caller in spellings]
         assert [each.headers["RateLimit-Remaining"] for each in answers] == ["9", "8", "7"]

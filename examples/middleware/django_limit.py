@@ -1,7 +1,8 @@
-"""Allows each address ten requests a minute across all hosts. See docs/frameworks.md."""
+"""Allows each caller ten requests a minute across all hosts. See docs/frameworks.md."""
 
 import re
 from collections.abc import Callable
+from ipaddress import IPv6Address, IPv6Network
 
 import zkcoord
 from django.conf import settings
@@ -19,6 +20,16 @@ def client() -> zkcoord.Client:
     return zkcoord.shared_client(settings.ZKCOORD_HOSTS)
 
 
+def caller(address: str) -> str:
+    """Returns an IPv4 address, or the network of an IPv6 address, since a subscriber has a whole network."""
+    address = WITH_PORT.sub(r"\1\2", address)
+    try:
+        ip = IPv6Address(address)
+    except ValueError:
+        return address
+    return str(ip.ipv4_mapped or IPv6Network((int(ip), 56), strict=False))
+
+
 def limit(get_response: View) -> View:
     """Returns the middleware. Add this function to your MIDDLEWARE setting, before any cache."""
 
@@ -26,7 +37,7 @@ def limit(get_response: View) -> View:
         address = request.META.get("REMOTE_ADDR", "")
         if address in PROXIES:
             address = request.headers.get("X-Forwarded-For", "").split(",")[-1].strip()
-        path = zkcoord.key_path("/limits/api", "ip-" + WITH_PORT.sub(r"\1\2", address))
+        path = zkcoord.key_path("/limits/api", f"ip-{caller(address)}")
         decision = client().rate_limiter(path, permits=10, per=60, on_unreachable="allow").check(timeout=0.5)
         response = get_response(request) if decision else HttpResponse("too many requests", status=429)
         for name, value in decision.headers().items():

@@ -1,9 +1,10 @@
-"""Allows each address ten requests a minute across all hosts. See docs/frameworks.md."""
+"""Allows each caller ten requests a minute across all hosts. See docs/frameworks.md."""
 
 import os
 import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from ipaddress import IPv6Address, IPv6Network
 
 from fastapi import FastAPI, Request
 from fastapi.requests import HTTPConnection
@@ -26,12 +27,22 @@ async def lifespan(app: FastAPI) -> AsyncIterator[None]:
         yield
 
 
+def caller(address: str) -> str:
+    """Returns an IPv4 address, or the network of an IPv6 address, since a subscriber has a whole network."""
+    address = WITH_PORT.sub(r"\1\2", address)
+    try:
+        ip = IPv6Address(address)
+    except ValueError:
+        return address
+    return str(ip.ipv4_mapped or IPv6Network((int(ip), 56), strict=False))
+
+
 async def check(request: HTTPConnection) -> Decision:
     """Asks for a permit for the caller's address."""
     address = request.client.host if request.client else ""
     if address in PROXIES:
         address = ",".join(request.headers.getlist("X-Forwarded-For")).split(",")[-1].strip()
-    path = key_path("/limits/api", "ip-" + WITH_PORT.sub(r"\1\2", address))
+    path = key_path("/limits/api", f"ip-{caller(address)}")
     client: aio.Client = request.app.state.zkcoord
     return await client.rate_limiter(path, permits=10, per=60, on_unreachable="allow").check(timeout=0.5)
 

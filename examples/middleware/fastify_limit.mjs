@@ -1,5 +1,6 @@
-// Allows each address ten requests a minute across all hosts. See docs/frameworks.md.
+// Allows each caller ten requests a minute across all hosts. See docs/frameworks.md.
 
+import { isIPv6, SocketAddress } from 'node:net'
 import fastify from 'fastify'
 import { connect, keyPath } from 'zkcoord'
 
@@ -8,9 +9,23 @@ const PROXIES = [undefined, '127.0.0.1', '::1', '::ffff:127.0.0.1']
 const WITH_PORT = /^(?:([\d.]+)|\[(.+)\])(?::\d+)?$/
 const client = await connect(process.env.ZKCOORD_HOSTS ?? 'localhost:2181', { wait: false })
 
+// Returns an IPv4 address, or the /56 network of an IPv6 address, since a subscriber has a whole network.
+function caller(ip = '') {
+  const address = ip.replace(WITH_PORT, '$1$2')
+  if (!isIPv6(address)) return address
+  const canonical = (text) => new SocketAddress({ address: text, family: 'ipv6' }).address
+  const ipv4 = /^::ffff:(\d+\.[\d.]+)$/.exec(canonical(address))
+  if (ipv4) return ipv4[1]
+  const [head, tail = []] = canonical(address)
+    .split('::')
+    .map((half) => half.split(':').map((group) => group || '0'))
+  const [a, b, c, d] = [...head, ...Array(8 - head.length - tail.length).fill('0'), ...tail]
+  return `${canonical(`${a}:${b}:${c}:${d.slice(0, -2)}00::`)}/56`
+}
+
 const app = fastify({ trustProxy: (address, hop) => hop === 0 && PROXIES.includes(address) })
 app.addHook('onRequest', async (request, reply) => {
-  const path = keyPath('/limits/api', `ip-${request.ip?.replace(WITH_PORT, '$1$2')}`)
+  const path = keyPath('/limits/api', `ip-${caller(request.ip)}`)
   const limiter = client.rateLimiter(path, { permits: 10, per: 60_000, onUnreachable: 'allow' })
   const decision = await limiter.check({ timeout: 500 })
   // Unlike reply.headers(), this also covers a route that writes to reply.raw, such as an event stream.
