@@ -7,8 +7,9 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { tmpdir } from 'node:os'
+import { pathToFileURL } from 'node:url'
 
-import { blocks, example, find, run, write } from './page.js'
+import { blocks, example, find, prints, run, write } from './page.js'
 import { eventually, REFUSING, scenario, type TestContext, unix } from './support.js'
 
 // The functions of the user that the recipes call.
@@ -78,6 +79,40 @@ unix(scenario)('NestJS injects the client', async (context) => {
   })
   assert.equal(end, 'SIGTERM') // NestJS sends it to itself again after the shutdown
   assert.deepEqual(await context.children('/locks/orders/7'), [])
+})
+
+/** Writes the module for Next.js, whose leader reports the version in its URL, and returns the URL. */
+function reloadable(): string {
+  const own = `const version = new URL(import.meta.url).search
+const writeReport = () => {}
+const lead = ({ signal }) => new Promise((resolve) => {
+  signal.addEventListener('abort', resolve)
+  process.emit('leads', version)
+})
+`
+  return pathToFileURL(write('recipe-next.mjs', own + find(blocks('frameworks'), 'getClient'))).href
+}
+
+scenario('a module that is reloaded keeps one session, and its newest version leads', async ({ hosts }) => {
+  const server = `
+    import { once } from 'node:events'
+    const clients = new Set()
+    for (const version of [1, 2, 3]) {
+      const leads = once(process, 'leads')
+      const { getClient } = await import('${reloadable()}?' + version)
+      clients.add(await getClient())
+      console.log(...(await leads), clients.size)
+    }
+    for (const loop of globalThis.zkcoordLoops) loop.leave() // it exits only if no earlier loop is left`
+  assert.deepEqual(await run(write('next-dev.mjs', server), hosts).ended, prints('?1 1\n?2 1\n?3 1\n'))
+})
+
+scenario('a build neither leads nor serves a job, and needs no servers', async ({ hosts }) => {
+  const build = `
+    process.env.NEXT_PHASE = 'phase-production-build'
+    delete process.env.ZKCOORD_HOSTS
+    await import('${reloadable()}')`
+  assert.deepEqual(await run(write('next-build.mjs', build), hosts).ended, prints(''))
 })
 
 // Routes that both frameworks accept.
