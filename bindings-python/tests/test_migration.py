@@ -12,7 +12,7 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoNodeError
 from zkcoord_testkit import Kit, ZooKeeper
 
-BEFORE, AFTER = blocks("migration")
+BEFORE, AFTER, EXITING_LEADER = blocks("migration")
 ORDERS = 30
 # The functions that the page leaves to the reader. Creating a directory fails if another host is shipping too.
 APPLICATION = """
@@ -67,6 +67,16 @@ def test_a_mixed_fleet_has_one_holder_one_leader_and_one_count(
         assert eventually((tmp_path / f"{name}.led").exists)
         _, errors = host.communicate("\n", timeout=TIMEOUT)
         assert host.returncode == 0, errors
+
+
+def test_a_ported_leader_ends_its_threads_after_a_loss(sandbox: Sandbox) -> None:
+    work = "def send_reminders_forever():\n    print('leading', flush=True)\n    threading.Event().wait()\n"
+    leader = sandbox.run_python(work + noted(EXITING_LEADER))
+    assert leader.stdout
+    assert leader.stdout.readline() == "leading\n"
+    sandbox.expire_holder("/leader")
+    assert leader.stdout.readline() == "", "it leads again, and its first thread still runs"
+    assert leader.wait(TIMEOUT) == 0
 
 
 @pytest.mark.unix("a shell")
