@@ -496,7 +496,7 @@ export class Client {
    *
    * @example
    * ```ts
-   * const user = await client.missGuard('/misses/users').load(id, (id) => database.findUser(id))
+   * const user = await client.missGuard('/misses/users').load(id, (id) => database.findUser(id), { timeout: 5_000 })
    * ```
    */
   missGuard(path: string, options?: MissGuardOptions): MissGuard {

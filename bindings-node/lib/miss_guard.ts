@@ -115,7 +115,7 @@ export class MissGuard {
    * @example
    * ```ts
    * const users = client.missGuard('/misses/users')
-   * const user = await users.load(id, (id) => database.findUser(id))   // null if there is none
+   * const user = await users.load(id, (id) => database.findUser(id), { timeout: 5_000 })   // null if there is none
    * ```
    */
   async load<K extends string | Uint8Array, T>(
@@ -138,7 +138,7 @@ export class MissGuard {
   }
 
   /**
-   * Forgets the misses of a key, because it exists now. Every lookup that begins after this call, by any client, loads
+   * Forgets the misses of a key, after any change of it. Every lookup that begins after this call, by any client, loads
    * the key again. A load that is in progress does not count as a miss. Two round trips.
    *
    * @param options - `timeout` in milliseconds, and `signal`

@@ -8,13 +8,15 @@ import re
 import signal
 import subprocess
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import CodeType
 from typing import Any
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Sandbox
+from conftest import TIMEOUT, Background, Database, Sandbox
 from documents import ROOT, blocks, noted
 from zkcoord import Client, aio
 
@@ -107,6 +109,63 @@ def test_workers_process_each_order_once(
     program = (ROOT / "examples/fencing/shards.py").read_text()
     for running in [_run(sandbox, program) for _ in range(2)]:
         assert running.communicate(timeout=3 * TIMEOUT) == ("200 orders were processed once\n", "")
+
+
+def _miss_guard_page(client: Client, database: Database) -> dict[str, Any]:
+    """Returns the names that the page on miss guards defines. Its timeouts are too short for a loaded machine."""
+    names: dict[str, Any] = {
+        "TooManyMisses": PermissionError,
+        "client": client,
+        "query": database.query,
+        "store": database.values.__setitem__,
+        "zkcoord": zkcoord,
+    }
+    exec(re.sub(r"timeout=\d", f"timeout={TIMEOUT}", "".join(blocks("miss-guard"))), names)
+    database.asked.clear()
+    return names
+
+
+def test_a_budget_stops_a_flood_of_new_keys_but_no_hits(client: Client) -> None:
+    database = Database(ada="Ada")
+    find_user = _miss_guard_page(client, database)["find_user"]
+    with ThreadPoolExecutor(8) as pool:
+        flood = [pool.submit(find_user, f"key-{number}", "crawler") for number in range(200)]
+    assert len(database.asked) == 20
+    assert sum(isinstance(lookup.exception(), PermissionError) for lookup in flood) == 180
+    assert [find_user("ada", "grace") for _ in range(25)] == ["Ada"] * 25
+
+
+def test_the_example_of_a_budget_prints_what_the_page_claims(sandbox: Sandbox) -> None:
+    printed = _run(sandbox, (ROOT / "examples/miss_budget.py").read_text()).communicate(timeout=TIMEOUT)
+    assert printed == ("200 new keys, 20 queries\nanother caller finds ada@example.org\n", "")
+
+
+@pytest.mark.unix("/proc")
+def test_a_writer_reads_its_update_through_a_miss_guard(client: Client) -> None:
+    database, has_read, may_return = Database(ada="old"), threading.Event(), threading.Event()
+    names = _miss_guard_page(client, database)
+
+    def slow_query(key: str) -> object:
+        value = database.query(key)
+        has_read.set()
+        may_return.wait(TIMEOUT)
+        return value
+
+    earlier = Background(lambda: names["users"].load("ada", slow_query))
+    assert has_read.wait(TIMEOUT)
+    names["save_user"]("ada", "new")
+    writer = Background(lambda: names["users"].load("ada", database.query))
+    writer.await_waiting(client)
+    may_return.set()
+    assert (earlier.finish(), writer.finish()) == ("old", "new")
+
+
+def test_a_lookup_does_not_wait_for_a_database_that_hangs(sandbox: Sandbox, client: Client) -> None:
+    def hang(_key: str) -> None:
+        with pytest.raises(zkcoord.AcquireTimeout):
+            exec(blocks("miss-guard")[0], {"client": client, "query": Database().query})
+
+    sandbox.client().miss_guard("/misses/users", load_timeout=TIMEOUT).load("user-42", hang)
 
 
 @pytest.mark.parametrize("snippet", SNIPPETS)

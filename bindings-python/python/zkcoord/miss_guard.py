@@ -35,7 +35,7 @@ class MissGuard(MissGuardOperations):
         users = client.miss_guard("/misses/users")
 
         def user(name: str) -> User | None:
-            return cache.get(name) or users.load(name, query)
+            return cache.get(name) or users.load(name, query, timeout=5)
     """
 
     def load(
@@ -83,7 +83,7 @@ class MissGuard(MissGuardOperations):
             turn.abandon()  # without effect after a report
 
     def forget(self, key: str | bytes, *, timeout: float | timedelta | None = None) -> None:
-        """Forgets the misses of a key, because it exists now. Two round trips.
+        """Forgets the misses of a key, after any change of it. Two round trips.
 
         Every :meth:`load` by any client that begins afterwards looks the key up again, or gets the answer of a lookup
         that began afterwards. A lookup in progress will not count as a miss.

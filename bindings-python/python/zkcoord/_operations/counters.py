@@ -235,7 +235,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
         Example::
 
             users = client.miss_guard("/misses/users", threshold=3, window=60, hold=30)
-            user = users.load("user-42", query)
+            user = users.load("user-42", query, timeout=5)
         """
         native = self._native.miss_guard(
             path=_arguments.text("path", path),

@@ -26,7 +26,7 @@ class MissGuard(MissGuardOperations):
         users = client.miss_guard("/misses/users")
 
         async def user(name: str) -> User | None:
-            return cache.get(name) or await users.load(name, query)
+            return cache.get(name) or await users.load(name, query, timeout=5)
     """
 
     @overload
@@ -71,5 +71,5 @@ class MissGuard(MissGuardOperations):
             turn.abandon()  # without effect after a report
 
     async def forget(self, key: str | bytes, *, timeout: float | timedelta | None = None) -> None:
-        """Forgets the misses of a key, because it exists now. As :meth:`zkcoord.MissGuard.forget`."""
+        """Forgets the misses of a key, after any change of it. As :meth:`zkcoord.MissGuard.forget`."""
         await result_of(self._forget(key, timeout))
