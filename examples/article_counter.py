@@ -1,7 +1,7 @@
 """A counter with the function that articles about ZooKeeper usually show.
 
-In the usual sample, `increment_counter` reads the node, adds one, and sets the node to the result. That has three
-faults:
+In the usual sample, `increment_counter` only creates an ephemeral node, which counts nothing: the node holds no total,
+and is deleted with its session. The obvious repair is to read a node, add one, and set it. That has three faults:
 
 1. Two clients that read the same number both write the same next one, so an increment is lost. Setting the node only at
    the version that was read prevents this, but then the caller has to try again.
@@ -9,8 +9,8 @@ faults:
    one that does not may not have counted at all.
 3. The first client has to create the node. If two clients see that it is missing, both try, and one fails.
 
-Here each increment is applied exactly once, or raises. If the outcome cannot be known, because the session died with
-the reply, it raises `Indeterminate`, and the increment is not tried again.
+Here each increment is applied exactly once, even if its reply is lost and the session ends. Only `Indeterminate` leaves
+the outcome open, for example if the call times out with its write in flight (docs/guarantees.md).
 """
 
 import os

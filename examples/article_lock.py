@@ -1,11 +1,9 @@
 """A lock with the three functions that articles about ZooKeeper usually show.
 
-In the usual sample, `acquire_lock` creates an ephemeral node if there is none, and otherwise sleeps and checks again;
-`release_lock` deletes the node. That has five faults:
+In the usual sample, `acquire_lock` only creates an ephemeral node, and `release_lock` deletes it. That has five faults:
 
-1. Another client can create the node between the check and the create. Only the create decides.
-2. There is no queue. The client that happens to check first after a release acquires the lock, others may never do so,
-   and all of them keep asking.
+1. If the node exists, the create fails instead of waiting, so the caller has to try again and again.
+2. There is no queue. The client that happens to try first after a release acquires the lock; others may never do so.
 3. The session can end while the lock is held, for example during a long pause. The node is deleted and the next client
    acquires the lock. The first one does not notice, and its late writes cannot be told from those of the next.
 4. When the first client calls `release_lock`, it deletes the node at that path, which now belongs to the next client. A

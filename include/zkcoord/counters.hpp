@@ -53,7 +53,7 @@ public:
     CounterOptions &max(std::int64_t value) { return set(zkcoord_counter_options_set_max, value); }
 
     /**
-     * Sets whether a change whose reply is lost is resolved, for which the client creates an ephemeral child of the
+     * Sets whether a change whose reply is lost is resolved, for which the client creates a persistent child of the
      * counter's node. Default true. False is for nodes whose ACL forbids children: such a change then throws
      * Status::indeterminate, unless the node itself proves that it was not applied.
      */

@@ -62,7 +62,7 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter, _RateLim
             default: The value of a node that is missing or empty, from which its first change starts.
             min: The smallest value that a change through this object may result in. ``None``: that of the format.
             max: The largest such value. ``None``: that of the format. A value outside the range may move towards it.
-            exactly_once: ``True`` resolves lost replies, for which the client needs an ephemeral child of the counter's
+            exactly_once: ``True`` resolves lost replies, for which the client needs a persistent child of the counter's
                 node. ``False`` is for nodes whose ACL forbids children: a change whose reply is lost then raises
                 :class:`~zkcoord.Indeterminate`.
             name: Its label in metrics.
