@@ -99,15 +99,62 @@ scenario('the lines that report metrics', async ({ hosts }) => {
   assert.deepEqual(await run(write('metrics.mjs', code), hosts).ended, prints('true\n'))
 })
 
-scenario('the worker of shards', async ({ hosts }) => {
+scenario('the worker of shards, and its checkpoints', async ({ hosts }) => {
+  const [worker, checkpoints] = blocks('shards')
   const code = `
     import { connect } from 'zkcoord'
     const client = await connect(process.env.ZKCOORD_HOSTS)
     const processOrders = () => shards.leave()
-    ${blocks('shards').join('')}
-    console.log('left')`
-  assert.deepEqual(await run(write('shards.mjs', code), hosts).ended, prints('left\n'))
+    ${worker}
+    ${checkpoints}
+    let deployed
+    const processBatch = (_shard, position) => (console.log(position), deployed.leave(), position + 10)
+    for (let deploy = 0; deploy < 2; deploy++) await (deployed = client.shards('/deployed', { count: 1 })).run(work)`
+  const ended = await run(write('shards.mjs', code), hosts).ended
+  const positions = ended.output.trim().split('\n')
+  assert(positions.length >= 2)
+  assert.deepEqual(ended, prints(positions.map((_, batch) => `${10 * batch}\n`).join('')))
 })
+
+scenario('the leader stops at SIGTERM', async ({ hosts }) => {
+  const code = `
+    import { setTimeout as sleep } from 'node:timers/promises'
+    import { connect } from 'zkcoord'
+    const hosts = process.env.ZKCOORD_HOSTS
+    async function lead({ signal }) {
+      process.emit('SIGTERM')
+      await sleep(60_000, null, { signal }).catch(() => console.log('stopped'))
+    }
+    ${blocks('shutdown').join('')}`
+  assert.deepEqual(await run(write('shutdown.mjs', code), hosts).ended, prints('stopped\n'))
+})
+
+// What the snippets of each guide print, one after the other.
+const GUIDES = {
+  counters: /^R&D 3n\n$/,
+  groups: /^web-1 10.0.0.7:8080\nroute \[\]\n$/,
+  inspect: /^(write\n){20}[\d.]+ [\d.]+ [\d.]+\n[\d.e-]+\n$/,
+  locks: /^(write\n){5}$/,
+  once: /^(write\n){3}\S+Z \S+Z (true|false)\n$/,
+  'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\ncall\ncall\n$/s,
+  values: /^db-1:5432\nroute db-1:5432\n$/,
+}
+
+for (const [guide, printed] of Object.entries(GUIDES)) {
+  scenario(`the snippets of ${guide}.md`, async ({ hosts }) => {
+    const prologue = `
+      import { connect, keyPath } from 'zkcoord'
+      const client = await connect(process.env.ZKCOORD_HOSTS)
+      const callApi = () => console.log('call')
+      const write = (token) => { console.log(token > 0n && 'write'); process.emit('SIGTERM') } // ends a served job
+      const writeReport = write
+      const routeTo = (target) => { console.log('route', target); process.exit() } // ends a watch`
+    const code = [prologue, ...blocks(guide).map((snippet) => `{\n${snippet}}`)].join('\n')
+    const ended = await run(patient(`guide-${guide}`, code), hosts).ended
+    assert.equal(ended.code, 0)
+    assert.match(ended.output, printed)
+  })
+}
 
 scenario('the consumer puts a waiting message back before it exits', async ({ hosts, client }) => {
   const guard = await (await client()).mutex('/locks/stock').acquire()

@@ -111,6 +111,22 @@ def test_workers_process_each_order_once(
         assert running.communicate(timeout=3 * TIMEOUT) == ("200 orders were processed once\n", "")
 
 
+def test_a_shard_continues_from_its_checkpoint(client: Client) -> None:
+    positions: list[int] = []
+
+    def process_batch(_shard: int, position: int) -> int:
+        positions.append(position)
+        shards.leave()
+        return position + 10
+
+    names: dict[str, Any] = {"client": client, "process_batch": process_batch}
+    exec(next(block for block in blocks("shards") if "set_data" in block), names)
+    for _deploy in range(2):
+        shards = client.shards("/orders/partitions", count=1)
+        shards.run(names["work"])
+    assert positions == list(range(0, 10 * len(positions), 10))
+
+
 def _miss_guard_page(client: Client, database: Database) -> dict[str, Any]:
     """Returns the names that the page on miss guards defines. Its timeouts are too short for a loaded machine."""
     names: dict[str, Any] = {
@@ -170,14 +186,19 @@ def test_a_lookup_does_not_wait_for_a_database_that_hangs(sandbox: Sandbox, clie
 
 @pytest.mark.parametrize("snippet", SNIPPETS)
 def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> None:
-    code = compile(noted(snippet), "documentation", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
+    # A call just before 03:00 would wait for that time, and a loaded machine can miss a short timeout.
+    snippet = noted(snippet).replace("0 3 * * *", "* * * * * *")
+    snippet = re.sub(r"(\.(?:check|load|refund)\(.*timeout=)\d\b", rf"\g<1>{TIMEOUT}", snippet)
+    code = compile(snippet, "documentation", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
     names: dict[str, Any] = {
+        "call_api": lambda: None,
         "client": client,
         "asyncio": asyncio,
         "hosts": sandbox.hosts,
         "process_orders": lambda shard, fence: names["shards"].leave(),
         "query": lambda key: None,
         "pytest": pytest,
+        "route_to": lambda _: names["changes"].close(),
         "rows": [1, 2],
         "schedule": lambda fence: names["election"].resign(),
         "write": lambda *row, fence: fence,
