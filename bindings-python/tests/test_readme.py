@@ -10,7 +10,7 @@ from documents import ROOT, blocks, noted
 from zkcoord import Client
 
 PROGRAM, SNIPPET = blocks("../README")
-USES = re.findall(r"\| `(client\..*?)` \|", (ROOT / "README.md").read_text())
+USES = re.findall(r"\| `((?:client|mutex)\..*?)` \|", (ROOT / "README.md").read_text())
 
 
 def test_the_program_prints_a_token_and_the_count(sandbox: Sandbox) -> None:
@@ -37,8 +37,8 @@ def test_the_asyncio_snippet_runs(sandbox: Sandbox, client: Client) -> None:
     assert client.counter("/counters/reports").get() == 1
 
 
-def test_the_table_has_eight_uses() -> None:
-    assert len(USES) == 8
+def test_the_table_has_ten_uses() -> None:
+    assert len(USES) == 10
 
 
 @pytest.mark.parametrize("use", USES)
@@ -46,6 +46,7 @@ def test_each_use_runs(client: Client, use: str) -> None:
     calls: list[object] = []
     names = dict.fromkeys(("lead", "query"), lambda *arguments: calls.append(arguments))
     values = {"client": client, "path": "/path", "key": "user-1", "name": "worker-1", "data": b"on"}
+    values["mutex"] = client.mutex("/lock")
     if "(work)" in use:
         # A worker runs until it leaves or its function fails.
         with pytest.raises(ZeroDivisionError):
