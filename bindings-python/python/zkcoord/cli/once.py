@@ -22,7 +22,8 @@ from zkcoord.once import Once, Turn
 _DESCRIPTION = """\
 Runs a command unless another host is running it, or has already run it for this period,
 scheduled time or key. Start it on every host from cron or a systemd timer, and one of them
-runs the command.
+runs the command. Pass the scheduler's times and zone to --schedule and --tz, because with
+--every, a trial run by hand can cost the next scheduled one.
 
 A run succeeds if the command exits with 0 on its own. If it fails or its host dies, the next
 host to ask runs it again. The servers' clock decides when a run is due; see docs/once.md.
