@@ -1170,9 +1170,9 @@ ZKCOORD_API int64_t zkcoord_set_thread_owner(int64_t owner);
 /**
  * A held lock, until it is released, freed or lost. A guard can also hold several locks, or permits of a semaphore.
  *
- * A lock can be lost while it is held: if no server has confirmed the session for too long, if the session is over, or
- * if someone deletes the lock's node. Except in the last case, the guard knows of the loss before the server can grant
- * the lock to another client.
+ * A lock is lost if its session ends, or if someone deletes its node. It is also lost if no server has confirmed the session
+ * for too long, and the program checks the guard or listens for its loss before one does. A loss is final. Except after a
+ * deletion, the guard reports it before the server can grant the lock to another client.
  */
 typedef struct zkcoord_guard zkcoord_guard;
 

@@ -31,9 +31,9 @@ struct NodeToken {
 /**
  * A lock that is held until it is released, destroyed, or lost. The destructor releases it in the background.
  *
- * A lock can be lost while it is held, for example when no server has confirmed the session for too long. The guard knows
- * before the servers can grant the lock to another client. The token() lets the receiver of a write refuse one that comes
- * after that.
+ * A lock can be lost while it is held, for example if it is checked or listened to when no server has confirmed the session
+ * for too long. The guard reports that before the servers can grant the lock to another client. The token() lets the receiver
+ * of a write refuse one that comes after that.
  *
  * Any thread may use and release a guard.
  */

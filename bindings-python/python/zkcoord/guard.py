@@ -21,10 +21,10 @@ class Guard(GuardOperations):
     It is released at the end of its ``with`` block. Entering the block raises :class:`~zkcoord.LockLost` if the lock is
     no longer held.
 
-    A lock can be lost while it is held: if the servers have not confirmed the session for too long, if the session
-    ends, or if another program deletes the node of the lock. If the session lapses, the guard reports the loss before
-    the servers can grant the lock to another client; a deletion is reported when the client learns of it. Work that
-    continues nevertheless is fenced off by the :attr:`token`.
+    A lock is lost if its session ends, or if another program deletes its node. It is also lost if the servers have not
+    confirmed the session for too long, and the program checks the guard or listens for its loss before they do. So a
+    guard reports a loss before the servers can grant the lock to another client, and a deletion when the client learns
+    of it. A loss is final. Work that continues nevertheless is fenced off by the :attr:`token`.
 
     A guard that becomes unreachable releases its lock in the background, with a :class:`RuntimeWarning`: the code
     that follows runs without the lock.

@@ -9,7 +9,7 @@
 /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
 /// match client.state()? {
 ///     State::Connected => println!("connected"),
-///     State::Suspended => println!("no connection; locks are held until their lease ends"),
+///     State::Suspended => println!("no connection; locks are certain until their lease ends"),
 ///     State::Expired => println!("every lock is lost; a new session is being opened"),
 ///     _ => println!("closed"),
 /// }
@@ -20,7 +20,7 @@
 pub enum State {
     /// The client is connected and its session is live.
     Connected,
-    /// The connection is lost, or not yet made. The session may still live, and locks are held until their lease ends.
+    /// The connection is lost, or not yet made. The session may still live, and locks are certainly held until their lease ends.
     Suspended,
     /// The session has ended, and every lock with it. A new session is being opened.
     Expired,
