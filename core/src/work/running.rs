@@ -132,7 +132,7 @@ impl Function {
     /// Returns whether it has suffered an unplanned loss, so that another client may hold its lock.
     pub(crate) fn has_lost_its_lock(&self) -> bool {
         let node = self.node();
-        !node.is_certain() && !node.is_handing_over() && node.state() != HoldState::Released
+        !node.is_certain() && !node.is_resigning() && node.state() != HoldState::Released
     }
 
     fn is_plain(&self) -> bool {
@@ -260,7 +260,7 @@ impl Running {
                 Some(function) if is_exempt(function) => false,
                 Some(function) if function.watchdog.is_none() => {
                     function.watch(context, *key);
-                    function.node().is_certain() || function.node().is_handing_over()
+                    function.node().is_certain() || function.node().is_resigning()
                 }
                 _ => true,
             });

@@ -7,22 +7,14 @@
 
 use std::future::pending;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join;
 use tokio::time::{sleep, timeout};
 
+use super::state::{Event, Phase};
 use super::{HeldNode, HoldState};
 use crate::session::{Loss, Waiting};
-
-/// What can still happen to a node after its loss.
-#[derive(Default)]
-pub(super) struct Grace {
-    is_overdue: AtomicBool,
-    /// Its holder has resigned while it was retained.
-    has_resigned_late: AtomicBool,
-}
 
 impl HeldNode {
     /// Tells the holders of this node and its companions to stop. The nodes stay until all their holds have ended.
@@ -37,29 +29,24 @@ impl HeldNode {
 
     /// Begins the grace period of a retained node and its companions.
     pub(super) fn resign_if_retained(self: &Arc<HeldNode>) {
-        if self.retains() {
-            self.with_companions().for_each(|node| node.set(&node.grace.has_resigned_late));
-        }
-    }
-
-    pub(super) fn has_resigned_late(&self) -> bool {
-        self.grace.has_resigned_late.load(Ordering::SeqCst)
+        self.end_retention(Event::Resign);
     }
 
     /// Returns whether the holder has resigned, and could otherwise still count on its lock.
-    pub(crate) fn is_handing_over(&self) -> bool {
-        self.state() == HoldState::Lost(Loss::Resigned) && !self.is_overdue() && self.session.is_alive()
+    pub(crate) fn is_resigning(&self) -> bool {
+        self.phase() == (Phase::Resigning { loss: Loss::Resigned, is_overdue: false })
+            && self.session.is_alive()
     }
 
-    /// Returns whether the node is being handed over, or was lost only because its own client was closed.
+    /// Returns whether the holder is resigning, or the node was lost only because its own client was closed.
     pub(crate) fn is_loss_planned(&self) -> bool {
         let is_requested = matches!(self.state(), HoldState::Lost(loss) if self.reason_of(loss).is_none());
-        self.is_handing_over() || (is_requested && self.session.is_closed())
+        self.is_resigning() || (is_requested && self.session.is_closed())
     }
 
     /// Returns the length of the grace period, as far as it is known now.
     pub(crate) fn grace(&self) -> Duration {
-        if self.is_handing_over() { self.session.grace() } else { self.session.reserve() }
+        if self.is_resigning() { self.session.grace() } else { self.session.reserve() }
     }
 
     /// Waits until the lost node may be deleted.
@@ -74,23 +61,22 @@ impl HeldNode {
 
     /// Waits until the node is lost, and then for the length of its grace period. Never finishes if it is released.
     pub(crate) async fn grace_ended(self: Arc<HeldNode>) {
-        match self.ended().await {
-            HoldState::Lost(loss) if loss == Loss::Resigned || self.has_resigned_late() => {
-                Box::pin(self.hand_over_ended()).await;
-            }
-            HoldState::Lost(_) => sleep(self.session.reserve()).await,
-            HoldState::Held | HoldState::Released => pending().await,
+        self.ended().await;
+        match self.phase() {
+            Phase::Resigning { .. } => Box::pin(self.resignation_ended()).await,
+            Phase::Retained | Phase::Lost(_) | Phase::Forfeited => sleep(self.session.reserve()).await,
+            Phase::Held | Phase::Released => pending().await,
         }
     }
 
     /// Does steps 2 and 3.
-    async fn hand_over_ended(&self) {
+    async fn resignation_ended(&self) {
         let mut renewal = Waiting::new(&self.session);
         renewal.set_next();
         let cut_short = async {
             tokio::select! {
                 biased;
-                () = self.until(|| self.is_overdue()) => {}
+                () = self.until(|phase| matches!(phase, Phase::Resigning { is_overdue: true, .. })) => {}
                 () = self.session.lease_ended() => {}
             }
         };
@@ -99,10 +85,6 @@ impl HeldNode {
 
     /// Notes that `max_hold` has passed.
     pub(super) fn note_overdue(&self) {
-        self.set(&self.grace.is_overdue);
-    }
-
-    pub(super) fn is_overdue(&self) -> bool {
-        self.grace.is_overdue.load(Ordering::SeqCst)
+        self.apply(|_| Some(Event::Overdue));
     }
 }

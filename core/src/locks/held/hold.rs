@@ -129,8 +129,8 @@ impl Hold {
             // `end` takes this lock too, so the node cannot be handed over to a guard without this limit in between.
             let callbacks = hold.callbacks.lock();
             if !hold.has_ended() {
-                hold.held_node.note_overdue();
                 hold.held_node.give_up_under(callbacks, Loss::HeldTooLong);
+                hold.held_node.note_overdue();
             }
         });
         self.replace_limit(task.map(|task| task.abort_handle()));
@@ -311,7 +311,7 @@ impl Hold {
     }
 
     fn keeps_others_waiting(&self) -> bool {
-        !self.has_ended() && (self.held_node.is_current() || self.held_node.retains())
+        !self.has_ended() && (self.held_node.is_current() || self.held_node.is_retained())
     }
 
     pub(crate) fn notify_revoke_requested(&self) {

@@ -8,39 +8,14 @@
 //! 3. A function that has run during a lapse may have returned early if the program has seen the client lose another lock. Its own lock
 //!    is then lost too. The loss of a job counts only for the jobs that are nested in it.
 //! 4. A thread or task that has seen a loss gives up a mutex that it kept through the lapse by asking for it again, unless a block runs
-//!    under it. Any other call that may wait for its own client forever is warned.
-//! 5. If the last hold ends after a loss that nobody has seen, and the node really was gone, a warning is printed.
+//!    under it. Any other call that may wait for its own client forever is warned (`warnings.rs`).
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::SeqCst;
-
-use parking_lot::Mutex;
 
 use super::hold::Hold;
+use super::state::{Event, Holder, Phase};
 use super::{HeldNode, HoldState};
-use crate::runtime::{Runtime, callback, compute};
 use crate::session::{Loss, Tenant, Waiting};
-use crate::util::few::Few;
-use crate::util::stderr::OnceEachProcess;
-
-/// What the program knows about the loss of a node.
-#[derive(Default)]
-pub(super) struct Retention {
-    is_seen: AtomicBool,
-    /// The program has the guard, rather than a recipe that will acquire the lock again.
-    is_in_use: AtomicBool,
-    is_cancellable: AtomicBool,
-    /// The retained node has been or is being deleted under its holder.
-    is_forfeited: AtomicBool,
-    /// It belongs to a job in which no other job is nested.
-    is_independent: AtomicBool,
-    has_lapsed: AtomicBool,
-    has_warned_waiter: AtomicBool,
-    asker: Mutex<Option<u64>>,
-    /// The owners of the blocks that run under the node and know of no loss.
-    blocks: Mutex<Few<u64>>,
-}
 
 /// A block or function that runs under a node until this is dropped.
 pub(crate) struct Block {
@@ -54,75 +29,55 @@ impl Drop for Block {
     }
 }
 
+/// Step 1.
 impl HeldNode {
     /// Notes that the node goes to a new guard, for which this thread or task has asked.
     pub(crate) fn grant_to(&self, asker: Option<u64>) {
-        *self.retention.asker.lock() = asker;
-        self.retention.has_lapsed.store(false, SeqCst);
+        let mut state = self.state.lock();
+        (state.asker, state.has_lapsed) = (asker, false);
     }
 
     /// Sets whether the program has the node's guard, rather than a recipe.
     pub(crate) fn set_in_use(&self, is_in_use: bool) {
-        self.retention.is_in_use.store(is_in_use, SeqCst);
+        self.state.lock().holder = if is_in_use { Holder::Program } else { Holder::Recipe };
     }
 
     /// Notes that the function under the node has dropped its guard, so that it must be cancelled when the lease ends.
     pub(crate) fn set_cancellable(self: &Arc<HeldNode>) {
-        self.retention.is_cancellable.store(true, SeqCst);
+        let mut state = self.state.lock();
+        if state.holder == Holder::Program {
+            state.holder = Holder::Cancellable;
+        }
+        drop(state);
         self.lose_if_listened_to();
     }
 
-    pub(crate) fn set_independent(&self, is_independent: bool) {
-        self.retention.is_independent.store(is_independent, SeqCst);
-    }
-
-    /// Notes that a block runs under the node. `runners` are the numbers of its thread or task.
-    pub(crate) fn open_block(self: &Arc<HeldNode>, owner: u64, runners: &[u64]) -> Block {
-        // A guard that was passed on is no longer the asker's to give up.
-        self.retention.asker.lock().take_if(|asker| !runners.contains(asker));
-        self.retention.blocks.lock().push(owner);
-        Block { node: self.clone(), owner }
-    }
-
-    fn end_blocks(&self, is_ending: impl Fn(u64) -> bool) {
-        self.retention.blocks.lock().retain(|owner| !is_ending(*owner));
-        if self.has_lease_ended() && !self.is_in_block() {
-            self.changed.notify_waiters();
-        }
-    }
-
-    fn is_in_block(&self) -> bool {
-        !self.retention.blocks.lock().is_empty()
-    }
-
-    /// Declares the node lost if its session has ended, or if its lease has ended and step 1 does not wait for a look.
+    /// Declares the node lost if its session has ended, or if its lease has ended and the loss cannot wait for a look.
     pub(crate) fn lose_if_listened_to(self: &Arc<HeldNode>) {
-        let is_listened_to = || {
-            !self.retention.is_in_use.load(SeqCst)
-                || self.retention.is_cancellable.load(SeqCst)
-                || self.holds().iter().any(|hold| hold.is_listened_to())
-        };
-        if !self.session.is_alive() && (self.session.is_gone() || is_listened_to()) {
+        if self.session.is_alive() {
+            return;
+        }
+        let is_program = self.state.lock().holder == Holder::Program;
+        if !is_program || self.session.is_gone() || self.holds().iter().any(|hold| hold.is_listened_to()) {
             self.lose_if_uncertain();
         }
     }
 
-    pub(super) fn set_lapsed(&self) -> Option<u64> {
-        self.retention.has_lapsed.store(true, SeqCst);
-        *self.retention.asker.lock()
-    }
-
     /// Returns whether the lease has lapsed since the node went to its current guard.
     pub(crate) fn has_lapsed(&self) -> bool {
-        self.retention.has_lapsed.load(SeqCst)
+        self.state.lock().has_lapsed
     }
 
     /// Notes that code with these owners has seen the loss.
     pub(crate) fn note_seen(&self, owners: &[u64]) {
-        if self.has_lease_ended() && !self.retention.is_independent.load(SeqCst) {
+        let mut state = self.state.lock();
+        state.is_loss_seen = true;
+        let may_stop_others =
+            state.phase.visible() == HoldState::Lost(Loss::LeaseEnded) && !state.is_independent;
+        drop(state);
+        if may_stop_others {
             self.session.note_loss_seen(owners);
         }
-        self.retention.is_seen.store(true, SeqCst);
         self.end_blocks(|owner| owners.contains(&owner));
     }
 
@@ -134,28 +89,34 @@ impl HeldNode {
 
     /// Returns whether the program has seen the loss. Code that returns afterwards may have stopped early.
     pub(crate) fn is_loss_seen(&self) -> bool {
-        self.retention.is_seen.load(SeqCst)
+        self.state.lock().is_loss_seen
+    }
+}
+
+/// Step 2.
+impl HeldNode {
+    /// Notes that a block runs under the node. `runners` are the numbers of its thread or task.
+    pub(crate) fn open_block(self: &Arc<HeldNode>, owner: u64, runners: &[u64]) -> Block {
+        let mut state = self.state.lock();
+        // A guard that was passed on is no longer the asker's to give up.
+        state.asker.take_if(|asker| !runners.contains(asker));
+        state.blocks.push(owner);
+        Block { node: self.clone(), owner }
     }
 
-    fn has_lease_ended(&self) -> bool {
-        self.state() == HoldState::Lost(Loss::LeaseEnded)
+    fn end_blocks(&self, is_ending: impl Fn(u64) -> bool) {
+        self.apply(|state| {
+            state.blocks.retain(|owner| !is_ending(*owner));
+            state.blocks.is_empty().then_some(Event::BlocksEnd)
+        });
     }
 
-    /// See step 2.
-    pub(super) fn retains(&self) -> bool {
-        self.has_lease_ended()
-            && self.is_in_block()
-            && !(self.is_overdue() || self.has_resigned_late() || self.retention.is_forfeited.load(SeqCst))
-            && !self.session.is_gone()
-    }
-
-    /// Waits until the node is neither held nor retained. Returns its final state.
-    pub(crate) async fn retention_ended(&self) -> HoldState {
-        let state = self.ended().await;
-        if self.retains() {
+    /// Waits until the node is neither held nor retained.
+    pub(crate) async fn retention_ended(&self) {
+        self.ended().await;
+        if self.is_retained() {
             Box::pin(self.retain()).await;
         }
-        state
     }
 
     async fn retain(&self) {
@@ -163,24 +124,36 @@ impl HeldNode {
         renewal.set_next();
         tokio::select! {
             biased;
-            () = self.until(|| !self.retains()) => {}
+            () = self.until(|phase| phase != Phase::Retained) => {}
             () = self.session.gone() => {}
         }
     }
 
-    /// Ends the retention of this node and its companions, although their holder is still working.
+    /// Ends the retention of this node and its companions, although their block is still running.
     pub(crate) fn forfeit(self: &Arc<HeldNode>) {
-        if self.retains() {
-            self.with_companions().for_each(|node| node.set(&node.retention.is_forfeited));
-        }
+        self.end_retention(Event::Forfeit);
     }
 
-    /// Does step 3.
+    pub(super) fn end_retention(self: &Arc<HeldNode>, event: Event) {
+        if self.is_retained() {
+            self.with_companions().for_each(|node| _ = node.apply(|_| Some(event)));
+        }
+    }
+}
+
+/// Steps 3 and 4.
+impl HeldNode {
+    /// Sets whether the node belongs to a job in which no other job is nested.
+    pub(crate) fn set_independent(&self, is_independent: bool) {
+        self.state.lock().is_independent = is_independent;
+    }
+
+    /// Declares the node lost if it has been through a lapse, and the program has seen the loss of another.
     pub(crate) fn lose_if_interrupted(self: &Arc<HeldNode>) {
         self.lose_if_loss_seen(None);
     }
 
-    /// Declares the node lost if it has been through a lapse, and `asker` has seen a loss. `None` stands for any code.
+    /// Does the same if `asker` has seen the loss. `None` stands for any code.
     fn lose_if_loss_seen(self: &Arc<HeldNode>, asker: Option<u64>) {
         if self.has_lapsed() && self.session.is_loss_seen_since(asker, self.since) {
             self.give_up(self.likely_loss());
@@ -194,77 +167,33 @@ impl HeldNode {
         self.lose_if_uncertain();
         self.lose_if_interrupted();
         self.join().or_else(|| {
-            let may_count = self.is_handing_over() && !self.is_loss_seen();
+            let may_count = self.is_resigning() && !self.is_loss_seen();
             may_count.then(|| self.add_hold(&mut self.holds.lock())).inspect(|hold| hold.keep_after_loss())
         })
     }
 
     /// Does step 4 for an owner that has promised to keep the guard to itself. So it does not matter which code has seen the loss.
     pub(crate) fn yield_to_owner(self: &Arc<HeldNode>) {
-        if !self.is_in_block() {
+        let is_in_block = !self.state.lock().blocks.is_empty();
+        if !is_in_block {
             self.lose_if_interrupted();
         }
     }
 
     /// Does step 4 for a call that `asker` has just made, or with `None` for one that has found that it must wait.
     pub(super) fn yield_or_warn(self: &Arc<HeldNode>, asker: Option<u64>) {
-        let is_asker = asker.is_some() && asker == *self.retention.asker.lock();
-        let is_in_block = self.is_in_block();
+        let state = self.state.lock();
+        let (is_asker, is_in_block) = (asker.is_some() && asker == state.asker, !state.blocks.is_empty());
+        drop(state);
         if is_asker && is_in_block {
             self.forfeit();
         } else if is_asker {
             self.lose_if_loss_seen(asker);
         }
         // Another thread's block ends by itself.
-        let may_wait_forever = if is_in_block { is_asker } else { is_asker || asker.is_none() };
-        if may_wait_forever
-            && self.has_lapsed()
-            && self.is_current()
-            && !self.retention.has_warned_waiter.swap(true, SeqCst)
-        {
-            warn_of_own_waiter(self.node.clone());
+        let may_wait_forever = is_asker || (asker.is_none() && !is_in_block);
+        if may_wait_forever && self.has_lapsed() && self.is_current() {
+            self.warn_of_own_waiter();
         }
     }
-
-    /// Does step 5.
-    pub(super) fn warn_if_unseen(&self) {
-        if !self.retention.is_in_use.swap(false, SeqCst) || self.is_loss_seen() || self.session.is_closed() {
-            return;
-        }
-        let is_gone = match self.state() {
-            HoldState::Lost(Loss::Resigned | Loss::HeldTooLong) => return,
-            HoldState::Lost(Loss::SessionGone | Loss::NodeDeleted) => true,
-            _ => self.retention.is_forfeited.load(SeqCst) || self.session.is_gone(),
-        };
-        if is_gone && callback::check_may_wait().is_ok() {
-            // At once, because the process may be about to exit.
-            warn_of_unseen_loss(self.lost_node());
-        } else if (is_gone || self.session.may_have_expired())
-            && let Ok(runtime) = Runtime::get()
-        {
-            let (session, node) = (self.session.clone(), self.lost_node().to_owned());
-            // A process that was paused or cut off learns only later what has become of its session.
-            runtime.spawn(async move {
-                if is_gone || session.confirm().await.is_err() {
-                    compute(move || warn_of_unseen_loss(&node)).await;
-                }
-            });
-        }
-    }
-}
-
-fn warn_of_unseen_loss(node: &str) {
-    static WARNING: OnceEachProcess = OnceEachProcess::new();
-    WARNING.print(
-        node,
-        "lost while in use, so another client may have held it too; check the guard during long work",
-    );
-}
-
-fn warn_of_own_waiter(node: Arc<str>) {
-    static WARNING: OnceEachProcess = OnceEachProcess::new();
-    let message = "a call waits for a guard that its own client has kept through an outage; if that guard is no longer in use, \
-                   release it before acquiring the lock again";
-    tracing::warn!(node = &*node, "{message}");
-    callback::dispatch(move || WARNING.print(&node, message));
 }

@@ -2,7 +2,7 @@
 //!
 //! Holding a node ends in one order, whatever ends it:
 //!
-//! 1. Its state changes, once. From then on nobody can use it: no guard, downgrade or hand-over. Guarded writes go on
+//! 1. It leaves the phase `Held` (`state.rs`). From then on nobody can use it: no guard, downgrade or hand-over. Guarded writes go on
 //!    only if the holder resigned (`fenced_write.rs`).
 //! 2. The lease keeper forgets it.
 //! 3. A node that was released is recorded as passed on, so that the client's next attempt need not list the queue
@@ -14,6 +14,8 @@ pub(crate) mod fenced_write;
 mod grace;
 pub(crate) mod hold;
 mod lapse;
+mod state;
+mod warnings;
 pub(crate) mod write_order;
 
 use std::fmt;
@@ -26,23 +28,14 @@ use tokio::sync::Notify;
 
 use crate::error::Result;
 use crate::locks::succession::OwnPosition;
-use crate::metrics::labels::Reason;
 use crate::runtime::spawn;
 use crate::session::{Loss, LossHandlers, Session, Tenant};
 use crate::util::few::Few;
 use crate::util::time::Instant;
 
-use grace::Grace;
 use hold::Hold;
-use lapse::Retention;
-
-/// The state of a held node, or of one hold on it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HoldState {
-    Held,
-    Released,
-    Lost(Loss),
-}
+pub(crate) use state::HoldState;
+use state::{Event, Phase, State};
 
 /// A lock's node that this process holds.
 pub(crate) struct HeldNode {
@@ -52,18 +45,17 @@ pub(crate) struct HeldNode {
     identity: Arc<str>,
     token: u64,
     since: Instant,
-    state: Mutex<HoldState>,
+    state: Mutex<State>,
+    /// Wakes those that wait for a change of the phase.
+    changed: Notify,
     /// Each is removed when it ends.
     holds: Mutex<Few<Weak<Hold>>>,
     watched: AtomicBool,
     has_listener: AtomicBool,
     is_loss_logged: AtomicBool,
+    is_waiter_warned: AtomicBool,
     revoke_requested: AtomicBool,
     loss_handlers: LossHandlers,
-    grace: Grace,
-    retention: Retention,
-    /// Wakes those that wait for the end of the hold, or for a change after it.
-    changed: Notify,
     /// The other nodes of the same guard, if it has several: the loss of one is the loss of all.
     companions: OnceLock<Arc<Mutex<Vec<Weak<HeldNode>>>>>,
     /// The companion that was lost first, if this node was given up for it.
@@ -81,16 +73,15 @@ impl HeldNode {
             identity,
             token,
             since: Instant::now(),
-            state: Mutex::new(HoldState::Held),
+            state: Mutex::default(),
+            changed: Notify::new(),
             holds: Mutex::default(),
             watched: AtomicBool::new(false),
             has_listener: AtomicBool::new(false),
             is_loss_logged: AtomicBool::new(false),
+            is_waiter_warned: AtomicBool::new(false),
             revoke_requested: AtomicBool::new(false),
             loss_handlers: LossHandlers::default(),
-            grace: Grace::default(),
-            retention: Retention::default(),
-            changed: Notify::new(),
             companions: OnceLock::new(),
             lost_companion: OnceLock::new(),
             position: OnceLock::new(),
@@ -152,7 +143,28 @@ impl HeldNode {
     }
 
     pub(crate) fn state(&self) -> HoldState {
-        *self.state.lock()
+        self.phase().visible()
+    }
+
+    fn phase(&self) -> Phase {
+        self.state.lock().phase
+    }
+
+    /// Changes the phase by the event that follows from the state. Returns whether the node was held before, and is not any more.
+    fn apply(&self, event: impl FnOnce(&mut State) -> Option<Event>) -> bool {
+        let mut state = self.state.lock();
+        let before = state.phase;
+        let after = event(&mut state).map_or(before, |event| before.after(event));
+        state.phase = after;
+        drop(state);
+        let has_ended = before == Phase::Held && after != before;
+        if has_ended {
+            self.session.lease_keeper().remove(self);
+        }
+        if after != before {
+            self.changed.notify_waiters();
+        }
+        has_ended
     }
 
     /// Returns whether the node is certainly held at this moment: the server must still honour the session.
@@ -213,22 +225,14 @@ impl HeldNode {
         // Kept, so that no hold can be added in between.
         let holds = self.holds.lock();
         if holds.is_empty() {
-            self.end(HoldState::Released);
+            self.apply(|_| Some(Event::Release));
         }
         holds.is_empty() && self.state() == HoldState::Released
     }
 
-    /// Does steps 1 and 2. Returns whether the node was held until now.
-    fn end(&self, new_state: HoldState) -> bool {
-        let mut state = self.state.lock();
-        if *state != HoldState::Held {
-            return false;
-        }
-        *state = new_state;
-        drop(state);
-        self.session.lease_keeper().remove(self);
-        self.changed.notify_waiters();
-        true
+    /// Does steps 1 and 2 for a loss. Returns whether the node was held until now.
+    fn end(&self, loss: Loss) -> bool {
+        self.apply(|state| Some(Event::Lose { loss, is_in_block: !state.blocks.is_empty() }))
     }
 
     /// Ends the hold of the node, and of its companions. Returns the companions that were held until now, or `None` if this node was
@@ -236,14 +240,14 @@ impl HeldNode {
     fn end_with_companions(&self, loss: Loss) -> Option<Vec<Arc<HeldNode>>> {
         // Kept, so that one loss ends all of them, although each may be noticed by another thread.
         let companions = self.companions.get().map(|companions| companions.lock());
-        if !self.end(HoldState::Lost(loss)) {
+        if !self.end(loss) {
             return None;
         }
         let is_lost_now = |companion: &Arc<HeldNode>| {
             if companion.is_current() {
                 drop(companion.lost_companion.set(self.node.clone()));
             }
-            companion.end(HoldState::Lost(loss))
+            companion.end(loss)
         };
         let companions = companions.iter().flat_map(|companions| companions.iter());
         Some(companions.filter_map(Weak::upgrade).filter(is_lost_now).collect())
@@ -258,24 +262,6 @@ impl HeldNode {
         }
         self.position.get().inspect(|position| position.lose());
         self.holds().iter().for_each(|hold| hold.notify_lost(loss));
-    }
-
-    /// Returns the reason of a loss in metrics, or `None` if the program asked for it.
-    fn reason_of(&self, loss: Loss) -> Option<Reason> {
-        // The watch of a node may report the close before the lease keeper does.
-        let is_close = !loss.leaves_node() && self.session.is_closed();
-        loss.reason().filter(|_| !is_close)
-    }
-
-    /// Logs the loss, once. Each hold calls this, also one that is released before the report reaches it. A lock that only stays with
-    /// its client (`handoff/linger.rs`) has no hold, and its loss is no news.
-    fn log_loss(&self, loss: Loss) {
-        match loss {
-            _ if self.is_loss_logged.swap(true, Ordering::AcqRel) => {}
-            // Nothing is wrong, and thousands of shards may move at once.
-            _ if self.reason_of(loss).is_none() => tracing::debug!(node = &*self.node, "lock given up"),
-            _ => tracing::warn!(node = &*self.node, %loss, "lock lost"),
-        }
     }
 
     pub(crate) fn is_revoke_requested(&self) -> bool {
@@ -293,20 +279,15 @@ impl HeldNode {
 
     /// Waits until the node is not held any more. Returns its final state.
     pub(crate) async fn ended(&self) -> HoldState {
-        self.until(|| !self.is_current()).await;
+        self.until(|phase| phase != Phase::Held).await;
         self.state()
     }
 
-    /// Sets a flag that [`until`](HeldNode::until) may be waiting for.
-    fn set(&self, flag: &AtomicBool) {
-        flag.store(true, Ordering::SeqCst);
-        self.changed.notify_waiters();
-    }
-
-    async fn until(&self, condition: impl Fn() -> bool) {
+    async fn until(&self, condition: fn(Phase) -> bool) {
         loop {
+            // Made before the phase is read, so that it notices a change in between.
             let changed = self.changed.notified();
-            if condition() {
+            if condition(self.phase()) {
                 return;
             }
             changed.await;
@@ -336,7 +317,7 @@ impl Tenant for HeldNode {
     }
 
     fn is_retained(&self) -> bool {
-        self.retains()
+        self.phase() == Phase::Retained && !self.session.is_gone()
     }
 
     fn has_guards(&self) -> bool {
@@ -363,7 +344,9 @@ impl Tenant for HeldNode {
     }
 
     fn note_lapse(&self) -> Option<u64> {
-        self.set_lapsed()
+        let mut state = self.state.lock();
+        state.has_lapsed = true;
+        state.asker
     }
 
     fn note_own_waiter(self: Arc<HeldNode>, asker: Option<u64>) {
@@ -389,7 +372,7 @@ impl fmt::Debug for HeldNode {
         f.debug_struct("HeldNode")
             .field("node", &self.node)
             .field("token", &self.token)
-            .field("state", &self.state())
+            .field("phase", &self.phase())
             .finish_non_exhaustive()
     }
 }

@@ -1,0 +1,154 @@
+//! The state of a held node. [`Phase::after`] has all its transitions.
+
+use crate::session::Loss;
+use crate::util::few::Few;
+
+/// Everything that decides what becomes of a node, under one lock.
+#[derive(Debug, Default)]
+pub(super) struct State {
+    pub(super) phase: Phase,
+    pub(super) holder: Holder,
+    /// The owners of the blocks that run under the node and know of no loss.
+    pub(super) blocks: Few<u64>,
+    /// The thread or task that has asked for the current guard, unless another one runs a block under it.
+    pub(super) asker: Option<u64>,
+    /// The lease has lapsed since the node went to its current guard.
+    pub(super) has_lapsed: bool,
+    pub(super) is_loss_seen: bool,
+    /// The node belongs to a job in which no other job is nested, so its loss stops no other code.
+    pub(super) is_independent: bool,
+}
+
+/// The code that has the node's guard.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Holder {
+    /// A recipe, which acquires the lock again after a loss.
+    #[default]
+    Recipe,
+    Program,
+    /// A function that has dropped its guard, and is cancelled at a loss.
+    Cancellable,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Phase {
+    #[default]
+    Held,
+    /// Lost in a lapse. The node stays for a block that does not know that.
+    Retained,
+    /// Lost, but the holder may finish within the grace period of a planned stop. `max_hold` can cut that short.
+    Resigning {
+        loss: Loss,
+        is_overdue: bool,
+    },
+    /// The node goes once the handlers of the loss have returned.
+    Lost(Loss),
+    /// Like `Lost`, after a retention that has ended under the running block.
+    Forfeited,
+    Released,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Event {
+    /// The last hold has ended.
+    Release,
+    Lose {
+        loss: Loss,
+        is_in_block: bool,
+    },
+    /// The last block has ended, or has learned of the loss.
+    BlocksEnd,
+    /// A planned stop begins after the loss.
+    Resign,
+    /// `max_hold` passes after the loss.
+    Overdue,
+    /// The node is deleted after the loss, or its own holder is about to wait for it.
+    Forfeit,
+}
+
+impl Phase {
+    pub(super) fn after(self, event: Event) -> Phase {
+        use Loss::{LeaseEnded, Resigned};
+        match (self, event) {
+            (Phase::Held, Event::Release) => Phase::Released,
+            (Phase::Held, Event::Lose { loss: LeaseEnded, is_in_block: true }) => Phase::Retained,
+            (Phase::Held, Event::Lose { loss: Resigned, .. }) => {
+                Phase::Resigning { loss: Resigned, is_overdue: false }
+            }
+            (Phase::Held, Event::Lose { loss, .. }) => Phase::Lost(loss),
+            (Phase::Retained, Event::BlocksEnd | Event::Overdue) => Phase::Lost(LeaseEnded),
+            (Phase::Retained, Event::Resign) => Phase::Resigning { loss: LeaseEnded, is_overdue: false },
+            (Phase::Retained, Event::Forfeit) => Phase::Forfeited,
+            (Phase::Resigning { loss, .. }, Event::Overdue) => Phase::Resigning { loss, is_overdue: true },
+            _ => self,
+        }
+    }
+
+    /// Returns what the node's guards report.
+    pub(super) fn visible(self) -> HoldState {
+        match self {
+            Phase::Held => HoldState::Held,
+            Phase::Released => HoldState::Released,
+            Phase::Retained | Phase::Forfeited => HoldState::Lost(Loss::LeaseEnded),
+            Phase::Resigning { loss, .. } | Phase::Lost(loss) => HoldState::Lost(loss),
+        }
+    }
+}
+
+/// The state of a node or a hold, as a guard reports it. It changes only once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HoldState {
+    Held,
+    Released,
+    Lost(Loss),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Event::*;
+    use super::Phase::*;
+    use super::*;
+    use crate::session::Loss::*;
+
+    const LOSSES: [Loss; 5] = [LeaseEnded, SessionGone, NodeDeleted, HeldTooLong, Resigned];
+
+    fn lose(loss: Loss, is_in_block: bool) -> Event {
+        Lose { loss, is_in_block }
+    }
+
+    fn resigning(loss: Loss, is_overdue: bool) -> Phase {
+        Resigning { loss, is_overdue }
+    }
+
+    #[test]
+    fn only_these_events_change_a_phase_and_none_undoes_a_loss_or_a_release() {
+        let mut table = vec![
+            (Held, Release, Released),
+            (Held, lose(LeaseEnded, false), Lost(LeaseEnded)),
+            (Held, lose(LeaseEnded, true), Retained),
+            (Retained, BlocksEnd, Lost(LeaseEnded)),
+            (Retained, Overdue, Lost(LeaseEnded)),
+            (Retained, Resign, resigning(LeaseEnded, false)),
+            (Retained, Forfeit, Forfeited),
+            (resigning(LeaseEnded, false), Overdue, resigning(LeaseEnded, true)),
+            (resigning(Resigned, false), Overdue, resigning(Resigned, true)),
+        ];
+        let mut events = vec![Release, BlocksEnd, Resign, Overdue, Forfeit];
+        for is_in_block in [false, true] {
+            table.push((Held, lose(Resigned, is_in_block), resigning(Resigned, false)));
+            table.extend(
+                [SessionGone, NodeDeleted, HeldTooLong]
+                    .map(|loss| (Held, lose(loss, is_in_block), Lost(loss))),
+            );
+            events.extend(LOSSES.map(|loss| lose(loss, is_in_block)));
+        }
+        for phase in table.iter().flat_map(|(from, _, to)| [*from, *to]) {
+            for event in &events {
+                let row = table.iter().find(|(from, on, _)| (from, on) == (&phase, event));
+                let next = phase.after(*event);
+                assert_eq!(next, row.map_or(phase, |(.., to)| *to), "{phase:?}, {event:?}");
+                assert!(phase == Held || next.visible() == phase.visible(), "{phase:?}, {event:?}");
+            }
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! What the log, the metrics and stderr say about a lost node.
+
+use std::sync::atomic::Ordering;
+
+use super::HeldNode;
+use super::state::{Holder, Phase};
+use crate::metrics::labels::Reason;
+use crate::runtime::{Runtime, callback, compute};
+use crate::session::Loss;
+use crate::util::stderr::OnceEachProcess;
+
+impl HeldNode {
+    /// Returns the reason of a loss in metrics, or `None` if the program asked for it.
+    pub(super) fn reason_of(&self, loss: Loss) -> Option<Reason> {
+        // The watch of a node may report the close before the lease keeper does.
+        let is_close = !loss.leaves_node() && self.session.is_closed();
+        loss.reason().filter(|_| !is_close)
+    }
+
+    /// Logs the loss, once. Each hold calls this, also one that is released before the report reaches it. A lock that only stays with
+    /// its client (`handoff/linger.rs`) has no hold, and its loss is no news.
+    pub(super) fn log_loss(&self, loss: Loss) {
+        match loss {
+            _ if self.is_loss_logged.swap(true, Ordering::AcqRel) => {}
+            // Nothing is wrong, and thousands of shards may move at once.
+            _ if self.reason_of(loss).is_none() => tracing::debug!(node = &*self.node, "lock given up"),
+            _ => tracing::warn!(node = &*self.node, %loss, "lock lost"),
+        }
+    }
+
+    /// Warns that a call may wait forever for this node of its own client.
+    pub(super) fn warn_of_own_waiter(&self) {
+        static WARNING: OnceEachProcess = OnceEachProcess::new();
+        if !self.is_waiter_warned.swap(true, Ordering::AcqRel) {
+            let message = "a call waits for a guard that its own client has kept through an outage; if that guard is no longer in \
+                           use, release it before acquiring the lock again";
+            let node = self.node.clone();
+            tracing::warn!(node = &*node, "{message}");
+            callback::dispatch(move || WARNING.print(&node, message));
+        }
+    }
+
+    /// Notes that the last hold has ended. Warns if the program has not seen a loss, although the node was gone.
+    pub(super) fn warn_if_unseen(&self) {
+        let mut state = self.state.lock();
+        let was_unaware = std::mem::take(&mut state.holder) != Holder::Recipe && !state.is_loss_seen;
+        let phase = state.phase;
+        drop(state);
+        let is_gone = match phase {
+            _ if !was_unaware || self.session.is_closed() => return,
+            Phase::Resigning { loss: Loss::Resigned, .. } | Phase::Lost(Loss::HeldTooLong) => return,
+            Phase::Lost(Loss::SessionGone | Loss::NodeDeleted) | Phase::Forfeited => true,
+            _ => self.session.is_gone(),
+        };
+        if is_gone && callback::check_may_wait().is_ok() {
+            // At once, because the process may be about to exit.
+            warn_of_unseen_loss(self.lost_node());
+        } else if (is_gone || self.session.may_have_expired())
+            && let Ok(runtime) = Runtime::get()
+        {
+            let (session, node) = (self.session.clone(), self.lost_node().to_owned());
+            // A process that was paused or cut off learns only later what has become of its session.
+            runtime.spawn(async move {
+                if is_gone || session.confirm().await.is_err() {
+                    compute(move || warn_of_unseen_loss(&node)).await;
+                }
+            });
+        }
+    }
+}
+
+fn warn_of_unseen_loss(node: &str) {
+    static WARNING: OnceEachProcess = OnceEachProcess::new();
+    WARNING.print(
+        node,
+        "lost while in use, so another client may have held it too; check the guard during long work",
+    );
+}
