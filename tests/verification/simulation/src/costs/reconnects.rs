@@ -35,7 +35,7 @@ pub fn print(clients: usize) {
     let time = if clients <= 100 { 60_000 } else { 3_000_000 };
     println!(
         "\n## Reconnects\n\n\
-         {clients} clients hold a lock each, with the default session timeout. A server does one handshake at a time. Mean of {} seeds.\n\n\
+         {clients} clients hold a lock each and listen for its loss, with the default session timeout. A server does one handshake at a time. Mean of {} seeds.\n\n\
          | event | connections per client | locks lost | offline after {} s | seconds until all are connected |\n| --- | ---: | ---: | ---: | ---: |",
         SEEDS.len(),
         time / 1000
@@ -123,5 +123,6 @@ async fn hold(hosts: &str, trouble: Trouble) -> Result<(Client, Guard)> {
     }
     let client = Client::builder(hosts).identity("host").connect().await?;
     let guard = client.mutex(format!("/locks/{host}")).acquire().await?;
+    guard.on_lost(drop)?;
     Ok((client, guard))
 }
