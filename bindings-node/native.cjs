@@ -37,8 +37,8 @@ function load() {
   if (addon) return addon
   if (isBundled()) throw new Error(BUNDLED)
   const advice = loader
-    ? `Install it with its optional dependency zkcoord-${platform}`
-    : 'Install it from the git URL of its repository, which builds the addon with Rust'
+    ? `Install it with its optional dependency @zkcoord/${platform}`
+    : 'Install it from the git URL of its repository (npm install --allow-git=root git+URL), which builds the addon with Rust'
   throw new Error(`zkcoord has no native addon for ${platform}. ${advice}, on the kind of machine on which it runs`)
 }
 

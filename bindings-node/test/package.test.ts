@@ -46,7 +46,7 @@ unix(test, 'musl')('the error on Alpine Linux names musl', () => {
     require('./native.cjs')`
   const cwd = new URL('..', import.meta.url)
   const { stderr } = spawnSync(process.execPath, ['--eval', program], { cwd, encoding: 'utf8' })
-  assert.match(stderr, /no native addon for linux-\w+-musl\. Install it from the git URL/)
+  assert.match(stderr, /no native addon for linux-\w+-musl\. Install it from the git URL.* --allow-git=root /)
 })
 
 test('require() and import share their classes, also in a loader that cannot require ES modules', () => {
