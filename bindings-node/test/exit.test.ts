@@ -94,6 +94,22 @@ scenario('a normal end of the process releases all locks at once', async ({ host
   await eventually(async () => (await children('/lock')).length === 0, 'nothing is left')
 })
 
+unix(scenario)(
+  'under Bun, which skips the handlers of addons, an exit listener releases the locks',
+  async (context) => {
+    const { ended } = run(
+      context.hosts,
+      `
+    await mutex.acquire()
+    process.on('exit', () => process.kill(process.pid, 'SIGKILL'))
+    process.exit()`,
+      '--import=data:text/javascript,process.versions.bun="1"',
+    )
+    assert.equal((await ended).signal, 'SIGKILL')
+    await eventually(async () => (await context.children('/lock')).length === 0, 'nothing is left')
+  },
+)
+
 scenario('a killed process loses its locks after the session timeout', async ({ hosts, children, client }) => {
   const guard = await (await client()).mutex('/taken').acquire()
   const { child, ended, output } = run(
