@@ -100,9 +100,11 @@ class Sandbox:
     def run_python(self, program: str) -> subprocess.Popen[str]:
         """Starts a Python program, in which ``hosts`` is the connect string."""
         prelude = f"import os, signal, sys, threading, time, zkcoord\nhosts = {self.hosts!r}\n"
+        # Without the warning of a fork() beside threads, as in pyproject.toml.
+        warnings = ["-W", "error", "-W", "ignore:This process:DeprecationWarning"]
         return self.reaped(
             subprocess.Popen(
-                [sys.executable, "-W", "error", "-c", prelude + textwrap.dedent(program)],
+                [sys.executable, *warnings, "-c", prelude + textwrap.dedent(program)],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,
