@@ -179,6 +179,9 @@ NEXT = {
     "cargo add": "cargo run",
     "-o main": "./main",
 }
+# A reader installs the work tree, also after packaging/repository.py has put the URL into the documents.
+URL = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"].get("repository", "REPOSITORY")
+REPOSITORY = rf"\b{re.escape(URL)}\b"
 CMAKE = "cmake_minimum_required(VERSION 3.16)\nproject(reader LANGUAGES C CXX)\nadd_executable(main {})\n"
 # A workspace of its own, whatever lies in the folders above.
 CARGO = '[workspace]\n\n[package]\nname = "reader"\nedition = "2024"\n\n'
@@ -235,7 +238,7 @@ class Reader:
     def types(self, block: Block) -> bool:
         """Runs a command or builds a project, and runs the first program of the page with the result."""
         program = self.write_program(block.guide or TRIED_WITH.get(block.page, block.page))
-        code = re.sub(r"\bREPOSITORY\b", "file:///path/to/zkcoord", block.code)
+        code = re.sub(REPOSITORY, "file:///path/to/zkcoord", block.code)
         code = code.replace("/path/to/", f"{self.home}/")
         if block.language == "toml":
             (self.project / "Cargo.toml").write_text(CARGO + code)

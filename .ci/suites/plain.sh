@@ -13,7 +13,7 @@ trap 'rm -r "$work"' EXIT
 # readme_block LINE: prints the block of core/README.md that begins with this line, for this checkout and the server of ZKCOORD_HOSTS.
 readme_block() {
     awk -v first="$1" '/^```/ { inside = 0 } $0 == first { inside = 1 } inside' core/README.md |
-        sed -e "s|REPOSITORY|file://$PWD|" -e 's|"zk1:2181,zk2:2181/app"|std::env::var("ZKCOORD_HOSTS").unwrap()|'
+        sed -e "s|git = \"[^\"]*\"|git = \"file://$PWD\"|" -e 's|"zk1:2181,zk2:2181/app"|std::env::var("ZKCOORD_HOSTS").unwrap()|'
 }
 
 # project LOCK_FILE MANIFEST_END: builds the sample of the README in a project of its own. With the versions of the lock file, most
