@@ -1,4 +1,4 @@
-// Loads the addon of this platform: the one that was built next to this file, or else the package zkcoord-<platform>.
+// Loads the addon of this platform: the one that was built next to this file, or else the package @zkcoord/<platform>.
 // It is written by hand, because napi-rs would generate 800 lines, most of them for platforms without an addon.
 'use strict'
 

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Builds all that a release consists of into dist/, with checksums: the source distribution for Python, the package for npm and the
-# crates, and for each target of targets.json a wheel, an addon for Node and a tarball of libzkcoord. zig links them.
+# Builds what Linux can build of a release into dist/, with checksums: the source distribution for Python, the package for npm and the
+# crates, and for each target of targets.json a wheel, an addon for Node and a tarball of libzkcoord. zig links them. A target with a
+# runner is built on its own system instead, by native.sh.
 #
-#     packaging/dist.sh [TARGET]...    by default all targets
+#     packaging/dist.sh [TARGET]...    by default all targets for Linux
 source "$(dirname "${BASH_SOURCE[0]}")/../.ci/common.sh"
 
 .ci/setup.sh tests dist
@@ -43,7 +44,7 @@ build_sources() {
 
     # Cargo would write over the files of an earlier run without shortening them.
     rm -rf "$target/package"
-    cargo package --quiet --allow-dirty --no-verify --package=zkcoord{-at-exit,-any-host-name,-sasl,-ensemble,-memory-server,}
+    sed 's/^/--package=/' packaging/crates.txt | xargs cargo package --quiet --allow-dirty --no-verify
     cp "$target"/package/zkcoord*-"$version".crate "$dist"
 }
 
@@ -99,6 +100,7 @@ build_target() (
     name=$1
     rust=$(field "$name" rust)
     policy=$(field "$name" wheel)
+    policy=${policy%_"${rust%%-*}"}
     zig=$rust.$GLIBC
     say "building $name"
     find_standard_library
@@ -111,9 +113,9 @@ build_target() (
     build_tarball
 )
 
-known=$(node --print "require('./packaging/targets.json').map(({ name }) => name).join(' ')")
+known=$(node --print "require('./packaging/targets.json').filter(({ runner }) => !runner).map(({ name }) => name).join(' ')")
 read -ra targets <<<"${*:-$known}"
-for name in "${targets[@]}"; do [[ " $known " == *" $name "* ]] || fail "there is no target $name; there are: $known"; done
+for name in "${targets[@]}"; do [[ " $known " == *" $name "* ]] || fail "there is no target $name for Linux; there are: $known"; done
 
 rm -rf "$dist" "$work"
 mkdir -p "$dist" "$work"

@@ -1,13 +1,14 @@
 #!/bin/sh
 # Installs the package of one language from dist/ into an empty folder, and takes a lock. The release workflow runs it in containers of
-# each target, some of which have no bash.
+# each target for Linux, some of which have no bash, and on macOS and Windows.
 #
 #     tests/distribution/packages/try.sh python|node|c TARGET
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 dist=$here/../../../dist
 folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
+# Windows cannot remove the current folder.
+trap 'cd / && rm -rf "$folder"' EXIT
 cd "$folder"
 
 case $1 in
