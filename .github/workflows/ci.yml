@@ -37,42 +37,47 @@ jobs:
       image: rust:1.95-bookworm
       # For the sanitizers, valgrind and mount namespaces.
       options: --cap-add=SYS_PTRACE --security-opt=seccomp=unconfined --security-opt=apparmor=unconfined
+    env:
+      TIER_PART: ${{ matrix.target }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:
           # The suites compare with the releases, which they take from the history.
           fetch-depth: 0
+          persist-credentials: false
       # The files belong to another user than that of the container.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends default-jdk-headless python3-venv systemd valgrind
       - run: rustup component add clippy rustfmt
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
           node-version: 22
-      - uses: taiki-e/install-action@v2
+      - uses: taiki-e/install-action@ba47c86ac325773530516bb756137ac718732518 # v2.86.5
         with:
           tool: cargo-nextest@0.9.114
-      # Fetches the newest Python.
+      # Fetches the newest Python and actionlint.
       - if: matrix.target != 'test'
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
         with:
           init-shell: none
-      - uses: Swatinem/rust-cache@v2
+      - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
         with:
           key: ${{ matrix.target }}
-      - uses: actions/cache@v4
+      - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: |
             .build/venv
             bindings-node/node_modules
           key: tools-${{ hashFiles('.ci/setup.sh', '.ci/tools/requirements*.txt', 'bindings-node/package-lock.json') }}
       - if: matrix.target == 'test' || matrix.target == 'check'
-        run: make ${{ matrix.target }}
+        run: make "$TIER_PART"
       # The seed follows from the commit, except that each night tries a new one.
       - if: matrix.target != 'test' && matrix.target != 'check'
-        run: make test-full PARTS=${{ matrix.target }} SEED=${{ github.event_name == 'schedule' && github.run_number || '' }}
+        run: make test-full PARTS="$TIER_PART" SEED="$NIGHT"
+        env:
+          NIGHT: ${{ github.event_name == 'schedule' && github.run_number || '' }}
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: logs-${{ matrix.target }}
           path: .build/logs
@@ -84,7 +89,9 @@ jobs:
     timeout-minutes: 30
     container: rust:1.95-bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
       - run: cargo install --locked cargo-deny@0.19.0 && cargo deny check
 
   # Shows that the simulator still finds each fault of mutants.toml.
@@ -94,16 +101,20 @@ jobs:
     timeout-minutes: 180
     container: rust:1.95-bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
       - run: python3 tests/verification/simulation/mutants.py
 
   minimum-rust:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
       - run: rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
-      - uses: Swatinem/rust-cache@v2
+      - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
       - run: cargo check --locked --workspace
 
   # The test kit needs Linux. So these install from the checkout as users do, and take a lock in each language.
@@ -118,33 +129,23 @@ jobs:
       run:
         shell: bash
     env:
-      ZKCOORD_HOSTS: 127.0.0.1:2181
-      ZOOKEEPER: 3.9.4
+      # The runners of Windows have no NASM.
+      AWS_LC_SYS_PREBUILT_NASM: "1"
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@a26af69be951a213d495a4c3e4e4022e16d87065 # v5.6.0
         with:
           python-version: "3.13"
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
           node-version: 22
-      - uses: actions/setup-java@v4
-        with:
-          distribution: temurin
-          java-version: 17
       - run: python -m pip install .
       - run: npm ci
       - run: cmake -S tests/distribution/packages -B .build/c && cmake --build .build/c --config Release
       - run: |
-          curl --fail --silent --show-error --location \
-            "https://archive.apache.org/dist/zookeeper/zookeeper-$ZOOKEEPER/apache-zookeeper-$ZOOKEEPER-bin.tar.gz" | tar -xz -C .build
-          (cd .build/apache-zookeeper-*/lib &&
-            exec java -cp '*' -Dzookeeper.admin.enableServer=false org.apache.zookeeper.server.ZooKeeperServerMain 2181 data) >.build/server.log 2>&1 &
-          trap 'kill $!' EXIT
-          until (: </dev/tcp/127.0.0.1/2181) 2>/dev/null; do
-            [ $SECONDS -lt 300 ] || { cat .build/server.log && exit 1; }
-            sleep 1
-          done
-          python tests/distribution/packages/lock.py
-          node tests/distribution/packages/lock.mjs
-          .build/c/lock
+          with_server() { python tests/distribution/packages/with_server.py "$@"; }
+          with_server python tests/distribution/packages/lock.py
+          with_server node tests/distribution/packages/lock.mjs
+          with_server sh -c .build/c/lock

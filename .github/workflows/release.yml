@@ -1,5 +1,5 @@
 # A tag runs the full tier, builds all packages, tries each on its own kind of machine, and publishes them.
-# Started by hand, it publishes nothing.
+# Nothing is uploaded until all of that has passed. Started by hand, it publishes nothing.
 name: Release
 
 on:
@@ -12,52 +12,70 @@ permissions:
 
 jobs:
   test-full:
-    uses: ./.github/workflows/ci.yml
+    # actionlint does not know the form `$/` yet.
+    uses: ./.github/workflows/ci.yml # zizmor: ignore[self-repository]
 
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 180
     container: rust:1.95-bookworm
     outputs:
-      targets: ${{ steps.targets.outputs.names }}
+      linux: ${{ steps.targets.outputs.linux }}
+      native: ${{ steps.targets.outputs.native }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
           node-version: 22
+          package-manager-cache: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: github.ref_type == 'tag'
-        run: test "$GITHUB_REF_NAME" = "v$(node --print "require('./package.json').version")"
+        name: The tag and the manifests match this release
+        run: |
+          test "$GITHUB_REF_NAME" = "v$(node --print "require('./package.json').version")"
+          python3 packaging/repository.py --check "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+      - if: github.ref_type == 'tag' && github.event.repository.private
+        run: echo "npm accepts provenance only from a public repository" >&2 && exit 1
       - id: targets
-        run: echo "names=$(node --print "JSON.stringify(require('./packaging/targets.json').map(({ name }) => name))")" >>"$GITHUB_OUTPUT"
-      - run: cargo publish --dry-run --locked -p zkcoord-at-exit -p zkcoord-any-host-name -p zkcoord-sasl -p zkcoord-ensemble -p zkcoord-memory-server -p zkcoord
+        run: |
+          node >>"$GITHUB_OUTPUT" <<'END'
+          const targets = require('./packaging/targets.json')
+          console.log('linux=' + JSON.stringify(targets.filter(({ runner }) => !runner).map(({ name }) => name)))
+          console.log('native=' + JSON.stringify(targets.filter(({ runner }) => runner)))
+          END
+      - run: sed 's/^/--package=/' packaging/crates.txt | xargs cargo publish --dry-run --locked
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends default-jdk-headless python3-venv
-      - uses: taiki-e/install-action@v2
+      - uses: taiki-e/install-action@ba47c86ac325773530516bb756137ac718732518 # v2.86.5
         with:
           tool: cargo-nextest@0.9.114
       - run: make dist
       - run: .ci/suites/packages.sh --built
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
-          name: dist
+          name: packages-linux
           path: dist
+          overwrite: true
 
   try:
     needs: build
     strategy:
       fail-fast: false
       matrix:
-        target: ${{ fromJSON(needs.build.outputs.targets) }}
+        target: ${{ fromJSON(needs.build.outputs.linux) }}
     runs-on: ${{ contains(matrix.target, 'arm64') && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
     timeout-minutes: 30
     env:
       TARGET: ${{ matrix.target }}
       SYSTEM: ${{ endsWith(matrix.target, 'musl') && 'alpine' || 'bookworm' }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:
-          name: dist
+          persist-credentials: false
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: packages-linux
           path: dist
       - run: .ci/setup.sh zookeeper
       - run: cargo build --locked --package zkcoord-testkit
@@ -69,10 +87,77 @@ jobs:
               "${pair#*=}-$SYSTEM" /zkcoord/tests/distribution/packages/try.sh "${pair%=*}" "$TARGET"
           done
 
-  # It skips what is published already, so that it can be run again.
+  # macOS and Windows build their own wheel and addon, and take a lock with each.
+  native:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        include: ${{ fromJSON(needs.build.outputs.native) }}
+    name: native (${{ matrix.name }})
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    defaults:
+      run:
+        shell: bash
+    env:
+      PLATFORM: ${{ matrix.name }}
+    steps:
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@a26af69be951a213d495a4c3e4e4022e16d87065 # v5.6.0
+        with:
+          python-version: "3.13"
+      - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
+        with:
+          node-version: 22
+          package-manager-cache: false
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: packages-linux
+          path: dist
+      - run: python3 -m pip install "$(grep '^maturin==' .ci/tools/requirements.txt)"
+      - run: packaging/native.sh "$PLATFORM"
+      # For its in-memory server.
+      - run: python3 -m pip install --no-index --only-binary zkcoord --find-links dist zkcoord
+      - run: |
+          for language in python node; do
+            python3 tests/distribution/packages/with_server.py sh tests/distribution/packages/try.sh $language "$PLATFORM"
+          done
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: packages-${{ matrix.name }}
+          path: |
+            dist/*-${{ matrix.wheel }}.whl
+            dist/zkcoord-${{ matrix.name }}-*.tgz
+          overwrite: true
+
+  collect:
+    needs: [try, native]
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          pattern: packages-*
+          merge-multiple: true
+          path: dist
+      - run: python3 packaging/complete.py
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: dist
+          path: dist
+          overwrite: true
+
+  # Each step skips what is published already, so "Re-run failed jobs" completes a release with the same files.
   publish:
     if: github.ref_type == 'tag'
-    needs: [test-full, try]
+    needs: [test-full, collect]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     environment: release
@@ -80,39 +165,45 @@ jobs:
       attestations: write
       contents: write
       id-token: write
+    env:
+      NPM_CONFIG_PROVENANCE: "true"
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
           # Its npm has trusted publishing.
           node-version: 24
-      - uses: actions/download-artifact@v4
+          package-manager-cache: false
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
           name: dist
           path: dist
-      - uses: actions/attest-build-provenance@v3
+      - uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
         with:
           subject-checksums: dist/SHA256SUMS
-      - run: mkdir dist-python && cp dist/*.whl dist/zkcoord-*.tar.gz dist-python
-      - uses: pypa/gh-action-pypi-publish@release/v1
-        with:
-          packages-dir: dist-python
-          skip-existing: true
-      # The addons first, so that the package never names one that is missing.
-      - run: |
-          for file in dist/zkcoord-linux-*.tgz dist/zkcoord-[0-9]*.tgz; do
-            name=$(basename "$file" "-${GITHUB_REF_NAME#v}.tgz")
-            npm view "$name@${GITHUB_REF_NAME#v}" version || npm publish --provenance --access public "./$file"
-          done
+      # These two steps show that crates.io and npm accept this workflow, before users can see a new version. Nobody gets an addon
+      # until the package names it.
       - id: crates
-        uses: rust-lang/crates-io-auth-action@v1
-      - run: |
-          for name in zkcoord-at-exit zkcoord-any-host-name zkcoord-sasl zkcoord-ensemble zkcoord-memory-server zkcoord; do
-            (cd / && cargo info "$name@${GITHUB_REF_NAME#v}") || cargo publish --locked --package "$name"
-          done
+        uses: rust-lang/crates-io-auth-action@c6f97d42243bad5fab37ca0427f495c86d5b1a18 # v1.0.5
+      - run: packaging/publish.sh addons
+      - run: mkdir -p .build/pypi && cp dist/*.whl dist/zkcoord-*.tar.gz .build/pypi
+      - uses: pypa/gh-action-pypi-publish@dc37677b2e1c63e2034f94d8a5b11f265b73ba33 # v1.14.2
+        with:
+          packages-dir: .build/pypi
+          skip-existing: true
+      - run: packaging/publish.sh npm
+      - run: packaging/publish.sh crates
         env:
           CARGO_REGISTRY_TOKEN: ${{ steps.crates.outputs.token }}
-      - run: gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --notes "[What you must know to upgrade]($CHANGELOG)"
+      # An upload that broke off can leave a draft.
+      - run: |
+          case $(gh release view "$GITHUB_REF_NAME" --json isDraft --jq .isDraft) in
+          false) exit ;;
+          true) gh release delete "$GITHUB_REF_NAME" --yes ;;
+          esac
+          gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --notes "[What you must know to upgrade]($CHANGELOG)"
         env:
           CHANGELOG: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.ref_name }}/CHANGELOG.md
           GH_TOKEN: ${{ github.token }}
