@@ -17,6 +17,7 @@ NODE_AT_LEAST=20.19
 NEXTEST=0.9.114
 NEXTEST_BINARY=0.9.132
 NEWEST_PYTHON=3.14.7
+ACTIONLINT=1.7.12
 
 venv=.build/venv
 node_package=bindings-node
@@ -62,6 +63,13 @@ has_nextest() {
 
 fetch_nextest() {
     have micromamba && conda_create nextest cargo-nextest=$NEXTEST_BINARY && ln -sf ../conda/nextest/bin/cargo-nextest .build/bin
+}
+
+# Debian lacks it, and its package on PyPI only downloads it from GitHub. Without micromamba, the linters use the one on the PATH.
+fetch_actionlint() {
+    have micromamba || return 0
+    conda_create actionlint actionlint=$ACTIONLINT --no-deps
+    ln -sf ../conda/actionlint/bin/actionlint .build/bin
 }
 
 build_nextest() {
@@ -188,7 +196,12 @@ for part in "${@:-tests}"; do
         install_node_tools
         ;;
     nextest) has_nextest || fetch_nextest || build_nextest ;;
-    check | dist) install_requirements $venv "requirements-$part.txt" ;;
+    check)
+        install_requirements $venv requirements-check.txt
+        fetch_actionlint
+        ;;
+    dist) install_requirements $venv requirements-dist.txt ;;
+    publishing) install_publishing_tools ;;
     newest-python) install_newest_python ;;
     windows)
         install_cross_rust

@@ -4,7 +4,7 @@
 #     .ci/suites/lint.sh [LANGUAGE]...            checks and changes nothing; the last line is `lint: N passed, M failed`
 #     .ci/suites/lint.sh --fix [LANGUAGE]...      formats
 #
-# LANGUAGE is rust, python, node, c (which is C and C++) or shell; the default is all of them.
+# LANGUAGE is rust, python, node, c (which is C and C++), shell or workflows; the default is all of them.
 # Linters cover all code. Type checkers cover the packages, the examples and the tests of types.
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
@@ -64,17 +64,28 @@ check_shell() {
 }
 fix_shell() { shell_files | xargs shfmt --write; }
 
+check_workflows() {
+    zizmor --offline --quiet --no-progress --strict-collection .github || return
+    if command -v actionlint >/dev/null; then
+        SHELLCHECK_OPTS=--severity=warning actionlint
+    else
+        echo "skipped: actionlint, which is missing. Put it on the PATH, or let micromamba fetch it"
+    fi
+}
+# They have no formatter.
+fix_workflows() { :; }
+
 .ci/setup.sh tests check
 action=check
 if [ "${1:-}" = --fix ]; then
     action=fix
     shift
 fi
-[ $# -gt 0 ] || set -- rust python node c shell
+[ $# -gt 0 ] || set -- rust python node c shell workflows
 
 for language in "$@"; do
     declare -F "${action}_$language" >/dev/null || {
-        echo "lint: there is no language \"$language\": use rust, python, node, c or shell" >&2
+        echo "lint: there is no language \"$language\": use rust, python, node, c, shell or workflows" >&2
         exit 2
     }
     check "${action}_$language"
