@@ -1,6 +1,6 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c headers libzkcoord python tooz node packages releases plain languages prometheus threads simulation
+suites := house rust rustdoc c headers libzkcoord python tooz node packages publishing releases plain languages prometheus threads simulation
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test check test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix platforms simulate costs faults fuzz clean
@@ -42,6 +42,7 @@ python:       ## Test the Python package
 tooz:         ## Run the tests of OpenStack's tooz with our driver, and with its own
 node:         ## Test the Node package
 packages:     ## Build the packages of a release for x64 with glibc, and install and use each
+publishing:   ## Rehearse a release against registries on loopback, and try the newest npm, Node, Bun and Deno
 releases:     ## Check that programs of earlier releases still compile and run, and that formats keep their versions
 plain:        ## Test the crate as a plain dependency, without the patch and beside smol
 languages:    ## Let programs of four languages contend, be killed and elect leaders
@@ -59,7 +60,7 @@ lib install uninstall:
 	@ffi/install/install.sh $(@:lib=build)
 
 ##@ Other
-dist: setup   ## Build all packages of a release into dist/ (TARGETS="linux-x64-gnu" for some of packaging/targets.json)
+dist: setup   ## Build the packages of a release for Linux into dist/ (TARGETS="linux-x64-gnu" for some of packaging/targets.json)
 	@packaging/dist.sh $(TARGETS)
 bench: setup  ## Measure all that docs/performance.md shows, and draw its charts (PARTS="locks 10ms" for some of it)
 	@.ci/bench.sh publish $(PARTS)

@@ -4,7 +4,7 @@
 #
 #     .ci/setup.sh            what `make test` needs
 #     .ci/setup.sh PART...    only these: tests, demo, zookeeper, nextest, abidiff, doxygen, haproxy, other-targets, prometheus;
-#                             after tests: check, dist, newest-python, windows, macos, free-threaded
+#                             after tests: check, dist, publishing, newest-python, windows, macos, free-threaded
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source .ci/tools/debian.sh
@@ -159,6 +159,15 @@ install_node_tools() {
     say "installing the npm packages of $node_package/package-lock.json"
     (cd $node_package && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error) >&2
     echo "$wanted" >$stamp
+}
+
+install_publishing_tools() {
+    local folder=.build/publishing
+    ! cmp -s .ci/tools/publishing/package-lock.json $folder/stamp || return 0
+    say "installing the npm packages of .ci/tools/publishing into $folder"
+    mkdir -p $folder
+    cp .ci/tools/publishing/*.json $folder
+    (cd $folder && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && cp package-lock.json stamp) >&2
 }
 
 # Installs the compiler alone, from the manifest of the repository's root, unless all npm packages are there.

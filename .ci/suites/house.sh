@@ -24,5 +24,6 @@ check python3 .ci/api/troubleshooting.py --check
 check python3 benches/charts.py --check
 check package_readmes_suit_registries
 check published_crates_have_the_licence
+check env PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 pytest -c /dev/null --rootdir . --quiet tests/distribution/publishing/test_scripts.py
 
 finish house
