@@ -116,7 +116,7 @@ pub(super) fn check(
         }
         (Progress::Challenged, _) => "refused the user or the password given as sasl",
         (_, Some(Mechanism::Digest { .. })) if is_refused => {
-            "refused DIGEST-MD5; check whether it expects Kerberos"
+            "refused DIGEST-MD5; check whether it expects Kerberos, or needs -Dzookeeper.fips-mode=false (ZooKeeper 3.9.6+)"
         }
         _ if is_refused => {
             "refused the Kerberos ticket; check the service and the host given as sasl, and the clocks"
