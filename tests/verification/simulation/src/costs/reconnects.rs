@@ -36,7 +36,7 @@ pub fn print(clients: usize) {
     println!(
         "\n## Reconnects\n\n\
          {clients} clients hold a lock each and listen for its loss, with the default session timeout. A server does one handshake at a time. Mean of {} seeds.\n\n\
-         | event | connections per client | locks lost | offline after {} s | seconds until all are connected |\n| --- | ---: | ---: | ---: | ---: |",
+         | event | connections per client | locks lost | sessions kept | offline after {} s | seconds until all are connected |\n| --- | ---: | ---: | ---: | ---: | ---: |",
         SEEDS.len(),
         time / 1000
     );
@@ -52,18 +52,18 @@ pub fn print(clients: usize) {
     ] {
         let servers = |seed| Config { servers: SERVERS, seed, ..Config::default() };
         let runs = SEEDS.map(|seed| measure(servers(seed), run(clients, hosts, trouble, time)));
-        let [connections, lost, offline, millis] =
-            [0, 1, 2, 3].map(|column| mean(runs.map(|run| run[column])));
+        let [connections, lost, kept, offline, millis] =
+            [0, 1, 2, 3, 4].map(|column| mean(runs.map(|run| run[column])));
         println!(
-            "| {name} | {:.1} | {lost:.1} | {offline:.1} | {:.1} |",
+            "| {name} | {:.1} | {lost:.1} | {kept:.1} | {offline:.1} | {:.1} |",
             connections / clients as f64,
             millis / 1000.0
         );
     }
 }
 
-/// Returns the new connections, the lost locks, the clients that are offline at the end, and the time until none was.
-async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis) -> Result<[usize; 4]> {
+/// Returns the new connections, the lost locks, the kept sessions, the clients that are offline at the end, and the time until none was.
+async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis) -> Result<[usize; 5]> {
     let fleet: Vec<Host> = (0..clients).map(|_| Host::start()).collect();
     let connections = || fleet.iter().map(|host| network::connections_of(*host).0).sum::<usize>();
     if let Trouble::Start(handshake) = trouble {
@@ -71,12 +71,8 @@ async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis
         let connect = move || Client::builder(hosts).connect_timeout(Duration::from_millis(time)).connect();
         let started = fleet.iter().map(|host| host.spawn(async move { connect().await }));
         let started = try_join_all(started).await.expect("no panic");
-        return Ok([
-            connections(),
-            0,
-            started.iter().filter(|client| client.is_err()).count(),
-            world::now() as usize,
-        ]);
+        let offline = started.iter().filter(|client| client.is_err()).count();
+        return Ok([connections(), 0, clients - offline, offline, world::now() as usize]);
     }
 
     balancer::rotate(Policy::Random, [0]);
@@ -85,7 +81,8 @@ async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis
     balancer::rotate(Policy::Random, 0..SERVERS);
     world::sleep(3000).await;
 
-    let before = connections();
+    let (before, sessions) = (connections(), holders.iter().map(|(client, _)| client.session_id()));
+    let sessions: Vec<_> = sessions.collect::<Result<_>>()?;
     if let Trouble::Reset(handshake) | Trouble::SilenceAndBusy(handshake) = trouble {
         network::set_handshake_time(handshake);
     }
@@ -109,6 +106,7 @@ async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis
     Ok([
         connections() - before,
         count(|(_, guard)| !guard.is_held()),
+        world::observe(|ensemble| sessions.iter().filter(|id| ensemble.tree().has_session(**id)).count()),
         offline(),
         (last_offline - start) as usize,
     ])
