@@ -167,6 +167,8 @@ export declare class Guard {
   maxHold(limit: number): Outcome<void>
   /** Returns whether core's `Guard::loss` has a reason. */
   get isLost(): Outcome<boolean>
+  /** Returns whether core's `Guard::peek_loss` has a reason. */
+  peekLost(): boolean
   /** Core's `Guard::relay_loss`, with the message of the error. */
   onLost(listener: number): Outcome<void>
   /** Core's `Guard::start_block`. */

@@ -6,6 +6,7 @@ import { defer } from './defer.js'
 import { listen, unlisten } from './events.js'
 import { acquireGuard, type Guard } from './guard.js'
 import { type CallOptions, type CheckedCallOptions, callOptions } from './options.js'
+import { noteAcquire } from './run.js'
 import { type Subject, traced } from './span.js'
 
 /** Options of acquiring a lock, the same for all locks. */
@@ -95,6 +96,7 @@ export function waitForGuard(
   start: (timeout: number | undefined, options: NativeOptions | undefined) => Pending<NativeGuard>,
 ): Promise<Guard> {
   const { native, onQueued } = call
+  noteAcquire(subject.path)
   return traced(subject, call.signal, (tellSpan) => {
     if (!onQueued && !tellSpan) return acquireGuard(call, (timeout) => start(timeout, native))
     const listeners: { onPosition?: number; onQueued?: number } = {}

@@ -1,6 +1,7 @@
 // A held lock.
 
 import type { LossHandler, Guard as NativeGuard, Outcome, Pending } from '../native.cjs'
+import addon from '../native.cjs'
 import * as check from './arguments.js'
 import { throwAfterClose } from './closing.js'
 import { defer } from './defer.js'
@@ -290,6 +291,20 @@ export class Guard {
    */
   static start(guard: Guard, callers: number[], owner: number): void {
     unwrap(guard.#native.start(callers, owner))
+  }
+
+  /**
+   * Notes that the function with this owner asks for locks at these paths. If one of them is its own lost lock, the function knows of
+   * the loss, although only a callback may have looked.
+   *
+   * @internal
+   */
+  static noteAskedAgain(guard: Guard, owner: number, paths: string[]): void {
+    if (!guard.#native.peekLost()) return
+    const directories = guard.tokens.map(({ node }) => node.slice(0, node.lastIndexOf('/')))
+    if (paths.some((path) => directories.includes(path) || directories.includes(`${path}/leases`))) {
+      addon.within([owner], () => guard.#native.check())
+    }
   }
 
   /**

@@ -7,8 +7,8 @@ import { Guard } from './guard.js'
 import type { Limits } from './options.js'
 import { newOwner } from './owner.js'
 
-/** The guards of running functions. A function that never ends holds its lock, although nothing else refers to its guard. */
-const held = new Set<Guard>()
+/** The guards of running functions, by owner. A function that never ends holds its lock, although nothing else refers to its guard. */
+const held = new Map<number, Guard>()
 
 /**
  * Calls `fn` with the guard, and releases the lock when the result of `fn` is settled. `start` announces the function to the core.
@@ -21,15 +21,15 @@ export async function runHolding<T>(
   limits: Limits,
   start = (owner: number) => Guard.start(guard, enclosingFunctions(), owner),
 ): Promise<T> {
-  held.add(guard)
+  const owner = newOwner()
+  held.set(owner, guard)
   const release = () => {
-    held.delete(guard)
+    held.delete(owner)
     return guard[Symbol.asyncDispose]()
   }
   let result: T
   let hasRun = false
   try {
-    const owner = newOwner()
     start(owner)
     hasRun = true
     result = check.finished('fn', await inFunctionScope(owner, () => fn(guard)))
@@ -40,4 +40,16 @@ export async function runHolding<T>(
   }
   await release()
   return result
+}
+
+/**
+ * Keeps a function from waiting for its own lost lock. `paths` are those of the locks that the caller asks for, separated by commas.
+ *
+ * @internal
+ */
+export function noteAcquire(paths: string): void {
+  for (const owner of enclosingFunctions()) {
+    const guard = held.get(owner)
+    if (guard) Guard.noteAskedAgain(guard, owner, [paths, ...paths.split(', ')])
+  }
 }

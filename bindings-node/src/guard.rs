@@ -112,6 +112,12 @@ impl Guard {
         Outcome(self.0.loss().map(|loss| loss.is_some()))
     }
 
+    /// Returns whether core's `Guard::peek_loss` has a reason.
+    #[napi(catch_unwind)]
+    pub fn peek_lost(&self) -> bool {
+        matches!(self.0.peek_loss(), Ok(Some(_)))
+    }
+
     /// Core's `Guard::relay_loss`, with the message of the error.
     #[napi(catch_unwind, ts_return_type = "Outcome<void>")]
     pub fn on_lost(&self, env: &Env, listener: u32) -> napi::Result<Outcome<()>> {

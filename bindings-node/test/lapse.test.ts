@@ -55,3 +55,13 @@ proxied('an owner that has seen a loss acquires its other mutexes again', async 
     assert.equal(b.isHeld, false)
   })
 })
+
+proxied('a function whose callback has seen the loss acquires its lock again', async ({ client, proxy }) => {
+  const own = await client(SHORT_SESSION)
+  const lock = own.mutex('/lock')
+  await lock.run(async (guard) => {
+    await lapse(own, proxy, () => new Promise((resolve) => setTimeout(() => resolve(guard.isHeld))))
+    assert.equal(await own.mutex('/other').run(() => isTaken(own, '/lock')), true)
+    assert((await lock.run(({ token }) => token, { timeout: TIMEOUT })) > guard.token)
+  })
+})

@@ -185,3 +185,18 @@ def test_a_job_that_ends_in_a_lapse_fails_and_is_never_recorded(proxied, holder)
         assert eventually(lambda: "unconfirmed" in repr(turn.guard))
     proxied.proxy.hold_replies(False)
     assert once.run(lambda: "again", timeout=TIMEOUT) == "again"
+
+
+def test_a_nested_acquire_that_fails_in_the_outage_leaves_a_retained_node_alone(proxied, holder, caplog):
+    caplog.set_level(logging.WARNING)
+    lock = holder.reentrant_mutex("/lock")
+    with lock as guard:
+        with lapse(proxied, holder):
+            assert not Background(lambda: guard.is_held).finish()
+            with pytest.raises(zkcoord.AcquireTimeout):
+                lock.acquire(timeout=0.05)
+        with pytest.raises(zkcoord.AcquireTimeout):
+            Background(lambda: lock.acquire(timeout=1)).finish()
+        assert eventually(lambda: WARNING in caplog.text)
+        with lock.acquire(timeout=TIMEOUT) as again:
+            assert again.token > guard.token

@@ -190,9 +190,9 @@ impl HeldNode {
         } else if is_asker {
             self.lose_if_loss_seen(asker);
         }
-        // Another thread's block ends by itself.
+        // Another thread's block ends by itself, unless it has reacted to a loss by waiting for this call.
         let may_wait_forever = is_asker || (asker.is_none() && !is_in_block);
-        if may_wait_forever && self.has_lapsed() && self.is_current() {
+        if self.is_retained() || (may_wait_forever && self.has_lapsed() && self.is_current()) {
             self.warn_of_own_waiter();
         }
     }

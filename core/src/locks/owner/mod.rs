@@ -138,12 +138,13 @@ impl Entry {
         }
     }
 
-    /// Waits until a lapse has ended in the renewal of the lease, or in the loss of the owner's locks.
+    /// Waits until a lapse has ended in the renewal of the lease, or the owner's nodes may go. So a call that times out in an
+    /// outage costs the owner nothing.
     pub(crate) async fn lapse_ended(&self) {
         for (_, hold) in self.holds() {
             let node = hold.held_node();
-            if !hold.is_certain() && !hold.has_ended() && hold.peek_loss().is_none() {
-                select(Box::pin(node.ended()), Box::pin(node.session().confirm())).await;
+            if !hold.is_certain() && !hold.has_ended() && (hold.peek_loss().is_none() || node.is_retained()) {
+                select(Box::pin(node.retention_ended()), Box::pin(node.session().confirm())).await;
             }
         }
     }
