@@ -298,6 +298,10 @@ struct Owned(Arc<Hold>);
 
 impl Drop for Owned {
     fn drop(&mut self) {
+        // The holder gets time to stop even during a lapse, of which it knows nothing yet.
+        if self.0.peek_loss().is_none() {
+            self.0.keep_after_loss();
+        }
         // If the session is over, that is the reason for the loss.
         self.0.held_node().lose_if_uncertain();
         self.0.resign();
