@@ -80,6 +80,7 @@ impl<'a> Exchange<'a> {
         if throttled {
             // The server answered by itself, without the leader.
             pending.answered();
+            lease.note_answer(sent);
         } else if fault.is_none_or(Fault::is_answer) {
             pending.answered();
             let took = sent.at.until(lease.note_answer(sent));
@@ -97,5 +98,13 @@ impl<'a> Exchange<'a> {
             self.repeat = None;
         }
         (throttled || is_outdated).then(|| throttling.pause(throttled, &mut self.repeat))
+    }
+}
+
+impl Drop for Exchange<'_> {
+    fn drop(&mut self) {
+        if let Some(request) = self.in_flight.as_ref().filter(|_| !self.link.has_ended()) {
+            self.link.lease.note_abandoned(request.sent);
+        }
     }
 }

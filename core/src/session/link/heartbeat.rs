@@ -25,7 +25,7 @@ impl Link {
         self.delete_missing(HEARTBEAT_PATH).await
     }
 
-    /// Sends a `sync`, which is not logged. A follower that has lost its leader leaves it unanswered, and that ends the link.
+    /// Sends a `sync`, which is not logged. A follower that has lost its leader leaves it unanswered, and the link then counts as slow.
     pub(crate) async fn ping_leader(self: Arc<Link>) {
         drop(self.sync(HEARTBEAT_PATH).await);
     }

@@ -1,6 +1,7 @@
 //! The requests, responses and errors of ZooKeeper, in the terms of this crate. Nothing here sends anything.
 
 mod acl;
+mod contact;
 mod fault;
 pub(super) mod limits;
 mod listing;
@@ -10,6 +11,7 @@ mod watch;
 
 pub use acl::Acl;
 pub(crate) use acl::{AclEntry, NodeAcl};
+pub(crate) use contact::Contact;
 pub(crate) use fault::{Fault, LinkEnd, MultiFault, Refusal, hexadecimal};
 pub(crate) use listing::{Listing, Names, SharedListing};
 pub(crate) use operations::{Operation, Operations};

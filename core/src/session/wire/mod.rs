@@ -1,10 +1,11 @@
 //! The seam between the core and the network: only this folder names the crate zookeeper-client, opens a socket or resolves a name.
 //!
 //! The exports below are all that the core knows of them. They take and return the types of `protocol/`, and decide nothing: no
-//! function here retries, waits for a time or draws a random number. So a module with the same exports can stand in for this one, as
+//! function here retries, chooses a time or draws a random number. So a module with the same exports can stand in for this one, as
 //! `tests/verification/simulation/seam/wire.rs` does. It has to keep these rules:
 //!
 //! - A request is sent at the first poll of its future, and the responses come in the order of the requests.
+//! - With our transport, a connection pings when its `Contact` says so, reports to that, and never times out.
 //! - The session is closed when the last [`Client`] of a connection is dropped.
 //! - When the task of a connection is aborted, the connection ends, its requests fail, and its watches wake their tasks.
 //! - A [`Socket`] is read and written with tokio's traits. Only TLS needs more of it.
@@ -13,6 +14,7 @@ mod client;
 mod connect;
 mod convert;
 mod error;
+mod keep_alive;
 mod sasl;
 mod spawner;
 mod tls;

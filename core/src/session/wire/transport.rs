@@ -28,8 +28,8 @@ const HAS_OUR_TLS: bool = false;
 pub(super) trait Original {
     const IS_ZKCOORD: bool = false;
 
-    fn reads_on_this_thread() -> u64 {
-        0
+    fn with_ping<T>(_: bool, poll: impl FnOnce() -> T) -> (T, (bool, bool, bool, usize)) {
+        (poll(), Default::default())
     }
 
     fn without_timeouts<T>(step: impl FnOnce() -> T) -> T {

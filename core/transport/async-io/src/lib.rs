@@ -8,19 +8,11 @@
 
 use std::cell::Cell;
 use std::future::Future;
-use std::ops::Range;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 use tokio::time::Sleep;
-
-/// The pauses of the process, in periods, after which an interval skips its tick.
-///
-/// At each tick, 32 times per session timeout, `zookeeper-client` checks how long its server has been silent. Right after a pause it
-/// would blame the server for that. So the server first gets time to answer the request that the core sends then. After a longer
-/// pause, a new handshake is the faster way to tell the leader that the session lives.
-const EXCUSED_PAUSE: Range<u32> = 3..15;
 
 thread_local! {
     static IS_SUSPENDED: Cell<bool> = const { Cell::new(false) };
@@ -39,9 +31,8 @@ impl Timer {
 
     /// Runs `step`, in which no timer fires.
     ///
-    /// `zookeeper-client` has one timeout for both the handshake and a silence on a live connection. The second has to be short, and a
-    /// busy server needs longer for the first. So the core polls a connection in here until it is ready for use, and applies timeouts
-    /// of its own.
+    /// `zookeeper-client` has one short timeout for the handshake and for any silence, after which it leaves a server that is only slow.
+    /// So the core polls its connections in here, and applies timeouts and sends pings by itself.
     pub fn without_timeouts<T>(step: impl FnOnce() -> T) -> T {
         struct Restore(bool);
         impl Drop for Restore {
@@ -84,12 +75,7 @@ impl Future for Timer {
         };
         ready!(sleep.as_mut().poll(cx));
         let now = Instant::now();
-        let late = now.saturating_duration_since(sleep.deadline().into());
         match period {
-            Some(period) if (period * EXCUSED_PAUSE.start..period * EXCUSED_PAUSE.end).contains(&late) => {
-                sleep.as_mut().reset((now + 2 * period).into());
-                return self.poll(cx);
-            }
             // The next period counts from now, not from the instant of the timer, so that it fires only once after a pause of
             // the process.
             Some(period) => sleep.as_mut().reset((now + period).into()),

@@ -27,7 +27,7 @@ const SYNC_CONNECTED: i32 = 3;
 /// The server's side of one connection.
 #[derive(Debug, Default)]
 pub(crate) struct Answers {
-    has_session: bool,
+    pub(crate) has_session: bool,
     /// True if the answer to the handshake was that of ClickHouse Keeper.
     pub(crate) is_keeper: bool,
     /// The number of names in the current frame.

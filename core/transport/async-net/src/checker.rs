@@ -23,7 +23,9 @@ use crate::answers::{Answers, Incoming};
 use crate::dialect::Dialect;
 use crate::frames::{Frames, Reason};
 use crate::numbers::Numbers;
+use crate::pings::{PING, Pings};
 use crate::requests::Requests;
+use crate::step::Step;
 use crate::translator::Translator;
 
 /// The checks of one connection.
@@ -34,12 +36,14 @@ pub struct Checker {
     dialect: Dialect,
     /// Set once the server is known to be like ClickHouse Keeper.
     translator: Option<Translator>,
+    /// Set while a ping of our own is unanswered.
+    pings: Option<Pings>,
 }
 
 impl Default for Checker {
     fn default() -> Checker {
         let (state, numbers) = Default::default();
-        Checker { state, numbers, dialect: Dialect::current(), translator: None }
+        Checker { state, numbers, dialect: Dialect::current(), translator: None, pings: None }
     }
 }
 
@@ -71,6 +75,32 @@ impl Checker {
     /// # Errors
     /// If it does not keep to the protocol.
     pub fn send(&mut self, request: &[u8], outgoing: &mut Vec<u8>) -> Result<()> {
+        if let Some(pings) = self.pings.as_mut().filter(|_| request == PING) {
+            pings.sent(false);
+        }
+        self.append(request, outgoing)
+    }
+
+    /// Appends a ping to `outgoing` if the core asks for one. Returns whether one is unanswered, and so may still have to be flushed.
+    ///
+    /// # Errors
+    /// As for [`send`](Checker::send).
+    pub fn ping(&mut self, outgoing: &mut Vec<u8>) -> Result<bool> {
+        // Not before the handshake's answer: a server that closes the connection with unread bytes resets it, and its "expired" is lost.
+        if let State::On(conversation) = &self.state
+            && Step::is_ping_due()
+            && conversation.answers.has_session
+            && conversation.outgoing.is_at_start()
+        {
+            let new = || Pings::new(&conversation.incoming, conversation.requests.pings);
+            self.pings.get_or_insert_with(new).sent(true);
+            Step::note(|step| (step.is_ping_due, step.has_pinged) = (false, true));
+            self.append(&PING, outgoing)?;
+        }
+        Ok(self.pings.is_some())
+    }
+
+    fn append(&mut self, request: &[u8], outgoing: &mut Vec<u8>) -> Result<()> {
         let start = outgoing.len();
         outgoing.extend_from_slice(request);
         if let State::On(_) = self.state {
@@ -119,6 +149,26 @@ impl Checker {
     /// # Errors
     /// If `read` fails, or as [`receive`](Checker::receive).
     pub fn poll_read(
+        &mut self,
+        buffer: &mut [u8],
+        mut read: impl FnMut(&mut [u8]) -> Poll<Result<usize>>,
+    ) -> Poll<Result<usize>> {
+        loop {
+            self.pings.take_if(|pings| pings.is_done());
+            let Some(pings) = &mut self.pings else { return self.poll_checked(buffer, read) };
+            if let count @ 1.. = pings.take(buffer) {
+                return Poll::Ready(Ok(count));
+            }
+            let count = ready!(self.poll_checked(buffer, &mut read))?;
+            let Some(pings) = self.pings.as_mut().filter(|_| count > 0) else {
+                return Poll::Ready(Ok(count));
+            };
+            let answered = pings.received(&buffer[..count]).map_err(refused)?;
+            Step::note(|step| step.answered_pings += answered);
+        }
+    }
+
+    fn poll_checked(
         &mut self,
         buffer: &mut [u8],
         mut read: impl FnMut(&mut [u8]) -> Poll<Result<usize>>,

@@ -16,7 +16,7 @@ pub(crate) trait Sink {
 }
 
 /// Finds frames in a stream of bytes. A frame that arrives in one piece is not copied.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Frames {
     /// The first bytes of the frame that is still incomplete, with its length.
     partial: Vec<u8>,
@@ -26,6 +26,11 @@ impl Frames {
     /// Returns whether the next byte is the first of a frame.
     pub(crate) fn is_at_start(&self) -> bool {
         self.partial.is_empty()
+    }
+
+    /// Returns how many bytes of the current frame have passed.
+    pub(crate) fn passed(&self) -> usize {
+        self.partial.len()
     }
 
     /// Passes each frame that `bytes` completes to `sink`.

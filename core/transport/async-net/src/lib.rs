@@ -1,13 +1,14 @@
 //! Replaces the crate `async-net` under `zookeeper-client`: it has the one type that `zookeeper-client` uses,
 //! [`TcpStream`], on tokio.
 //!
-//! It differs from a plain socket in four ways:
+//! It differs from a plain socket in five ways:
 //!
 //! 1. `TCP_NODELAY` is set. With Nagle's algorithm, a second small request waits for the reply to the first, which costs a round trip.
 //! 2. Every answer of a server over a plain connection is checked, and a damaged or malicious answer fails the read. See
 //!    `checker.rs`. Our `futures-rustls` does the same with what it decrypts.
 //! 3. No two connections use the same numbers for their requests; see `numbers.rs`.
 //! 4. For servers like ClickHouse Keeper, some requests are replaced (`dialect.rs`) and some answers translated (`translator.rs`).
+//! 5. It sends pings of its own when the core asks for them (`pings.rs`).
 
 #![forbid(unsafe_code)]
 
@@ -18,10 +19,11 @@ mod dialect;
 mod fields;
 mod frames;
 mod numbers;
+mod pings;
 mod requests;
+mod step;
 mod translator;
 
-use std::cell::Cell;
 use std::io::{IoSlice, Result};
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -35,16 +37,13 @@ use tokio::net::ToSocketAddrs;
 
 pub use checker::Checker;
 use dialect::Dialect;
+use step::Step;
 
 /// The number of buffered bytes from which a write goes to the socket before the flush.
 const BUFFER_LIMIT: usize = 64 * 1024;
 
 /// The capacity of the buffer that is kept for the next write. The rest is freed when a burst of requests is sent.
 const KEPT_CAPACITY: usize = 4 * 1024;
-
-thread_local! {
-    static READS: Cell<u64> = const { Cell::new(0) };
-}
 
 /// A TCP connection that buffers writes until it is flushed.
 #[derive(Debug)]
@@ -75,9 +74,11 @@ impl TcpStream {
         Dialect { address, lacks_create2, lacks_remove_watches, is_keeper, last_zxid }.scope(step)
     }
 
-    /// Returns how many reads on this thread have yielded bytes. It shows the core that a handshake is making progress.
-    pub fn reads_on_this_thread() -> u64 {
-        READS.get()
+    /// Runs one `poll` of a connection, which sends a ping if that is due and possible. Returns also whether the connection has sent
+    /// a ping, whether it has sent anything, whether it has received anything, and how many of its pings were answered.
+    pub fn with_ping<T>(is_due: bool, poll: impl FnOnce() -> T) -> (T, (bool, bool, bool, usize)) {
+        let (polled, step) = Step::run(is_due, poll);
+        (polled, (step.has_pinged, step.has_sent, step.has_received, step.answered_pings))
     }
 
     /// Connects to the address that the core has chosen, or else to one of `addresses`.
@@ -110,6 +111,7 @@ impl TcpStream {
     fn drain(&mut self, cx: &mut Context<'_>) -> Poll<Result<()>> {
         while self.sent < self.buffer.len() {
             self.sent += ready!(Pin::new(&mut self.socket).poll_write(cx, &self.buffer[self.sent..]))?;
+            Step::note(|step| step.has_sent = true);
         }
         self.buffer.clear();
         self.buffer.shrink_to(KEPT_CAPACITY);
@@ -120,11 +122,15 @@ impl TcpStream {
 
 impl AsyncRead for TcpStream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<Result<usize>> {
-        let TcpStream { socket, checker, .. } = self.get_mut();
+        let stream = self.get_mut();
+        if stream.checker.ping(&mut stream.buffer)? {
+            let _continued_by_the_next_read = stream.drain(cx)?;
+        }
+        let TcpStream { socket, checker, .. } = stream;
         checker.poll_read(buf, |buf| {
             let mut buf = ReadBuf::new(buf);
             ready!(Pin::new(&mut *socket).poll_read(cx, &mut buf))?;
-            READS.set(READS.get() + u64::from(!buf.filled().is_empty()));
+            Step::note(|step| step.has_received |= !buf.filled().is_empty());
             Poll::Ready(Ok(buf.filled().len()))
         })
     }

@@ -43,7 +43,7 @@ pub(crate) struct Requests {
     paths: VecDeque<u8>,
     /// The path of the part that was removed last.
     path: Vec<u8>,
-    pings: usize,
+    pub(crate) pings: usize,
     /// The number of events that the server may still send: each one-shot watch leads to one event at most.
     events: usize,
 }

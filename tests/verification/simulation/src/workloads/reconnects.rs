@@ -67,11 +67,19 @@ async fn silent_server(caller: &Caller, guard: &Guard) {
         network::reset(caller.host);
         // With one address, the server might only be busy, so the client takes as long as its lease allows.
         sleep(if caller.plan.balancer.is_some() { timeout * 5 / 8 } else { timeout / 4 }).await;
-        check!(
-            SlowAttemptHoldsUpNoOther,
-            caller.client.state().ok() == Some(State::Connected) && guard.is_held(),
-            "{rotation:?}"
-        );
+        // With our transport it waits that long for its first hedge. If that meets the silent server too, it saves only its session.
+        let is_unlucky = caller.plan.balancer.is_some() && caller.plan.setup.is_patched && rotation.len() > 2;
+        let latest = world::now() + if is_unlucky { timeout / 4 } else { 0 };
+        let is_connected = || caller.client.state().ok() == Some(State::Connected);
+        while !is_connected() && world::now() < latest {
+            sleep(10).await;
+        }
+        let has_connected = is_connected();
+        if is_unlucky {
+            // A slow handshake counts as a silence, and a look before the next report would lose the lock.
+            sleep(timeout / 2).await;
+        }
+        check!(SlowAttemptHoldsUpNoOther, has_connected && guard.is_held(), "{rotation:?}");
         sleep(timeout).await;
     }
     world::note("reconnects in succession abandon handshakes");

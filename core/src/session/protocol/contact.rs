@@ -1,0 +1,113 @@
+//! When a connection last sent and received anything, and when it must ping. Only our transport reports that.
+//!
+//! A ping is due after 7/64 of the session timeout without a message, whether or not earlier ones were answered. So the session lives
+//! for as long as messages reach the server, however late it responds. The margin to T/8 (`link/lease.rs`) is for a late timer.
+//! The transport sends none before the handshake is answered.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::util::time::Instant;
+
+/// As in ZooKeeper's own client, so that proxies do not take a connection with a long session timeout for idle.
+const LONGEST_PING_INTERVAL: Duration = Duration::from_secs(10);
+
+type PingListener = Box<dyn Fn(Duration) + Send + Sync>;
+
+pub(crate) struct Contact {
+    times: Mutex<Times>,
+    /// Notified when the server ends an unusual silence.
+    silence_ended: Notify,
+    on_ping_answer: OnceLock<PingListener>,
+}
+
+#[derive(Debug)]
+struct Times {
+    session_timeout: Duration,
+    sent: Instant,
+    has_sent: bool,
+    heard: Instant,
+    /// For each unanswered ping, the time of the message before it.
+    pings: VecDeque<Instant>,
+}
+
+impl Contact {
+    pub(crate) fn new(session_timeout: Duration) -> Contact {
+        let now = Instant::now();
+        let times = Mutex::new(Times {
+            session_timeout,
+            sent: now,
+            has_sent: false,
+            heard: now,
+            pings: VecDeque::new(),
+        });
+        Contact { times, silence_ended: Notify::new(), on_ping_answer: OnceLock::new() }
+    }
+
+    /// Notes the session timeout that counts from now on.
+    pub(crate) fn set_timeout(&self, session_timeout: Duration) {
+        self.times.lock().session_timeout = session_timeout;
+    }
+
+    /// Calls `listener` at each answer to a ping, with the time since the message before that ping. The runtime has one thread, so it
+    /// runs before the caller of any later request gets its response.
+    pub(crate) fn on_ping_answer(&self, listener: PingListener) {
+        drop(self.on_ping_answer.set(listener));
+    }
+
+    pub(crate) fn ping_interval(&self) -> Duration {
+        (self.times.lock().session_timeout * 7 / 64).min(LONGEST_PING_INTERVAL)
+    }
+
+    pub(crate) fn next_ping(&self) -> Instant {
+        let interval = self.ping_interval();
+        self.times.lock().sent + interval
+    }
+
+    /// Returns whether the server has accepted the connection, so that a first message could be sent.
+    pub(crate) fn is_accepted(&self) -> bool {
+        self.times.lock().has_sent
+    }
+
+    /// Returns when the server last sent anything, or else when the connection began.
+    pub(crate) fn heard(&self) -> Instant {
+        self.times.lock().heard
+    }
+
+    /// Waits until the server ends a silence of over 3/16 of the session timeout. For one waiter, which may be woken early.
+    pub(crate) async fn silence_ended(&self) {
+        self.silence_ended.notified().await;
+    }
+
+    pub(crate) fn note_sent(&self, is_ping: bool) {
+        let mut times = self.times.lock();
+        let previous = std::mem::replace(&mut times.sent, Instant::now());
+        times.has_sent = true;
+        times.pings.extend(is_ping.then_some(previous));
+    }
+
+    pub(crate) fn note_received(&self, answered_pings: usize) {
+        let (mut times, now) = (self.times.lock(), Instant::now());
+        let is_unusual = std::mem::replace(&mut times.heard, now) + times.session_timeout * 3 / 16 < now;
+        let answered = answered_pings.min(times.pings.len());
+        let oldest = times.pings.drain(..answered).next();
+        drop(times);
+        if let Some((previous, listener)) = oldest.zip(self.on_ping_answer.get()) {
+            listener(now - previous);
+        }
+        if is_unusual {
+            self.silence_ended.notify_one();
+        }
+    }
+}
+
+impl fmt::Debug for Contact {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Contact").field("times", &self.times).finish_non_exhaustive()
+    }
+}

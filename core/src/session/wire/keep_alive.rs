@@ -1,0 +1,41 @@
+//! Takes the pings and the timeouts of a connection over from zookeeper-client, if the transport is ours.
+
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+
+#[allow(unused_imports, reason = "unused if the transport is ours")]
+use super::transport::Original;
+use crate::session::protocol::Contact;
+use crate::util::time::{Instant, sleep_until};
+
+/// Runs work of zookeeper-client without its timers. Pings when that is due and `may_ping`, and calls `on_response` when bytes arrive.
+pub(super) async fn keep_alive<F: Future + ?Sized>(
+    mut work: Pin<&mut F>,
+    contact: &Contact,
+    may_ping: impl Fn() -> bool,
+    on_response: impl Fn(),
+) -> F::Output {
+    let mut timer = pin!(sleep_until(contact.next_ping()));
+    poll_fn(|cx| {
+        // The timer is not moved for each message, so it may fire early.
+        let has_fired = timer.as_mut().poll(cx).is_ready();
+        let is_due = has_fired && contact.next_ping() <= Instant::now() && may_ping();
+        let step = || async_io::Timer::without_timeouts(|| work.as_mut().poll(cx));
+        let (polled, (has_pinged, has_sent, has_received, answered_pings)) =
+            async_net::TcpStream::with_ping(is_due, step);
+        if has_sent || has_pinged {
+            contact.note_sent(has_pinged);
+        }
+        if has_received || answered_pings > 0 {
+            contact.note_received(answered_pings);
+            on_response();
+        }
+        if has_fired {
+            let (next, now) = (contact.next_ping(), Instant::now());
+            timer.as_mut().reset(if next > now { next } else { now + contact.ping_interval() / 8 }.into());
+            cx.waker().wake_by_ref();
+        }
+        polled
+    })
+    .await
+}
