@@ -1,10 +1,12 @@
 //! Encrypted connections to a server that requires client certificates.
+use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::sync::{Mutex, mpsc};
+use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
-use crate::support::{SESSION, TIMEOUT, all_at_once, fresh_root, in_own_process};
+use crate::support::{OUTLASTING_SESSION, SESSION, TIMEOUT, all_at_once, fresh_root, in_own_process};
 use zkcoord::{Acl, Client, ClientBuilder, Error, ErrorCode, State, Tls};
 use zkcoord_testkit::{Certificates, Observer, ZooKeeper, eventually, refusing_address, shared_tls};
 
@@ -102,6 +104,48 @@ fn a_slow_server_of_an_unknown_authority_is_named_as_such() {
     let stranger = accepted(certificates()).ca(certificates().stranger());
     let message = connect_error(builder(&address).connect_timeout(DELAY + REFUSAL_TIMEOUT).tls(stranger));
     assert!(message.contains("failed the TLS handshake: UnknownIssuer"), "{message}");
+}
+
+/// Copies a stream, and delays each piece by what `delay` says at its arrival.
+fn relay(mut from: &TcpStream, mut to: &TcpStream, delay: impl Fn() -> Duration) {
+    let (pieces, delayed) = mpsc::channel::<(Instant, Vec<u8>)>();
+    thread::scope(|scope| {
+        scope.spawn(move || {
+            let _ended = delayed.into_iter().try_for_each(|(due, piece)| {
+                thread::sleep(due.saturating_duration_since(Instant::now()));
+                to.write_all(&piece)
+            });
+            to.shutdown(Shutdown::Both)
+        });
+        let mut buffer = [0; 4096];
+        while let Ok(count @ 1..) = from.read(&mut buffer) {
+            drop(pieces.send((Instant::now() + delay(), buffer[..count].to_vec())));
+        }
+        drop(pieces);
+    });
+}
+
+#[test]
+fn a_session_survives_responses_that_are_too_late_for_a_new_handshake() {
+    static DELAY: Mutex<Duration> = Mutex::new(Duration::ZERO);
+    let (listener, upstream) = (TcpListener::bind("127.0.0.1:0").unwrap(), misnamed());
+    let address = format!("localhost:{}", listener.local_addr().unwrap().port());
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let server = TcpStream::connect(&upstream).unwrap();
+            let ends = (client.try_clone().unwrap(), server.try_clone().unwrap());
+            thread::spawn(move || relay(&ends.0, &ends.1, || Duration::ZERO));
+            thread::spawn(move || relay(&server, &client, || *DELAY.lock().unwrap()));
+        }
+    });
+    let client =
+        connected(builder(&address).session_timeout(OUTLASTING_SESSION).tls(accepted(certificates())));
+    let session = client.session_id().unwrap();
+    *DELAY.lock().unwrap() = OUTLASTING_SESSION * 5 / 8;
+    thread::sleep(OUTLASTING_SESSION * 5 / 2);
+    *DELAY.lock().unwrap() = Duration::ZERO;
+    client.counter(format!("{}/counter", fresh_root())).add(1).timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(client.session_id().unwrap(), session);
 }
 
 #[test]

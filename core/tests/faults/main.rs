@@ -33,6 +33,7 @@ mod quorum;
 mod reconnect;
 mod restores;
 mod short_gaps;
+mod slow_server;
 mod striped_counter;
 mod striped_counter_flush;
 mod striped_counter_idle;

@@ -1,0 +1,93 @@
+//! A client keeps a slow connection, and goes on sending over it.
+
+use std::thread;
+use std::time::Duration;
+
+use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT};
+use zkcoord::State;
+use zkcoord_testkit::{Op, eventually};
+
+/// A delay in each direction with which a round trip takes well over a quarter of the session timeout.
+const DELAY: Duration = Duration::from_millis(OUTLASTING_SESSION.as_millis() as u64 / 5);
+
+#[test]
+fn a_session_lives_while_a_new_connection_waits_for_the_answer_to_its_first_ping() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let session = client.session_id().unwrap();
+    // As at a server whose disk has stalled, the handshake is answered and nothing else.
+    proxy.delay(Duration::from_millis(300));
+    proxy.cut();
+    proxy.clear_frames();
+    assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.is_request(Op::Ping))));
+    proxy.hold_replies(true);
+    thread::sleep(OUTLASTING_SESSION * 3 / 2);
+    proxy.hold_replies(false);
+    client.value("/value").set("back").timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(client.session_id().unwrap(), session);
+}
+
+#[test]
+fn a_silent_connection_is_reported_and_used_again() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    proxy.refuse_new();
+    proxy.hold_replies(true);
+    proxy.clear_frames();
+    assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));
+    let pings = proxy.frames().iter().filter(|frame| frame.is_request(Op::Ping)).count();
+    proxy.hold_replies(false);
+    assert!(pings >= 2, "{pings}");
+    assert_eq!(client.counter("/counter").add(1).timeout(TIMEOUT).wait().unwrap(), 1);
+    assert_eq!(client.state().unwrap(), State::Connected);
+}
+
+#[test]
+fn a_release_and_a_write_get_through_while_every_response_is_late() {
+    let sandbox = Sandbox::new();
+    let (proxy, rival) = (sandbox.proxy(), sandbox.client());
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let (guard, value) = (client.mutex("/lock").acquire().wait().unwrap(), client.value("/value"));
+    value.set("early").wait().unwrap();
+    let session = client.session_id().unwrap();
+    proxy.delay(DELAY);
+    thread::sleep(OUTLASTING_SESSION);
+    drop(guard);
+    value.set("late").timeout(2 * TIMEOUT).wait().unwrap();
+    rival.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap().release().wait().unwrap();
+    assert_eq!(client.session_id().unwrap(), session);
+}
+
+#[test]
+fn a_slow_handshake_is_not_repeated_for_the_sake_of_a_lease() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    proxy.hold_replies(true);
+    proxy.cut();
+    thread::sleep(OUTLASTING_SESSION * 5 / 8);
+    proxy.refuse_new();
+    proxy.hold_replies(false);
+    client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap().release().wait().unwrap();
+}
+
+#[test]
+fn a_waiter_at_a_slow_server_lets_others_pass_and_returns() {
+    let sandbox = Sandbox::new();
+    let (proxy, healthy) = (sandbox.proxy(), sandbox.client());
+    let slow = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let guard = healthy.mutex("/lock").acquire().wait().unwrap();
+    thread::scope(|scope| {
+        let waiter = scope.spawn(|| slow.mutex("/lock").acquire().timeout(5 * TIMEOUT).wait());
+        assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.is_reply(Op::GetData))));
+        proxy.delay(DELAY * 2);
+        thread::sleep(OUTLASTING_SESSION);
+        guard.release().wait().unwrap();
+        let passed = healthy.mutex("/lock").acquire().timeout(3 * TIMEOUT).wait().unwrap();
+        proxy.delay(Duration::ZERO);
+        passed.release().wait().unwrap();
+        waiter.join().unwrap().unwrap().release().wait().unwrap();
+    });
+}
