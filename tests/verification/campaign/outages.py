@@ -51,8 +51,8 @@ class Stage:
         self.servers.kill((self.leader + 1) % 3)
         await self.restart(seconds)
 
-    async def slow_disk(self, seconds: float) -> None:
-        self.slow_disk_flag.touch()
+    async def slow_disk(self, fsync_seconds: int, seconds: float) -> None:
+        self.slow_disk_flag.write_bytes(bytes(fsync_seconds))
         await asyncio.sleep(seconds)
         self.slow_disk_flag.unlink()
 
@@ -87,8 +87,10 @@ OUTAGES = {
         "two of three servers are down for 60 s", lambda stage: stage.lose_quorum(60), servers=3
     ),
     "silence": Outage("a proxy is silent for 8 s", lambda stage: stage.silence(8)),
-    "disk": Outage("each fsync takes 4 s, for 60 s", lambda stage: stage.slow_disk(60)),
+    "disk": Outage("each fsync takes 4 s, for 60 s", lambda stage: stage.slow_disk(4, 60)),
+    "stall": Outage("the disk stalls for 25 s", lambda stage: stage.slow_disk(25, 25)),
     "late": Outage("responses are 3 s late for 60 s", lambda stage: stage.delay_responses(3, 60)),
+    "later": Outage("responses are 5 s late for 60 s", lambda stage: stage.delay_responses(5, 60)),
     "fleet": Outage(
         "all reconnect at once, at 120 ms a handshake", lambda stage: stage.reset(0.12), holders=50
     ),

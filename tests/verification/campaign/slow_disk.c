@@ -1,11 +1,13 @@
-// Preloaded into the servers of outages.py. An fsync takes 4 s while the file $SLOW_DISK exists, and no time otherwise.
+// Preloaded into the servers of outages.py. While the file $SLOW_DISK exists, an fsync takes a second for each of its bytes.
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 int fdatasync(int file) {
     (void)file;
     const char *flag = getenv("SLOW_DISK");
-    for (int tenths = 0; tenths < 40 && flag && access(flag, F_OK) == 0; tenths++) {
+    struct stat status;
+    for (int tenths = 0; flag && stat(flag, &status) == 0 && tenths < 10 * status.st_size; tenths++) {
         usleep(100000);
     }
     return 0;
