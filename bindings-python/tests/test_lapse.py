@@ -180,7 +180,7 @@ def test_a_call_that_waits_for_a_guard_from_before_the_lapse_is_warned(proxied, 
 
 def test_a_job_that_ends_in_a_lapse_fails_and_is_never_recorded(proxied, holder):
     once = holder.once("/job", key="a")
-    with pytest.raises(zkcoord.LockLost), once.begin(timeout=TIMEOUT) as turn:  # noqa: PT012
+    with pytest.raises(zkcoord.LockLost), once.begin(timeout=TIMEOUT) as turn:
         proxied.proxy.hold_replies()
         assert eventually(lambda: "unconfirmed" in repr(turn.guard))
     proxied.proxy.hold_replies(False)

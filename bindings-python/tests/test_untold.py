@@ -56,7 +56,9 @@ def test_a_look_during_a_restart_loses_the_lock_and_one_after_it_does_not(server
         "/on_lost": lambda guard: guard.on_lost(lambda: None),
         "/max_hold": lambda guard: guard.max_hold(0.01),
     }
-    early, late = ({path: holder.mutex(when + path).acquire() for path in ends} for when in ("/early", "/late"))
+    early, late = (
+        {path: holder.mutex(when + path).acquire() for path in ends} for when in ("/early", "/late")
+    )
     restart(server, holder, lambda: [end(early[path]) for path, end in ends.items()])
 
     for path in ends:
