@@ -85,9 +85,9 @@ fn after_an_abandoned_handshake_the_next_reconnect_leaves_none_that_can_take_the
     let guard = client.mutex("/lock").acquire().wait().unwrap();
     far.refuse(false);
     far.stall(true);
-    // The address that was not in use goes first.
-    near.cut();
+    near.refuse(true);
     assert!(far.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.resumes)));
+    near.refuse(false);
     await_write(&client);
 
     far.refuse(true);

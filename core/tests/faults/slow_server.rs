@@ -67,8 +67,9 @@ fn a_slow_handshake_is_not_repeated_for_the_sake_of_a_lease() {
     let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
     proxy.hold_replies(true);
     proxy.cut();
-    thread::sleep(OUTLASTING_SESSION * 5 / 8);
+    assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.resumes)));
     proxy.refuse_new();
+    thread::sleep(OUTLASTING_SESSION * 5 / 8);
     proxy.hold_replies(false);
     client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap().release().wait().unwrap();
 }
@@ -78,11 +79,11 @@ fn a_waiter_at_a_slow_server_lets_others_pass_and_returns() {
     let sandbox = Sandbox::new();
     let (proxy, healthy) = (sandbox.proxy(), sandbox.client());
     let slow = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
-    let guard = healthy.mutex("/lock").acquire().wait().unwrap();
+    let (guard, session) = (healthy.mutex("/lock").acquire().wait().unwrap(), slow.session_id().unwrap());
     thread::scope(|scope| {
         let waiter = scope.spawn(|| slow.mutex("/lock").acquire().timeout(5 * TIMEOUT).wait());
         assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.is_reply(Op::GetData))));
-        proxy.delay(DELAY * 2);
+        proxy.delay(DELAY);
         thread::sleep(OUTLASTING_SESSION);
         guard.release().wait().unwrap();
         let passed = healthy.mutex("/lock").acquire().timeout(3 * TIMEOUT).wait().unwrap();
@@ -90,4 +91,5 @@ fn a_waiter_at_a_slow_server_lets_others_pass_and_returns() {
         passed.release().wait().unwrap();
         waiter.join().unwrap().unwrap().release().wait().unwrap();
     });
+    assert_eq!(slow.session_id().unwrap(), session);
 }
