@@ -269,8 +269,7 @@ async fn report_losses(session: Arc<Session>) {
             () = tokio::time::sleep(pause), if !is_idle => {}
         }
         if lease.is_valid() {
-            // A pause follows also if the node was released already, so that a series of short holds wakes this thread only once for
-            // each pause.
+            // It pauses even if the node is already released, so that a series of short holds wakes this thread only once per pause.
             is_idle = !is_idle && !lease_keeper.has_leased_nodes();
         } else {
             session.note_lapse();

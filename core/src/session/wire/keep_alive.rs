@@ -32,7 +32,7 @@ pub(super) async fn keep_alive<F: Future + ?Sized>(
         }
         if has_fired {
             let (next, now) = (contact.next_ping(), Instant::now());
-            timer.as_mut().reset(if next > now { next } else { now + contact.ping_interval() / 8 }.into());
+            timer.set(sleep_until(if next > now { next } else { now + contact.ping_interval() / 8 }));
             cx.waker().wake_by_ref();
         }
         polled
