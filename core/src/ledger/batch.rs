@@ -88,6 +88,14 @@ impl<M: Model> Batch<M> {
         Batch { requests, outcomes: Vec::new() }
     }
 
+    /// Adds requests behind those of the batch.
+    pub(super) fn append(&mut self, mut requests: Vec<Request<M>>) {
+        match self.requests.is_empty() {
+            true => self.requests = requests,
+            false => self.requests.append(&mut requests),
+        }
+    }
+
     pub(super) fn len(&self) -> usize {
         self.requests.len()
     }

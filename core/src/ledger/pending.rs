@@ -61,10 +61,10 @@ impl<M: Model> Pending<M> {
         })
     }
 
-    /// Returns the requests of the next write.
-    pub(super) fn take_batch(&mut self) -> Batch<M> {
-        let later = self.queue.split_off(self.queue.len().min(MAX_BATCH));
-        Batch::new(std::mem::replace(&mut self.queue, later))
+    /// Moves the oldest requests to the end of `batch`, as many as fit.
+    pub(super) fn fill(&mut self, batch: &mut Batch<M>) {
+        let later = self.queue.split_off(self.queue.len().min(MAX_BATCH - batch.len()));
+        batch.append(std::mem::replace(&mut self.queue, later));
     }
 }
 
@@ -132,6 +132,16 @@ mod tests {
         assert!(pending.writer.is_running() && !push(&mut pending, 2, now));
         pending.writer = Writer::Stopped(None);
         assert!(push(&mut pending, 1, now));
+    }
+
+    #[test]
+    fn a_batch_is_filled_only_up_to_its_limit() {
+        let (mut pending, mut batch) = (Pending::default(), Batch::new(Vec::new()));
+        for (count, taken, left) in [(3, 3, 0), (MAX_BATCH as u64, MAX_BATCH, 3), (1, MAX_BATCH, 4)] {
+            push(&mut pending, count, Instant::now());
+            pending.fill(&mut batch);
+            assert_eq!((batch.len(), pending.queue.len()), (taken, left));
+        }
     }
 
     #[test]

@@ -8,7 +8,7 @@
 //!    that only this client writes, each time with a larger number. This takes one round trip, and shares a request with the writes
 //!    of other ledgers unless the node is contended.
 //! 3. If the server refuses with `BadVersion`, or because the node exists or is missing against expectation, another client
-//!    wrote: read again and go to 2. `fairness.rs` describes how each client gets its turn.
+//!    wrote: read again, add the requests that came meanwhile, and go to 2. `fairness.rs` describes how each client gets its turn.
 //! 4. If the connection was lost, or the session with it, write the record again, with the next number and on the same condition
 //!    as in step 2. If that goes through, the write of step 2 was not applied. It never will be, whichever session it was sent
 //!    over, whether that session has ended, and whichever server still has it: its condition has become false. Go to 2. If it
@@ -118,7 +118,7 @@ impl<M: Model> Ledger<M> {
         let mut written: u32 = 0;
         while let Some(memory) = writing.go_on() {
             self.yield_to_others(&context, memory).await;
-            let mut batch = self.pending.lock().take_batch();
+            let mut batch = Batch::new(Vec::new());
             if let Err(error) = self.write(&context, &mut batch, memory).await {
                 batch.fail(&error);
                 continue;
@@ -201,7 +201,7 @@ impl<M: Model> Ledger<M> {
         }
     }
 
-    /// Writes one batch, in as many attempts as necessary. Its callers can then be answered.
+    /// Writes the queued requests as `batch`, in as many attempts as necessary. Its callers can then be answered.
     async fn write(
         self: &Arc<Self>,
         context: &Arc<Context>,
@@ -209,6 +209,8 @@ impl<M: Model> Ledger<M> {
         memory: &mut Memory<M>,
     ) -> Result<()> {
         loop {
+            // New requests join only here: no write is in doubt, and a read that may answer them has yet to be sent.
+            self.pending.lock().fill(batch);
             let session = context.session(Retry::UntilDone).await?;
             // Until there is a connection, callers can withdraw their requests.
             let Ok(_) = session.link().await else { continue };

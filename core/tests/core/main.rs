@@ -17,6 +17,7 @@ mod counter_deleted;
 mod counter_formats;
 mod counter_reads;
 mod counter_recreated;
+mod counter_shared;
 mod counter_watch;
 mod counter_without_children;
 mod debug;
