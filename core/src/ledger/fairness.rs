@@ -12,10 +12,11 @@
 //!    competitors.
 //! 4. A client yields only if it would otherwise write again within one round trip. After a longer pause the others have already
 //!    had their turn.
-//! 5. A client that found the node changed when it began to write expects that the next time, and reads the node first.
+//! 5. A client that found the node changed when it began to write expects that the next time, and reads the node first. That saves the
+//!    ensemble a write, since it logs and commits a refused one too. A counter's client does so only after a pause ([`QUIET`]).
 //! 6. Of many clients that try again at once, one succeeds while the servers are busy with refusing the others. So after repeated
 //!    refusals a client waits for a random time before it reads the node and tries again: up to a round trip for each of the others.
-//!    Steps 5 and 6 are for rate limiters only. Where clients write again at once, the last to succeed would go on succeeding.
+//!    This step is for rate limiters only. Where clients write again at once, the last to succeed would go on succeeding.
 //!
 //! That is enough for clients that are about equally far from the servers. One that is further away would never succeed: the node
 //! changes between its read and its write. When others have written many times since it lost, it asks them for a turn:
@@ -49,6 +50,9 @@ const MAX_REST: u32 = 2;
 
 /// A client whose writes take longer does not rest. It may be far away, and then its reads last long enough.
 const LOW_LATENCY: Duration = Duration::from_millis(4);
+
+/// The pause, in round trips, after which step 5 applies to a counter. A busier client skips the read, because others could write during it.
+const QUIET: u32 = 4;
 
 /// The time by which a timer may be late.
 const TIMER_GRAIN: Duration = Duration::from_millis(1);
@@ -217,7 +221,7 @@ impl Fairness {
         self.successes_in_a_row < UNCONTENDED_AFTER
     }
 
-    /// Returns how to let the others write first: steps 2 to 5, and 7. Step 5 is for clients that [back off](super::Model::BACKS_OFF).
+    /// Returns how to let the others write first: steps 2 to 5, and 7. `backs_off` is [that of the model](super::Model::BACKS_OFF).
     pub(super) fn before_write(&self, backs_off: bool, now: BootInstant, random: f64) -> Yield {
         let pause = self.pause_before_write(now);
         if !pause.is_zero() {
@@ -226,8 +230,9 @@ impl Fairness {
         let is_recent = |at: BootInstant| at.until(now) < self.round_trip;
         let is_due = self.is_contended() || self.successes_in_a_row.is_multiple_of(UNCONTENDED_AFTER);
         if !is_due || !self.last_success.is_some_and(is_recent) {
-            let has_changed = self.expects_change && self.seen.is_some_and(|(_, at)| !is_recent(at));
-            return Yield { reads: usize::from(backs_off && has_changed), ..Yield::default() };
+            let quiet = self.round_trip * if backs_off { 1 } else { QUIET };
+            let has_changed = self.expects_change && self.seen.is_some_and(|(_, at)| at.until(now) >= quiet);
+            return Yield { reads: usize::from(has_changed), ..Yield::default() };
         }
         let rest = if backs_off { Duration::ZERO } else { self.rest() };
         Yield { rest, reads: if rest.is_zero() && random >= 0.5 { 2 } else { 1 }, pause }
@@ -384,6 +389,15 @@ mod tests {
         assert_eq!(fairness.before_write(false, at(10), 0.9).reads, 0);
         fairness.note_change(false);
         assert_eq!(reads(&fairness, 10), 0);
+    }
+
+    #[test]
+    fn a_client_of_a_shared_counter_reads_before_it_writes_only_after_a_pause() {
+        let reads = |fairness: &Fairness, now| fairness.before_write(false, at(now), 0.9).reads;
+        let mut fairness = refused(2, 1, 10);
+        assert_eq!([reads(&fairness, 39), reads(&fairness, 40)], [0, 1]);
+        fairness.note_change(false);
+        assert_eq!(reads(&fairness, 40), 0);
     }
 
     #[test]

@@ -1,11 +1,17 @@
 //! A counter that several clients add to, as in a web service: what an add costs.
 
+use std::time::Instant;
+
 use crate::support::{Sandbox, TIMEOUT, all_at_once, is_waiting, started};
 use zkcoord::Client;
-use zkcoord_testkit::Op;
+use zkcoord_testkit::{Op, Proxy};
 
 fn add(client: &Client, n: i64) -> i64 {
     client.counter("/c").add(n).timeout(TIMEOUT).wait().unwrap()
+}
+
+fn writes(proxy: &Proxy) -> usize {
+    proxy.frames().iter().filter(|frame| frame.is_request(Op::Multi)).count()
 }
 
 #[test]
@@ -29,4 +35,22 @@ fn a_retry_takes_the_callers_that_came_meanwhile_in_their_order() {
     assert_eq!(all_at_once(adds), [102, 104, 13]);
     assert_eq!(all_at_once(swaps.into()), [false, true]);
     assert_eq!(version(), before + 1, "all calls share one write");
+}
+
+#[test]
+fn quiet_clients_that_take_turns_send_no_write_that_is_refused() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let clients = [sandbox.client_through(&proxy), sandbox.client_through(&proxy)];
+    for turn in 0..10 {
+        // By then each client has seen a write refused.
+        if turn == 4 {
+            proxy.clear_frames();
+        }
+        let began = Instant::now();
+        assert_eq!(add(&clients[turn % 2], 1), turn as i64 + 1);
+        // The pause is measured in round trips, and the add took at least one.
+        std::thread::sleep(began.elapsed() * 5);
+    }
+    assert_eq!(writes(&proxy), 6);
 }
