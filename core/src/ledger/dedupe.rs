@@ -33,11 +33,7 @@ impl<M: Model> Ledger<M> {
                 if let Ok(node) = node {
                     memory.learn(node?);
                 }
-                let children = memory.node.as_ref().and_then(Node::children).map_or(0, |it| it.count);
-                if children > 1 {
-                    let cleanup = delete_records_beside_new(session.clone(), path);
-                    Box::pin(clean_up(context, children, cleanup)).await;
-                }
+                Self::clean_up_beside(context, session, path, memory).await;
             }
             // Its version was forgotten.
             Err(Fault::Refused(Refusal::NodeExists)) => self.reread_dedupe(&link, memory).await?,
@@ -51,6 +47,19 @@ impl<M: Model> Ledger<M> {
             Err(Fault::Gone) => {}
         }
         Ok(())
+    }
+
+    /// Looks for records that other clients have left beside this client's new `record`.
+    pub(super) async fn clean_up_beside(
+        context: &Context,
+        session: &Arc<Session>,
+        record: Arc<str>,
+        memory: &Memory<M>,
+    ) {
+        let children = memory.node.as_ref().and_then(Node::children).map_or(0, |it| it.count);
+        if children > 1 {
+            Box::pin(clean_up(context, children, delete_records_beside_new(session.clone(), record))).await;
+        }
     }
 
     /// Learns the leader's time from the `mtime` of the dedupe record, by writing it. Creates the node itself if it is missing.
@@ -83,11 +92,10 @@ impl<M: Model> Ledger<M> {
         let Ok(link) = session.link().await else { return Ok(()) };
         memory.number += 1;
         let content = context.shared::<Records>().content(memory.number);
-        let mut writes = self.dedupe_writes(&path, memory.dedupe_version(), &content)?;
-        if memory.dedupe_version().is_none() {
-            // The answer to a create does not tell the time.
-            writes.push(Write::Set { path: &path, data: &content, version: Some(0) });
-        }
+        let writes = match memory.dedupe_version() {
+            None => Self::dedupe_creation(&path, &content, true),
+            version => self.dedupe_writes(&path, version, &content)?,
+        };
         let sent = BootInstant::now();
         let read = OptionFuture::from(memory.node.is_none().then(|| self.read_stale_node(&link)));
         let (written, read) = join(link.multi(&writes), read).await;
@@ -117,6 +125,13 @@ impl<M: Model> Ledger<M> {
         Ok(())
     }
 
+    /// Returns the writes that create the dedupe record. To learn the leader's time it is also set, since a create's response has none.
+    pub(super) fn dedupe_creation<'a>(path: &'a str, content: &'a [u8], learns_time: bool) -> Vec<Write<'a>> {
+        let create = Write::Create { path, data: content, mode: NodeMode::Persistent };
+        let set = learns_time.then_some(Write::Set { path, data: content, version: Some(0) });
+        std::iter::once(create).chain(set).collect()
+    }
+
     /// Returns the writes of the dedupe record that are conditional on its version; `None` if it does not exist.
     pub(super) fn dedupe_writes<'a>(
         &self,
@@ -125,7 +140,7 @@ impl<M: Model> Ledger<M> {
         content: &'a [u8],
     ) -> Result<Vec<Write<'a>>> {
         match version {
-            None => Ok(vec![Write::Create { path, data: content, mode: NodeMode::Persistent }]),
+            None => Ok(Self::dedupe_creation(path, content, false)),
             Some(version) => {
                 conditional_writes(path, content, version).ok_or_else(|| self.version_error(path))
             }

@@ -4,6 +4,8 @@
 //! | --- | --- |
 //! | this file | the trait [`Model`], and requests for changes |
 //! | `read.rs` | reads |
+//! | `first_read.rs` | the read before a client's first write to a node |
+//! | `known_directories.rs` | the directories where that read probably finds a ledger's node |
 //! | `pending.rs` | the changes that wait for the writer |
 //! | `batch.rs` | changes that share a write |
 //! | `writer.rs` | the algorithm: how a batch is written exactly once |
@@ -27,6 +29,8 @@ mod dedupe;
 mod directory;
 mod expired;
 mod fairness;
+mod first_read;
+mod known_directories;
 mod node;
 mod outcome;
 mod pending;
@@ -102,6 +106,11 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     }
 
     fn encode(&self, state: &Self::State) -> Vec<u8>;
+
+    /// Returns whether the state stands for bytes of another format, which this model keeps instead of refusing them.
+    fn is_foreign(_: &Self::State) -> bool {
+        false
+    }
 
     /// Returns the time from which on the state is equivalent to that of a missing node, in microseconds since 1970 by the leader's
     /// clock. `None` if it never is.

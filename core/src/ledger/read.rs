@@ -1,26 +1,13 @@
 //! Reads of a ledger's node.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use super::directory::Deletions;
 use super::node::Node;
 use super::{Ledger, Model};
 use crate::context::{Attempt, Context};
 use crate::error::{Error, Result};
 use crate::op::Retry;
-use crate::session::{Entry, Fault, Link, Refusal, Session};
-
-/// A link with a fence this recent is busy, and its server lags by no more than this.
-const RECENT_FENCE: Duration = Duration::from_secs(1);
-
-/// How the node was read for a first write.
-#[derive(Clone, Copy)]
-pub(super) struct FirstRead {
-    /// Whether the read went without a fence.
-    pub(super) is_stale: bool,
-    pub(super) deletions: Option<Deletions>,
-}
+use crate::session::{Entry, Fault, Link, Refusal};
 
 impl<M: Model> Ledger<M> {
     /// Returns the current state. Sends a fence, shared by all callers of this moment, and a read behind it: one round trip.
@@ -58,19 +45,6 @@ impl<M: Model> Ledger<M> {
     /// Reads the node as the connected server has it. The results are those of `read_latest_node`.
     pub(super) async fn read_stale_node(&self, link: &Link) -> Result<Result<Node<M>>, Fault> {
         self.node(link.get(self.path.as_str()).await)
-    }
-
-    /// Reads the node for a first write, and its directory if that write may need it, in one request with the reads of other ledgers.
-    /// Returns `None` if that fails.
-    pub(super) async fn read_first(&self, session: &Session) -> Option<(Node<M>, FirstRead)> {
-        let link = session.linked_now()?;
-        let is_stale = M::STARTS_STALE && link.was_fenced_within(RECENT_FENCE);
-        let paths = [self.path.as_str(), self.directory()];
-        let paths = if Self::may_be_erased(&Node::Absent) { &paths[..] } else { &paths[..1] };
-        let mut entries = link.get_grouped(paths, !is_stale).await.into_iter();
-        let node = self.node(entries.next()?).ok()?.ok()?;
-        let deletions = entries.next().and_then(Result::ok).map(Deletions::of);
-        Some((node, FirstRead { is_stale, deletions }))
     }
 
     pub(super) fn state_of(&self, node: &Node<M>) -> M::State {

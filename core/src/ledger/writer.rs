@@ -20,7 +20,7 @@
 //!    again, so the condition of a lost write cannot become true later.
 //! 6. Step 2 creates the record only together with the node. Below an existing node the record is created before, and the node is read
 //!    behind that. The node cannot be deleted without the record. So a write applies to the node that was read, and never to one that was
-//!    created again and has the same version. The record cannot go out with the first read: the node may turn out to be another program's.
+//!    created again and has the same version. `first_read.rs` says when the record goes out with the first read.
 //! 7. An empty node may be a container, so it first gets a child that stays (`session/link/containers.rs`). So does a node that replaces
 //!    a directory: records do not protect it, because they go with their clients.
 //!
@@ -224,10 +224,11 @@ impl<M: Model> Ledger<M> {
             if self.is_deduped && memory.dedupe.is_none() {
                 let path = context.shared::<Records>().begin(context, self.path.as_str(), Some(self.clone()));
                 memory.dedupe = Some(Dedupe { path, version: None });
-                // `learn_time` must not start from a stale read.
-                let knows_time = !M::TIMED || context.server_time(&session).is_some();
-                if memory.node.is_none() && knows_time {
-                    (memory.node, first_read) = Box::pin(self.read_first(&session)).await.unzip();
+                if memory.node.is_none() {
+                    first_read = Box::pin(self.read_first(context, &session, memory)).await?;
+                    if memory.dedupe.is_none() {
+                        continue;
+                    }
                 }
             }
             // Without a record, a lost write can only be settled at a node whose `czxid` is known.

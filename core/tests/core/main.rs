@@ -34,6 +34,7 @@ mod identity;
 mod inspect;
 mod keeper;
 mod key_path;
+mod known_directories;
 mod lease;
 mod linger;
 mod load;

@@ -233,6 +233,10 @@ impl Model for CounterFormat {
         }
     }
 
+    fn is_foreign(content: &Content) -> bool {
+        matches!(content, Content::Foreign(_))
+    }
+
     fn apply(&self, content: &mut Content, change: &Change, _: Moment) -> Result<(Applied, bool)> {
         let default = change.bounds.default;
         let before = match (content.value_or(default, change.is_explicit), change.update) {

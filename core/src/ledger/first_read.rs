@@ -1,0 +1,125 @@
+//! The read before a client's first write to a node.
+//!
+//! A write to an existing node needs this client's dedupe record, and a read behind the record's creation (step 6 of `writer.rs`).
+//!
+//! 1. Normally the node is read first, because it may belong to another program and must then get no child. The write is the third
+//!    round trip.
+//! 2. In a directory where ledgers' nodes were found lately (`known_directories.rs`), the record goes out with that first read, and the
+//!    write is the second round trip. The create replaces the fence: the ensemble commits it even if it is refused for a missing node.
+//! 3. If that read shows foreign data, the record is deleted before any caller is answered, and the directory is no longer known.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join;
+
+use super::directory::Deletions;
+use super::known_directories::KnownDirectories;
+use super::node::{Memory, Node};
+use super::record::Records;
+use super::{Ledger, Model};
+use crate::context::Context;
+use crate::error::Result;
+use crate::session::{Connection, Entry, Fault, Refusal, Session};
+use crate::util::time::BootInstant;
+
+/// A link with a fence this recent is busy, and its server lags by no more than this.
+const RECENT_FENCE: Duration = Duration::from_secs(1);
+
+/// How the node was read for a first write.
+#[derive(Clone, Copy)]
+pub(super) struct FirstRead {
+    /// Whether the read went without a fence.
+    pub(super) is_stale: bool,
+    pub(super) deletions: Option<Deletions>,
+}
+
+/// The responses to the reads of the node and, if the write may need it, of its directory.
+type Entries = Vec<Result<Entry, Fault>>;
+
+impl<M: Model> Ledger<M> {
+    /// Reads the node into `memory`, whose record has a name but does not exist yet. Returns `None` if the node has to be read again.
+    /// The record may be given up.
+    pub(super) async fn read_first(
+        &self,
+        context: &Context,
+        session: &Arc<Session>,
+        memory: &mut Memory<M>,
+    ) -> Result<Option<FirstRead>> {
+        let Some(link) = session.linked_now() else { return Ok(None) };
+        let paths = [self.path.as_str(), self.directory()];
+        let paths = if Self::may_be_erased(&Node::Absent) { &paths[..] } else { &paths[..1] };
+        let known = context.shared::<KnownDirectories>();
+        let lacks_time = M::TIMED && context.server_time(session).is_none();
+        let (entries, is_stale) = if known.guess(self.directory()) {
+            (self.read_behind_record(context, &link, paths, lacks_time, memory).await, false)
+        } else {
+            // `learn_time` must not start from a stale read.
+            let is_stale = M::STARTS_STALE && !lacks_time && link.was_fenced_within(RECENT_FENCE);
+            (link.get_grouped(paths, !is_stale).await, is_stale)
+        };
+        let mut entries = entries.into_iter();
+        let node = entries.next().map_or(Err(Fault::Unknown), |entry| self.node(entry));
+        let is_ours = matches!(&node, Ok(Ok(Node::Present { state, .. })) if !M::is_foreign(state));
+        match &node {
+            Ok(Ok(node)) if is_ours && !node.may_be_container() => known.note_found(self.directory()),
+            Ok(Ok(Node::Absent)) => {}
+            _ => known.forget(self.directory()),
+        }
+        let record = memory.dedupe_version().and(memory.dedupe_path());
+        if let Some(record) = record.clone().filter(|_| !is_ours) {
+            self.give_up_dedupe(context, memory);
+            // If this fails, the record is deleted later, with the others that were given up.
+            if link.delete_grouped(record.clone()).await.is_ok() {
+                context.shared::<Records>().forget(&record);
+            }
+        }
+        match (node, record) {
+            (Ok(Ok(node)), Some(record)) if is_ours => {
+                memory.learn(node);
+                Self::clean_up_beside(context, session, record, memory).await;
+            }
+            (Ok(Ok(node)), _) => memory.node = Some(node),
+            // Without a record the caller reads again. With one that was given up, it would start over and could create another.
+            (Ok(Err(bad_data)), Some(_)) => return Err(bad_data),
+            (Err(refused @ Fault::Refused(_)), Some(_)) => return Err(self.read_error(refused)),
+            (Err(Fault::Unknown), _) if memory.dedupe.is_none() => {
+                session.wait_reconnect(&link).await;
+                return Ok(None);
+            }
+            _ => return Ok(None),
+        }
+        let deletions = entries.next().and_then(Result::ok).map(Deletions::of);
+        Ok(Some(FirstRead { is_stale, deletions }))
+    }
+
+    /// Does step 2. Returns no entries if the create does not prove that they are current.
+    async fn read_behind_record(
+        &self,
+        context: &Context,
+        link: &Connection,
+        paths: &[&str],
+        learns_time: bool,
+        memory: &mut Memory<M>,
+    ) -> Entries {
+        let Some(record) = memory.dedupe_path() else { return Entries::new() };
+        memory.number += 1;
+        let content = context.shared::<Records>().content(memory.number);
+        let (writes, sent) = (Self::dedupe_creation(&record, &content, learns_time), BootInstant::now());
+        let (written, entries) = join(link.multi(&writes), link.get_all(paths)).await;
+        match written.map_err(|failure| failure.fault) {
+            Ok(written) => {
+                memory.note_written(&written);
+                context.clock().note(link, &written, sent);
+            }
+            Err(Fault::Refused(Refusal::NoNode)) => {}
+            Err(Fault::Unknown) => {
+                // The create may still come, also below another node at this path.
+                self.give_up_dedupe(context, memory);
+                return Entries::new();
+            }
+            Err(Fault::Refused(_) | Fault::Gone) => return Entries::new(),
+        }
+        entries.unwrap_or_else(|fault| vec![Err(fault)])
+    }
+}
