@@ -64,6 +64,8 @@ checks! {
     // locks.rs
     LeaderHoldsTheLock, ResignEndsTheLead, RevocationIsStored, GrantHasTheStoredPermits, RefusedPermitsDiffer,
     ReleaseDeletesTheNode, DeletionIsNoticed,
+    // many_keys.rs
+    ForeignNodeIsRefused, ForeignNodeElsewhereGetsNoChild, ForeignNodeKeepsNoChild,
     // miss_guard.rs
     SharedValueIsCurrent, OneLoadAtATime, AbsenceFollowsAMiss, KeyIsAbsentAtItsThreshold,
     // nested.rs

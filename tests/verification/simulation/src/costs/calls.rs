@@ -60,6 +60,9 @@ fn locks() {
 fn counters_and_limits() {
     row!("counter.add", |client, _| => client.counter("/app/hits").add(1).await);
     row!("counter.add, new path", |client, n| => client.counter(format!("/app/{n}")).add(1).await);
+    row!("counter.add, another client's counter", |client, n| after {
+        use_elsewhere(|other, path| other.counter(path).add(1)).await?;
+    } => client.counter(key(n)).add(1).await);
     row!("counter.get", |client, _| after {
         client.counter("/app/hits").add(1).await?;
     } => client.counter("/app/hits").get().await);
@@ -74,6 +77,9 @@ fn counters_and_limits() {
     row!("window.add, new path", |client, n| => client.window_counter(format!("/app/{n}"), HOUR, 10).add(1).await);
     row!("limiter.check", |client, _| => client.rate_limiter("/app/limit", 20, HOUR).check(1).await);
     row!("limiter.check, new path", |client, n| => client.rate_limiter(format!("/app/{n}"), 20, HOUR).check(1).await);
+    row!("limiter.check, another client's limiter", |client, n| after {
+        use_elsewhere(|other, path| other.rate_limiter(path, 20, HOUR).check(1)).await?;
+    } => client.rate_limiter(key(n), 20, HOUR).check(1).await);
     row!("miss guard: load a new key", |client, n| => {
         let lookup = client.miss_guard("/app/misses").begin(n.to_string()).await?;
         let Lookup::Load(turn) = lookup else { panic!("the key has never missed") };
@@ -166,6 +172,13 @@ async fn cycle(acquire: impl IntoFuture<Output = Result<Guard>>) -> Result<()> {
 
 fn key(number: usize) -> String {
     format!("/app/{number:03}")
+}
+
+/// Has another client make a call for each key, and close.
+async fn use_elsewhere<T: Send + 'static>(call: fn(&Client, String) -> Op<T>) -> Result<()> {
+    let other = connect().await?;
+    try_join_all((0..CALLS).map(|number| call(&other, key(number)))).await?;
+    other.close().await
 }
 
 async fn store(client: &Client, values: usize, size: usize) -> Result<()> {

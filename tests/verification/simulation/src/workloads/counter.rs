@@ -20,6 +20,8 @@ use crate::caller::{Caller, Patience};
 use crate::random::{chance, one_of, up_to};
 use crate::stored::Period;
 
+pub const DIRECTORY: &str = "/counters";
+
 /// The number of changes without an answer from which on a counter gets no more calls.
 const MAX_OPEN: usize = 8;
 
@@ -71,6 +73,13 @@ impl Counters {
         Counters { width: 6, calls_per_counter: one_of(&[1, 4, 20]), ..Counters::new() }
     }
 
+    /// Returns counters side by side, so many that a host often has no record at the one that it changes.
+    pub fn per_user() -> Counters {
+        let width = one_of(&[10, 50, 200]);
+        let histories = Mutex::new(vec![Vec::new(); width]);
+        Counters { width, depth: 1, histories, calls_per_counter: one_of(&[10, 40]), ..Counters::new() }
+    }
+
     fn decode(&self, data: &[u8]) -> i64 {
         let value = match self.format {
             _ if data.is_empty() => Some(self.default),
@@ -82,7 +91,7 @@ impl Counters {
     }
 
     fn path(&self, number: usize) -> String {
-        format!("/counters/{}{}", number / self.depth, "/below".repeat(number % self.depth))
+        format!("{DIRECTORY}/{}{}", number / self.depth, "/below".repeat(number % self.depth))
     }
 
     fn counter(&self, caller: &Caller, number: usize) -> Counter {

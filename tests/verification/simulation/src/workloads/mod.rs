@@ -13,6 +13,7 @@ mod job_outcomes;
 mod limits;
 mod linearizability;
 mod locks;
+mod many_keys;
 mod miss_guard;
 pub mod nested;
 mod once;
@@ -88,6 +89,7 @@ const ALL: &[Choice] = &[
     (nested::NAME, |_| Arc::new(nested::Nested::default())),
     ("counter", |_| Arc::new(counter::Counters::new())),
     ("damaged-counter", |_| Arc::new(counter::Counters::damaged())),
+    ("many-keys", |_| Arc::new(many_keys::ManyKeys::new())),
     ("unique-numbers", |_| Arc::new(unique_numbers::UniqueNumbers::default())),
     ("striped-counter", |_| Arc::new(striped_counter::StripedCounters::new())),
     ("window-counter", |plan| Arc::new(window_counter::WindowCounters::new(plan))),
