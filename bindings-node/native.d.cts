@@ -11,8 +11,19 @@ export interface Failure {
   argument?: Argument
 }
 
-/** The promise of an outcome. It is never rejected, and can be cancelled by its number. */
-export type Pending<T> = Promise<Outcome<T>> & { readonly number: number }
+/** An outcome that is known at once, or its promise. That is never rejected, and can be cancelled by its number. */
+export type Pending<T> = (Outcome<T> & { readonly number?: never }) | (Promise<Outcome<T>> & { readonly number: number })
+
+/** Core's `Decision`, times in milliseconds. An array is much cheaper for the addon to make than an object. */
+export type DecisionValues = [
+  allowed: boolean,
+  limit: number,
+  remaining: number,
+  retryAfter: number,
+  resetAfter: number,
+  per: number,
+  degraded: boolean,
+]
 
 /** The state of a client's connection and session. */
 export type State = 'connected' | 'suspended' | 'expired' | 'closed'
@@ -317,9 +328,9 @@ export declare class RateLimiter {
   /** Core's `RateLimiter::try_acquire`. */
   tryAcquire(permits: number, timeout?: number | undefined | null): Pending<boolean>
   /** Core's `RateLimiter::check`. */
-  check(permits: number, timeout?: number | undefined | null): Pending<Decision>
+  check(permits: number, timeout?: number | undefined | null): Pending<DecisionValues>
   /** Core's `RateLimiter::peek`. */
-  peek(permits: number, timeout?: number | undefined | null): Pending<Decision>
+  peek(permits: number, timeout?: number | undefined | null): Pending<DecisionValues>
   /** Core's `RateLimiter::refund`. */
   refund(permits: number, timeout?: number | undefined | null): Pending<void>
   /** Core's `RateLimiter::update`. */
@@ -585,26 +596,11 @@ export interface CounterOptions {
   exactlyOnce: boolean
 }
 
-/** Core's `Decision`, times in milliseconds. */
-export interface Decision {
-  /** Core's `Decision::allowed`. */
-  allowed: boolean
-  /** Core's `Decision::limit`. */
-  limit: number
-  /** Core's `Decision::remaining`. */
-  remaining: number
-  /** Core's `Decision::retry_after`. */
-  retryAfter: number
-  /** Core's `Decision::reset_after`. */
-  resetAfter: number
-  /** Core's `Decision::per`. */
-  per: number
-  /** Core's `Decision::degraded`. */
-  degraded: boolean
-}
-
 /** Core's `defaults::all`, for a test: function, option, and the value as JSON. */
 export declare function defaults(): Array<[string, string, string]>
+
+/** Notes that the event loop has had its turn, so that another time slice can begin. */
+export declare function endSlice(): void
 
 /** One row of the core's error table. */
 export interface ErrorRow {
@@ -767,8 +763,11 @@ export interface OnceOptions {
 /** Passes every line of the log to a listener, as its level, a space and the line. */
 export declare function onLog(listener: number): Outcome<void>
 
-/** Makes the queue of this environment, before anything else is called. `deliver` gets the events. */
-export declare function openQueue(deliver: (events: Event[]) => void): void
+/**
+ * Makes the queue of this environment, before anything else is called. `deliver` gets the events. `onSlice` is called when a time slice
+ * begins, and must have the event loop call `endSlice`.
+ */
+export declare function openQueue(deliver: (events: Event[]) => void, onSlice: () => void): void
 
 /** Core's `Turn`, if it is not the caller's turn. */
 export interface OtherRun {

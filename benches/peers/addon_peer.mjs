@@ -9,7 +9,10 @@ function unwrap(outcome) {
   throw new Error(outcome.message)
 }
 
-native.openQueue(() => {})
+native.openQueue(
+  () => {},
+  () => setImmediate(native.endSlice),
+)
 const options = { sessionTimeout: 10_000, connectTimeout: 10_000, auth: [], acl: 'open', wait: true }
 const client = unwrap(await unwrap(native.connect(process.argv[2], options)))
 

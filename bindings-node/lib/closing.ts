@@ -2,6 +2,7 @@
 
 import * as timers from 'node:timers/promises'
 
+import type { Pending } from '../native.cjs'
 import { onAbort } from './abort.js'
 import { AcquireTimeoutError, ClosedError } from './error.js'
 import { enclosingFunctions } from './function_scope.js'
@@ -19,7 +20,7 @@ const closes = new Set<Promise<unknown>>()
  *
  * @internal
  */
-export function trackClose(pending: PromiseLike<unknown>): void {
+export function trackClose(pending: Pending<void>): void {
   const handled: Promise<unknown> = Promise.allSettled([pending])
     .then(() => setImmediate())
     .then(() => closes.delete(handled))

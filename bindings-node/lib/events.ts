@@ -1,9 +1,14 @@
 // Events of the core: losses, requests to release, states and lines of the log. The addon names each listener by a number.
 
+import * as timers from 'node:timers'
+
 import type { Event, Outcome, Subscription } from '../native.cjs'
 import native from '../native.cjs'
 import { defer } from './defer.js'
 import { unwrap } from './op.js'
+
+// Read now, before a test can fake it.
+const { setImmediate } = timers
 
 /** Gets the text of an event, and the leader if it is one of an election. */
 type Listener = (text: string, leader: Event['leader']) => void
@@ -16,12 +21,13 @@ interface Registry {
 function openRegistry(): Registry {
   const listeners = new Map<number, Listener>()
   // One function for all events, because each function that other threads can call makes every wake-up of the event loop slower.
-  native.openQueue((events) => {
+  const deliver = (events: Event[]): void => {
     for (const { listener, text, leader } of events) {
       if (text === undefined) listeners.delete(listener)
       else listeners.get(listener)?.(text, leader)
     }
-  })
+  }
+  native.openQueue(deliver, () => void setImmediate(native.endSlice))
   return { listeners, latest: 0 }
 }
 

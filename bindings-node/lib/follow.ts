@@ -1,8 +1,7 @@
 // Native watches as async iterators.
 
 import type { Pending } from '../native.cjs'
-import native from '../native.cjs'
-import { settle } from './op.js'
+import { cancel, settle } from './op.js'
 
 /** A watch of the native addon. */
 interface Watch<T> {
@@ -37,7 +36,7 @@ export function follow<N, T>(
   const leave = values.return.bind(values)
   values.return = (value) => {
     isLeft = true
-    if (waiting !== undefined) native.cancel(waiting.number)
+    if (waiting !== undefined) cancel(waiting)
     return leave(value)
   }
   return values

@@ -26,13 +26,13 @@ export function call<T>(options: CheckedCallOptions, start: (timeout: number | u
 export async function settle<T>(
   start: () => Pending<T>,
   limits: Limits & { isCancellable?: false },
-  undo?: (value: T) => Promise<unknown>,
+  undo?: (value: T) => unknown,
 ): Promise<T> {
   const signal = limits.isCancellable === false ? undefined : limits.signal
   signal?.throwIfAborted()
   const beganDuringClose = isClosing()
   const pending = start()
-  const unsubscribe = signal && onAbort(signal, () => native.cancel(pending.number))
+  const unsubscribe = signal && onAbort(signal, () => cancel(pending))
   const outcome = await pending
   unsubscribe?.()
   if (signal?.aborted) {
@@ -62,6 +62,15 @@ export async function settleOrLeave<T>(pending: Pending<T>, signal: AbortSignal 
   if (!outcome) throw signal?.reason
   if ('value' in outcome) return outcome.value
   throw toError(outcome, settleOrLeave)
+}
+
+/**
+ * Cancels a native call, unless it is done.
+ *
+ * @internal
+ */
+export function cancel(pending: Pending<unknown>): void {
+  if (pending.number !== undefined) native.cancel(pending.number)
 }
 
 /**

@@ -1,6 +1,6 @@
 // A rate limiter: a number of permits in any interval of a given length, shared by all clients.
 
-import type { RateLimiter as NativeRateLimiter } from '../native.cjs'
+import type { DecisionValues, RateLimiter as NativeRateLimiter } from '../native.cjs'
 import * as check from './arguments.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions, type PermitOptions, permitOptions } from './options.js'
@@ -66,7 +66,8 @@ export interface Decision {
   headers(): Record<string, string>
 }
 
-function withHeaders(decision: Omit<Decision, 'headers'>): Decision {
+function toDecision([allowed, limit, remaining, retryAfter, resetAfter, per, degraded]: DecisionValues): Decision {
+  const decision = { allowed, limit, remaining, retryAfter, resetAfter, per, degraded }
   const seconds = (milliseconds: number): string => String(Math.ceil(milliseconds / 1_000))
   const headers: Decision['headers'] = () => ({
     ...(!decision.degraded && {
@@ -162,13 +163,13 @@ export class RateLimiter {
    */
   async check(options?: PermitOptions): Promise<Decision> {
     const { permits, ...rest } = permitOptions(options)
-    return withHeaders(await call(rest, (timeout) => this.#native.check(permits, timeout)))
+    return toDecision(await call(rest, (timeout) => this.#native.check(permits, timeout)))
   }
 
   /** Returns what {@link RateLimiter.check} would, and uses nothing. */
   async peek(options?: PermitOptions): Promise<Decision> {
     const { permits, ...rest } = permitOptions(options)
-    return withHeaders(await call(rest, (timeout) => this.#native.peek(permits, timeout)))
+    return toDecision(await call(rest, (timeout) => this.#native.peek(permits, timeout)))
   }
 
   /**

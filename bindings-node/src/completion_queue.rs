@@ -9,6 +9,8 @@
 //!    function that TypeScript gave to [`open_queue`], which knows the listeners by their numbers.
 //! 4. The queue ends with its environment, for example when a worker is terminated. Pending operations are cancelled, and
 //!    outcomes that were not delivered are dropped, so that a lock among them is released.
+//! 5. An outcome that is known when its operation starts skips the queue, unless something waits there. A loop of such calls would await
+//!    only microtasks. So after a [time slice](TIME_SLICE) they use the queue again, until the event loop has had its turn.
 //!
 //! All operations and events share one waker. Node polls every waker on each wake-up, so a waker for each held lock would make
 //! every call ten times as expensive while 10,000 locks are held.
@@ -18,14 +20,18 @@ use std::collections::HashMap;
 use std::ptr;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
-use napi::bindgen_prelude::{Env, FromNapiValue, Function, Object};
+use napi::bindgen_prelude::{Env, FromNapiValue, Function, FunctionRef, Object};
 use napi::threadsafe_function::{ThreadsafeCallContext, ThreadsafeFunction, ThreadsafeFunctionCallMode};
 use napi::{JsError, Status, sys};
 use napi_derive::napi;
-use zkcoord::{Canceller, TimeUnit};
+use zkcoord::{Canceller, Op, Outcome, TimeUnit};
 
 use crate::event::Event;
+
+/// The time for which outcomes may skip the queue while timers and I/O wait.
+const TIME_SLICE: Duration = Duration::from_millis(1);
 
 /// Wakes the event loop, from any thread, and passes the events on to TypeScript. Keeps the event loop alive only while it is
 /// referenced (`napi_ref_...`).
@@ -39,6 +45,9 @@ pub(crate) struct CompletionQueue {
     waker: Arc<Waker>,
     pending: RefCell<HashMap<u32, PendingPromise>>,
     next_number: Cell<u32>,
+    /// `None` if no outcome has skipped the queue since the event loop's last turn.
+    slice_end: Cell<Option<Instant>>,
+    on_slice: FunctionRef<(), ()>,
 }
 
 struct PendingPromise {
@@ -93,17 +102,30 @@ impl Outbox {
     }
 }
 
-/// Makes the queue of this environment, before anything else is called. `deliver` gets the events.
-#[napi(ts_args_type = "deliver: (events: Event[]) => void")]
-pub fn open_queue(env: &Env, deliver: Function<'_, Vec<Event>, ()>) -> napi::Result<()> {
+/// Makes the queue of this environment, before anything else is called. `deliver` gets the events. `onSlice` is called when a time slice
+/// begins, and must have the event loop call `endSlice`.
+#[napi(ts_args_type = "deliver: (events: Event[]) => void, onSlice: () => void")]
+pub fn open_queue(
+    env: &Env,
+    deliver: Function<'_, Vec<Event>, ()>,
+    on_slice: FunctionRef<(), ()>,
+) -> napi::Result<()> {
     TimeUnit::Milliseconds.use_in_messages();
     let settle = |context: ThreadsafeCallContext<()>| CompletionQueue::of(&context.env)?.settle(&context.env);
     let waker = deliver.build_threadsafe_function::<()>().callee_handled::<false>().weak::<true>();
     let waker = Arc::new(waker.build_callback(settle)?);
     let outbox = Arc::new(Outbox::default());
     outbox.lock().waker = Some(waker.clone());
-    let queue = CompletionQueue { outbox, waker, pending: RefCell::default(), next_number: Cell::new(0) };
+    let (pending, next_number, slice_end) = Default::default();
+    let queue = CompletionQueue { outbox, waker, pending, next_number, slice_end, on_slice };
     env.set_instance_data(Rc::new(queue), (), |ending| ending.value.end())
+}
+
+/// Notes that the event loop has had its turn, so that another time slice can begin.
+#[napi]
+pub fn end_slice(env: &Env) -> napi::Result<()> {
+    CompletionQueue::of(env)?.slice_end.set(None);
+    Ok(())
 }
 
 impl CompletionQueue {
@@ -111,6 +133,24 @@ impl CompletionQueue {
     pub(crate) fn of(env: &Env) -> napi::Result<Rc<CompletionQueue>> {
         let queue = env.get_instance_data::<Rc<CompletionQueue>>()?;
         queue.cloned().ok_or_else(|| napi::Error::from_reason("openQueue was not called"))
+    }
+
+    /// Starts an operation and returns its outcome, if that is known at once and may skip the queue (step 5).
+    pub(crate) fn skip<T: Send + 'static>(
+        &self,
+        env: &Env,
+        op: &mut Op<T>,
+    ) -> napi::Result<Option<Outcome<T>>> {
+        let is_over = self.slice_end.get().is_some_and(|end| end <= Instant::now());
+        if is_over || !self.outbox.lock().deliveries.is_empty() {
+            return Ok(None);
+        }
+        let outcome = op.known_outcome();
+        if outcome.is_some() && self.slice_end.get().is_none() {
+            self.slice_end.set(Some(Instant::now() + TIME_SLICE));
+            self.on_slice.borrow_back(env)?.call(())?;
+        }
+        Ok(outcome)
     }
 
     /// Makes a promise, and the number under which to put its outcome.

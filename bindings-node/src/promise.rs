@@ -11,8 +11,8 @@ use zkcoord::Op;
 use crate::completion_queue::{CompletionQueue, Delivery};
 use crate::error::Outcome;
 
-/// An operation that starts when it is returned to JavaScript, where it is a promise of its outcome: `Pending<T>` in
-/// TypeScript.
+/// An operation that starts when it is returned to JavaScript, where it is its outcome if that is known at once, and
+/// otherwise a promise of it: `Pending<T>` in TypeScript.
 ///
 /// The promise is never rejected, and it keeps the event loop alive until it is settled. It carries the number by which
 /// to [`cancel`] it. The operation is also cancelled if its environment ends first, because a worker is terminated.
@@ -48,7 +48,7 @@ impl ToNapiValue for Pending {
 
 fn start<T, J>(
     env: &Env,
-    op: Op<T>,
+    mut op: Op<T>,
     into_js: impl FnOnce(T) -> J + Send + 'static,
 ) -> napi::Result<sys::napi_value>
 where
@@ -56,13 +56,18 @@ where
     J: ToNapiValue + 'static,
 {
     let queue = CompletionQueue::of(env)?;
+    let into_value = move |env, outcome: zkcoord::Result<T>| {
+        // SAFETY: this function and the completion queue call it on the thread of the environment that they pass.
+        unsafe { Outcome::to_napi_value(env, Outcome(outcome.map(into_js))) }
+    };
+    if let Some(outcome) = queue.skip(env, &mut op)? {
+        return into_value(env.raw(), outcome.take());
+    }
     let (number, mut promise) = queue.open(env)?;
     promise.set("number", number)?;
     let outbox = queue.outbox();
     let canceller = op.on_done(move |outcome| {
-        // SAFETY: the completion queue calls this on the thread of the environment that it passes.
-        let convert = move |env| unsafe { Outcome::to_napi_value(env, Outcome(outcome.map(into_js))) };
-        outbox.put(Delivery::Outcome(number, Box::new(convert)));
+        outbox.put(Delivery::Outcome(number, Box::new(move |env| into_value(env, outcome))));
     });
     queue.set_canceller(number, canceller);
     Ok(promise.raw())

@@ -5,37 +5,17 @@ use napi_derive::napi;
 use crate::promise::{Pending, milliseconds};
 use crate::stats::{WaitStats, in_milliseconds};
 
-/// Core's `Decision`, times in milliseconds.
-#[napi(object, object_from_js = false)]
-pub struct Decision {
-    /// Core's `Decision::allowed`.
-    pub allowed: bool,
-    /// Core's `Decision::limit`.
-    pub limit: f64,
-    /// Core's `Decision::remaining`.
-    pub remaining: f64,
-    /// Core's `Decision::retry_after`.
-    pub retry_after: f64,
-    /// Core's `Decision::reset_after`.
-    pub reset_after: f64,
-    /// Core's `Decision::per`.
-    pub per: f64,
-    /// Core's `Decision::degraded`.
-    pub degraded: bool,
-}
-
-impl From<zkcoord::Decision> for Decision {
-    fn from(decision: zkcoord::Decision) -> Decision {
-        Decision {
-            allowed: decision.allowed,
-            limit: decision.limit as f64,
-            remaining: decision.remaining as f64,
-            retry_after: in_milliseconds(decision.retry_after),
-            reset_after: in_milliseconds(decision.reset_after),
-            per: in_milliseconds(decision.per),
-            degraded: decision.degraded,
-        }
-    }
+/// Returns the `DecisionValues` of native.header.txt.
+fn decision_values(decision: zkcoord::Decision) -> (bool, f64, f64, f64, f64, f64, bool) {
+    (
+        decision.allowed,
+        decision.limit as f64,
+        decision.remaining as f64,
+        in_milliseconds(decision.retry_after),
+        in_milliseconds(decision.reset_after),
+        in_milliseconds(decision.per),
+        decision.degraded,
+    )
 }
 
 /// A limit of permits in any interval of a given length.
@@ -57,15 +37,15 @@ impl RateLimiter {
     }
 
     /// Core's `RateLimiter::check`.
-    #[napi(catch_unwind, ts_return_type = "Pending<Decision>")]
+    #[napi(catch_unwind, ts_return_type = "Pending<DecisionValues>")]
     pub fn check(&self, permits: u32, timeout: Option<f64>) -> Pending {
-        Pending::new(self.0.check(u64::from(permits)), timeout, Decision::from)
+        Pending::new(self.0.check(u64::from(permits)), timeout, decision_values)
     }
 
     /// Core's `RateLimiter::peek`.
-    #[napi(catch_unwind, ts_return_type = "Pending<Decision>")]
+    #[napi(catch_unwind, ts_return_type = "Pending<DecisionValues>")]
     pub fn peek(&self, permits: u32, timeout: Option<f64>) -> Pending {
-        Pending::new(self.0.peek(u64::from(permits)), timeout, Decision::from)
+        Pending::new(self.0.peek(u64::from(permits)), timeout, decision_values)
     }
 
     /// Core's `RateLimiter::refund`.

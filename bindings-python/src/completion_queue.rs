@@ -7,12 +7,16 @@
 use std::collections::VecDeque;
 use std::io::{Read, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use pyo3::prelude::*;
 use zkcoord::{Error, ErrorCode};
 
 use crate::error::OrRaise;
 use crate::pipe::{Descriptor, PipeReader, PipeWriter, descriptor, pipe};
+
+/// The time for which results may skip the queue while the loop's other tasks and timers wait.
+const TIME_SLICE: Duration = Duration::from_millis(1);
 
 /// The numbers of operations that are done.
 #[pyclass(frozen)]
@@ -32,6 +36,7 @@ struct State {
     done: VecDeque<u64>,
     /// True while there is a byte in the pipe. There are never two.
     is_signalled: bool,
+    slice_end: Option<Instant>,
 }
 
 impl CompletionQueue {
@@ -50,6 +55,10 @@ impl Shared {
     fn push(&self, number: u64) {
         let mut state = self.state();
         state.done.push_back(number);
+        self.signal(&mut state);
+    }
+
+    fn signal(&self, state: &mut State) {
         if !state.is_signalled {
             // Cannot block, because the pipe is empty, and cannot fail, because its reader is open.
             state.is_signalled = (&self.writer).write(&[0]).is_ok();
@@ -81,8 +90,20 @@ impl CompletionQueue {
         descriptor(&self.shared.reader)
     }
 
-    /// Adds a number that belongs to no operation, to wake the loop from another thread.
-    fn push(&self, number: u64) {
+    /// Returns whether a result that is known at once may skip the queue: nothing waits there, and the time slice is not over.
+    ///
+    /// A slice begins with a signal on the pipe. The next one can begin when the loop has read that, and so has had its turn.
+    fn may_skip(&self) -> bool {
+        let (mut state, now) = (self.shared.state(), Instant::now());
+        if !state.is_signalled && state.slice_end.is_none_or(|end| end <= now) {
+            state.slice_end = Some(now + TIME_SLICE);
+            self.shared.signal(&mut state);
+        }
+        state.done.is_empty() && state.slice_end.is_some_and(|end| now < end)
+    }
+
+    /// Adds a number, which wakes the loop. Any thread may call this.
+    pub(crate) fn push(&self, number: u64) {
         self.shared.push(number);
     }
 

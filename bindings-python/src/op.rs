@@ -32,10 +32,36 @@ pub(crate) struct Op {
 
 enum Stage {
     Pending(Box<dyn Pending>),
+    /// It was done when it began.
+    Known(Outcome),
     Started(Started),
     Cancelled,
     /// It is being waited for, its result was taken, or it was abandoned.
     Over,
+}
+
+impl Stage {
+    fn take_outcome(&mut self) -> Option<Outcome> {
+        match mem::replace(self, Stage::Over) {
+            Stage::Known(outcome) => Some(outcome),
+            other => {
+                *self = other;
+                if let Stage::Started(started) = self { started.outcome.try_recv().ok() } else { None }
+            }
+        }
+    }
+
+    /// Takes an operation that has no waiter yet, unless it is known to fail.
+    fn take_pending(&mut self, py: Python<'_>) -> PyResult<Box<dyn Pending>> {
+        match mem::replace(self, Stage::Over) {
+            Stage::Pending(pending) => pending.checked().or_raise(py),
+            Stage::Cancelled => Err(exception(py, &cancelled())),
+            taken => {
+                *self = taken;
+                Err(PyRuntimeError::new_err("this operation was already waited for or started"))
+            }
+        }
+    }
 }
 
 /// An operation that is in progress or done. Dropping it drops the outcome, even one that arrives at that moment, and then
@@ -64,6 +90,8 @@ trait Pending: Send {
     /// The operation itself, unless it is already known to fail.
     fn checked(self: Box<Self>) -> Result<Box<dyn Pending>>;
     fn wait_for(&mut self, slice: Duration) -> Option<Result<Value>>;
+    /// Begins the operation, and returns its stage.
+    fn begin(self: Box<Self>) -> Stage;
     fn on_outcome(self: Box<Self>, done: Box<dyn FnOnce(Outcome) + Send>) -> Canceller;
 }
 
@@ -88,12 +116,24 @@ where
         Some(outcome.map(|value| boxed((self.convert)(value))))
     }
 
+    fn begin(mut self: Box<Self>) -> Stage {
+        match self.op.known_outcome() {
+            Some(outcome) => Stage::Known(erased(outcome, self.convert)),
+            None => Stage::Pending(self),
+        }
+    }
+
     fn on_outcome(self: Box<Self>, done: Box<dyn FnOnce(Outcome) + Send>) -> Canceller {
         let convert = self.convert;
-        self.op.on_outcome(|outcome| {
-            done(Box::new(move || outcome.take().map(|value| boxed(convert(value)))));
-        })
+        self.op.on_outcome(|outcome| done(erased(outcome, convert)))
     }
+}
+
+fn erased<T: Send + 'static, P: for<'py> IntoPyObject<'py> + Send + 'static>(
+    outcome: zkcoord::Outcome<T>,
+    convert: impl Fn(T) -> P + Send + 'static,
+) -> Outcome {
+    Box::new(move || outcome.take().map(|value| boxed(convert(value))))
 }
 
 fn boxed<P: for<'py> IntoPyObject<'py> + Send + 'static>(value: P) -> Value {
@@ -191,19 +231,23 @@ impl Op {
         slf.get().block(py)
     }
 
+    /// Begins the operation, and returns whether it is done already, so that [`result`](Op::result) returns the outcome. Otherwise
+    /// [`start`](Op::start) must follow. An error that was known before is raised at once.
+    fn begin(&self, py: Python<'_>) -> PyResult<bool> {
+        let mut stage = self.stage();
+        *stage = stage.take_pending(py)?.begin();
+        Ok(matches!(*stage, Stage::Known(_)))
+    }
+
     /// Starts the operation. Once it is done, `queue` contains `number`, and [`result`](Op::result) returns the outcome. An
     /// error that is already known is raised at once.
     fn start(&self, py: Python<'_>, queue: &CompletionQueue, number: u64) -> PyResult<()> {
         let mut stage = self.stage();
-        let pending = match mem::replace(&mut *stage, Stage::Over) {
-            Stage::Pending(pending) => pending,
-            Stage::Cancelled => return Err(exception(py, &cancelled())),
-            taken => {
-                *stage = taken;
-                return Err(PyRuntimeError::new_err("this operation was already waited for or started"));
-            }
-        };
-        let pending = pending.checked().or_raise(py)?;
+        if matches!(*stage, Stage::Known(_)) {
+            queue.push(number);
+            return Ok(());
+        }
+        let pending = stage.take_pending(py)?;
         let (sender, outcome) = sync_channel(1);
         let notify = queue.notifier(number);
         let canceller = pending.on_outcome(Box::new(move |outcome| {
@@ -218,10 +262,7 @@ impl Op {
 
     /// Returns the result, once, or raises the error of the operation.
     fn result(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
-        let outcome = match &*self.stage() {
-            Stage::Started(started) => started.outcome.try_recv().ok(),
-            _ => None,
-        };
+        let outcome = self.stage().take_outcome();
         match outcome {
             Some(outcome) => self.deliver(py, outcome()),
             None => Err(PyRuntimeError::new_err("this operation has no result, or it was already taken")),
@@ -236,7 +277,7 @@ impl Op {
             Stage::Pending(_) => *stage = Stage::Cancelled,
             Stage::Started(started) => started.canceller.0.cancel(),
             Stage::Over if self.is_interruptible => self.is_cancelled.store(true, Ordering::Relaxed),
-            Stage::Cancelled | Stage::Over => {}
+            Stage::Known(_) | Stage::Cancelled | Stage::Over => {}
         }
     }
 

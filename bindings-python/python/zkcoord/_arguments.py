@@ -47,6 +47,8 @@ def optional(check: Callable[[str, object], _T], name: str, value: object) -> _T
 
 def seconds(key: str, value: object, expected: str = "a number of seconds") -> float:
     """Returns a number of seconds. A number too large for a float becomes infinity."""
+    if type(value) is float and value >= 0:
+        return value  # the check for numbers.Real below is slow
     given: object = value.total_seconds() if isinstance(value, timedelta) else value
     if isinstance(given, bool) or not isinstance(given, numbers.Real):
         raise _not_a_number(key, value, f"{expected}, or a timedelta")
@@ -85,6 +87,8 @@ def integer(name: str, value: object) -> int:
 
 def count(key: str, value: object, bits: int = 32) -> int:
     """Returns an unsigned integer of ``bits`` bits. Narrower limits are checked by the core."""
+    if type(value) is int and value >> bits == 0:
+        return value
     return integer_in(range(2**bits), key, value, f"must be from 0 to {2**bits - 1}")
 
 

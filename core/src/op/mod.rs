@@ -343,6 +343,20 @@ impl<T: Send + 'static> Op<T> {
         }
     }
 
+    /// Starts the operation, and returns its outcome if that is known without a wait. Otherwise the caller must drop the operation or pass
+    /// it a callback. Event loops use it to spare such an outcome the way through the runtime's thread.
+    #[doc(hidden)]
+    pub fn known_outcome(&mut self) -> Option<Outcome<T>> {
+        self.start(PollSite::Here);
+        if matches!(&self.stage, Stage::Running(work) if matches!(work.get(), Ok(Work::Recipe(_)))) {
+            return None;
+        }
+        match self.poll_outcome(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(outcome) => Some(outcome),
+            Poll::Pending => None,
+        }
+    }
+
     /// Starts the operation and calls `done` with its outcome: exactly once, never inside this call, on the thread
     /// that runs the runtime at that moment. That may be a thread of the caller which waits, with its thread-local values.
     /// `done` must not block there; [`callback::dispatch`] runs code that does.

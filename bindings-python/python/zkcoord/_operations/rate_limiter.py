@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 
 from zkcoord import _arguments, _zkcoord
+from zkcoord._operations.decision import decision_of
 from zkcoord._operations.recipe import RecipeWithStats
 from zkcoord.decision import Decision
 
@@ -20,11 +21,11 @@ class RateLimiterOperations(RecipeWithStats[_zkcoord.RateLimiter]):
 
     def _check(self, permits: int, timeout: float | timedelta | None) -> _zkcoord.Op[Decision]:
         checked = self._native.check(_arguments.count("permits", permits), _arguments.timeout(timeout))
-        return checked.then(lambda values: Decision(*values))
+        return checked.then(decision_of)
 
     def _peek(self, permits: int, timeout: float | timedelta | None) -> _zkcoord.Op[Decision]:
         seen = self._native.peek(_arguments.count("permits", permits), _arguments.timeout(timeout))
-        return seen.then(lambda values: Decision(*values))
+        return seen.then(decision_of)
 
     def _refund(self, permits: int, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         return self._native.refund(_arguments.count("permits", permits), _arguments.timeout(timeout))

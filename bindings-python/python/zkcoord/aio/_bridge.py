@@ -7,6 +7,8 @@
 3. The loop resolves the futures, and the task that awaits one takes the result from its operation.
 4. A result that no task takes is dropped, and a lock in it is released: if the task was cancelled at the moment of the
    grant, or if the loop was closed.
+5. A result that is known at once, such as a limiter's refusal, skips the queue, so the task is not suspended. It does
+   go through the queue if earlier results wait there, or if the loop has not had its turn for a millisecond.
 """
 
 from __future__ import annotations
@@ -40,16 +42,20 @@ async def result_of(operation: _zkcoord.Op[_T]) -> _T:
     Cancelling returns at once, and the operation is cleaned up in the background.
     """
     completions = _loop_completions()
-    done = asyncio.get_running_loop().create_future()
-    number = completions.start(operation, done)
+    is_known = operation.begin()
     try:
-        await done
+        if not (is_known and completions.may_skip_queue()):
+            done = asyncio.get_running_loop().create_future()
+            number = completions.start(operation, done)
+            try:
+                await done
+            finally:
+                completions.forget(number)
         return operation.result()
     except ClosedError:
         await asyncio.sleep(_zkcoord.closed_error_delay())
         raise
     finally:
-        completions.forget(number)
         operation.abandon()
 
 
@@ -108,6 +114,7 @@ class _Completions:
         self._native = _zkcoord.CompletionQueue()
         self._numbers = itertools.count()
         self._waiting: dict[int, asyncio.Future[None]] = {}
+        self.may_skip_queue: Callable[[], bool] = self._native.may_skip
 
     def start(self, operation: _zkcoord.Op[_T], done: asyncio.Future[None]) -> int:
         number = next(self._numbers)
@@ -122,6 +129,8 @@ class _Completions:
         try:
             loop.add_reader(self._native.fileno(), self._deliver)
         except NotImplementedError:
+            # The thread empties the queue even while the loop is busy, so nothing shows that the loop has had its turn.
+            self.may_skip_queue = lambda: False
             self._stay_until_closed(loop)
             weakref.finalize(self, self._native.push, _STOP).atexit = False
             arguments = (self._native, weakref.ref(loop))
