@@ -206,15 +206,23 @@ def peers(parts: list[Result], labels: tuple[str, ...]) -> str:
     return table(["workload", "zkcoord", *labels], lines)
 
 
-def fleet(part: Result) -> str:
-    """Returns a table of the round trips of a call, for returning, mixed and new keys."""
+def wait_and_writes(cost: Result | None) -> str:
+    """Returns the round trips of a call, with its quorum writes in parentheses."""
+    return "" if cost is None else f"{cost['round_trips']:.1f} ({cost['writes']:.1f})"
+
+
+def fleet(part: Result, hot: Result) -> str:
+    """Returns a table of the cost of a call for each kind of key, and on a hot counter."""
     labels = ("zkcoord", "Curator", "kazoo")
     lines = []
     for workload in part["workloads"]:
         rows = by_label(workload)
-        for index, keys in enumerate(("returning", "mixed", "new")):
-            means = (f"{rows[label]['round_trips'][index]:.1f}" if label in rows else "" for label in labels)
-            lines.append([workload["title"], keys, *means])
+        for keys in ("shared", "returning", "mixed", "new"):
+            costs = (wait_and_writes(rows.get(label, {}).get(keys)) for label in labels)
+            lines.append([workload["title"], keys, *costs])
+    for workload in hot["workloads"]:
+        rows = by_label(workload)
+        lines.append(["add", f"hot, {workload['title']}", *(wait_and_writes(rows[it]) for it in labels)])
     return table(["call", "keys", *labels], lines)
 
 
@@ -287,7 +295,7 @@ def page(text: str, parts: dict[str, Result]) -> str:
         "commits": commits(parts),
         "peers": peers([parts["locks"], parts["counters"]], PEERS),
         "paths": peers([parts["paths"]], ("Curator", "kazoo", "Redis, limits", "limit, record", "limit")),
-        "fleet": fleet(parts["fleet"]),
+        "fleet": fleet(parts["fleet"], parts["hot"]),
         "setups": setups(parts),
         "languages": relative(parts["languages"]),
         "others": relative(parts["others"]),

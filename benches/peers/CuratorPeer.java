@@ -2,6 +2,7 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
@@ -50,7 +51,12 @@ public final class CuratorPeer {
             if (words[1].startsWith("one-")) {
                 return callOnce(words[1].substring(4), words[4]);
             }
-            return run(words[1], Integer.parseInt(words[2]), Double.parseDouble(words[3]), words[4]);
+            int crew = Integer.parseInt(words[2]);
+            double seconds = Double.parseDouble(words[3]);
+            if (words[1].equals("random-add")) {
+                return addAtRandom(crew, seconds, words[4]);
+            }
+            return run(words[1], crew, seconds, words[4]);
         } catch (Exception error) {
             return "failed: " + error.toString().replace('\n', ' ');
         }
@@ -72,6 +78,23 @@ public final class CuratorPeer {
         long took = System.nanoTime() - start;
         release.close();
         return score(List.of(new long[] {took}), took / 1e9);
+    }
+
+    /** Has each thread add once, at a random moment. The score's seconds are the sum of their waits. */
+    private String addAtRandom(int crew, double seconds, String path) throws Exception {
+        Callable<long[]> member = () -> {
+            Thread.sleep((long) (Math.random() * seconds * 1e3));
+            long start = System.nanoTime();
+            operation("add", path, 0).call();
+            return new long[] {System.nanoTime() - start};
+        };
+        ExecutorService threads = Executors.newFixedThreadPool(crew);
+        List<long[]> laps = new ArrayList<>();
+        for (Future<long[]> done : threads.invokeAll(Collections.nCopies(crew, member))) {
+            laps.add(done.get());
+        }
+        threads.shutdown();
+        return score(laps, laps.stream().mapToLong(lap -> lap[0]).sum() / 1e9);
     }
 
     private String run(String verb, int crew, double seconds, String path) throws Exception {

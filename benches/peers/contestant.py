@@ -5,6 +5,7 @@ See benches/README.md.
 
 import os
 import queue
+import random
 import sys
 import threading
 import time
@@ -47,6 +48,8 @@ def run(operation_of: OperationOf, verb: str, path: str, crew: int, seconds: flo
         if callable(release):
             release()
         return score([[took]], took)
+    if verb == "random-add":
+        return at_random([operation_of("add", path, number) for number in range(crew)], seconds)
     if crew == 1:
         operation = operation_of(verb, path, 0)
         start = time.perf_counter()
@@ -65,6 +68,20 @@ def run(operation_of: OperationOf, verb: str, path: str, crew: int, seconds: flo
         start = time.perf_counter()
         done = [member.result() for member in members]
         return score(done, time.perf_counter() - start)
+
+
+def at_random(operations: list[Operation], seconds: float) -> str:
+    """Calls each operation once, at a random moment. The answer's seconds are the sum of their waits."""
+
+    def member(operation: Operation) -> float:
+        time.sleep(random.uniform(0, seconds))
+        start = time.perf_counter()
+        operation()
+        return time.perf_counter() - start
+
+    with ThreadPoolExecutor(len(operations)) as threads:
+        waits = list(threads.map(member, operations))
+    return score([[wait] for wait in waits], sum(waits))
 
 
 def laps(operation: Operation, seconds: float) -> list[float]:

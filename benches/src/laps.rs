@@ -51,6 +51,20 @@ pub(crate) fn threads(job: &Job, member: impl Fn(usize, Laps) -> Result<Laps> + 
     Ok(score(laps?, start.elapsed()))
 }
 
+/// Has each member of the crew make one call, at a random moment of the job. The score's seconds are the sum of their waits.
+pub(crate) fn at_random(job: &Job, call: impl Fn() -> Result<()> + Sync) -> Result<Score> {
+    let waits = std::sync::Mutex::new(Duration::ZERO);
+    let score = threads(job, |_, mut laps| {
+        std::thread::sleep(job.time.mul_f64(fastrand::f64()));
+        let start = Instant::now();
+        call()?;
+        laps.end(start);
+        *waits.lock().map_err(|_| "a thread panicked")? += start.elapsed();
+        Ok(laps)
+    })?;
+    Ok(Score { seconds: waits.into_inner()?.as_secs_f64(), ..score })
+}
+
 /// Runs each member of the crew as a task of the current runtime.
 pub(crate) async fn tasks<F>(job: &Job, crew: usize, member: impl Fn(usize, Laps) -> F) -> Result<Score>
 where

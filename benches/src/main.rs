@@ -4,7 +4,7 @@
 //! - `part.rs`, `delay.rs`: the parts of the published results, their servers, and the network before these
 //! - `race.rs`, `program.rs`, `usage.rs`: the contestants' processes, the slices, and what these use
 //! - `report.rs`, `median.rs`: medians, ratios, the table and the files
-//! - `fleet.rs`: the round trips of a web service
+//! - `fleet.rs`, `hot.rs`: the round trips and quorum writes of a web service
 //! - `counts.rs`, `memory.rs`, `permits.rs`: the parts that do not measure time
 //! - `contestant/`: the contestants written in Rust, each in its own process; the others are in `peers/`
 //! - `job.rs`, `laps.rs`: the jobs of a contestant and its scores
@@ -14,6 +14,7 @@ mod counts;
 mod delay;
 mod fleet;
 mod goal;
+mod hot;
 mod job;
 mod laps;
 mod median;

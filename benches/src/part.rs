@@ -5,7 +5,7 @@ use std::time::Duration;
 use zkcoord_testkit::ZooKeeper;
 
 use crate::workload::{WORKLOADS, Workload};
-use crate::{Result, counts, delay, fleet, memory, permits, race};
+use crate::{Result, counts, delay, fleet, hot, memory, permits, race};
 
 /// Some workloads, and the servers that they run on.
 #[derive(Debug)]
@@ -22,6 +22,8 @@ enum Measures {
     Speed(Servers, &'static [&'static str]),
     /// The round trips of single calls by several processes.
     Fleet,
+    /// The waits of several processes that add to one counter.
+    Hot,
     /// The instructions and allocations of an operation.
     Counts,
     /// The memory of a client and of what it is used for.
@@ -51,7 +53,7 @@ const fn far(microseconds: u64) -> Servers {
 const NO_FSYNC: Servers = Servers { force_sync: false, ..NEAR };
 
 /// A server so far away that the time of a call counts its round trips.
-pub(crate) const FLEET: Servers = Servers { force_sync: false, ..far(20_000) };
+pub(crate) const FLEET: Servers = far(20_000);
 
 const FAR: &[&str] = &["far"];
 const SOME: &[&str] = &["lock-1", "lock-8", "lock-4x4", "locks-1000", "add-1", "add-16"];
@@ -72,6 +74,7 @@ pub(crate) const PARTS: &[Part] = &[
     // `.ci/bench.sh` names its jars.
     speed("newest", "ZooKeeper 3.9.4", NEAR, &["lock-8", "lock-4x4", "locks", "readers"]),
     Part { name: "fleet", title: "A web service", measures: Measures::Fleet },
+    Part { name: "hot", title: "A hot counter", measures: Measures::Hot },
     Part { name: "counts", title: "Instructions and allocations", measures: Measures::Counts },
     Part { name: "memory", title: "Memory", measures: Measures::Memory },
     Part { name: "permits", title: "Permits over time", measures: Measures::Permits },
@@ -92,6 +95,7 @@ impl Part {
         match self.measures {
             Measures::Speed(servers, names) => run_speed(self.title, servers, names),
             Measures::Fleet => fleet::run(self.title),
+            Measures::Hot => hot::run(self.title),
             Measures::Counts => counts::run(self.title),
             Measures::Memory => memory::run(self.title),
             Measures::Permits => permits::run(self.title),

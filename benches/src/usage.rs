@@ -45,12 +45,22 @@ impl Usage {
 }
 
 fn requests(address: &str) -> Result<u64> {
+    Ok(statistic(address, "Received: ")?.parse()?)
+}
+
+/// Returns the number of transactions that the server has logged and committed, which includes refused writes.
+pub(crate) fn quorum_writes(address: &str) -> Result<u64> {
+    Ok(u64::from_str_radix(&statistic(address, "Zxid: 0x")?, 16)?)
+}
+
+/// Returns the rest of the line that begins with `prefix` in the server's statistics.
+fn statistic(address: &str, prefix: &str) -> Result<String> {
     let mut connection = TcpStream::connect(address)?;
     connection.write_all(b"srvr")?;
     let mut answer = String::new();
     connection.read_to_string(&mut answer)?;
-    let received = answer.lines().find_map(|line| line.strip_prefix("Received: "));
-    Ok(received.ok_or("the server does not count its requests")?.parse()?)
+    let value = answer.lines().find_map(|line| line.strip_prefix(prefix));
+    Ok(value.ok_or_else(|| format!("the server's statistics have no line {prefix:?}"))?.into())
 }
 
 /// Returns the time of all threads that the process has had, in user mode and in the kernel.

@@ -100,6 +100,7 @@ impl Contestant for Ours {
             "lock-handoff" => self.tasks(job, |_, laps| lock_in_a_task(mutex().handoff(HAND_OVERS), laps)),
             "locks-tasks" => self.tasks(job, |number, laps| lock_in_a_task(own_mutex(number), laps)),
             "add" => laps::threads(job, |_, laps| add_on_a_thread(&counter(), laps)),
+            "random-add" => laps::at_random(job, || Ok(counter().add(1).wait().map(drop)?)),
             "add-tasks" => self.tasks(job, |_, laps| add_in_a_task(counter(), laps)),
             "permits-tasks" => self.tasks(job, |_, laps| acquire_permits_in_a_task(limiter(), laps)),
             verb if verb.starts_with("one-") => {
@@ -123,7 +124,7 @@ fn call_once(client: &Client, job: &Job, mut laps: Laps) -> Result<Laps> {
         "one-lock" => client.mutex(path).acquire().wait().map(Some),
         "one-semaphore" => client.semaphore(path, SEMAPHORE_PERMITS).acquire(1).wait().map(Some),
         "one-add" => client.counter(path).add(1).wait().map(|_| None),
-        "one-check" => client.rate_limiter(path, 1000, Duration::from_secs(60)).check(1).wait().map(|_| None),
+        "one-check" => client.rate_limiter(path, 100, HOUR).check(1).wait().map(|_| None),
         verb => return Err(format!("ours does not {verb}").into()),
     };
     laps.end(start);
