@@ -40,7 +40,7 @@ skipped_in_3_5+=(sasl::a_server_that_demands the_audit_log)
 skipped_in_3_6=(a_full_quota_leaves throttled_requests a_create_that_is_put_off)
 # Each generation of Keeper runs the main tests of each recipe. A name also selects those that end with it, like `multi_mutex::`.
 # `keeper::` has the tests of lost connections there, with proxies of its own, and runs with the other versions.
-selected_in_keeper=(mutex:: rw_lock:: semaphore:: election:: once:: fenced_writes:: counter:: unique_numbers:: sweep:: objects::
+selected_in_keeper=(mutex:: rw_lock:: semaphore:: election:: once:: guarded_writes:: counter:: unique_numbers:: sweep:: objects::
     groups:: value:: rate_limiter:: miss_guard::)
 # These need a session that outlasts its connection.
 skipped_in_keeper=(a_lost_reply_is_indeterminate that_waits_for_a_connection a_run_that_is_under_way_counts a_forget_times_out_only

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use super::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Retry;
-use crate::session::{Connection, Fault, Session};
+use crate::session::{BatchedLink, Fault, Session};
 
 /// One attempt of [`Context::request`].
 pub(crate) struct Attempt {
     pub(crate) session: Arc<Session>,
-    pub(crate) link: Arc<Connection>,
+    pub(crate) link: Arc<BatchedLink>,
     /// True if an earlier attempt may have taken effect.
     pub(crate) is_repeated: bool,
 }

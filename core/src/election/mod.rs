@@ -24,7 +24,7 @@ use crate::locks::{Guard, Mutex, Scheme, current_owners};
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
 use crate::runtime::{ProcessBound, Subscription};
-use crate::session::{Loss, Tenant};
+use crate::session::{Loss, TrackedNode};
 use crate::util::debug::debug_fields;
 use crate::work::Loops;
 

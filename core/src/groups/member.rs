@@ -85,8 +85,9 @@ pub(super) async fn list(context: &Context, path: &ZnodePath, retry: Retry) -> R
 }
 
 async fn read(link: &Arc<Link>, path: &ZnodePath) -> Result<Vec<Member>, Fault> {
-    let (fenced, names) = join(link.send_fence().await.answer(), link.children(path.as_str())).await;
-    fenced?;
+    let (quorum_synced, names) =
+        join(link.send_quorum_sync().await.answer(), link.children(path.as_str())).await;
+    quorum_synced?;
     let mut names = match names {
         Err(Fault::Refused(Refusal::NoNode)) => Vec::new(),
         names => names?,

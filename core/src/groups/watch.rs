@@ -1,6 +1,6 @@
 //! Follows the members of a group.
 //!
-//! 1. Over a new connection, send a fence, and forget what was read before.
+//! 1. Over a new connection, send a quorum sync, and forget what was read before.
 //! 2. List the children and watch the directory, unless its watch is still set. Forget the children that are gone.
 //! 3. Read and watch each child that is new, or whose watch has fired.
 //! 4. Return the members unless they are those delivered last. Otherwise wait until a watch fires, and go to 1.
@@ -156,7 +156,7 @@ impl Cache {
     /// Does steps 1 to 3.
     async fn refresh(&mut self, session: &Session, link: &Arc<Link>, path: &ZnodePath) -> Result<(), Fault> {
         if self.link != Some(link.number()) {
-            link.send_fence().await.answer().await?;
+            link.send_quorum_sync().await.answer().await?;
             *self =
                 Cache { link: Some(link.number()), is_unanswered: self.is_unanswered, ..Cache::default() };
         }

@@ -23,7 +23,7 @@ use super::cleanup::delete_old_records;
 use super::pin::NodePin;
 use crate::context::Context;
 use crate::session::containers::KEPT;
-use crate::session::{Connection, Entry, Fault, Link, Moment, Refusal, Write, time_probe};
+use crate::session::{BatchedLink, Entry, Fault, Link, Moment, Refusal, Write, time_probe};
 use crate::util::time::{BootInstant, Instant};
 
 /// The number of nodes that are deleted at the same time.
@@ -86,7 +86,7 @@ impl ExpiringNodes {
     pub(super) async fn delete_expired(
         &self,
         context: &Arc<Context>,
-        link: &Arc<Connection>,
+        link: &Arc<BatchedLink>,
         pause: Duration,
         goes_on: impl Fn() -> bool,
     ) {
@@ -165,7 +165,7 @@ impl Queue {
 /// Deletes a node, and returns it if it has to be tried again.
 async fn delete(
     context: &Arc<Context>,
-    link: &Arc<Connection>,
+    link: &Arc<BatchedLink>,
     node: Expiring,
     now: Moment,
     pause: Duration,
@@ -189,7 +189,7 @@ async fn delete(
 /// Deletes a node unless another client wrote it later, together with the child that keeps a container.
 async fn delete_unchanged(
     context: &Arc<Context>,
-    link: &Arc<Connection>,
+    link: &Arc<BatchedLink>,
     node: &Expiring,
 ) -> Result<(), Fault> {
     // A node that others use gets no pin.

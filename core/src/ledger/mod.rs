@@ -83,7 +83,7 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     /// `true` if a client that has written need not write again soon. Then the others can back off with jitter without being overtaken
     /// by it.
     const BACKS_OFF: bool = false;
-    /// `true` if a first write may start from a stale read, which saves a fence. Its condition keeps it correct, but if the node was
+    /// `true` if a first write may start from a stale read, which saves a quorum sync. Its condition keeps it correct, but if the node was
     /// wrongly taken for missing and the response is lost, the outcome may be `INDETERMINATE`.
     const STARTS_STALE: bool = false;
 

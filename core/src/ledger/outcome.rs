@@ -14,7 +14,7 @@
 //!   none of its children was ever deleted, because it still has its first bytes and they are not those of the write, or because it
 //!   began as a directory: its marker is younger than the node (`session/link/containers.rs`).
 //!
-//! The first and the last of these are of one moment: they count only if the write cannot be applied any more. No fence proves that.
+//! The first and the last of these are of one moment: they count only if the write cannot be applied any more. No quorum sync proves that.
 //! A server that was paused may still have the write, and the session may return to it (`session/late_creates.rs`). So without a
 //! record, the node is read, and if it is unchanged, written with the state that it had, on the condition of the lost write.
 //! Like any write without a record, it can still meet a node that was created again between that read and the write.
@@ -92,7 +92,7 @@ impl<M: Model> Ledger<M> {
         loop {
             let session = context.session(Retry::UntilDone).await;
             let session = session.map_err(|_| self.indeterminate("the client was closed"))?;
-            let Ok(link) = session.fenced_link().await else { continue };
+            let Ok(link) = session.quorum_synced_link().await else { continue };
             if sent.dedupe.is_none() && sent.before.version().is_some() {
                 // No record ties the write to the node. One that was created again may have the same version, and would get the old state.
                 let Ok(entry) = not_lost(link.get(self.path.as_str()).await) else {

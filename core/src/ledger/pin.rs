@@ -15,12 +15,12 @@ use futures_util::future::join;
 
 use super::record::Records;
 use crate::context::Context;
-use crate::session::{Connection, Entry, Fault, NodeMode, Write};
+use crate::session::{BatchedLink, Entry, Fault, NodeMode, Write};
 
 /// A pin that may exist. Dropping it deletes it in the background.
 pub(crate) struct NodePin {
     records: Arc<Records>,
-    link: Arc<Connection>,
+    link: Arc<BatchedLink>,
     path: Arc<str>,
     may_exist: bool,
 }
@@ -29,7 +29,7 @@ impl NodePin {
     /// Does step 1, in one round trip.
     pub(crate) async fn create(
         context: &Arc<Context>,
-        link: &Arc<Connection>,
+        link: &Arc<BatchedLink>,
         node: &str,
     ) -> Result<(NodePin, Entry), Fault> {
         let records = context.shared::<Records>();

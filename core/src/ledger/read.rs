@@ -11,19 +11,19 @@ use crate::error::{Error, Result};
 use crate::op::Retry;
 use crate::session::{Entry, Fault, Link, Refusal, Session};
 
-/// A link with a fence this recent is busy, and its server lags by no more than this.
-const RECENT_FENCE: Duration = Duration::from_secs(1);
+/// A link with a quorum sync this recent is busy, and its server lags by no more than this.
+const RECENT_QUORUM_SYNC: Duration = Duration::from_secs(1);
 
 /// How the node was read for a first write.
 #[derive(Clone, Copy)]
 pub(super) struct FirstRead {
-    /// Whether the read went without a fence.
+    /// Whether the read went without a quorum sync.
     pub(super) is_stale: bool,
     pub(super) deletions: Option<Deletions>,
 }
 
 impl<M: Model> Ledger<M> {
-    /// Returns the current state. Sends a fence, shared by all callers of this moment, and a read behind it: one round trip.
+    /// Returns the current state. Sends a quorum sync, shared by all callers of this moment, and a read behind it: one round trip.
     pub(crate) async fn read(&self, context: &Context, retry: Retry) -> Result<M::State> {
         Ok(self.read_versioned(context, retry).await?.0)
     }
@@ -52,7 +52,7 @@ impl<M: Model> Ledger<M> {
 
     /// Reads the node as it is now. The inner result is an error if its bytes are not those of the model.
     pub(super) async fn read_latest_node(&self, link: &Arc<Link>) -> Result<Result<Node<M>>, Fault> {
-        self.node(link.get_fenced(self.path.as_str()).await)
+        self.node(link.get_quorum_synced(self.path.as_str()).await)
     }
 
     /// Reads the node as the connected server has it. The results are those of `read_latest_node`.
@@ -64,7 +64,7 @@ impl<M: Model> Ledger<M> {
     /// Returns `None` if that fails.
     pub(super) async fn read_first(&self, session: &Session) -> Option<(Node<M>, FirstRead)> {
         let link = session.linked_now()?;
-        let is_stale = M::STARTS_STALE && link.was_fenced_within(RECENT_FENCE);
+        let is_stale = M::STARTS_STALE && link.was_quorum_synced_within(RECENT_QUORUM_SYNC);
         let paths = [self.path.as_str(), self.directory()];
         let paths = if Self::may_be_erased(&Node::Absent) { &paths[..] } else { &paths[..1] };
         let mut entries = link.get_grouped(paths, !is_stale).await.into_iter();

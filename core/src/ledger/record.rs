@@ -30,7 +30,7 @@ use uuid::Uuid;
 use super::cleanup::{Cleanups, delete_records_beside};
 use super::expired::{Expiring, ExpiringNodes};
 use crate::context::{Context, PerClient};
-use crate::session::{Connection, Entry, Fault, Supervisor};
+use crate::session::{BatchedLink, Entry, Fault, Supervisor};
 use crate::util::time::Instant;
 use crate::util::uuids;
 
@@ -199,7 +199,7 @@ impl Records {
     }
 
     /// Deletes records, and forgets those that are gone or cannot be deleted.
-    async fn delete(&self, link: &Connection, paths: &[Arc<str>]) {
+    async fn delete(&self, link: &BatchedLink, paths: &[Arc<str>]) {
         for paths in paths.chunks(MAX_DELETES) {
             let outcomes = join_all(paths.iter().map(|path| link.delete_grouped(path.clone()))).await;
             let mut tracked = self.tracked.lock();

@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::error::Result;
 use crate::op::Retry;
 use crate::path::{SWEEP_PIN, ZnodePath};
-use crate::session::{Connection, Entry, Fault, NodeMode, Refusal, Write, Written, time_probe};
+use crate::session::{BatchedLink, Entry, Fault, NodeMode, Refusal, Write, Written, time_probe};
 
 /// The name of the mutex's directory.
 pub(crate) const LOCK: &str = "lock";
@@ -66,16 +66,19 @@ impl Nodes {
 
     /// Reads the record's node as of some time after all that this client sent over earlier connections has taken effect or never will.
     pub(super) async fn entry(&self) -> Result<Option<Entry>> {
-        self.request("reading", |link| async move { found(link.get_fenced(self.record.as_str()).await) })
-            .await
+        self.request(
+            "reading",
+            |link| async move { found(link.get_quorum_synced(self.record.as_str()).await) },
+        )
+        .await
     }
 
     /// Reads the record in one round trip. With `is_timed` it returns the leader's time too, if there is a record and the client may
     /// write below it.
     pub(super) async fn record(&self, is_timed: bool) -> Result<(Option<Record>, Option<i64>)> {
         let path = self.record.as_str();
-        // The probe is committed like a fence, also if it finds no node.
-        let timed = |link: Arc<Connection>| async move {
+        // The probe is committed like a quorum sync, also if it finds no node.
+        let timed = |link: Arc<BatchedLink>| async move {
             let (now, entry) = join(time_below(&link, path), link.get(path)).await;
             Ok((found(entry)?, now?))
         };
@@ -86,11 +89,11 @@ impl Nodes {
 
     /// Reads the record and the history in one round trip.
     pub(super) async fn stored(&self) -> Result<Stored> {
-        let read = |link: Arc<Connection>| async move {
-            let fence = link.send_fence().await.answer();
-            let (fenced, record, history) =
-                join3(fence, link.get(self.record.as_str()), link.get(self.history.as_str())).await;
-            fenced?;
+        let read = |link: Arc<BatchedLink>| async move {
+            let quorum_sync = link.send_quorum_sync().await.answer();
+            let (quorum_synced, record, history) =
+                join3(quorum_sync, link.get(self.record.as_str()), link.get(self.history.as_str())).await;
+            quorum_synced?;
             Ok((found(record)?, found(history)?))
         };
         let (entry, history) = self.request("reading", read).await?;
@@ -98,12 +101,12 @@ impl Nodes {
     }
 
     /// Like [`stored`](Nodes::stored) in one request, for the holder of the mutex. The server that granted it knows the writes of all
-    /// earlier holders, so only a new link needs a fence.
+    /// earlier holders, so only a new link needs a quorum sync.
     pub(super) async fn stored_for_holder(&self) -> Result<Stored> {
-        let read = |link: Arc<Connection>| async move {
+        let read = |link: Arc<BatchedLink>| async move {
             let paths = [self.record.as_str(), self.history.as_str()];
-            let (fenced, entries) = join(link.fence_once(), link.get_all(&paths)).await;
-            fenced?;
+            let (quorum_synced, entries) = join(link.quorum_sync_once(), link.get_all(&paths)).await;
+            quorum_synced?;
             let [record, history] = entries?.try_into().map_err(|_| Fault::Unknown)?;
             Ok((found(record)?, found(history)?))
         };
@@ -114,7 +117,7 @@ impl Nodes {
     /// Like [`stored`](Nodes::stored), with the leader's time as for [`record`](Nodes::record).
     pub(super) async fn stored_and_time(&self) -> Result<(Stored, Option<i64>)> {
         let path = self.record.as_str();
-        let read = |link: Arc<Connection>| async move {
+        let read = |link: Arc<BatchedLink>| async move {
             let (now, record, history) =
                 join3(time_below(&link, path), link.get(path), link.get(self.history.as_str())).await;
             Ok((now?, found(record)?, found(history)?))
@@ -137,8 +140,8 @@ impl Nodes {
     /// Writes the adoptions if the node `holder` still has the mutex. Otherwise the next call does.
     pub(super) async fn write_adoptions(&self, adoptions: &Adoptions, holder: &str) -> Result<()> {
         let (path, data) = (self.adoptions.as_str(), &adoptions.encode());
-        let write = |link: Arc<Connection>| async move {
-            let write = match found(link.get_fenced(path).await)? {
+        let write = |link: Arc<BatchedLink>| async move {
+            let write = match found(link.get_quorum_synced(path).await)? {
                 Some(_) => Write::Set { path, data, version: None },
                 None => Write::Create { path, data, mode: NodeMode::Persistent },
             };
@@ -176,7 +179,7 @@ impl Nodes {
 
     /// Deletes the adoptions, the history and the record. Sets `is_sent` before it sends a request.
     pub(super) async fn delete(&self, is_sent: &AtomicBool) -> Result<()> {
-        let delete = |link: Arc<Connection>| async move {
+        let delete = |link: Arc<BatchedLink>| async move {
             is_sent.store(true, Ordering::Relaxed);
             let [adoptions, history, record] =
                 [&self.adoptions, &self.history, &self.record].map(|node| link.delete(node.as_str()));
@@ -201,7 +204,7 @@ impl Nodes {
         entry.map_or(Ok(None), |entry| Record::decode(self.record.as_str(), &entry.data))
     }
 
-    async fn request<T, F>(&self, verb: &str, send: impl Fn(Arc<Connection>) -> F) -> Result<T>
+    async fn request<T, F>(&self, verb: &str, send: impl Fn(Arc<BatchedLink>) -> F) -> Result<T>
     where
         F: Future<Output = Result<T, Fault>>,
     {
@@ -211,7 +214,7 @@ impl Nodes {
 }
 
 /// Returns the leader's time, by a transaction that leaves nothing below `node`. Returns `None` if the server refuses it.
-async fn time_below(link: &Connection, node: &str) -> Result<Option<i64>, Fault> {
+async fn time_below(link: &BatchedLink, node: &str) -> Result<Option<i64>, Fault> {
     match link.multi(&time_probe(&format!("{node}/_zkcoord-time"))).await.map_err(|fault| fault.fault) {
         Ok(written) => Ok(first_set(&written).map(|(_, mtime)| mtime)),
         Err(Fault::Refused(_)) => Ok(None),

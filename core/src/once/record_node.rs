@@ -14,7 +14,7 @@ use super::record::Record;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Guard;
 use crate::locks::held::hold::Hold;
-use crate::session::{Connection, Fault, NodeMode, Refusal, Tenant, Write};
+use crate::session::{BatchedLink, Fault, NodeMode, Refusal, TrackedNode, Write};
 
 /// The node of a job's record, in the hands of the holder of the job's mutex.
 #[derive(Debug)]
@@ -109,7 +109,7 @@ impl RecordNode {
     }
 
     /// Waits for a connection. Returns `None` as soon as the mutex is lost: its node may exist for a moment, so nothing may be sent.
-    async fn link(&self) -> Option<Arc<Connection>> {
+    async fn link(&self) -> Option<Arc<BatchedLink>> {
         let held_node = self.lock.held_node();
         tokio::select! {
             biased;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 
 use super::lost_nodes::children_in;
-use super::{Session, Tenant, hexadecimal};
+use super::{Session, TrackedNode, hexadecimal};
 use crate::path::ZnodePath;
 use crate::util::time::Instant;
 
@@ -18,7 +18,7 @@ pub(super) struct Lapses(Mutex<Record>);
 #[derive(Debug, Default)]
 struct Record {
     /// The nodes that were held during a lapse, by their paths.
-    nodes: BTreeMap<Arc<str>, Weak<dyn Tenant>>,
+    nodes: BTreeMap<Arc<str>, Weak<dyn TrackedNode>>,
     /// The threads and tasks that have asked for those nodes, each with the time at which it last saw a loss.
     askers: BTreeMap<u64, Option<Instant>>,
     /// The last time at which any code saw a loss.
@@ -34,12 +34,12 @@ impl Session {
             return;
         }
         let (before, leased) = (std::mem::take(&mut record.askers), self.lease_keeper.leased());
-        record.nodes.retain(|_, tenant| tenant.strong_count() > 0);
-        for tenant in &leased {
-            record.nodes.insert(tenant.node().clone(), Arc::downgrade(tenant));
+        record.nodes.retain(|_, tracked| tracked.strong_count() > 0);
+        for tracked in &leased {
+            record.nodes.insert(tracked.node().clone(), Arc::downgrade(tracked));
             record
                 .askers
-                .extend(tenant.note_lapse().map(|asker| (asker, before.get(&asker).copied().flatten())));
+                .extend(tracked.note_lapse().map(|asker| (asker, before.get(&asker).copied().flatten())));
         }
         drop(record);
         tracing::warn!(
@@ -67,10 +67,10 @@ impl Session {
     /// Tells the nodes in `directory` that were held during a lapse that a call of this client is about to wait there.
     pub(crate) fn note_waiter_in(&self, directory: &ZnodePath, asker: Option<u64>) {
         let record = self.lapses.0.lock();
-        let tenants: Vec<_> = children_in(&record.nodes, directory.as_str())
-            .filter_map(|(_, tenant)| tenant.upgrade())
+        let nodes: Vec<_> = children_in(&record.nodes, directory.as_str())
+            .filter_map(|(_, tracked)| tracked.upgrade())
             .collect();
         drop(record);
-        tenants.into_iter().for_each(|tenant| tenant.note_own_waiter(asker));
+        nodes.into_iter().for_each(|tracked| tracked.note_own_waiter(asker));
     }
 }

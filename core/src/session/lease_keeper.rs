@@ -6,7 +6,7 @@
 //!    their grant. They only check that their server reaches the leader, or the session could expire and cost them their places.
 //! 2. It watches every node that has been held for longer than [`WATCH_AFTER`], because another client may delete it, and much
 //!    earlier if somebody listens for its loss.
-//! 3. It declares every node lost when the session ends. When only the lease ends, each node [decides](Tenant::check_lease) whether
+//! 3. It declares every node lost when the session ends. When only the lease ends, each node [decides](TrackedNode::check_lease) whether
 //!    that is a loss. This happens on a thread of its own ([`Runtime::for_losses`]), because the lease can end while the worker that
 //!    renews it is busy.
 //!
@@ -21,7 +21,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::{Connection, Fault, Link, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent};
+use super::{BatchedLink, Fault, Link, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent};
 use crate::runtime::{Runtime, restarted, spawn};
 use crate::util::hash::FastMap;
 use crate::util::time::BootInstant;
@@ -40,7 +40,7 @@ const WATCH_AFTER_WITH_LISTENER: Duration = Duration::from_millis(50);
 const MAX_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A held node that depends on a session, as the lease keeper sees it.
-pub(crate) trait Tenant: fmt::Debug + Send + Sync {
+pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
     /// Returns the session that the node depends on.
     fn session(&self) -> &Arc<Session>;
 
@@ -87,7 +87,7 @@ pub(crate) trait Tenant: fmt::Debug + Send + Sync {
 /// The held nodes and the waiters of one session.
 #[derive(Debug, Default)]
 pub(crate) struct LeaseKeeper {
-    held: Mutex<Tenants>,
+    held: Mutex<TrackedNodes>,
     waiting: AtomicUsize,
     /// The number of waiters that are next in line.
     next: AtomicUsize,
@@ -100,57 +100,57 @@ pub(crate) struct LeaseKeeper {
 
 /// The held nodes, by their [`key`].
 #[derive(Debug, Default)]
-struct Tenants {
+struct TrackedNodes {
     leased: FastMap<usize, Numbered>,
     provisional: FastMap<usize, Numbered>,
     last_number: u64,
 }
 
 /// A held node with its place in the order in which the nodes were granted.
-type Numbered = (u64, Arc<dyn Tenant>);
+type Numbered = (u64, Arc<dyn TrackedNode>);
 
 /// Returns nodes in the order of their grants. Their addresses must not decide the order of requests or of reports.
-fn in_order(tenants: impl Iterator<Item = Numbered>) -> Vec<Arc<dyn Tenant>> {
-    let mut tenants: Vec<_> = tenants.collect();
-    tenants.sort_unstable_by_key(|(number, _)| *number);
-    tenants.into_iter().map(|(_, tenant)| tenant).collect()
+fn in_order(nodes: impl Iterator<Item = Numbered>) -> Vec<Arc<dyn TrackedNode>> {
+    let mut nodes: Vec<_> = nodes.collect();
+    nodes.sort_unstable_by_key(|(number, _)| *number);
+    nodes.into_iter().map(|(_, tracked)| tracked).collect()
 }
 
 impl LeaseKeeper {
     /// Watches over a held node until it is lost or [removed](LeaseKeeper::remove).
-    pub(crate) fn hold(&self, tenant: Arc<dyn Tenant>) {
+    pub(crate) fn hold(&self, tracked: Arc<dyn TrackedNode>) {
         let first = {
             let mut held = self.held.lock();
             held.last_number += 1;
-            let numbered = (held.last_number, tenant.clone());
-            held.leased.insert(key(&*tenant), numbered);
+            let numbered = (held.last_number, tracked.clone());
+            held.leased.insert(key(&*tracked), numbered);
             held.leased.len() == 1
         };
         if first {
             self.wake.notify_one();
-            self.start_to_report(tenant.session());
+            self.start_to_report(tracked.session());
         }
         // Not only for the first, because the task also sleeps during a lapse.
         self.held_again.notify_one();
         // The keeper may already have made its last check.
-        if tenant.session().is_gone() {
+        if tracked.session().is_gone() {
             self.lose_all();
         }
     }
 
     /// Forgets a node that has been released or lost.
-    pub(crate) fn remove(&self, tenant: &dyn Tenant) {
+    pub(crate) fn remove(&self, tracked: &dyn TrackedNode) {
         let mut held = self.held.lock();
-        if held.leased.remove(&key(tenant)).is_none() {
-            held.provisional.remove(&key(tenant));
+        if held.leased.remove(&key(tracked)).is_none() {
+            held.provisional.remove(&key(tracked));
         }
     }
 
     /// Sets whether a held node outlasts the lease.
-    pub(crate) fn set_provisional(&self, tenant: &dyn Tenant, is_provisional: bool) {
-        let Tenants { leased, provisional, .. } = &mut *self.held.lock();
+    pub(crate) fn set_provisional(&self, tracked: &dyn TrackedNode, is_provisional: bool) {
+        let TrackedNodes { leased, provisional, .. } = &mut *self.held.lock();
         let (from, to) = if is_provisional { (leased, provisional) } else { (provisional, leased) };
-        to.extend(from.remove_entry(&key(tenant)));
+        to.extend(from.remove_entry(&key(tracked)));
         if !is_provisional {
             self.held_again.notify_one();
         }
@@ -159,11 +159,11 @@ impl LeaseKeeper {
     /// Gives up the provisional nodes. Their calls start over.
     pub(super) fn give_up_provisional(&self) {
         let provisional = std::mem::take(&mut self.held.lock().provisional);
-        in_order(provisional.into_values()).into_iter().for_each(|tenant| tenant.lose(Loss::Resigned));
+        in_order(provisional.into_values()).into_iter().for_each(|tracked| tracked.lose(Loss::Resigned));
     }
 
     /// Returns all held nodes.
-    pub(super) fn tenants(&self) -> Vec<Arc<dyn Tenant>> {
+    pub(super) fn tracked_nodes(&self) -> Vec<Arc<dyn TrackedNode>> {
         let held = self.held.lock();
         in_order(held.leased.values().chain(held.provisional.values()).cloned())
     }
@@ -195,28 +195,28 @@ impl LeaseKeeper {
     }
 
     /// Returns the held nodes that depend on the lease.
-    pub(super) fn leased(&self) -> Vec<Arc<dyn Tenant>> {
+    pub(super) fn leased(&self) -> Vec<Arc<dyn TrackedNode>> {
         in_order(self.held.lock().leased.values().cloned())
     }
 
     /// Declares all held nodes lost, because the session has ended.
     fn lose_all(&self) {
-        self.tenants().into_iter().for_each(|tenant| tenant.lose(Loss::SessionGone));
+        self.tracked_nodes().into_iter().for_each(|tracked| tracked.lose(Loss::SessionGone));
     }
 
     /// Returns the nodes to be watched from now on, and notes them as watched.
-    fn begin_watches(&self) -> Vec<Arc<dyn Tenant>> {
-        let needs_watch = |(_, tenant): &&Numbered| {
-            let after = if tenant.has_listener() { WATCH_AFTER_WITH_LISTENER } else { WATCH_AFTER };
-            tenant.age() >= after && tenant.begin_watch()
+    fn begin_watches(&self) -> Vec<Arc<dyn TrackedNode>> {
+        let needs_watch = |(_, tracked): &&Numbered| {
+            let after = if tracked.has_listener() { WATCH_AFTER_WITH_LISTENER } else { WATCH_AFTER };
+            tracked.age() >= after && tracked.begin_watch()
         };
         let held = self.held.lock();
         in_order(held.leased.values().chain(held.provisional.values()).filter(needs_watch).cloned())
     }
 }
 
-fn key(tenant: &dyn Tenant) -> usize {
-    std::ptr::from_ref(tenant).cast::<()>() as usize
+fn key(tracked: &dyn TrackedNode) -> usize {
+    std::ptr::from_ref(tracked).cast::<()>() as usize
 }
 
 /// A caller that waits for a lock in this session.
@@ -273,7 +273,7 @@ async fn report_losses(session: Arc<Session>) {
             is_idle = !is_idle && !lease_keeper.has_leased_nodes();
         } else {
             session.note_lapse();
-            lease_keeper.leased().into_iter().for_each(Tenant::check_lease);
+            lease_keeper.leased().into_iter().for_each(TrackedNode::check_lease);
             // The renewal wakes this task, unless it came too early to end a lapse.
             is_idle = !lease.is_valid();
         }
@@ -319,13 +319,13 @@ pub(super) async fn keep(session: Arc<Session>) {
                 spawn(send_heartbeat(link));
             }
         }
-        for tenant in lease_keeper.begin_watches() {
-            spawn(restarted(Box::new(move || Box::pin(watch_over(tenant.clone(), None)))));
+        for tracked in lease_keeper.begin_watches() {
+            spawn(restarted(Box::new(move || Box::pin(watch_over(tracked.clone(), None)))));
         }
     }
 }
 
-async fn send_heartbeat(link: Arc<Connection>) {
+async fn send_heartbeat(link: Arc<BatchedLink>) {
     // The leader refuses every write over this link if it believes that the session has moved to another server.
     if let Err(Fault::Unknown) = link.heartbeat().await {
         link.cut();
@@ -336,13 +336,13 @@ async fn send_heartbeat(link: Arc<Connection>) {
 /// the time when the node waited in its queue.
 ///
 /// Thousands of nodes may be held, so what precedes the wait is boxed while it runs.
-pub(crate) async fn watch_over(tenant: Arc<dyn Tenant>, mut watch: Option<Watch>) {
+pub(crate) async fn watch_over(tracked: Arc<dyn TrackedNode>, mut watch: Option<Watch>) {
     loop {
         let event = match &mut watch {
             // Also after a release, whose deletion ends the watch. To remove it first would take another request.
             Some(watch) => watch.wait().await,
-            None if !tenant.is_current() && !tenant.is_retained() => return,
-            None => match Box::pin(set_watch(&*tenant)).await {
+            None if !tracked.is_current() && !tracked.is_retained() => return,
+            None => match Box::pin(set_watch(&*tracked)).await {
                 Some(Ok(set)) => {
                     watch = Some(set);
                     continue;
@@ -353,23 +353,23 @@ pub(crate) async fn watch_over(tenant: Arc<dyn Tenant>, mut watch: Option<Watch>
         };
         watch = None;
         if event == WatchEvent::Deleted {
-            tenant.clone().lose(Loss::NodeDeleted);
+            tracked.clone().lose(Loss::NodeDeleted);
         }
     }
 }
 
 /// Sets a watch on a held node, or returns the event that it came too late for. Returns `None` if the node cannot be watched.
-async fn set_watch(tenant: &dyn Tenant) -> Option<Result<Watch, WatchEvent>> {
-    let session = tenant.session();
+async fn set_watch(tracked: &dyn TrackedNode) -> Option<Result<Watch, WatchEvent>> {
+    let session = tracked.session();
     let turn = session.turn_to_watch().await;
     // A server that does not know the node yet would report it as deleted.
     let link = session.settled_link().await.ok()?;
-    let watched = link.watch(tenant.node()).await;
+    let watched = link.watch(tracked.node()).await;
     drop(turn);
     match watched {
         Ok((data, watch)) => {
             if REVOCATIONS.contains(&data.as_slice()) {
-                tenant.request_revoke();
+                tracked.request_revoke();
             }
             Some(Ok(watch))
         }
@@ -380,7 +380,7 @@ async fn set_watch(tenant: &dyn Tenant) -> Option<Result<Watch, WatchEvent>> {
         }
         Err(fault) => {
             tracing::warn!(
-                node = &**tenant.node(),
+                node = &**tracked.node(),
                 ?fault,
                 "cannot watch the node of a held lock; its deletion would go unnoticed"
             );

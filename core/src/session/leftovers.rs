@@ -7,10 +7,10 @@
 //!    whose creates have no answer (`link/ephemerals.rs`).
 //! 2. The node of a lock that was held stays until its guards are released or the lease has ended, so that the client breaks no promise
 //!    of `lease_remaining` by itself. It also stays while handlers of the loss run, as in `lost_nodes.rs`.
-//! 3. The next session sends a fence, looks for the nodes, and deletes those that belong to the old session.
+//! 3. The next session sends a quorum sync, looks for the nodes, and deletes those that belong to the old session.
 //! 4. A client that is being closed deletes them all, as the end of a session would.
 //!
-//! A create that is still on its way behind the fence is not found. Its node goes with the old session.
+//! A create that is still on its way behind the quorum sync is not found. Its node goes with the old session.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 
 use super::link::KnownNode;
-use super::{Fault, Link, Session, Tenant};
+use super::{Fault, Link, Session, TrackedNode};
 use crate::path::split;
 use crate::util::hash::FastMap;
 
@@ -44,7 +44,7 @@ struct Leftover {
     session_id: i64,
     node: KnownNode,
     /// Set if a lock was held by the node.
-    held: Option<Arc<dyn Tenant>>,
+    held: Option<Arc<dyn TrackedNode>>,
     is_done: AtomicBool,
 }
 
@@ -61,10 +61,11 @@ impl Leftover {
 impl Leftovers {
     /// Notes the nodes of a session (step 1). To be called before its end is published, at which its locks are forgotten.
     pub(super) fn add(&self, session: &Session) {
-        let tenants = session.lease_keeper.tenants().into_iter().chain(session.lost_nodes.tenants());
-        let tenants: FastMap<_, _> = tenants.map(|tenant| (tenant.node().clone(), tenant)).collect();
+        let nodes =
+            session.lease_keeper.tracked_nodes().into_iter().chain(session.lost_nodes.tracked_nodes());
+        let nodes: FastMap<_, _> = nodes.map(|tracked| (tracked.node().clone(), tracked)).collect();
         let leftover = |node: KnownNode| {
-            let held = tenants.get(&*node.path).cloned();
+            let held = nodes.get(&*node.path).cloned();
             Arc::new(Leftover { session_id: session.id, node, held, is_done: AtomicBool::new(false) })
         };
         self.nodes.lock().extend(session.ephemerals.known_nodes().into_iter().map(leftover));
@@ -89,7 +90,7 @@ impl Leftovers {
     /// Fails if the link has ended. The nodes that remain are left to the next one.
     async fn delete(&self, link: &Link, may_go: fn(&Leftover) -> bool) -> Result<(), Fault> {
         let _pass = self.pass.lock().await;
-        unless_refused(link.fence_once().await)?;
+        unless_refused(link.quorum_sync_once().await)?;
         let due: Vec<_> = self.nodes.lock().iter().filter(|leftover| may_go(leftover)).cloned().collect();
         let mut listings = BTreeMap::new();
         for leftovers in due.chunks(MAX_AT_ONCE) {
@@ -115,7 +116,7 @@ async fn find<'a>(
     if !node.lacks_number {
         return Ok(vec![node.path.to_string()]);
     }
-    let (directory, marker) = split(&node.path);
+    let (directory, name_prefix) = split(&node.path);
     if !listings.contains_key(directory) {
         let listed = link.children(if directory.is_empty() { "/" } else { directory }).await;
         let mut names = unless_refused(listed)?.unwrap_or_default();
@@ -123,9 +124,9 @@ async fn find<'a>(
         listings.insert(directory, names);
     }
     let names = &listings[directory];
-    let from_marker = names[names.partition_point(|name| name.as_str() < marker)..].iter();
-    Ok(from_marker
-        .take_while(|name| name.starts_with(marker))
+    let from_prefix = names[names.partition_point(|name| name.as_str() < name_prefix)..].iter();
+    Ok(from_prefix
+        .take_while(|name| name.starts_with(name_prefix))
         .map(|name| format!("{directory}/{name}"))
         .collect())
 }

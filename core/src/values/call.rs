@@ -16,7 +16,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::op::{Deadline, Retry};
 use crate::path::ZnodePath;
 use crate::session::containers::KEPT;
-use crate::session::{Connection, Entry, Fault, Link, Refusal, Write};
+use crate::session::{BatchedLink, Entry, Fault, Link, Refusal, Write};
 
 /// One call on the value at a path.
 pub(super) struct Call {
@@ -47,7 +47,7 @@ impl Call {
 
     /// Returns the node as it is now, or `None` if it is missing.
     pub(super) async fn get(&self) -> Result<Option<Entry>> {
-        self.read(|link| async move { link.get_fenced(self.path.as_str()).await }).await
+        self.read(|link| async move { link.get_quorum_synced(self.path.as_str()).await }).await
     }
 
     /// Returns the node as the connected server has it.
@@ -57,10 +57,10 @@ impl Call {
 
     /// Returns the sorted names of the children as they are now, without the one that keeps a container.
     pub(super) async fn children(&self) -> Result<Vec<String>> {
-        let list = |link: Arc<Connection>| async move {
-            let fence = link.send_fence().await;
-            let (fenced, names) = join(fence.answer(), link.children(self.path.as_str())).await;
-            fenced.and(names)
+        let list = |link: Arc<BatchedLink>| async move {
+            let quorum_sync = link.send_quorum_sync().await;
+            let (quorum_synced, names) = join(quorum_sync.answer(), link.children(self.path.as_str())).await;
+            quorum_synced.and(names)
         };
         let mut names = self.read(list).await?.unwrap_or_default();
         names.retain(|name| name != KEPT);
@@ -69,7 +69,7 @@ impl Call {
     }
 
     /// Makes a read until a server answers it. Returns `None` if the node is missing.
-    async fn read<T, F>(&self, request: impl Fn(Arc<Connection>) -> F) -> Result<Option<T>>
+    async fn read<T, F>(&self, request: impl Fn(Arc<BatchedLink>) -> F) -> Result<Option<T>>
     where
         F: Future<Output = Result<T, Fault>>,
     {
@@ -84,7 +84,7 @@ impl Call {
     }
 
     /// Reads the node for a write, until a server answers.
-    pub(super) async fn node<'a, F>(&self, read: impl Fn(Arc<Connection>) -> F) -> Result<Node<'a>>
+    pub(super) async fn node<'a, F>(&self, read: impl Fn(Arc<BatchedLink>) -> F) -> Result<Node<'a>>
     where
         F: Future<Output = Result<Node<'a>, Fault>>,
     {
@@ -109,7 +109,7 @@ impl Call {
     }
 
     /// Waits for a connection, of whichever session. A call that tries once fails instead.
-    pub(super) async fn link(&self) -> Result<Arc<Connection>> {
+    pub(super) async fn link(&self) -> Result<Arc<BatchedLink>> {
         loop {
             if let Ok(link) = self.context.session(self.retry).await?.link().await {
                 return Ok(link);

@@ -47,10 +47,10 @@ impl<'a> Node<'a> {
         Node { path, kind: Kind::Unread, found: None }
     }
 
-    /// Reads the node behind a fence, without its data.
+    /// Reads the node behind a quorum sync, without its data.
     pub(super) async fn read(link: &Arc<Link>, path: &'a str) -> Result<Node<'a>, Fault> {
-        let (fenced, mut found) = join(link.send_fence().await.answer(), link.acl(path)).await;
-        fenced?;
+        let (quorum_synced, mut found) = join(link.send_quorum_sync().await.answer(), link.acl(path)).await;
+        quorum_synced?;
         let mut marker = Ok(None);
         if found.as_ref().is_ok_and(|found| found.stat.children.count > 0) {
             // The node is read again, because a missing marker may have been deleted with it.

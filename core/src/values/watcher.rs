@@ -1,7 +1,7 @@
 //! Follows the data of one node.
 //!
 //! `session/followed.rs` has the loop. Each read sets a watch on the node, in the same request. If the node is missing, it watches for its
-//! creation. The first read on a connection follows a fence, because another server may lag behind the previous one, or may be a leader
+//! creation. The first read on a connection follows a quorum sync, because another server may lag behind the previous one, or may be a leader
 //! that has been replaced. A session refuses servers that lag, but the connection may belong to a new session.
 
 use std::sync::{Arc, Weak};
@@ -15,7 +15,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
-use crate::session::{Connection, Entry, Fault, Followed, Refusal, Watch};
+use crate::session::{BatchedLink, Entry, Fault, Followed, Refusal, Watch};
 
 /// Follows a node whose data stands for a `T`.
 pub(crate) struct Watcher<T> {
@@ -23,7 +23,7 @@ pub(crate) struct Watcher<T> {
     kind: &'static str,
     followed: Followed<Seen<T>>,
     /// The connection of the latest read. Later reads over the same connection never return older data.
-    link: Mutex<Weak<Connection>>,
+    link: Mutex<Weak<BatchedLink>>,
 }
 
 /// The content of the node, or `BAD_DATA`.
@@ -99,13 +99,13 @@ impl<T: Clone + PartialEq + Send + Sync + 'static> Watcher<T> {
     /// Does that over one link.
     async fn read_and_watch(
         &self,
-        link: Arc<Connection>,
+        link: Arc<BatchedLink>,
         path: &str,
     ) -> Result<(Option<Entry>, Watch), Fault> {
         let same_link = Weak::ptr_eq(&self.link.lock(), &Arc::downgrade(&link));
-        let fence = if same_link { None } else { Some(link.send_fence().await.answer()) };
-        let (fenced, mut read) = join(OptionFuture::from(fence), link.watch_entry(path)).await;
-        fenced.unwrap_or(Ok(()))?;
+        let quorum_sync = if same_link { None } else { Some(link.send_quorum_sync().await.answer()) };
+        let (quorum_synced, mut read) = join(OptionFuture::from(quorum_sync), link.watch_entry(path)).await;
+        quorum_synced.unwrap_or(Ok(()))?;
         *self.link.lock() = Arc::downgrade(&link);
         while let Err(Fault::Refused(Refusal::NoNode)) = read {
             if let (false, watch) = link.watch_existence(path).await? {

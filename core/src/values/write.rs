@@ -1,12 +1,12 @@
 //! Sets a value. There is no dedupe record, as counters have it: other clients would find it among the node's children.
 //!
-//! 1. Read the node behind a fence. A compare-and-set returns `false` if the version is not the expected one.
+//! 1. Read the node behind a quorum sync. A compare-and-set returns `false` if the version is not the expected one.
 //! 2. Create the node if it is missing. Otherwise write it, on condition of the version that was read.
 //! 3. If another client was faster, go to 1. A set then leaves the condition out, so that many writers do not refuse each other.
 //! 4. If the parent is missing, create it and the nodes above it, and go to 1. They are persistent, because they may get values too. Each is
 //!    written once, which tells it from a container.
 //! 5. If the node may be a container, step 2 also keeps the servers from deleting it (`node.rs`).
-//! 6. If the response is lost, read the node behind a fence:
+//! 6. If the response is lost, read the node behind a quorum sync:
 //!    - If it is unchanged, send the same write again. Both have the same condition, so the one that is applied excludes the other.
 //!    - If it has changed and holds the bytes, a set is done, even if another client wrote them. A compare-and-set is not: two callers may
 //!      have sent the same bytes, and only one of them may get `true`.

@@ -13,7 +13,7 @@ use crate::locks::Guard;
 use crate::locks::held::hold::{Attachment, Hold};
 use crate::op::Op;
 use crate::runtime::{OutageErrors, ProcessBound, callback};
-use crate::session::{Loss, Tenant};
+use crate::session::{Loss, TrackedNode};
 use crate::util::debug::debug_fields;
 use crate::util::stderr;
 use crate::util::time::Instant;

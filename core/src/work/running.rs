@@ -31,7 +31,7 @@ use crate::locks::held::hold::Hold;
 use crate::locks::held::{HeldNode, HoldState};
 use crate::locks::{Guard, current_owners, thread_owner, unique_owner};
 use crate::runtime::callback;
-use crate::session::Tenant;
+use crate::session::TrackedNode;
 use crate::util::stderr;
 
 /// How long the errors that an exit causes are held back. The process has ended by then, unless it waits for the failing thread.

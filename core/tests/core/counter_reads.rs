@@ -7,7 +7,7 @@ use zkcoord::ErrorCode;
 use zkcoord_testkit::{Frame, Op};
 
 #[test]
-fn a_stale_read_sends_no_fence() {
+fn a_stale_read_sends_no_quorum_sync() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let counter = sandbox.client_through(&proxy).counter("/c").default(3);
@@ -22,7 +22,7 @@ fn a_stale_read_sends_no_fence() {
 }
 
 #[test]
-fn the_reads_of_one_moment_share_a_fence_and_later_reads_do_not() {
+fn the_reads_of_one_moment_share_a_quorum_sync_and_later_reads_do_not() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
@@ -31,7 +31,7 @@ fn the_reads_of_one_moment_share_a_fence_and_later_reads_do_not() {
     proxy.clear_frames();
     proxy.hold_replies(true);
     let mut reads: Vec<_> = counters.iter().map(zkcoord::Counter::get).collect();
-    // It needs no fence, and begins last. So when it is sent, all others have asked for theirs.
+    // It needs no quorum sync, and begins last. So when it is sent, all others have asked for theirs.
     reads.push(client.counter("/last").get_stale());
     for read in &mut reads {
         assert!(read.wait_for(Duration::ZERO).is_none());
@@ -43,8 +43,8 @@ fn the_reads_of_one_moment_share_a_fence_and_later_reads_do_not() {
         assert_eq!(read.wait_for(TIMEOUT).unwrap().unwrap(), 0);
     }
     assert_eq!(asked(Op::GetData), 51);
-    assert!((1..=5).contains(&asked(Op::Delete)), "{} fences for 50 reads", asked(Op::Delete));
-    // A read does not share a fence that was sent before it began.
+    assert!((1..=5).contains(&asked(Op::Delete)), "{} quorum syncs for 50 reads", asked(Op::Delete));
+    // A read does not share a quorum sync that was sent before it began.
     proxy.clear_frames();
     proxy.hold_replies(true);
     let mut reads = Vec::new();
@@ -57,12 +57,12 @@ fn the_reads_of_one_moment_share_a_fence_and_later_reads_do_not() {
         assert_eq!(asked(Op::Delete), sent);
         reads.push(read);
     }
-    let is_fence = |frame: &Frame| match frame.is_request(Op::Delete) {
+    let is_quorum_sync = |frame: &Frame| match frame.is_request(Op::Delete) {
         true => Some(true),
         false => frame.is_request(Op::GetData).then_some(false),
     };
-    let order: Vec<_> = proxy.frames().iter().filter_map(is_fence).collect();
-    assert_eq!(order, [true, false, true, false, true, false], "each read is behind its fence");
+    let order: Vec<_> = proxy.frames().iter().filter_map(is_quorum_sync).collect();
+    assert_eq!(order, [true, false, true, false, true, false], "each read is behind its quorum sync");
     // A read that is dropped does not affect the others.
     drop(reads.remove(0));
     proxy.hold_replies(false);

@@ -103,7 +103,7 @@ fn a_quiet_client_reads_a_new_counter_and_its_directory_together() {
 }
 
 #[test]
-fn a_write_that_another_client_has_overtaken_needs_no_fence() {
+fn a_write_that_another_client_has_overtaken_needs_no_quorum_sync() {
     let sandbox = Sandbox::new();
     let ((proxy, client), other) = (connect(&sandbox), sandbox.client());
     let add = |client: &Client| client.counter("/app/hits").add(1);

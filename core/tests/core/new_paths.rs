@@ -136,7 +136,7 @@ fn adds_to_different_counters_share_requests() {
 }
 
 #[test]
-fn new_counters_share_their_fence_and_their_read() {
+fn new_counters_share_their_quorum_sync_and_their_read() {
     let (_sandbox, proxy, client) = setup();
     let add = |round: usize| {
         let adds = (0..32).map(|user| client.counter(format!("/hits/{round}-{user}")).add(1));

@@ -49,7 +49,7 @@ fn waiters() -> usize {
 
 /// `ZKCOORD_TEST_WAITERS` sets another number of waiters.
 #[test]
-fn a_crowd_of_waiters_recovers_from_a_cut_with_one_fence_and_keeps_its_lease() {
+fn a_crowd_of_waiters_recovers_from_a_cut_with_one_quorum_sync_and_keeps_its_lease() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
 
@@ -99,7 +99,7 @@ fn a_crowd_of_waiters_recovers_from_a_cut_with_one_fence_and_keeps_its_lease() {
     let lowest = *lowest.lock().unwrap();
     eprintln!("{waiters} waiters after one cut: {counts:?}; lowest lease {lowest:?}");
     let count = |kind| counts.get(kind).copied().unwrap_or(0);
-    assert_eq!((count("connect"), count("delete")), (1, 1), "one connection, one fence");
+    assert_eq!((count("connect"), count("delete")), (1, 1), "one connection, one quorum sync");
     assert!(count("get_children") + count("multi") <= 5, "few listings: {counts:?}");
     assert!(count("get_data") <= WATCHING + WATCHING / 4, "each node once: {counts:?}");
     assert!(count("sync") + count("heartbeat") <= 2 * waiters / 100 + 20, "{counts:?}");

@@ -62,7 +62,7 @@ fn lose_deletes(tries: &[(&str, Try)], soon: Duration) {
     for (name, try_once) in tries {
         let proxy = sandbox.proxy();
         let client = sandbox.client_through(&proxy);
-        // A connection's first semaphore sends a fence, which is a delete too.
+        // A connection's first semaphore sends a quorum sync, which is a delete too.
         client.semaphore("/warm", 1).acquire(1).wait().unwrap().release().wait().unwrap();
         sandbox.await_children("/warm/locks", 0);
         let rule = proxy.swallow_request(Op::Delete, 1);

@@ -194,17 +194,18 @@ fn lookups_and_verdicts_send_the_documented_requests() {
     let guard = strict(&client);
     // The first half of the key's SHA-256. Other requests of the client, such as pings, are not counted.
     let node = sandbox.path("/misses/6d894aa3ee802549d7f340e7c1cf0d1c");
-    // A read follows a sync, or a fence if there was none for a second.
-    let is_fence =
+    // A read follows a sync, or a quorum sync if there was none for a second.
+    let is_quorum_sync =
         |frame: &Frame| frame.path.as_deref().is_some_and(|path| path.ends_with("/zkcoord-fence/none"));
     let is_refresh =
-        |frame: &Frame| frame.is_request(Op::Sync) || frame.is_request(Op::Delete) && is_fence(frame);
+        |frame: &Frame| frame.is_request(Op::Sync) || frame.is_request(Op::Delete) && is_quorum_sync(frame);
     let cost = |what: &str, work: &mut dyn FnMut()| {
         proxy.clear_frames();
         work();
         let mut frames = proxy.frames();
         let is_of_key = |frame: &Frame| frame.path.as_deref().is_some_and(|path| path.starts_with(&node));
-        let refreshes = frames.iter().filter(|it| is_refresh(it) && (is_fence(it) || is_of_key(it))).count();
+        let refreshes =
+            frames.iter().filter(|it| is_refresh(it) && (is_quorum_sync(it) || is_of_key(it))).count();
         frames.retain(is_of_key);
         // A lock that is held for long watches its own node.
         frames.retain(|frame| !frame.is_request(Op::GetData) || frame.path.as_ref() == Some(&node));
@@ -212,7 +213,7 @@ fn lookups_and_verdicts_send_the_documented_requests() {
         let [get, create, list, multi, delete] =
             [Op::GetData, Op::Create, Op::GetChildren, Op::Multi, Op::Delete].map(count);
         let counts = [refreshes, get, create, list, multi, delete];
-        eprintln!("{what}: sync or fence, get, create, list, multi, delete: {counts:?}");
+        eprintln!("{what}: sync or quorum sync, get, create, list, multi, delete: {counts:?}");
         counts
     };
     drop(turn(&guard, "another"));
@@ -234,7 +235,7 @@ fn lookups_and_verdicts_send_the_documented_requests() {
     let forget = cost("forget", &mut || guard.forget(KEY).wait().unwrap());
     assert_eq!(forget, [1, 1, 0, 0, 1, 0]);
     assert!(
-        proxy.frames().iter().any(is_fence),
+        proxy.frames().iter().any(is_quorum_sync),
         "a missing node must not be one of a leader that was replaced"
     );
     let known = cost("load", &mut || held = Some(turn(&guard, KEY)));

@@ -1,6 +1,6 @@
 //! Deletes a counter, wholly or not at all.
 //!
-//! 1. Read the node behind a fence. If it is missing, or is not the node that the first attempt read, the counter was deleted during
+//! 1. Read the node behind a quorum sync. If it is missing, or is not the node that the first attempt read, the counter was deleted during
 //!    this call, and nothing is left to do.
 //! 2. Pin the node (`ledger/pin.rs`), and list its children. If it can have none, its version takes the place of the pin.
 //! 3. One `multi` deletes the pin, the records, the stripes and the node. This is the moment at which the counter is deleted. If it is
@@ -24,7 +24,7 @@ use crate::metrics::Instruments;
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
 use crate::session::containers::KEPT;
-use crate::session::{Connection, Entry, Fault, Link, Refusal, Write};
+use crate::session::{BatchedLink, Entry, Fault, Link, Refusal, Write};
 
 /// The number of times that step 4 may remove nothing.
 const MAX_STALLS: usize = 10;
@@ -149,10 +149,10 @@ impl Deletion {
         }
     }
 
-    async fn attempt(&mut self, link: &Arc<Connection>) -> Result<Attempt, Fault> {
+    async fn attempt(&mut self, link: &Arc<BatchedLink>) -> Result<Attempt, Fault> {
         let path = self.path.clone();
         let path = path.as_str();
-        let node = match link.get_fenced(path).await {
+        let node = match link.get_quorum_synced(path).await {
             Err(Fault::Refused(Refusal::NoNode)) => return Ok(Attempt::Deleted),
             node => node?,
         };

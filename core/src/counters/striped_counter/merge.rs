@@ -9,7 +9,7 @@ use super::sum::Snapshot;
 use crate::context::Context;
 use crate::counters::stripes::{is_left_behind, is_stripe, merge_page};
 use crate::ledger::{page_size, shuffled_children, spawn_cleanup};
-use crate::session::{Connection, Entry, Fault, Link, Refusal};
+use crate::session::{BatchedLink, Entry, Fault, Link, Refusal};
 use crate::util::random;
 
 impl Adder {
@@ -39,7 +39,7 @@ impl Adder {
     }
 
     /// Merges the stripes beside `own` whose owners are gone at the time `now`, as `ledger/cleanup.rs` describes.
-    pub(super) async fn merge_others(self: Arc<Self>, link: Arc<Connection>, own: String, now: i64) {
+    pub(super) async fn merge_others(self: Arc<Self>, link: Arc<BatchedLink>, own: String, now: i64) {
         let _merging = self.merging.lock().await;
         let Ok(mut names) = shuffled_children(&link, self.path(), is_stripe).await else { return };
         names.retain(|name| *name != own);
@@ -56,7 +56,7 @@ impl Adder {
         let (Some(link), Some(name)) = (link, self.given_up()) else { return };
         let path = self.path.child(&name);
         if self.merge(&link, &[name], i64::MAX).await == Some(1)
-            || matches!(link.get_fenced(&path).await, Err(Fault::Refused(Refusal::NoNode)))
+            || matches!(link.get_quorum_synced(&path).await, Err(Fault::Refused(Refusal::NoNode)))
         {
             self.forget_given_up();
         }

@@ -8,13 +8,13 @@
 //!    creates another one.
 //! 2. `add` adds to a number in memory. A task writes the accumulated number: `setData` of the stripe, conditional on the
 //!    version of the previous write. This takes one round trip, and no other client competes for the node.
-//! 3. If the connection was lost, behind a fence: write the old number again, on the same condition as in step 2, and read the
+//! 3. If the connection was lost, behind a quorum sync: write the old number again, on the same condition as in step 2, and read the
 //!    stripe. If it holds the new number, the write was applied. If it holds the old one, the write was not applied and never
 //!    will be, because its condition has become false: go to 2.
 //! 4. If the session was lost too: do step 3 with a new session, which keeps the stripe. If the stripe is missing, because somebody
 //!    deleted it or because it was merged (step 6) after an hour, the outcome cannot be known: fail with `INDETERMINATE`,
 //!    without another attempt.
-//! 5. `sum`: a fence, and a read of the base and all stripes (`sum.rs`).
+//! 5. `sum`: a quorum sync, and a read of the base and all stripes (`sum.rs`).
 //! 6. Merge: a client that sums or creates a stripe, and sees stripes without a child, adds them to the base (`../stripes.rs`). A
 //!    process that was killed leaves a stripe with a child. It is merged likewise, and the child deleted, if it was written
 //!    [`KEEP`](crate::ledger::KEEP) earlier than the youngest node of the counter, by the server's clock. A client that needs it

@@ -155,7 +155,7 @@ impl Adder {
         loop {
             let session = context.session(Retry::UntilDone).await;
             let session = session.map_err(|_| self.sum_is_indeterminate("the client was closed"))?;
-            let Ok(link) = session.fenced_link().await else { continue };
+            let Ok(link) = session.quorum_synced_link().await else { continue };
             let (written, receipt) = join(link.delete(pin.path()), link.get(receipt)).await;
             match (written, receipt) {
                 (Err(fault), _) | (_, Err(fault)) if is_lost(&fault) => session.wait_reconnect(&link).await,

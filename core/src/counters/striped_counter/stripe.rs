@@ -15,7 +15,7 @@ use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::parents::{ParentsError, make_parents};
 use crate::session::{
-    Connection, Entry, Fault, Found, Link, MultiFault, NodeMode, Read, Refusal, Session, Write, Written,
+    BatchedLink, Entry, Fault, Found, Link, MultiFault, NodeMode, Read, Refusal, Session, Write, Written,
 };
 use crate::util::uuids;
 
@@ -117,13 +117,13 @@ impl Adder {
         loop {
             let session =
                 context.session(Retry::UntilDone).await.map_err(|error| indeterminate(error.message()))?;
-            let Ok(link) = session.fenced_link().await else { continue };
+            let Ok(link) = session.quorum_synced_link().await else { continue };
             let path = stripe.path.as_str();
-            let fence = [Write::Set { path, data: &unchanged, version: Some(stripe.version) }];
-            let (written, entry) = join(link.multi(&fence), link.get(path)).await;
+            let rewrite = [Write::Set { path, data: &unchanged, version: Some(stripe.version) }];
+            let (written, entry) = join(link.multi(&rewrite), link.get(path)).await;
             // A refusal of the write is no outcome: it is refused if the lost write was applied, and for other reasons.
             let lost = |fault: &Fault| matches!(fault, Fault::Unknown | Fault::Gone);
-            // The condition of the lost write is false, or the session that sent it has sent a fence behind it.
+            // The condition of the lost write is false, or the session that sent it has sent a quorum sync behind it.
             let cannot_come = |entry: &Entry| {
                 written.is_ok() || entry.version != stripe.version || session.id() == sent_over
             };
@@ -152,7 +152,7 @@ impl Adder {
     async fn make_stripe(
         self: &Arc<Self>,
         context: &Arc<Context>,
-        link: &Arc<Connection>,
+        link: &Arc<BatchedLink>,
     ) -> Result<Option<Stripe>, ParentsError> {
         // A multi-read, so that nothing is written to a server that cannot sum.
         let base = link.read_all(&[Read::Data(self.path())]).await.map_err(ParentsError::Fault)?.pop();

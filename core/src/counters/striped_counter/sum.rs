@@ -1,6 +1,6 @@
 //! Reads the base and all stripes.
 //!
-//! 1. Behind a fence, one multi-read gets the names of the children, the base, and the stripes that the previous sum saw. If the names
+//! 1. Behind a quorum sync, one multi-read gets the names of the children, the base, and the stripes that the previous sum saw. If the names
 //!    are the same, this is the counter at one moment. Otherwise it is repeated with the new names.
 //! 2. If the stripes are too many for one request, or keep coming and going, they are read in pages behind the base. If none is missing,
 //!    none was in the base yet, so each add counts once. The base is read first, so no stripe is older than a sum that was subtracted.
@@ -22,7 +22,7 @@ use crate::format::{Format, Spelling};
 use crate::ledger::{KEEP, page_size};
 use crate::op::Retry;
 use crate::session::parents::ParentsError;
-use crate::session::{Entry, Fault, Fence, Found, Link, Read, Refusal};
+use crate::session::{Entry, Fault, Found, Link, QuorumSync, Read, Refusal};
 
 /// The number of attempts at step 1 before step 2.
 const MAX_ATTEMPTS: usize = 8;
@@ -85,17 +85,17 @@ impl Adder {
 
     /// Does all steps over one link.
     async fn read_snapshot(&self, link: &Arc<Link>) -> Result<Snapshot, ParentsError> {
-        // The first read follows the fence, and the others follow the first.
-        let mut fence = Some(link.send_fence().await);
+        // The first read follows the quorum sync, and the others follow the first.
+        let mut quorum_sync = Some(link.send_quorum_sync().await);
         let (mut attempts, mut seen) = (0, BTreeMap::new());
         loop {
             let expected = self.stripes.lock().clone();
             let paths: Vec<_> = expected.iter().map(|name| self.path.child(name)).collect();
             let reads = [Read::Children(self.path()), Read::Data(self.path())];
             let reads: Vec<_> = reads.into_iter().chain(paths.iter().map(|path| Read::Data(path))).collect();
-            let fenced = OptionFuture::from(fence.take().map(Fence::answer));
-            let (fenced, found) = join(fenced, link.read_all(&reads)).await;
-            fenced.unwrap_or(Ok(())).map_err(ParentsError::Fault)?;
+            let quorum_synced = OptionFuture::from(quorum_sync.take().map(QuorumSync::answer));
+            let (quorum_synced, found) = join(quorum_synced, link.read_all(&reads)).await;
+            quorum_synced.unwrap_or(Ok(())).map_err(ParentsError::Fault)?;
             let mut found = found.map_err(ParentsError::Fault)?.into_iter();
             let mut next = || found.next().unwrap_or(Err(Fault::Unknown));
             let names = match next().and_then(Found::children) {
@@ -127,7 +127,7 @@ impl Adder {
         }
     }
 
-    /// Does steps 2 and 3. `seen` has the stripes that were read since the fence. Returns `None` if one is missing.
+    /// Does steps 2 and 3. `seen` has the stripes that were read since the quorum sync. Returns `None` if one is missing.
     async fn read_in_pages(
         &self,
         link: &Link,

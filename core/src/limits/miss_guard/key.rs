@@ -17,7 +17,7 @@ use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::Moment;
 use crate::session::parents::{ParentsError, make_parents};
-use crate::session::{Connection, Entry, Fault, MultiFault, NodeMode, Refusal, Write, time_probe};
+use crate::session::{BatchedLink, Entry, Fault, MultiFault, NodeMode, Refusal, Write, time_probe};
 use crate::util::time::{BootInstant, Instant};
 use crate::util::uuids;
 
@@ -28,8 +28,8 @@ const NAME_BYTES: usize = 16;
 /// answered absent, and too late for those that load.
 const TOLERANCE_DIVISOR: u128 = 16;
 
-/// The age up to which a fence counts for a lookup. A fence is a write, which each lookup should not cost.
-const FENCE_AGE: Duration = Duration::from_secs(1);
+/// The age up to which a quorum sync counts for a lookup. A quorum sync is a write, which each lookup should not cost.
+const QUORUM_SYNC_AGE: Duration = Duration::from_secs(1);
 
 /// The content of a key's node when it was read.
 #[derive(Clone, Debug)]
@@ -88,7 +88,7 @@ impl Key {
     }
 
     /// Sends a request over one link after another, until it is answered.
-    pub(super) async fn request<T, F>(&self, retry: Retry, send: impl Fn(Arc<Connection>) -> F) -> Result<T>
+    pub(super) async fn request<T, F>(&self, retry: Retry, send: impl Fn(Arc<BatchedLink>) -> F) -> Result<T>
     where
         F: Future<Output = Result<T, Fault>>,
     {
@@ -103,8 +103,8 @@ impl Key {
     }
 
     /// Does what [`read`](Key::read) does, over one link.
-    pub(super) async fn read_over(&self, link: &Arc<Connection>) -> Result<Result<LastRead>, Fault> {
-        let (read, timed) = join(self.read_node(link, FENCE_AGE), self.learn_time(link)).await;
+    pub(super) async fn read_over(&self, link: &Arc<BatchedLink>) -> Result<Result<LastRead>, Fault> {
+        let (read, timed) = join(self.read_node(link, QUORUM_SYNC_AGE), self.learn_time(link)).await;
         match timed {
             // Without a node there is no record, and the time does not matter.
             Ok(()) | Err(Fault::Refused(Refusal::NoNode)) => read,
@@ -112,19 +112,23 @@ impl Key {
         }
     }
 
-    /// Reads the node after a `sync`, if the link was fenced within `fence_age`, or else after a fence: it does not contain misses
+    /// Reads the node after a `sync`, if the link was quorum synced within `quorum_sync_age`, or else after a quorum sync: it does not contain misses
     /// that were forgotten before this call, whichever server this client is connected to. Only a leader may still answer with
-    /// those, for `fence_age`: it answers `sync` at once, also if it was replaced, or applies a write later than a follower.
+    /// those, for `quorum_sync_age`: it answers `sync` at once, also if it was replaced, or applies a write later than a follower.
     async fn read_node(
         &self,
-        link: &Arc<Connection>,
-        fence_age: Duration,
+        link: &Arc<BatchedLink>,
+        quorum_sync_age: Duration,
     ) -> Result<Result<LastRead>, Fault> {
         let requested_at = Instant::now();
-        let fence = if link.was_fenced_within(fence_age) { None } else { Some(link.send_fence().await) };
+        let quorum_sync = if link.was_quorum_synced_within(quorum_sync_age) {
+            None
+        } else {
+            Some(link.send_quorum_sync().await)
+        };
         let refreshed = async {
-            match fence {
-                Some(fence) => fence.answer().await,
+            match quorum_sync {
+                Some(quorum_sync) => quorum_sync.answer().await,
                 None => link.sync(self.path()).await,
             }
         };
@@ -143,7 +147,7 @@ impl Key {
     }
 
     /// Asks for the leader's time unless it is known well enough. Of several tasks, one asks.
-    async fn learn_time(&self, link: &Connection) -> Result<(), Fault> {
+    async fn learn_time(&self, link: &BatchedLink) -> Result<(), Fault> {
         if self.knows_time() {
             return Ok(());
         }
@@ -195,7 +199,7 @@ impl Key {
     /// Creates, writes and deletes a child in one transaction, so that no client sees it. Its `mtime` tells the leader's time. If
     /// `create` is set, the same transaction creates the node itself. The node has then had a child, so the server deletes it some
     /// time, even if this client dies: before ZOOKEEPER-4915, a container that never had a child stays forever.
-    async fn write_probe(&self, link: &Connection, create: bool) -> Result<(), MultiFault> {
+    async fn write_probe(&self, link: &BatchedLink, create: bool) -> Result<(), MultiFault> {
         let child = self.node.child(&format!("_zkcoord-{}", uuids::random().simple()));
         let node = Write::Create { path: self.path(), data: b"", mode: NodeMode::Container };
         let writes: Vec<_> = create.then_some(node).into_iter().chain(time_probe(&child)).collect();

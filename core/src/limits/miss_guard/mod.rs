@@ -3,7 +3,7 @@
 //! A key's node is `<path>/<the first 16 bytes of the key's SHA-256, in hex>`: a container whose data is the record of the key's
 //! misses, and whose children are the queue of a lock for the load (`locks/queue/`).
 //!
-//! 1. `sync`, or once a second a fence, and read the record, back to back. If it says that the key is absent, for certain, by
+//! 1. `sync`, or once a second a quorum sync, and read the record, back to back. If it says that the key is absent, for certain, by
 //!    the leader's clock, that is the answer. One round trip.
 //! 2. Otherwise wait until no other task of this process looks the same key up, and create the node if it is missing. If the leader's
 //!    time is known, the transaction of step 3 creates it, which also saves the read of step 4.
@@ -15,7 +15,7 @@
 //!    forgotten: the miss does not count. If the reply is lost, write it again.
 //! 6. If the load found the key: empty the record, unless it is empty, on condition that it is still the one of step 4, and only
 //!    then release the lock. So no lookup that had to wait sees earlier misses.
-//! 7. To forget a key is to empty its record, read behind a fence, even an empty one: the new version refuses the miss of a load
+//! 7. To forget a key is to empty its record, read behind a quorum sync, even an empty one: the new version refuses the miss of a load
 //!    under way.
 //!
 //! | file | content |

@@ -9,7 +9,7 @@ use crate::locks::held::hold::{Hold, Listener};
 use crate::locks::held::{HeldNode, HoldState};
 use crate::locks::scope::{current_owners, thread_owner};
 use crate::runtime::ProcessBound;
-use crate::session::{Loss, Tenant};
+use crate::session::{Loss, TrackedNode};
 use crate::util::debug::debug_fields;
 
 /// Stands for a callback of a guard's loss that has not returned. Until it is dropped, the nodes of the lost lock stay, for the

@@ -19,7 +19,7 @@ use crate::locks::held::write_order::WriteOrder;
 use crate::locks::scope::current_owners;
 use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime};
-use crate::session::{Loss, Session, Tenant};
+use crate::session::{Loss, Session, TrackedNode};
 use crate::stats::Held;
 use crate::util::debug::debug_fields;
 use crate::util::few::Few;

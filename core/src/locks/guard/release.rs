@@ -15,7 +15,7 @@ use crate::locks::held::hold::Hold;
 use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Answer, Op, answered};
 use crate::runtime::ProcessBound;
-use crate::session::Tenant;
+use crate::session::TrackedNode;
 use crate::util::few::Few;
 
 impl Guard {
@@ -71,9 +71,9 @@ impl Drop for GuardState {
 fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
     let was_retained = hold.held_node().is_retained();
     let (is_first_release, held_node) = (hold.end(), hold.held_node());
-    if let Some((successor, options)) = hold.successor() {
+    if let Some((target, options)) = hold.handoff_target() {
         let is_passed_on = match is_first_release {
-            true => successor.clone().hand_over(context, held_node, options),
+            true => target.clone().hand_over(context, held_node, options),
             // By the first release. Nobody may hold the lock at the moment, and yet it is not this guard's any more.
             false => held_node.is_current(),
         };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Guard;
 use super::loss_handler::note_look;
 use crate::error::{Error, ErrorCode};
-use crate::locks::held::fenced_write::{self, FencedWrite};
+use crate::locks::held::guarded_write::{self, GuardedWrite};
 use crate::locks::scope::current_owners;
 use crate::op::Op;
 use crate::path::ZnodePath;
@@ -36,7 +36,7 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn set_data(&self, path: impl AsRef<str>, data: impl Into<Vec<u8>>, version: Option<i32>) -> Op<()> {
-        self.write(path.as_ref(), FencedWrite::Set { data: data.into(), version })
+        self.write(path.as_ref(), GuardedWrite::Set { data: data.into(), version })
     }
 
     /// Creates a persistent node at `path`, below the client's chroot, if the lock is still held.
@@ -55,7 +55,7 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn create(&self, path: impl AsRef<str>, data: impl Into<Vec<u8>>) -> Op<()> {
-        self.write(path.as_ref(), FencedWrite::Create { data: data.into() })
+        self.write(path.as_ref(), GuardedWrite::Create { data: data.into() })
     }
 
     /// Deletes the node at `path`, below the client's chroot, if the lock is still held. With a `version`, only if the node is at
@@ -76,10 +76,10 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn delete(&self, path: impl AsRef<str>, version: Option<i32>) -> Op<()> {
-        self.write(path.as_ref(), FencedWrite::Delete { version })
+        self.write(path.as_ref(), GuardedWrite::Delete { version })
     }
 
-    fn write(&self, path: &str, write: FencedWrite) -> Op<()> {
+    fn write(&self, path: &str, write: GuardedWrite) -> Op<()> {
         let parts = self.state.get().and_then(|state| {
             write.check()?;
             let path = ZnodePath::parse("path", path)?;
@@ -98,9 +98,9 @@ impl Guard {
             let (holds, order) = (state.holds.clone(), state.writes.get_or_init(Arc::default).clone());
             let owners = current_owners();
             Ok(Op::new(state.context.runtime(), move |deadline| {
-                let ticket = order.start(path.as_str(), matches!(write, FencedWrite::Create { .. }));
+                let ticket = order.start(path.as_str(), matches!(write, GuardedWrite::Create { .. }));
                 async move {
-                    let written = fenced_write::run(&session, &holds, &path, write, ticket, deadline).await;
+                    let written = guarded_write::run(&session, &holds, &path, write, ticket, deadline).await;
                     if written.as_ref().is_err_and(|error| error.code() == ErrorCode::LockLost) {
                         note_look(&holds, &owners);
                     }

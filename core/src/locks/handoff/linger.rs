@@ -22,7 +22,7 @@ use crate::locks::queue::node_name::ContenderName;
 use crate::locks::queue::without_lookalikes;
 use crate::op::Deadline;
 use crate::runtime::guarded;
-use crate::session::{Loss, REVOCATIONS, Tenant, WatchEvent};
+use crate::session::{Loss, REVOCATIONS, TrackedNode, WatchEvent};
 use crate::util::time::Instant;
 
 /// The part of a local queue's state that is about lingering. Each node has its own.

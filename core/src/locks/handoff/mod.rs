@@ -30,14 +30,14 @@ use crate::error::{Error, Result};
 use crate::locks::acquire::{self, Attempt, limit_hold, lock_name};
 use crate::locks::guard::{self, Guard};
 use crate::locks::held::HeldNode;
-use crate::locks::held::hold::{HandoffOptions, Successor};
+use crate::locks::held::hold::{HandoffOptions, HandoffTarget};
 use crate::locks::owner;
 use crate::locks::queue::node_name::{Kind, Scheme};
 use crate::locks::queue::{Blocker, LockAttempt};
 use crate::op::Deadline;
 use crate::path::ZnodePath;
 use crate::runtime::guarded;
-use crate::session::Tenant;
+use crate::session::TrackedNode;
 use crate::util::weak_map::WeakMap;
 
 use linger::Linger;
@@ -89,7 +89,7 @@ impl LocalQueues {
             local_queue.grant_or_release(context, &held_node);
             return None;
         };
-        hold.set_successor(local_queue, handoff);
+        hold.set_handoff_target(local_queue, handoff);
         Some(Guard::new(context.clone(), hold))
     }
 
@@ -191,7 +191,7 @@ impl LocalQueue {
                 hold.end();
                 return false;
             };
-            hold.set_successor(self.clone(), waiter.handoff);
+            hold.set_handoff_target(self.clone(), waiter.handoff);
             let guard = Guard::new(context.clone(), hold);
             if let Err(closed) = self.admission.get_or_init(|| context.shared()).check(&guard) {
                 drop(guard.into_held_node());
@@ -335,7 +335,7 @@ fn fail_refused(refused: Vec<(Waiter, Error)>) {
     refused.into_iter().for_each(|(waiter, error)| waiter.fail(error));
 }
 
-impl Successor for LocalQueue {
+impl HandoffTarget for LocalQueue {
     /// Step 4.
     fn hand_over(
         self: Arc<LocalQueue>,

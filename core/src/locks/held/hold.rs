@@ -14,7 +14,7 @@ use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::runtime::urgent::dispatch_at_once;
 use crate::runtime::{Runtime, callback};
-use crate::session::{Loss, Tenant};
+use crate::session::{Loss, TrackedNode};
 use crate::stats::Held;
 
 pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
@@ -35,7 +35,7 @@ pub(crate) struct HandoffOptions {
 }
 
 /// The recipient of a lock that is handed over instead of being released at the server.
-pub(crate) trait Successor: Send + Sync {
+pub(crate) trait HandoffTarget: Send + Sync {
     /// Hands the lock over or keeps it, if the options allow that. Returns whether it did.
     fn hand_over(
         self: Arc<Self>,
@@ -56,7 +56,7 @@ pub(crate) struct Hold {
     /// The task that gives the lock up when it was held for too long.
     limit: Mutex<Option<AbortHandle>>,
     /// The next holder within the process, if there may be one.
-    successor: OnceLock<(Arc<dyn Successor>, HandoffOptions)>,
+    handoff_target: OnceLock<(Arc<dyn HandoffTarget>, HandoffOptions)>,
     /// `true` while the hold counts as a handler of its node's loss.
     handles_loss: AtomicBool,
     listeners: Mutex<Vec<Weak<[u64]>>>,
@@ -82,7 +82,7 @@ impl Hold {
             callbacks: Mutex::default(),
             owner: OnceLock::new(),
             limit: Mutex::default(),
-            successor: OnceLock::new(),
+            handoff_target: OnceLock::new(),
             handles_loss: AtomicBool::new(false),
             listeners: Mutex::default(),
             attachments: Mutex::default(),
@@ -166,13 +166,13 @@ impl Hold {
         before.iter().for_each(AbortHandle::abort);
     }
 
-    /// Sets the successor, which gets the lock when the hold ends, as far as the options allow.
-    pub(crate) fn set_successor(&self, successor: Arc<dyn Successor>, options: HandoffOptions) {
-        drop(self.successor.set((successor, options)));
+    /// Sets the handoff target, which gets the lock when the hold ends, as far as the options allow.
+    pub(crate) fn set_handoff_target(&self, handoff_target: Arc<dyn HandoffTarget>, options: HandoffOptions) {
+        drop(self.handoff_target.set((handoff_target, options)));
     }
 
-    pub(crate) fn successor(&self) -> Option<(&Arc<dyn Successor>, HandoffOptions)> {
-        self.successor.get().map(|(successor, options)| (successor, *options))
+    pub(crate) fn handoff_target(&self) -> Option<(&Arc<dyn HandoffTarget>, HandoffOptions)> {
+        self.handoff_target.get().map(|(target, options)| (target, *options))
     }
 
     pub(crate) fn has_ended(&self) -> bool {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use super::hold::Hold;
 use super::state::{Event, Holder, Phase};
 use super::{HeldNode, HoldState};
-use crate::session::{Loss, Tenant, Waiting};
+use crate::session::{Loss, TrackedNode, Waiting};
 
 /// A block or function that runs under a node until this is dropped.
 pub(crate) struct Block {

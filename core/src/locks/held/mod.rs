@@ -3,15 +3,15 @@
 //! Holding a node ends in one order, whatever ends it:
 //!
 //! 1. It leaves the phase `Held` (`state.rs`). From then on nobody can use it: no guard, downgrade or hand-over. Guarded writes go on
-//!    only if the holder resigned (`fenced_write.rs`).
+//!    only if the holder resigned (`guarded_write.rs`).
 //! 2. The lease keeper forgets it.
 //! 3. A node that was released is recorded as passed on, so that the client's next attempt need not list the queue
 //!    (`locks/succession.rs`), and is deleted. A node that was lost is never recorded. Its loss is reported, and it is deleted when the
 //!    handlers of the loss have returned (`session/lost_nodes.rs`). If only its lease has ended, it may first wait for the block
 //!    that runs under it (`lapse.rs`).
 
-pub(crate) mod fenced_write;
 mod grace;
+pub(crate) mod guarded_write;
 pub(crate) mod hold;
 mod lapse;
 mod state;
@@ -29,7 +29,7 @@ use tokio::sync::Notify;
 use crate::error::Result;
 use crate::locks::succession::OwnPosition;
 use crate::runtime::spawn;
-use crate::session::{Loss, LossHandlers, Session, Tenant};
+use crate::session::{Loss, LossHandlers, Session, TrackedNode};
 use crate::util::few::Few;
 use crate::util::time::Instant;
 
@@ -295,7 +295,7 @@ impl HeldNode {
     }
 }
 
-impl Tenant for HeldNode {
+impl TrackedNode for HeldNode {
     fn session(&self) -> &Arc<Session> {
         &self.session
     }

@@ -4,7 +4,7 @@
 //!    that the write lock's node exists. The new node has the write lock's position in the queue: contenders that queued since
 //!    then wait for it too, and none of them gets in between when the write lock is released. Curator does the same from 5.5
 //!    (CURATOR-621).
-//! 2. If the connection is lost, send a fence and repeat step 1. If the node exists by then, it is the owner's: its name contains
+//! 2. If the connection is lost, send a quorum sync and repeat step 1. If the node exists by then, it is the owner's: its name contains
 //!    a uuid.
 //! 3. If the write lock has ended or its node is gone, so is its position. Queue for the read lock like any other contender.
 //!
@@ -17,9 +17,9 @@ use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::locks::held::HeldNode;
 use crate::locks::held::hold::Hold;
-use crate::locks::queue::node_name::successor;
+use crate::locks::queue::node_name::downgraded_name;
 use crate::path::{ZnodePath, name_of};
-use crate::session::{Fault, Loss, NodeMode, Refusal, Session, Tenant, Write};
+use crate::session::{Fault, Loss, NodeMode, Refusal, Session, TrackedNode, Write};
 
 /// One attempt to downgrade a write lock. Dropping it deletes the node that it may have created, in the background.
 pub(crate) struct Downgrade {
@@ -38,9 +38,9 @@ impl Downgrade {
     /// Acquires the read lock. Returns `None` if the write lock is gone.
     pub(crate) async fn acquire(&mut self, write: &Arc<HeldNode>) -> Result<Option<Arc<Hold>>> {
         let session = write.session().clone();
-        let (marker, number) = successor(self.context.uuids().next(), name_of(write.node()))
+        let (name_prefix, number) = downgraded_name(self.context.uuids().next(), name_of(write.node()))
             .ok_or_else(|| Error::internal(format!("{} is not the node of a write lock", write.node())))?;
-        let node = self.directory.child(&format!("{marker}{number}"));
+        let node = self.directory.child(&format!("{name_prefix}{number}"));
         let identity = self.identity.clone();
         let writes = [
             Write::Check { path: write.node() },
@@ -53,7 +53,7 @@ impl Downgrade {
                 self.leave().await;
                 return Ok(None);
             }
-            self.created = Some((session.clone(), marker.clone()));
+            self.created = Some((session.clone(), name_prefix.clone()));
             let Err(fault) = current.multi(&writes).await else { return Ok(Some(self.grant(write, node))) };
             match (fault.refusal(), &fault.fault) {
                 (Some((Refusal::NoNode, 0)), _) => {
@@ -69,7 +69,7 @@ impl Downgrade {
                 (None, Fault::Gone) => break,
                 (None, _) => {
                     session.wait_reconnect(&current).await;
-                    link = session.fenced_link().await.ok();
+                    link = session.quorum_synced_link().await.ok();
                 }
             }
         }
@@ -86,8 +86,8 @@ impl Downgrade {
 
     /// Deletes the node, if it was created, and returns when it is gone.
     pub(crate) async fn leave(&mut self) {
-        if let Some((session, marker)) = &self.created {
-            if let Err(fault) = session.delete_marked(&self.directory, marker).await {
+        if let Some((session, name_prefix)) = &self.created {
+            if let Err(fault) = session.delete_by_prefix(&self.directory, name_prefix).await {
                 tracing::warn!(directory = self.directory.as_str(), ?fault, "could not undo a downgrade");
             }
             self.created = None;
@@ -97,9 +97,9 @@ impl Downgrade {
 
 impl Drop for Downgrade {
     fn drop(&mut self) {
-        if let Some((session, marker)) = self.created.take() {
+        if let Some((session, name_prefix)) = self.created.take() {
             let directory = self.directory.clone();
-            self.context.spawn(async move { session.delete_marked(&directory, &marker).await });
+            self.context.spawn(async move { session.delete_by_prefix(&directory, &name_prefix).await });
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::error::{Error, ErrorCode};
 use crate::locks::held::HeldNode;
 use crate::locks::held::hold::Hold;
 use crate::path::ZnodePath;
-use crate::session::Tenant;
+use crate::session::TrackedNode;
 use crate::util::weak_map::WeakMap;
 
 use role::{Requester, Role, Verdict, verdict};

@@ -79,23 +79,23 @@ impl LockAttempt {
         let identity = self.identity.clone();
         loop {
             // A new one each time: a create that was given up may still come (`late_creates.rs`).
-            let marker = prefix(self.context.uuids().next(), self.scheme, self.kind);
+            let name_prefix = prefix(self.context.uuids().next(), self.scheme, self.kind);
             let Ok(link) = session.link().await else {
                 return Err(Interruption::Requeue);
             };
             // Ahead of the create, so that this attempt does not wait for a lock that the client has lost.
             drop(session.delete_lost_in(&link, &self.directory));
-            let _room = link.claim(&self.directory, &marker).map_err(|refusal| self.refused(refusal))?;
+            let _room = link.claim(&self.directory, &name_prefix).map_err(|refusal| self.refused(refusal))?;
             let search = self.search.take();
             self.made_levels = 0;
             let create =
-                link.create_grouped(self.directory.child(&marker), identity.clone(), grouping, search);
+                link.create_grouped(self.directory.child(&name_prefix), identity.clone(), grouping, search);
             let lists = lists && !create.expects_new_directory();
             let listing = lists.then(|| match &mut self.read_ahead {
                 None => Either::Left(link.children_grouped(&self.directory)),
                 Some(reads) => Either::Right(Box::pin(reads.list(&link, &self.directory, create.sent()))),
             });
-            let state = NodeState::Pending { marker, create };
+            let state = NodeState::Pending { name_prefix, create };
             let node = self.own_node.insert(OwnNode { session: session.clone(), state, position: None });
             let (created, names) = join(node.answer(), OptionFuture::from(listing)).await;
             let created = match created {
@@ -113,9 +113,9 @@ impl LockAttempt {
                 Err(Fault::Gone) => return Err(Interruption::Requeue),
                 Err(Fault::Unknown) => {
                     session.wait_reconnect(&link).await;
-                    // Without a marker, the create was never sent.
-                    let Some(marker) = node.unconfirmed_marker() else { continue };
-                    match Box::pin(self.recover(session, &marker)).await? {
+                    // Without a name prefix, the create was never sent.
+                    let Some(name_prefix) = node.unconfirmed_name_prefix() else { continue };
+                    match Box::pin(self.recover(session, &name_prefix)).await? {
                         Some(created) => {
                             if let Some(node) = &mut self.own_node {
                                 node.state = NodeState::Created(created.clone());
@@ -123,7 +123,7 @@ impl LockAttempt {
                             created
                         }
                         None => {
-                            session.give_up_create(&self.directory, &marker);
+                            session.give_up_create(&self.directory, &name_prefix);
                             continue;
                         }
                     }
@@ -173,21 +173,25 @@ impl LockAttempt {
     }
 
     /// Step 3: returns the node of a create whose reply was lost with its connection, if the server applied it.
-    async fn recover(&self, session: &Arc<Session>, marker: &str) -> Result<Option<Created>, Interruption> {
+    async fn recover(
+        &self,
+        session: &Arc<Session>,
+        name_prefix: &str,
+    ) -> Result<Option<Created>, Interruption> {
         let (names, _shared) = match session.list_shared(&self.directory).await {
             Ok(seen) => seen,
             // The directory does not exist, and so neither does the node.
             Err(Fault::Refused(Refusal::NoNode)) => return Ok(None),
             Err(fault) => return Err(self.interruption(fault)),
         };
-        let Some(name) = names.iter().find(|name| name.starts_with(marker)) else { return Ok(None) };
+        let Some(name) = names.iter().find(|name| name.starts_with(name_prefix)) else { return Ok(None) };
         let path = self.directory.child(name);
         let _permit = session.turn_to_watch().await;
         loop {
             let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
             match link.get(&path).await {
                 Ok(entry) => {
-                    session.ephemerals().note_found(&self.directory, marker, std::slice::from_ref(name));
+                    session.ephemerals().note_found(&self.directory, name_prefix, std::slice::from_ref(name));
                     return Ok(Some(Created { path: path.into(), czxid: entry.czxid }));
                 }
                 Err(Fault::Refused(Refusal::NoNode)) => return Ok(None),

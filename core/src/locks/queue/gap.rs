@@ -36,13 +36,13 @@ impl Gap {
     pub(super) fn ahead_of(own: &str, names: &Names) -> Option<Box<Gap>> {
         let mut ahead = names.derived(Order::new).contenders_ahead(names, own);
         let is_own = |name| are_of_one_client(own, name);
-        ahead.next().filter(|predecessor| !is_own(predecessor.name) && !predecessor.may_be_succeeded())?;
+        ahead.next().filter(|predecessor| !is_own(predecessor.name) && !predecessor.may_be_downgraded())?;
         let mut others = Vec::new();
         for contender in ahead {
             if is_own(contender.name) {
                 return Some(Box::new(Gap { own: Some(contender.name.into()), others }));
             }
-            if others.len() == MAX_OTHERS || contender.may_be_succeeded() {
+            if others.len() == MAX_OTHERS || contender.may_be_downgraded() {
                 return None;
             }
             others.push(contender.name.into());

@@ -7,7 +7,7 @@
 //!    will this one, and there will be time for the list later.
 //! 2. If the directory is missing, group commit creates it in one transaction with the node, which is then first without a list. If
 //!    that fails with `NoNode`, create the directory and its parents, then repeat step 1.
-//! 3. If the connection is lost, send a fence over the new one (`Link::fence`), then look for the uuid. If it is found, go on
+//! 3. If the connection is lost, send a quorum sync over the new one (`Link::quorum_sync`), then look for the uuid. If it is found, go on
 //!    with that node. If not, the node was never created and never will be: repeat step 1. If the session is lost, its nodes are
 //!    deleted by the server: repeat step 1 with a new session.
 //! 4. If no contender in the list has a smaller number, the lock is acquired. The token is the `czxid` of the own node.
@@ -23,7 +23,7 @@
 //!    - The predecessor is deleted. If it was the only contender ahead, or this client held the mutex by it, the lock
 //!      is acquired without another request. Otherwise list the directory and go on at step 4.
 //!    - The own node is deleted, by another program. Repeat step 1.
-//!    - The connection is lost. Send a fence, list the directory and go on at step 4. All attempts of a client share one fence
+//!    - The connection is lost. Send a quorum sync, list the directory and go on at step 4. All attempts of a client share one quorum sync
 //!      and one list, and set their watches again a few at a time: there may be thousands, and the lease must be renewed
 //!      meanwhile.
 //! 7. An attempt that ends at any point without the lock leaves the queue: its node is deleted, through lost connections and in
@@ -32,6 +32,7 @@
 //! A thousand attempts may wait at once, and a future has room for the largest state that it is ever in. So the steps before
 //! and after the wait, and those that are rare, are boxed while they run.
 
+mod behind_own;
 mod blocker;
 mod enqueue;
 mod gap;
@@ -44,7 +45,6 @@ pub(crate) mod position;
 pub(crate) mod property;
 mod queued;
 mod read_ahead;
-mod successor;
 mod watches;
 
 use std::sync::Arc;

@@ -140,21 +140,21 @@ pub(crate) fn prefix(uuid: Uuid, scheme: Scheme, kind: Kind) -> String {
         Scheme::Curator => uuid.hyphenated().encode_lower(&mut digits),
         Scheme::Kazoo => uuid.simple().encode_lower(&mut digits),
     };
-    let marker = match (scheme, kind) {
+    let suffix = match (scheme, kind) {
         (Scheme::Curator, Kind::Read) => "-__READ__",
         (Scheme::Curator, Kind::Write) => "-__WRIT__",
         (Scheme::Curator, _) => "-lock-",
         (Scheme::Kazoo, Kind::Read) => "__rlock__",
         (Scheme::Kazoo, _) => "__lock__",
     };
-    ["_c_", uuid, marker].concat()
+    ["_c_", uuid, suffix].concat()
 }
 
 /// Returns the name of the read lock's node that succeeds the write lock's node `write` in the queue: the part up to the number,
 /// and the number. Returns `None` if `write` is not the node of a write lock.
-pub(crate) fn successor(uuid: Uuid, write: &str) -> Option<(String, &str)> {
-    let name = ContenderName::parse(write).filter(ContenderName::may_be_succeeded)?;
-    let scheme = if name.marker == Marker::CuratorWrite { Scheme::Curator } else { Scheme::Kazoo };
+pub(crate) fn downgraded_name(uuid: Uuid, write: &str) -> Option<(String, &str)> {
+    let name = ContenderName::parse(write).filter(ContenderName::may_be_downgraded)?;
+    let scheme = if name.suffix == KindSuffix::CuratorWrite { Scheme::Curator } else { Scheme::Kazoo };
     Some((prefix(uuid, scheme, Kind::Read), &write[write.len() - SEQUENCE_DIGITS..]))
 }
 
@@ -176,12 +176,12 @@ pub(crate) struct ContenderName<'a> {
     pub(crate) name: &'a str,
     /// The position in the queue, assigned by the server.
     pub(crate) sequence: i32,
-    pub(crate) marker: Marker,
+    pub(crate) suffix: KindSuffix,
 }
 
 /// The text before the sequence number, which tells the recipe that created the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Marker {
+pub(crate) enum KindSuffix {
     /// `lock-`: the mutexes of Curator, go-zookeeper and zkcoord.
     Lock,
     /// `__lock__`: kazoo's lock and its write lock.
@@ -196,18 +196,18 @@ pub(crate) enum Marker {
     Dash,
 }
 
-impl Marker {
-    const ALL: [(&'static str, Marker); 6] = [
-        ("lock-", Marker::Lock),
-        ("__lock__", Marker::KazooLock),
-        ("__rlock__", Marker::KazooRead),
-        ("__READ__", Marker::CuratorRead),
-        ("__WRIT__", Marker::CuratorWrite),
-        ("-", Marker::Dash),
+impl KindSuffix {
+    const ALL: [(&'static str, KindSuffix); 6] = [
+        ("lock-", KindSuffix::Lock),
+        ("__lock__", KindSuffix::KazooLock),
+        ("__rlock__", KindSuffix::KazooRead),
+        ("__READ__", KindSuffix::CuratorRead),
+        ("__WRIT__", KindSuffix::CuratorWrite),
+        ("-", KindSuffix::Dash),
     ];
 
-    fn at_end_of(text: &str) -> Option<Marker> {
-        Marker::ALL.iter().find(|(marker, _)| text.ends_with(marker)).map(|(_, marker)| *marker)
+    fn at_end_of(text: &str) -> Option<KindSuffix> {
+        KindSuffix::ALL.iter().find(|(suffix, _)| text.ends_with(suffix)).map(|(_, suffix)| *suffix)
     }
 }
 
@@ -217,14 +217,16 @@ impl<'a> ContenderName<'a> {
         let count = name.bytes().rev().take_while(u8::is_ascii_digit).count();
         let (head, digits) = name.split_at(name.len() - count);
         // The server formats the number as `%010d`: ten digits, or, once it has overflowed, a minus and nine or ten.
-        let negative =
-            head.strip_suffix('-').and_then(Marker::at_end_of).filter(|_| (9..=10).contains(&digits.len()));
-        let (marker, sign) = match negative {
-            Some(marker) => (marker, -1),
-            None => (Marker::at_end_of(head).filter(|_| digits.len() == SEQUENCE_DIGITS)?, 1),
+        let negative = head
+            .strip_suffix('-')
+            .and_then(KindSuffix::at_end_of)
+            .filter(|_| (9..=10).contains(&digits.len()));
+        let (suffix, sign) = match negative {
+            Some(suffix) => (suffix, -1),
+            None => (KindSuffix::at_end_of(head).filter(|_| digits.len() == SEQUENCE_DIGITS)?, 1),
         };
         let sequence = i32::try_from(sign * digits.parse::<i64>().ok()?).ok()?;
-        Some(ContenderName { name, sequence, marker })
+        Some(ContenderName { name, sequence, suffix })
     }
 
     /// Returns whether a known recipe gives this name. Invoices and queued messages have names that end in a number too.
@@ -234,9 +236,9 @@ impl<'a> ContenderName<'a> {
         }
         let head = self.name.trim_end_matches(|c: char| c.is_ascii_digit()).trim_end_matches('-');
         let is_session = |id: &str| id.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
-        match self.marker {
-            Marker::Lock => head == "lock" || head.ends_with("-lock"),
-            Marker::Dash => head.strip_prefix("x-").is_some_and(is_session),
+        match self.suffix {
+            KindSuffix::Lock => head == "lock" || head.ends_with("-lock"),
+            KindSuffix::Dash => head.strip_prefix("x-").is_some_and(is_session),
             _ => true,
         }
     }
@@ -244,10 +246,10 @@ impl<'a> ContenderName<'a> {
     /// Returns whether the node's owner may create a successor with the same number. Write locks of Curator (from 5.5) and of
     /// zkcoord do so when they are downgraded to a read lock. In kazoo's scheme, zkcoord's mutex has the same name as its write
     /// lock.
-    pub(super) fn may_be_succeeded(&self) -> bool {
-        match self.marker {
-            Marker::CuratorWrite => true,
-            Marker::KazooLock => self.library() == Library::Zkcoord,
+    pub(super) fn may_be_downgraded(&self) -> bool {
+        match self.suffix {
+            KindSuffix::CuratorWrite => true,
+            KindSuffix::KazooLock => self.library() == Library::Zkcoord,
             _ => false,
         }
     }
@@ -255,16 +257,16 @@ impl<'a> ContenderName<'a> {
     /// Returns whether the two are a write lock and the read lock to which its owner downgrades it: both have one position.
     pub(crate) fn shares_position_with(&self, other: &ContenderName<'_>) -> bool {
         let follows = |read: &ContenderName<'_>, write: &ContenderName<'_>| {
-            read.kind() == Kind::Read && write.may_be_succeeded()
+            read.kind() == Kind::Read && write.may_be_downgraded()
         };
         self.sequence == other.sequence && (follows(self, other) || follows(other, self))
     }
 
     /// Returns the kind of lock that the contender asks for, as far as its name tells.
     pub(crate) fn kind(&self) -> Kind {
-        match self.marker {
-            Marker::KazooRead | Marker::CuratorRead => Kind::Read,
-            Marker::CuratorWrite => Kind::Write,
+        match self.suffix {
+            KindSuffix::KazooRead | KindSuffix::CuratorRead => Kind::Read,
+            KindSuffix::CuratorWrite => Kind::Write,
             _ => Kind::Mutex,
         }
     }
@@ -295,13 +297,13 @@ impl<'a> ContenderName<'a> {
     pub(crate) fn library(&self) -> Library {
         let uuid = self.uuid();
         let dashed = uuid.as_bytes().get(8) == Some(&b'-');
-        match self.marker {
+        match self.suffix {
             _ if self.version_and_mark()[0] == b'8' => Library::Zkcoord,
-            Marker::Lock if dashed => Library::Curator,
-            Marker::Lock if !uuid.is_empty() => Library::GoZookeeper,
-            Marker::CuratorRead | Marker::CuratorWrite => Library::Curator,
-            Marker::KazooLock | Marker::KazooRead => Library::Kazoo,
-            Marker::Dash if self.name.starts_with("x-") => Library::ZooKeeperRecipe,
+            KindSuffix::Lock if dashed => Library::Curator,
+            KindSuffix::Lock if !uuid.is_empty() => Library::GoZookeeper,
+            KindSuffix::CuratorRead | KindSuffix::CuratorWrite => Library::Curator,
+            KindSuffix::KazooLock | KindSuffix::KazooRead => Library::Kazoo,
+            KindSuffix::Dash if self.name.starts_with("x-") => Library::ZooKeeperRecipe,
             _ => Library::Other,
         }
     }
@@ -387,17 +389,17 @@ mod tests {
 
     #[test]
     fn a_downgrade_has_the_number_of_the_write_lock() {
-        for (scheme, marker) in [(Scheme::Curator, "-__READ__"), (Scheme::Kazoo, "__rlock__")] {
+        for (scheme, suffix) in [(Scheme::Curator, "-__READ__"), (Scheme::Kazoo, "__rlock__")] {
             let write = format!("{}0000000012", prefix(uuid(), scheme, Kind::Write));
-            let (read, number) = successor(uuid(), &write).unwrap();
+            let (read, number) = downgraded_name(uuid(), &write).unwrap();
             let read = format!("{read}{number}");
-            assert!(read.ends_with(&format!("{marker}0000000012")), "{read}");
+            assert!(read.ends_with(&format!("{suffix}0000000012")), "{read}");
             let [read, write] = [&read, &write].map(|name| ContenderName::parse(name).unwrap());
             assert!(read.shares_position_with(&write) && write.shares_position_with(&read));
             assert!(!write.shares_position_with(&write) && read.library() == Library::Zkcoord);
         }
         for other in ["a-lock-0000000012", "a-__READ__0000000012", "0123456789ab4def__lock__0000000009"] {
-            assert_eq!(successor(uuid(), other), None, "{other}");
+            assert_eq!(downgraded_name(uuid(), other), None, "{other}");
         }
     }
 }

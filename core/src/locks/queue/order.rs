@@ -108,13 +108,15 @@ impl Order {
             return Position::Ambiguous(format!("{:?} and {own:?} have the same number", other.name(names)));
         }
         let Some((nearest, ahead)) = self.ahead(equals.start, kind) else { return Position::First };
-        let may_be_succeeded =
-            kind != Kind::Read && nearest.contender(names).is_some_and(|it| it.may_be_succeeded());
+        let may_be_downgraded =
+            kind != Kind::Read && nearest.contender(names).is_some_and(|it| it.may_be_downgraded());
         let second = match &self.places[..equals.start] {
-            [.., second, _] if kind != Kind::Read && !may_be_succeeded => Some(second.name(names).to_owned()),
+            [.., second, _] if kind != Kind::Read && !may_be_downgraded => {
+                Some(second.name(names).to_owned())
+            }
             _ => None,
         };
-        let (predecessor, decisive) = (nearest.name(names).to_owned(), ahead == 1 && !may_be_succeeded);
+        let (predecessor, decisive) = (nearest.name(names).to_owned(), ahead == 1 && !may_be_downgraded);
         Position::Behind { predecessor, ahead, decisive, second }
     }
 

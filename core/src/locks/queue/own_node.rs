@@ -15,14 +15,14 @@ pub(super) struct OwnNode {
 }
 
 pub(super) enum NodeState {
-    /// The create waits to be sent, or for its answer. The marker is the part of the node's name that is unique to the attempt.
+    /// The create waits to be sent, or for its answer. The name prefix is the part of the node's name that is unique to the attempt.
     Pending {
-        marker: String,
+        name_prefix: String,
         create: PendingCreate,
     },
     /// The reply to the create was lost.
     Unconfirmed {
-        marker: String,
+        name_prefix: String,
     },
     Created(Created),
     /// The node was not created and never will be.
@@ -30,10 +30,10 @@ pub(super) enum NodeState {
 }
 
 impl OwnNode {
-    /// Returns the marker if the reply to the create was lost.
-    pub(super) fn unconfirmed_marker(&self) -> Option<String> {
-        let NodeState::Unconfirmed { marker } = &self.state else { return None };
-        Some(marker.clone())
+    /// Returns the name prefix if the reply to the create was lost.
+    pub(super) fn unconfirmed_name_prefix(&self) -> Option<String> {
+        let NodeState::Unconfirmed { name_prefix } = &self.state else { return None };
+        Some(name_prefix.clone())
     }
 
     /// Waits for the answer to a create that is pending. Returns the node, and the number of directories that were created with it.
@@ -64,8 +64,8 @@ impl OwnNode {
                 }
                 self.session.delete(node.path.clone()).await
             }
-            NodeState::Pending { marker, .. } | NodeState::Unconfirmed { marker } => {
-                self.session.delete_marked(directory, marker).await
+            NodeState::Pending { name_prefix, .. } | NodeState::Unconfirmed { name_prefix } => {
+                self.session.delete_by_prefix(directory, name_prefix).await
             }
             NodeState::Absent => Ok(()),
         };
@@ -76,12 +76,12 @@ impl OwnNode {
 
     /// Stores the outcome of the pending create: the node, `None` if it was not created, or a fault if that is not known.
     fn settle(&mut self, outcome: Result<Option<Created>, Fault>) {
-        let NodeState::Pending { marker, create } = &mut self.state else { return };
+        let NodeState::Pending { name_prefix, create } = &mut self.state else { return };
         self.state = match outcome {
             Ok(Some(created)) => NodeState::Created(created),
             Ok(None) => NodeState::Absent,
             Err(_) if !create.was_sent() => NodeState::Absent,
-            Err(_) => NodeState::Unconfirmed { marker: std::mem::take(marker) },
+            Err(_) => NodeState::Unconfirmed { name_prefix: std::mem::take(name_prefix) },
         };
     }
 }

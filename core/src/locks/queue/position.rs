@@ -63,10 +63,10 @@ mod tests {
             None => Position::First,
             Some(nearest) => {
                 let ahead = ahead().count();
-                let decisive = ahead == 1 && !(kind != Kind::Read && nearest.may_be_succeeded());
+                let decisive = ahead == 1 && !(kind != Kind::Read && nearest.may_be_downgraded());
                 let before = |other: &&ContenderName<'_>| other.sequence < this.sequence && *other != nearest;
                 let second = contenders.iter().filter(before).max_by_key(|other| other.sequence);
-                let second = second.filter(|_| kind != Kind::Read && !nearest.may_be_succeeded());
+                let second = second.filter(|_| kind != Kind::Read && !nearest.may_be_downgraded());
                 let second = second.map(|second| second.name.to_owned());
                 Position::Behind { predecessor: nearest.name.to_owned(), ahead, decisive, second }
             }
@@ -174,8 +174,8 @@ mod tests {
 
     #[test]
     fn every_position_in_a_long_queue_is_found() {
-        let markers = ["-lock-", "-__READ__", "-__WRIT__", "__lock__", "__rlock__"];
-        let name = |n: i32| format!("{n}{}{:010}", markers[(n * n % 7) as usize % 5], n / 2 * 2);
+        let suffixes = ["-lock-", "-__READ__", "-__WRIT__", "__lock__", "__rlock__"];
+        let name = |n: i32| format!("{n}{}{:010}", suffixes[(n * n % 7) as usize % 5], n / 2 * 2);
         let all: Vec<String> = (0..60).map(|n| name(n * 7 % 60)).collect();
         for own in &all {
             let kind = ContenderName::parse(own).unwrap().kind();

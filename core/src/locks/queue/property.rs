@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::blocker::identity;
 use super::inspect::Summary;
-use super::node_name::{ContenderName, Kind, Scheme, prefix, successor};
+use super::node_name::{ContenderName, Kind, Scheme, downgraded_name, prefix};
 use super::order::Order;
 use super::position::Position;
 use crate::error::{Error, ErrorCode, Result};
@@ -35,7 +35,7 @@ pub(crate) fn check(input: &[u8]) -> Result<()> {
             assert_eq!(ContenderName::parse(&name).map(|again| again.sequence), Some(contender.sequence));
         }
         if let Some((prefix, number)) =
-            successor(Uuid::nil(), contender.name).filter(|_| contender.sequence >= 0)
+            downgraded_name(Uuid::nil(), contender.name).filter(|_| contender.sequence >= 0)
         {
             assert!(
                 ContenderName::parse(&(prefix + number))

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use futures_util::future::join;
 
 use crate::path::ZnodePath;
-use crate::session::{Connection, Entry, Fault, Listing, Names};
+use crate::session::{BatchedLink, Entry, Fault, Listing, Names};
 
 /// The content of the node, and the children of the directory.
 type Found = (Result<Entry, Fault>, Result<Vec<String>, Fault>);
@@ -31,7 +31,7 @@ impl ReadAhead {
     /// Does step 1, and returns the listing of the `queue`.
     pub(super) async fn list(
         &mut self,
-        link: &Connection,
+        link: &BatchedLink,
         queue: &ZnodePath,
         create_sent: impl Future<Output = ()>,
     ) -> Result<Names, Fault> {

@@ -17,7 +17,7 @@ use crate::error::{Error, Result};
 use crate::locks::queue::{Blocker, first_contender};
 use crate::op::OneAcquire;
 use crate::path::ZnodePath;
-use crate::session::{Connection, Fault, Names, Refusal, WatchEvent};
+use crate::session::{BatchedLink, Fault, Names, Refusal, WatchEvent};
 
 /// The callers at the gate, when it is certain that they have to wait for permits.
 pub(super) struct Taken {
@@ -73,7 +73,7 @@ impl Behind {
     }
 
     /// Returns when it is certain that the caller at the gate waits for permits. Returns `None` if no server answers.
-    async fn taken(&self, link: Option<Arc<Connection>>) -> Result<Option<Taken>> {
+    async fn taken(&self, link: Option<Arc<BatchedLink>>) -> Result<Option<Taken>> {
         let Some(link) = link else { return Ok(None) };
         // First, because by another number of permits too few may never seem to be free.
         let Ok(stored) = Stored::read(&link, &self.path).await else { return Ok(None) };
@@ -81,7 +81,7 @@ impl Behind {
         Ok(self.wait_until_taken(&link).await.ok())
     }
 
-    async fn wait_until_taken(&self, link: &Arc<Connection>) -> Result<Taken, Fault> {
+    async fn wait_until_taken(&self, link: &Arc<BatchedLink>) -> Result<Taken, Fault> {
         loop {
             let (held, queue) = join(children(link, &self.leases), children(link, &self.gate)).await;
             let (held, queue) = (count_held(held?.as_ref()), queue?);
@@ -97,14 +97,14 @@ impl Behind {
 }
 
 /// Marks the gate's node of a caller that waits while permits are free.
-pub(super) async fn mark(link: &Connection, gate_node: &str, identity: &str) {
+pub(super) async fn mark(link: &BatchedLink, gate_node: &str, identity: &str) {
     if let Err(fault) = link.set(gate_node, identity.as_bytes()).await {
         tracing::debug!(gate_node, ?fault, "cannot mark the gate of a semaphore");
     }
 }
 
 /// Returns `true` if the caller that is first at the gate waits there for permits, and `false` when it is gone.
-async fn waits(link: &Connection, node: &str) -> Result<bool, Fault> {
+async fn waits(link: &BatchedLink, node: &str) -> Result<bool, Fault> {
     loop {
         match link.watch_entry(node).await {
             Ok((entry, _)) if entry.version > 0 => return Ok(true),

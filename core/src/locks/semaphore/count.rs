@@ -12,7 +12,7 @@ use crate::locks::queue::inspect::{self, Contender, Queue};
 use crate::locks::queue::node_name::Library;
 use crate::op::Retry;
 use crate::path::{SWEEP_PIN, ZnodePath, name_of};
-use crate::session::{Connection, Entry, Fault, Names, Refusal, Watch};
+use crate::session::{BatchedLink, Entry, Fault, Names, Refusal, Watch};
 
 /// The most permits that one acquire may ask for: their nodes are created in one transaction, which must fit in a packet.
 pub(super) const MAX_AT_ONCE: usize = 500;
@@ -46,7 +46,7 @@ impl Stored {
     }
 
     /// Reads the number of the semaphore at `path`.
-    pub(super) async fn read(link: &Connection, path: &ZnodePath) -> Result<Stored, Fault> {
+    pub(super) async fn read(link: &BatchedLink, path: &ZnodePath) -> Result<Stored, Fault> {
         Stored::from_response(link.get(path.as_str()).await)
     }
 
@@ -59,7 +59,10 @@ impl Stored {
     }
 
     /// Reads the number of the semaphore at `path`, to compare it, and watches it. There is no watch if it is unusable.
-    pub(super) async fn watch(link: &Connection, path: &ZnodePath) -> Result<(Stored, Option<Watch>), Fault> {
+    pub(super) async fn watch(
+        link: &BatchedLink,
+        path: &ZnodePath,
+    ) -> Result<(Stored, Option<Watch>), Fault> {
         match link.watch(path.as_str()).await {
             Ok((data, watch)) => Ok((Stored::of(&data, 0), Some(watch))),
             Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok((Stored::Unusable, None)),
@@ -101,7 +104,7 @@ pub(super) fn bytes(total: usize) -> [u8; 4] {
 }
 
 /// Lists the children of a directory, in one request for all callers of this moment. A missing directory has none.
-pub(super) async fn children(link: &Arc<Connection>, directory: &ZnodePath) -> Result<Names, Fault> {
+pub(super) async fn children(link: &Arc<BatchedLink>, directory: &ZnodePath) -> Result<Names, Fault> {
     match link.children_grouped(directory).await {
         Err(Fault::Refused(Refusal::NoNode)) => Ok(Names::default()),
         names => names,

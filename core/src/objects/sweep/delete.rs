@@ -21,7 +21,7 @@ use crate::context::{Context, PerClient};
 use crate::locks::queue::inspect::GROUP;
 use crate::once;
 use crate::path::{SWEEP_PIN, name_of};
-use crate::session::{Connection, Fault, Link, NodeMode, Refusal, Session, Write};
+use crate::session::{BatchedLink, Fault, Link, NodeMode, Refusal, Session, Write};
 
 /// Locked while a client may have pins. Two sweeps of one session could not tell theirs apart.
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl PerClient for Pinning {
 pub(super) async fn delete(
     context: &Context,
     session: Arc<Session>,
-    link: Arc<Connection>,
+    link: Arc<BatchedLink>,
     garbage: Arc<[Garbage]>,
 ) -> Result<Vec<Result<(), Refusal>>, Fault> {
     let pinning = context.shared::<Pinning>().0.clone().lock_owned().await;
@@ -51,7 +51,7 @@ pub(super) async fn delete(
         drop(reply.send(outcomes));
         if is_lost {
             let pins: Vec<_> = pins.iter().filter_map(Option::as_deref).collect();
-            while let Ok(link) = session.fenced_link().await
+            while let Ok(link) = session.quorum_synced_link().await
                 && let Err(Fault::Unknown) = delete_own_pins(&session, &link, &pins).await
             {
                 session.wait_reconnect(&link).await;

@@ -28,7 +28,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::locks::queue::inspect::GROUP;
 use crate::op::Deadline;
 use crate::runtime::callback;
-use crate::session::{Connection, Fault, Refusal, Session, time_probe};
+use crate::session::{BatchedLink, Fault, Refusal, Session, time_probe};
 use crate::util::time::{BootInstant, Instant};
 
 use node::{Garbage, Node};
@@ -80,7 +80,7 @@ struct Page {
 impl Sweep<'_> {
     async fn run(&mut self) -> Result<()> {
         let root = self.root;
-        let read = |_, link: Arc<Connection>, _| async move {
+        let read = |_, link: Arc<BatchedLink>, _| async move {
             match join(link.sync(root), link.get(root)).await {
                 (Ok(()), Ok(entry)) => Ok(Some(Node::new(root.to_owned(), &entry))),
                 (Ok(()), Err(Fault::Refused(Refusal::NoNode))) => Ok(None),
@@ -121,7 +121,7 @@ impl Sweep<'_> {
             return Ok(());
         }
         let paths = &Vec::from_iter(parents.iter().map(|index| page.nodes[*index].1.path.as_str()));
-        let list = |_, link: Arc<Connection>, _| async move { requests::list(&link, paths).await };
+        let list = |_, link: Arc<BatchedLink>, _| async move { requests::list(&link, paths).await };
         let listed = self.request(list).await?;
         for (index, names) in parents.into_iter().zip(listed) {
             let node = &mut page.nodes[index].1;
@@ -144,7 +144,7 @@ impl Sweep<'_> {
 
     async fn merge_stripes(&mut self, path: &str) -> Result<()> {
         let (now, dry_run) = (self.now(path).await?, self.options.dry_run);
-        let merge = |_, link: Arc<Connection>, _| async move {
+        let merge = |_, link: Arc<BatchedLink>, _| async move {
             requests::answered(merge_stripes(&link, path, now, dry_run).await)
         };
         match self.request(merge).await? {
@@ -162,7 +162,7 @@ impl Sweep<'_> {
         let names = page.unread.split_off(page.unread.len().saturating_sub(PAGE));
         let paths = Vec::from_iter(names.iter().map(|(parent, name)| page.nodes[*parent].1.child(name)));
         let paths = &Vec::from_iter(paths.iter().map(String::as_str));
-        let read = |_, link: Arc<Connection>, is_repeated| async move {
+        let read = |_, link: Arc<BatchedLink>, is_repeated| async move {
             // The response to a group may have been too long.
             let group = if is_repeated { 1 } else { GROUP };
             requests::read(&link, paths, group, |path, entry| Node::new(path.to_owned(), entry)).await
@@ -221,7 +221,7 @@ impl Sweep<'_> {
             return Ok(garbage);
         }
         let (options, nodes) = (self.context.options(), &garbage);
-        let check = |_, link: Arc<Connection>, _| async move {
+        let check = |_, link: Arc<BatchedLink>, _| async move {
             let checks: Vec<_> =
                 nodes.iter().map(|(_, node)| requests::check_acl(&link, options, node)).collect();
             try_join_all(checks).await
@@ -255,7 +255,7 @@ impl Sweep<'_> {
     /// leaves no node asks for it: below the root of the sweep, or else below `node`.
     async fn now(&self, node: &str) -> Result<i64> {
         let (context, root) = (self.context, self.root.trim_end_matches('/'));
-        let probe = |_, link: Arc<Connection>, _| async move {
+        let probe = |_, link: Arc<BatchedLink>, _| async move {
             let mut outcome = Ok(());
             for parent in [root, node] {
                 let (child, sent) = (format!("{parent}/_zkcoord-time"), BootInstant::now());
@@ -283,7 +283,7 @@ impl Sweep<'_> {
     }
 
     /// Sends requests over one connection after another, until they are answered. `send` is told whether it has been called before.
-    async fn request<T, F>(&self, send: impl Fn(Arc<Session>, Arc<Connection>, bool) -> F) -> Result<T>
+    async fn request<T, F>(&self, send: impl Fn(Arc<Session>, Arc<BatchedLink>, bool) -> F) -> Result<T>
     where
         F: Future<Output = Result<T, Fault>>,
     {

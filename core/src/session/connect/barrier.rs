@@ -5,7 +5,7 @@
 //! applied. Our transport gives each connection other numbers (`transport/async-net/src/numbers.rs`). Without it:
 //!
 //! 1. Every connection begins with [`RESERVED`] reads, in one burst. So no other request ever has one of their numbers.
-//! 2. A connection that resumes a session sends a fence in place of one of them, each time in place of the next. No other write has
+//! 2. A connection that resumes a session sends a quorum sync in place of one of them, each time in place of the next. No other write has
 //!    that number, so only its own commit answers it. A `sync` would not do: a follower matches it like a write.
 //! 3. The link is made after that answer. By then its server has applied all that the leader had accepted before the handshake.
 //! 4. From the handshake on, the leader refuses what other servers still forward for the session (`SessionMovedException`). If such a
@@ -20,42 +20,42 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use futures_util::future::join_all;
 
 use crate::session::protocol::Fault;
-use crate::session::protocol::limits::FENCE_PATH;
+use crate::session::protocol::limits::MISSING_PATH;
 use crate::session::wire::{self, Client, ErrorKind};
 
-/// The number of request numbers that are kept for fences. A server would have to lag behind so many connections to confuse two of them.
+/// The number of request numbers that are kept for quorum syncs. A server would have to lag behind so many connections to confuse two of them.
 const RESERVED: usize = 32;
 
 /// The barrier that the connections of one client pass before they become links.
 #[derive(Debug, Default)]
 pub(super) struct Barrier {
-    fences: AtomicUsize,
+    quorum_syncs: AtomicUsize,
 }
 
 impl Barrier {
     /// Makes the first requests of a connection, and waits for their answers.
     ///
     /// # Errors
-    /// If the fence was not committed, or the connection was lost.
+    /// If the quorum sync was not committed, or the connection was lost.
     pub(super) async fn pass(&self, client: &Client, resumes: bool) -> Result<(), wire::Error> {
         if wire::has_our_sockets() {
             return Ok(());
         }
-        let fence = resumes.then(|| self.fences.fetch_add(1, Ordering::Relaxed) % RESERVED);
-        let requests = (0..RESERVED).map(|number| request(client, fence == Some(number)));
+        let quorum_sync = resumes.then(|| self.quorum_syncs.fetch_add(1, Ordering::Relaxed) % RESERVED);
+        let requests = (0..RESERVED).map(|number| request(client, quorum_sync == Some(number)));
         join_all(requests).await.into_iter().collect()
     }
 }
 
-async fn request(client: &Client, is_fence: bool) -> Result<(), wire::Error> {
-    if is_fence {
-        return match client.delete(FENCE_PATH).await {
+async fn request(client: &Client, is_quorum_sync: bool) -> Result<(), wire::Error> {
+    if is_quorum_sync {
+        return match client.delete(MISSING_PATH).await {
             Err(error) if error.kind() == ErrorKind::NoNode => Ok(()),
             outcome => outcome,
         };
     }
     // Any answer will do. Without one the connection is lost, and a link that is made of it would not learn that.
-    match client.exists(FENCE_PATH).await {
+    match client.exists(MISSING_PATH).await {
         Err(error) if !matches!(Fault::from(error.clone()), Fault::Refused(_)) => Err(error),
         _ => Ok(()),
     }

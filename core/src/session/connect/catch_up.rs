@@ -1,8 +1,8 @@
 //! Keeps a client away from a server that lacks changes which the client has seen (`link/high_water.rs`).
 //!
 //! 1. Compare the server with the high-water mark. Nearly always it has caught up.
-//! 2. Otherwise send a fence, and compare again. A server that merely lagged has caught up by then.
-//! 3. A server that commits the fence and is still behind has another history: it is empty, or was restored from a backup.
+//! 2. Otherwise send a quorum sync, and compare again. A server that merely lagged has caught up by then.
+//! 3. A server that commits the quorum sync and is still behind has another history: it is empty, or was restored from a backup.
 //! 4. If it also knows the client's session, it runs on a backup. The client remembers that (`addresses.rs`), because the writes of
 //!    other clients soon make such a server pass the comparison.
 //!
@@ -16,7 +16,7 @@ use futures_util::future::{join, join_all};
 
 use crate::session::link::HighWater;
 use crate::session::protocol::Fault;
-use crate::session::protocol::limits::FENCE_PATH;
+use crate::session::protocol::limits::MISSING_PATH;
 use crate::session::wire::{Client, Error, ErrorKind};
 
 /// The node that lists the members of an ensemble. Everyone may read it, and it is empty on a standalone server.
@@ -56,7 +56,7 @@ impl CatchUp<'_> {
         if self.has_witness().await? && last_zxid() >= self.seen.last_zxid() {
             return Ok(true);
         }
-        match join(self.client.delete(FENCE_PATH), self.has_witness()).await {
+        match join(self.client.delete(MISSING_PATH), self.has_witness()).await {
             (Err(error), _) if error.kind() != ErrorKind::NoNode => Err(error),
             (_, has_witness) => Ok(has_witness? && last_zxid() >= self.seen.last_zxid()),
         }

@@ -27,7 +27,7 @@ use super::ConnectFault;
 use super::diagnosis::{ServerKind, find_kind};
 use crate::session::config::ClientOptions;
 use crate::session::link::Features;
-use crate::session::protocol::limits::FENCE_PATH;
+use crate::session::protocol::limits::MISSING_PATH;
 use crate::session::protocol::{Fault, NodeMode, Operation, Operations, Read, Refusal};
 use crate::session::wire::{self, Client, ErrorKind};
 
@@ -170,13 +170,13 @@ impl Support {
 /// Sends `operation` in a form that changes nothing.
 async fn question(client: &Client, operation: Operation) -> Result<(), wire::Error> {
     match operation {
-        Operation::CreateContainer => client.create_open(FENCE_PATH, NodeMode::Container).await,
-        Operation::Create2 => client.create_open(FENCE_PATH, NodeMode::Persistent).await,
-        Operation::MultiRead => client.multi_read(&[Read::Data(FENCE_PATH)]).await.map(drop),
+        Operation::CreateContainer => client.create_open(MISSING_PATH, NodeMode::Container).await,
+        Operation::Create2 => client.create_open(MISSING_PATH, NodeMode::Persistent).await,
+        Operation::MultiRead => client.multi_read(&[Read::Data(MISSING_PATH)]).await.map(drop),
         Operation::RemoveWatches => {
             // zookeeper-client removes a watch that is dropped. The answer to the next request comes behind that.
-            drop(client.watch_existence(FENCE_PATH).await?);
-            client.exists(FENCE_PATH).await.map(drop)
+            drop(client.watch_existence(MISSING_PATH).await?);
+            client.exists(MISSING_PATH).await.map(drop)
         }
     }
 }

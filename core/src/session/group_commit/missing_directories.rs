@@ -19,7 +19,7 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
-use super::connection::Connection;
+use super::batched_link::BatchedLink;
 use super::write::{FollowUp, Group, Member, chain_to, groups};
 use crate::path::directory_of;
 use crate::session::link::parents::make_chroot;
@@ -85,10 +85,10 @@ pub(super) fn guess_again(mut create: Member, refusal: &Refusal) -> FollowUp {
 }
 
 /// Steps 1 and 2 for creates that were refused because the directory of one of them is missing.
-pub(super) async fn find_missing(connection: Arc<Connection>, parent_unknown: Vec<Member>) -> FollowUp {
+pub(super) async fn find_missing(link: Arc<BatchedLink>, parent_unknown: Vec<Member>) -> FollowUp {
     let parent_unknown: Vec<_> = parent_unknown.into_iter().filter_map(Member::count_lookup).collect();
     let paths: BTreeSet<_> = parent_unknown.iter().filter_map(Member::directory).flat_map(chain_to).collect();
-    let missing = match connection.missing(&Vec::from_iter(paths)).await {
+    let missing = match link.missing(&Vec::from_iter(paths)).await {
         Ok(missing) => missing,
         Err(fault) => {
             parent_unknown.into_iter().for_each(|member| member.fail(fault.clone()));
@@ -102,7 +102,7 @@ pub(super) async fn find_missing(connection: Arc<Connection>, parent_unknown: Ve
 
 /// Returns what remains of a group whose container at `index` was refused (steps 3 and 4).
 pub(super) async fn without_container(
-    connection: &Connection,
+    link: &BatchedLink,
     group: Group,
     index: usize,
     refusal: &Refusal,
@@ -113,7 +113,7 @@ pub(super) async fn without_container(
         Refusal::NoNode => {
             if parent.is_empty() {
                 // If that fails, the callers try it again and report the reason.
-                let _created = make_chroot(connection).await;
+                let _created = make_chroot(link).await;
             }
             group.members
         }

@@ -28,9 +28,9 @@
 //! 9. The reads and transactions of ledgers wait in the same way, and go out in requests of their own (`transaction.rs`).
 //!
 //! Requests that go out again do not count as being under way in step 2: nothing new waits for them. This file keeps the requests that wait;
-//! `connection.rs` adds them, and `sender.rs` sends them and has the limits of step 2.
+//! `batched_link.rs` adds them, and `sender.rs` sends them and has the limits of step 2.
 
-mod connection;
+mod batched_link;
 mod missing_directories;
 mod new_directories;
 mod pending_create;
@@ -51,7 +51,7 @@ use crate::util::time::{Instant, sleep_until};
 use transaction::Transaction;
 use write::Member;
 
-pub(crate) use connection::Connection;
+pub(crate) use batched_link::BatchedLink;
 pub(crate) use missing_directories::Search;
 pub(crate) use pending_create::PendingCreate;
 pub(crate) use write::Grouping;
@@ -72,8 +72,8 @@ type PendingListing = (ZnodePath, Reply<Names>);
 #[derive(Debug)]
 struct PendingRead {
     path: Box<str>,
-    /// Whether the read must follow a fence.
-    fenced: bool,
+    /// Whether the read must follow a quorum sync.
+    quorum_synced: bool,
     reply: Reply<Entry>,
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
-use super::connection::Connection;
+use super::batched_link::BatchedLink;
 use super::missing_directories::find_missing;
 use super::transaction::{Transaction, batches, commit};
 use super::write::{FollowUp, Group, Member, groups, write};
@@ -44,11 +44,11 @@ const MAX_READS: usize = 128;
 
 /// Sends the requests of a link until it ends (steps 1 and 2). Requests that still wait then are dropped unsent. Only the
 /// caller of a create can tell that from a lost reply.
-pub(super) async fn run(connection: Arc<Connection>) {
-    let mut sender = Sender::new(&connection);
+pub(super) async fn run(link: Arc<BatchedLink>) {
+    let mut sender = Sender::new(&link);
     // Dropped before the requests, also after a panic: their callers then find that the link has ended.
-    let _end = End(&connection);
-    let ended = connection.ended();
+    let _end = End(&link);
+    let ended = link.ended();
     tokio::pin!(ended);
     loop {
         tokio::select! {
@@ -63,13 +63,13 @@ pub(super) async fn run(connection: Arc<Connection>) {
                 sender.send_next().await;
             }
             _ = &mut ended => break,
-            () = connection.group_commit.deferral_ended(), if sender.is_ready(0) => {
+            () = link.group_commit.deferral_ended(), if sender.is_ready(0) => {
                 sender.combine_waiting();
                 sender.send_next().await;
             }
-            () = connection.group_commit.arrived.notified() => {}
+            () = link.group_commit.arrived.notified() => {}
         }
-        let waiting = connection.group_commit.len();
+        let waiting = link.group_commit.len();
         if waiting > 0 && sender.is_ready(waiting) {
             tokio::task::yield_now().await;
             sender.combine_waiting();
@@ -79,7 +79,7 @@ pub(super) async fn run(connection: Arc<Connection>) {
 }
 
 /// Ends the link and its group commit when it is dropped.
-struct End<'a>(&'a Connection);
+struct End<'a>(&'a BatchedLink);
 
 impl Drop for End<'_> {
     fn drop(&mut self) {
@@ -121,7 +121,7 @@ impl Load {
 
 /// The requests of a link that are under way.
 struct Sender<'a> {
-    connection: &'a Arc<Connection>,
+    link: &'a Arc<BatchedLink>,
     in_flight: FuturesUnordered<GroupRequest>,
     /// The number of members that count as being under way (step 2).
     under_way: usize,
@@ -138,9 +138,9 @@ struct Sender<'a> {
 }
 
 impl<'a> Sender<'a> {
-    fn new(connection: &'a Arc<Connection>) -> Sender<'a> {
+    fn new(link: &'a Arc<BatchedLink>) -> Sender<'a> {
         Sender {
-            connection,
+            link,
             in_flight: FuturesUnordered::new(),
             under_way: 0,
             containers: HashSet::new(),
@@ -157,19 +157,19 @@ impl<'a> Sender<'a> {
         let load = Load {
             requests: self.in_flight.len(),
             members: self.under_way,
-            latency: self.connection.write_latency(),
+            latency: self.link.write_latency(),
         };
         load.admits(waiting) && self.writes.is_empty()
     }
 
     /// Combines the waiting members into as few requests as possible.
     fn combine_waiting(&mut self) {
-        let waiting = self.connection.group_commit.take(Instant::now());
+        let waiting = self.link.group_commit.take(Instant::now());
         (self.transactions, self.reads) = (waiting.transactions, waiting.reads);
         let guessed = waiting.writes.iter().flat_map(Member::guessed);
         let missing = guessed.filter(|path| !self.containers.contains(*path)).map(str::to_owned).collect();
         for mut group in groups(waiting.writes, missing) {
-            let alone = group.take_deferred_create(self.connection);
+            let alone = group.take_deferred_create(self.link);
             if group.len() > 0 {
                 self.writes.push_back(group);
             }
@@ -186,16 +186,16 @@ impl<'a> Sender<'a> {
         // Reads first: behind a write, they would wait for the server's disk.
         while !self.reads.is_empty() {
             let reads = self.reads.split_off(self.reads.len().saturating_sub(MAX_READS));
-            self.send(reads.len(), Vec::new(), read(self.connection.clone(), reads)).await;
+            self.send(reads.len(), Vec::new(), read(self.link.clone(), reads)).await;
         }
         for batch in batches(std::mem::take(&mut self.transactions)) {
-            self.send(batch.len(), Vec::new(), commit(self.connection.clone(), batch)).await;
+            self.send(batch.len(), Vec::new(), commit(self.link.clone(), batch)).await;
         }
         while self.in_flight.len() < MAX_REQUESTS {
             let Some(group) = self.writes.pop_front() else { break };
             self.send_group(group.members.len(), group).await;
         }
-        self.connection.group_commit.has_backlog.store(!self.writes.is_empty(), Ordering::Relaxed);
+        self.link.group_commit.has_backlog.store(!self.writes.is_empty(), Ordering::Relaxed);
         if !self.writes.is_empty() {
             return;
         }
@@ -205,7 +205,7 @@ impl<'a> Sender<'a> {
             let (members, callers) = (members().count(), members().map(<[_]>::len).sum());
             let rest = listings.split_off(callers);
             let group = std::mem::replace(&mut listings, rest);
-            self.send(members, Vec::new(), list(self.connection.clone(), group)).await;
+            self.send(members, Vec::new(), list(self.link.clone(), group)).await;
         }
     }
 
@@ -221,7 +221,7 @@ impl<'a> Sender<'a> {
             self.send_group(0, group).await;
         }
         for batch in follow_up.transactions {
-            self.send(0, Vec::new(), commit(self.connection.clone(), batch)).await;
+            self.send(0, Vec::new(), commit(self.link.clone(), batch)).await;
         }
         self.parent_unknown.extend(follow_up.parent_unknown);
     }
@@ -229,14 +229,14 @@ impl<'a> Sender<'a> {
     async fn send_group(&mut self, counted: usize, group: Group) {
         let containers = group.containers.clone();
         self.containers.extend(containers.iter().cloned());
-        self.send(counted, containers, write(self.connection.clone(), group)).await;
+        self.send(counted, containers, write(self.link.clone(), group)).await;
     }
 
     /// Looks for the directories of the creates that were refused for want of one.
     async fn find_directories(&mut self) {
         if !self.parent_unknown.is_empty() {
             let parent_unknown = std::mem::take(&mut self.parent_unknown);
-            self.send(0, Vec::new(), find_missing(self.connection.clone(), parent_unknown)).await;
+            self.send(0, Vec::new(), find_missing(self.link.clone(), parent_unknown)).await;
         }
     }
 
@@ -264,14 +264,14 @@ fn by_directory(sorted: &[PendingListing]) -> impl Iterator<Item = &[PendingList
 }
 
 /// Sends one group of listings.
-async fn list(connection: Arc<Connection>, mut listings: Vec<PendingListing>) -> FollowUp {
+async fn list(link: Arc<BatchedLink>, mut listings: Vec<PendingListing>) -> FollowUp {
     listings.retain(|(_, reply)| !reply.is_closed());
     let (paths, callers): (Vec<_>, Vec<_>) =
         by_directory(&listings).map(|same| (same[0].0.as_str(), same.len())).unzip();
     let outcomes = match paths.as_slice() {
         [] => return FollowUp::default(),
-        [path] => vec![connection.children(path).await],
-        paths => connection.children_of_all(paths).await,
+        [path] => vec![link.children(path).await],
+        paths => link.children_of_all(paths).await,
     };
     let mut listings = listings.into_iter();
     for (outcome, callers) in outcomes.into_iter().zip(callers) {
@@ -284,13 +284,13 @@ async fn list(connection: Arc<Connection>, mut listings: Vec<PendingListing>) ->
 }
 
 /// Sends one group of reads, in which each node occurs once.
-async fn read(connection: Arc<Connection>, reads: Vec<PendingRead>) -> FollowUp {
-    let fenced = reads.iter().any(|read| read.fenced);
+async fn read(link: Arc<BatchedLink>, reads: Vec<PendingRead>) -> FollowUp {
+    let quorum_synced = reads.iter().any(|read| read.quorum_synced);
     let (wanted, replies): (Vec<_>, Vec<_>) = reads.into_iter().map(|read| (read.path, read.reply)).unzip();
     let mut paths: Vec<&str> = wanted.iter().map(|path| &**path).collect();
     paths.sort_unstable();
     paths.dedup();
-    let entries = connection.get_each(&paths, fenced).await;
+    let entries = link.get_each(&paths, quorum_synced).await;
     for (path, reply) in wanted.iter().zip(replies) {
         if let Some(entry) = paths.binary_search(&&**path).ok().and_then(|index| entries.get(index)) {
             drop(reply.send(entry.clone()));

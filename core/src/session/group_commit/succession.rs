@@ -4,11 +4,11 @@
 //! anyway. So the create of that attempt is deferred ([`MAX_DEFERRAL`](super::MAX_DEFERRAL)), to go out with the next release: one
 //! transaction instead of two. The same is done if the lock will soon return to another thread of the client.
 
-use super::connection::Connection;
+use super::batched_link::BatchedLink;
 use crate::path::directory_of;
 use crate::session::protocol::{MultiFault, Write, Written};
 
-impl Connection {
+impl BatchedLink {
     /// Deletes `node`, by which a lock was held until now, and checks that the `next` node exists and was not written to. The server does
     /// both or neither.
     pub(crate) async fn release_to_successor(&self, node: &str, next: &str) -> Result<(), MultiFault> {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 
-use super::connection::Connection;
+use super::batched_link::BatchedLink;
 use super::write::FollowUp;
 use crate::session::protocol::limits::{MAX_BYTES, MAX_MEMBERS};
 use crate::session::protocol::{Fault, MultiFault, NodeMode, Write, Written};
@@ -55,9 +55,9 @@ pub(super) fn batches(transactions: Vec<Transaction>) -> Vec<Vec<Transaction>> {
 }
 
 /// Sends one batch.
-pub(super) async fn commit(connection: Arc<Connection>, mut batch: Vec<Transaction>) -> FollowUp {
+pub(super) async fn commit(link: Arc<BatchedLink>, mut batch: Vec<Transaction>) -> FollowUp {
     let writes: Vec<_> = batch.iter().flat_map(Transaction::writes).collect();
-    let MultiFault { fault, member } = match connection.multi(&writes).await {
+    let MultiFault { fault, member } = match link.multi(&writes).await {
         Ok(written) => {
             let mut written = written.into_iter();
             for transaction in batch {

@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use super::Reply;
-use super::connection::Connection;
+use super::batched_link::BatchedLink;
 use super::missing_directories::{Search, guess_again, without_container, without_guesses};
 use super::pending_create::Progress;
 use super::transaction::Transaction;
@@ -118,28 +118,28 @@ pub(super) fn groups(writes: Vec<Member>, mut missing: HashSet<String>) -> Vec<G
 }
 
 /// Sends one group of writes.
-pub(super) async fn write(connection: Arc<Connection>, mut group: Group) -> FollowUp {
+pub(super) async fn write(link: Arc<BatchedLink>, mut group: Group) -> FollowUp {
     group.drop_unwanted();
     if group.members.is_empty() {
         return FollowUp::default();
     }
     group.members.iter().for_each(Member::note_sent);
     let is_guess = group.is_guess();
-    if group.len() == 1 && !group.members[0].needs_probe(&connection) {
-        return write_alone(&connection, group.members.remove(0)).await;
+    if group.len() == 1 && !group.members[0].needs_probe(&link) {
+        return write_alone(&link, group.members.remove(0)).await;
     }
-    let probe = ZxidProbe::for_group(&connection, &group);
-    let outcome = connection.multi(&probe.writes(&group)).await;
+    let probe = ZxidProbe::for_group(&link, &group);
+    let outcome = link.multi(&probe.writes(&group)).await;
     match outcome {
         Ok(written) => {
-            probe.answer(&connection, group, written);
+            probe.answer(&link, group, written);
             FollowUp::default()
         }
         Err(fault) => match (fault.fault, fault.member) {
             (Fault::Refused(refusal), index) if is_guess => without_guesses(group, index, &refusal),
             (Fault::Refused(refusal), Some(index)) => match index.checked_sub(group.containers.len()) {
                 Some(index) => without_member(group, probe.member_at(index), refusal),
-                None => Box::pin(without_container(&connection, group, index, &refusal)).await,
+                None => Box::pin(without_container(&link, group, index, &refusal)).await,
             },
             // It is not known which member was refused.
             (Fault::Refused(_), None) if group.members.len() > 1 => {
@@ -154,10 +154,10 @@ pub(super) async fn write(connection: Arc<Connection>, mut group: Group) -> Foll
 }
 
 /// Sends a member in a request of its own.
-async fn write_alone(connection: &Connection, member: Member) -> FollowUp {
-    let written = member.send_alone(connection).await;
+async fn write_alone(link: &BatchedLink, member: Member) -> FollowUp {
+    let written = member.send_alone(link).await;
     if written.is_ok() {
-        member.note_directory(connection, 0);
+        member.note_directory(link, 0);
     }
     member
         .answer_alone(written)
@@ -215,9 +215,9 @@ impl ZxidProbe {
     /// The number of the probe's own writes.
     const WRITES: usize = 3;
 
-    fn for_group(connection: &Connection, group: &Group) -> ZxidProbe {
+    fn for_group(link: &BatchedLink, group: &Group) -> ZxidProbe {
         // Every server reports the `czxid` of a container.
-        let has_witness = !group.containers.is_empty() && connection.has_containers();
+        let has_witness = !group.containers.is_empty() && link.has_containers();
         let mut creates = group.members.iter().enumerate();
         let first = creates.find_map(|(index, member)| Some((index, member.directory()?)));
         match first.filter(|_| !has_witness) {
@@ -254,7 +254,7 @@ impl ZxidProbe {
     }
 
     /// Answers the members of a group that was applied.
-    fn answer(&self, connection: &Connection, group: Group, mut written: Vec<Written>) {
+    fn answer(&self, link: &BatchedLink, group: Group, mut written: Vec<Written>) {
         let of_container = match written.drain(..group.containers.len().min(written.len())).next() {
             Some(Written::Created { czxid: czxid @ 1.., .. }) => Some(czxid),
             _ => None,
@@ -264,7 +264,7 @@ impl ZxidProbe {
         let mut containers = set_of(&group.containers);
         for (member, written) in group.members.into_iter().zip(written) {
             let levels = member.take_levels(&mut containers);
-            member.answer(connection, written, zxid, levels);
+            member.answer(link, written, zxid, levels);
         }
     }
 }
@@ -297,10 +297,10 @@ impl Group {
 
     /// Takes out a create that was deferred, if it needs a probe in the group and none alone. A probe takes a sequence number, and then
     /// two nodes of a client are not side by side in their queue.
-    pub(super) fn take_deferred_create(&mut self, connection: &Connection) -> Option<Group> {
+    pub(super) fn take_deferred_create(&mut self, link: &BatchedLink) -> Option<Group> {
         let is_deferred =
             |member: &Member| matches!(member, Member::Create { grouping: Grouping::Deferred, .. });
-        let index = self.members.iter().position(is_deferred).filter(|_| connection.has_create2())?;
+        let index = self.members.iter().position(is_deferred).filter(|_| link.has_create2())?;
         Some(Group::of(vec![self.members.remove(index)]))
     }
 
@@ -335,9 +335,9 @@ impl Member {
             .map_or(0, |directory| upwards_from(directory).take_while(|path| created.remove(*path)).count())
     }
 
-    fn note_directory(&self, connection: &Connection, missing: usize) {
+    fn note_directory(&self, link: &BatchedLink, missing: usize) {
         if let Some(directory) = self.directory() {
-            connection.directories.lock().note(directory, missing);
+            link.directories.lock().note(directory, missing);
         }
     }
 
@@ -376,17 +376,17 @@ impl Member {
     }
 
     /// Returns whether only the probe can tell the `czxid` of this create.
-    fn needs_probe(&self, connection: &Connection) -> bool {
-        matches!(self, Member::Create { .. }) && !connection.has_create2()
+    fn needs_probe(&self, link: &BatchedLink) -> bool {
+        matches!(self, Member::Create { .. }) && !link.has_create2()
     }
 
     /// Sends the member in a request of its own. Returns the node that it created.
-    async fn send_alone(&self, connection: &Connection) -> Result<Option<Created>, Fault> {
+    async fn send_alone(&self, link: &BatchedLink) -> Result<Option<Created>, Fault> {
         match self {
             Member::Create { prefix, data, .. } => {
-                connection.create(prefix, data.as_bytes(), NodeMode::EphemeralSequential).await.map(Some)
+                link.create(prefix, data.as_bytes(), NodeMode::EphemeralSequential).await.map(Some)
             }
-            Member::Delete { path, .. } => connection.delete(path).await.map(|()| None),
+            Member::Delete { path, .. } => link.delete(path).await.map(|()| None),
         }
     }
 
@@ -403,18 +403,12 @@ impl Member {
 
     /// Answers a member of a `multi` that was applied. `witnessed` is the number of the transaction, if a write in it has reported that.
     /// `levels` is the number of directories that were created for the member.
-    pub(super) fn answer(
-        self,
-        connection: &Connection,
-        written: Written,
-        witnessed: Option<i64>,
-        levels: usize,
-    ) {
+    pub(super) fn answer(self, link: &BatchedLink, written: Written, witnessed: Option<i64>, levels: usize) {
         let created = match written {
             Written::Created { path, .. } => witnessed.map(|czxid| Created { path: path.into(), czxid }),
             _ => None,
         };
-        self.note_directory(connection, levels);
+        self.note_directory(link, levels);
         match (self, created) {
             (Member::Create { progress, reply, .. }, Some(created)) => {
                 progress.note_made_levels(levels);

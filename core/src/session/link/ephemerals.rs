@@ -85,9 +85,9 @@ pub(super) struct Need {
 #[derive(Debug)]
 pub(crate) struct Claim<'a>(&'a Ephemerals, Need);
 
-/// Returns how much of `max_ephemeral_bytes` the sequential node `marker` in `directory` takes.
-pub(crate) fn sequential_bytes(options: &ClientOptions, directory: &ZnodePath, marker: &str) -> usize {
-    overhead(options) + directory.as_str().len() + 1 + marker.len() + SEQUENCE
+/// Returns how much of `max_ephemeral_bytes` the sequential node `name_prefix` in `directory` takes.
+pub(crate) fn sequential_bytes(options: &ClientOptions, directory: &ZnodePath, name_prefix: &str) -> usize {
+    overhead(options) + directory.as_str().len() + 1 + name_prefix.len() + SEQUENCE
 }
 
 fn overhead(options: &ClientOptions) -> usize {
@@ -95,9 +95,9 @@ fn overhead(options: &ClientOptions) -> usize {
 }
 
 impl Link {
-    /// Keeps room for the sequential node `marker` in `directory`, until the result is dropped (step 1).
-    pub(crate) fn claim(&self, directory: &ZnodePath, marker: &str) -> Result<Claim<'_>, Refusal> {
-        let need = self.ephemerals.need(directory.as_str(), marker, NodeMode::EphemeralSequential);
+    /// Keeps room for the sequential node `name_prefix` in `directory`, until the result is dropped (step 1).
+    pub(crate) fn claim(&self, directory: &ZnodePath, name_prefix: &str) -> Result<Claim<'_>, Refusal> {
+        let need = self.ephemerals.need(directory.as_str(), name_prefix, NodeMode::EphemeralSequential);
         self.ephemerals.nodes.lock().expect(&[need], self.ephemerals.max_bytes)?;
         Ok(Claim(&self.ephemerals, need))
     }
@@ -194,10 +194,10 @@ impl Ephemerals {
         self.add(&mut self.nodes.lock(), path);
     }
 
-    /// Notes that the creates of `marker` in `directory` have made the nodes with these names, and no others (step 3).
-    pub(crate) fn note_found(&self, directory: &ZnodePath, marker: &str, names: &[String]) {
+    /// Notes that the creates of `name_prefix` in `directory` have made the nodes with these names, and no others (step 3).
+    pub(crate) fn note_found(&self, directory: &ZnodePath, name_prefix: &str, names: &[String]) {
         let mut nodes = self.nodes.lock();
-        nodes.settle(key_without_number(directory.as_str(), marker));
+        nodes.settle(key_without_number(directory.as_str(), name_prefix));
         names.iter().for_each(|name| self.add(&mut nodes, &directory.child(name)));
     }
 

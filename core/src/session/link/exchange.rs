@@ -52,7 +52,7 @@ impl<'a> Exchange<'a> {
     pub(super) async fn begin(&mut self) -> Result<Arc<Client>, Fault> {
         let link = self.link;
         if self.kind == Kind::Read && self.repeat.is_none() && link.throttling.is_repeating() {
-            // The request may be a fence that this read has to follow.
+            // The request may be a quorum sync that this read has to follow.
             link.throttling.pause(false, &mut None).await;
         }
         let permit = match link.multi_read.try_permit() {

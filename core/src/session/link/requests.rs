@@ -14,7 +14,7 @@ use futures_util::future::{join, join_all};
 use super::Link;
 use super::exchange::{Exchange, Kind};
 use super::unlistable::is_unlistable;
-use crate::session::protocol::limits::{FENCE_PATH, MAX_BYTES, MAX_MEMBERS, MAX_REQUEST};
+use crate::session::protocol::limits::{MAX_BYTES, MAX_MEMBERS, MAX_REQUEST, MISSING_PATH};
 use crate::session::protocol::{
     Created, Entry, Fault, Found, MultiFault, NodeAcl, NodeMode, Read, Refusal, Watch, Write, Written,
 };
@@ -245,15 +245,15 @@ impl Link {
         Ok((names, Watch::new(notification, self.end.subscribe())))
     }
 
-    /// Sends a fence, which proves that the server of this link belongs to a quorum. Reads of this session behind it, in order,
-    /// are at least as new as everything that was acknowledged to anybody before the fence was sent. Everything that this session
+    /// Sends a quorum sync, which proves that the server of this link belongs to a quorum. Reads of this session behind it, in order,
+    /// are at least as new as everything that was acknowledged to anybody before the quorum sync was sent. Everything that this session
     /// sent before, over any connection, has taken effect or never will.
     ///
     /// It deletes a node that does not exist. The server proposes, logs and commits the failing delete like any write, but
     /// nothing changes. A [`sync`](Link::sync) proves less: a leader that was deposed while it was paused answers it from what
     /// it has.
-    pub(crate) async fn fence(&self) -> Result<(), Fault> {
-        self.delete_missing(FENCE_PATH).await
+    pub(crate) async fn quorum_sync(&self) -> Result<(), Fault> {
+        self.delete_missing(MISSING_PATH).await
     }
 
     pub(super) async fn delete_missing(&self, path: &str) -> Result<(), Fault> {
@@ -264,15 +264,15 @@ impl Link {
         }
     }
 
-    /// Sends a [fence](Link::fence), unless this link had one already.
-    pub(crate) async fn fence_once(&self) -> Result<(), Fault> {
-        self.fenced.get_or_try_init(|| self.fence()).await.copied()
+    /// Sends a [quorum sync](Link::quorum_sync), unless this link had one already.
+    pub(crate) async fn quorum_sync_once(&self) -> Result<(), Fault> {
+        self.quorum_synced.get_or_try_init(|| self.quorum_sync()).await.copied()
     }
 
     /// Waits until the leader has put through every request that was outstanding when the `sync` reached it, without a write.
     ///
     /// A leader that was deposed while it was paused answers too, until it notices. So nothing about the fate of a write or the
-    /// current content of a node follows from a `sync`, and it extends no lease. A [`fence`](Link::fence) proves all that.
+    /// current content of a node follows from a `sync`, and it extends no lease. A [`quorum_sync`](Link::quorum_sync) proves all that.
     pub(crate) async fn sync(&self, path: &str) -> Result<(), Fault> {
         self.request(Kind::Sync, async |client: Arc<Client>| client.sync(path).await).await
     }
@@ -314,7 +314,7 @@ impl Link {
     /// answers so to an ephemeral create, although the session lives. It names the cause only for a create of its own
     /// (`QuorumZooKeeperServer.checkUpgradeSession`).
     async fn why_gone(&self) -> Fault {
-        let create = async |client: Arc<Client>| client.create_open(FENCE_PATH, NodeMode::Ephemeral).await;
+        let create = async |client: Arc<Client>| client.create_open(MISSING_PATH, NodeMode::Ephemeral).await;
         match self.compound(create).await {
             Err(fault @ Fault::Refused(Refusal::Other(_))) => fault,
             _ => Fault::Gone,

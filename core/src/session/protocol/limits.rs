@@ -15,8 +15,8 @@ pub(crate) const MAX_BYTES: usize = 256 * 1024;
 /// The largest number of names in a response (`core/transport/async-net/src/answers.rs`).
 pub(crate) const MAX_NAMES: usize = 1 << 18;
 
-/// The path that a fence deletes. Its parent does not exist either, so that no permission is checked.
-pub(crate) const FENCE_PATH: &str = "/zkcoord-fence/none";
+/// The path that a quorum sync deletes. Its parent does not exist either, so that no permission is checked.
+pub(crate) const MISSING_PATH: &str = "/zkcoord-fence/none";
 
 /// Checks that the caller's data for a node fits in a request. Otherwise the server would close the connection, which all users of the
 /// client share.

@@ -3,7 +3,7 @@
 //! zookeeper-client numbers the requests of each connection from 1. A server finds the request that a committed write answers by
 //! the session and this number alone (`CommitProcessor`). When a session has moved to a server that lags, the late commit of an
 //! earlier connection's write would answer a new request with the same number. A refused write would count as applied then, and a
-//! fence as passed.
+//! quorum sync as passed.
 //!
 //! 1. Each connection has a mask, whose bits are those of a process-wide counter in reverse. So masks differ at the high end, and
 //!    the numbers of requests at the low end.

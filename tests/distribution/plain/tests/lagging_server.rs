@@ -68,7 +68,7 @@ fn an_add_counts_once_at_a_server_that_lags() {
     let counter = client.counter("/counter");
     assert_eq!(counter.add(1).timeout(TIMEOUT).wait().unwrap(), 1);
 
-    // The first write of the second connection is the fence of a read. The leader cannot commit it.
+    // The first write of the second connection is the quorum sync of a read. The leader cannot commit it.
     reconnect(&client, &at_leader);
     zookeeper.pause(follower).unwrap();
     at_leader.clear_frames();
@@ -76,7 +76,7 @@ fn an_add_counts_once_at_a_server_that_lags() {
     wait_for_write(&at_leader, &zookeeper.host(leader));
     drop(read);
 
-    // The first write of the third connection is an add. The fence's refusal must not answer it.
+    // The first write of the third connection is an add. The quorum sync's refusal must not answer it.
     disconnect(&client, &at_leader);
     let add = start(counter.add(1));
     at_observer.refuse(false);

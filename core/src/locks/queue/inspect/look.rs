@@ -11,7 +11,7 @@ pub(super) struct Look {
     is_ordered: bool,
     has_left: bool,
     /// `true` if a contender that may have been the holder has left, and another node may have taken its position.
-    has_successor: bool,
+    may_have_downgraded: bool,
 }
 
 impl Look {
@@ -19,15 +19,15 @@ impl Look {
     pub(super) fn new(holders: &[bool], warnings: Vec<String>) -> Look {
         let is_ordered = holders.contains(&true);
         let queue = Queue { contenders: Vec::with_capacity(holders.len()), warnings };
-        Look { queue, is_ordered, has_left: false, has_successor: false }
+        Look { queue, is_ordered, has_left: false, may_have_downgraded: false }
     }
 
     /// Notes that a contender of the listing has left. Those ahead of it have been read.
     pub(super) fn note_left(&mut self, contender: &Contender) {
         let name = ContenderName::parse(name_of(&contender.node));
         self.has_left = true;
-        self.has_successor |=
-            self.queue.contenders.is_empty() && name.is_some_and(|name| name.may_be_succeeded());
+        self.may_have_downgraded |=
+            self.queue.contenders.is_empty() && name.is_some_and(|name| name.may_be_downgraded());
     }
 
     /// Finds the holders again if contenders have left. Returns `false` if these cannot be told.
@@ -36,7 +36,7 @@ impl Look {
             return true;
         }
         let contenders = &mut self.queue.contenders;
-        if contenders.is_empty() || self.has_successor {
+        if contenders.is_empty() || self.may_have_downgraded {
             return false;
         }
         let readers = contenders.iter().take_while(|contender| contender.is_reader).count();

@@ -1,23 +1,24 @@
 //! Warnings of mixes of libraries that do not exclude each other on one path, and of numbers that run out.
 
-use crate::locks::queue::node_name::{ContenderName, Library, Marker};
+use crate::locks::queue::node_name::{ContenderName, KindSuffix, Library};
 
 /// The sequence number from which a directory is reported to run out of numbers.
 const NEARLY_EXHAUSTED: i32 = i32::MAX - 1_000_000;
 
 /// Returns the problems of a queue that its contenders' names show, each with the advice to solve it.
 pub(super) fn warnings(contenders: &[ContenderName<'_>], other_children: usize) -> Vec<String> {
-    const KAZOO: &[Marker] = &[Marker::KazooLock, Marker::KazooRead];
-    const CURATOR_RW: &[Marker] = &[Marker::CuratorRead, Marker::CuratorWrite];
-    let has = |markers: &[Marker]| contenders.iter().any(|contender| markers.contains(&contender.marker));
-    let (plain, kazoo_names, rw_names) = (has(&[Marker::Lock]), has(KAZOO), has(CURATOR_RW));
+    const KAZOO: &[KindSuffix] = &[KindSuffix::KazooLock, KindSuffix::KazooRead];
+    const CURATOR_RW: &[KindSuffix] = &[KindSuffix::CuratorRead, KindSuffix::CuratorWrite];
+    let has =
+        |suffixes: &[KindSuffix]| contenders.iter().any(|contender| suffixes.contains(&contender.suffix));
+    let (plain, kazoo_names, rw_names) = (has(&[KindSuffix::Lock]), has(KAZOO), has(CURATOR_RW));
     // zkcoord waits for every known node name. Other libraries ignore some.
-    let by = |library, markers: &[Marker]| {
+    let by = |library, suffixes: &[KindSuffix]| {
         contenders
             .iter()
-            .any(|contender| contender.library() == library && markers.contains(&contender.marker))
+            .any(|contender| contender.library() == library && suffixes.contains(&contender.suffix))
     };
-    let curator_mutex = by(Library::Curator, &[Marker::Lock]);
+    let curator_mutex = by(Library::Curator, &[KindSuffix::Lock]);
     let (curator_rw, kazoo) = (by(Library::Curator, CURATOR_RW), by(Library::Kazoo, KAZOO));
     let mut warnings = Vec::new();
     let mut warn = |applies: bool, text: &str| {
@@ -47,7 +48,7 @@ pub(super) fn warnings(contenders: &[ContenderName<'_>], other_children: usize) 
          paths",
     );
     warn(
-        has(&[Marker::Dash]) && (curator_mutex || curator_rw || kazoo),
+        has(&[KindSuffix::Dash]) && (curator_mutex || curator_rw || kazoo),
         "Curator and kazoo do not wait for nodes named like those of ZooKeeper's own recipes (\"x-...\"): both can hold at once. \
          Give them different paths",
     );

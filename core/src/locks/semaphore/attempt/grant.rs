@@ -12,7 +12,7 @@ use crate::locks::held::HeldNode;
 use crate::locks::semaphore::behind;
 use crate::locks::semaphore::count::{self, Stored, count_held};
 use crate::path::name_of;
-use crate::session::{Connection, Fault, NodeMode, Refusal, Tenant, Watch, Write, Written};
+use crate::session::{BatchedLink, Fault, NodeMode, Refusal, TrackedNode, Watch, Write, Written};
 
 /// The outcome of counting the permits once.
 pub(super) enum Round {
@@ -61,7 +61,7 @@ impl PermitAttempt {
     async fn count_and_take(
         &mut self,
         gate: &Arc<HeldNode>,
-        link: &Arc<Connection>,
+        link: &Arc<BatchedLink>,
     ) -> Result<Round, Failure> {
         // Permits that this client has lost may still have nodes.
         for answer in gate.session().delete_lost_in(link, &self.leases) {
@@ -113,7 +113,7 @@ impl PermitAttempt {
     }
 
     /// Watches the number of permits, unless that is done or there is none, and compares it with that of this client.
-    async fn watch_number(&mut self, link: &Connection, stored: Stored) -> Result<(), Failure> {
+    async fn watch_number(&mut self, link: &BatchedLink, stored: Stored) -> Result<(), Failure> {
         if self.retry.is_never() || stored == Stored::Unusable {
             return Ok(());
         }
@@ -129,7 +129,7 @@ impl PermitAttempt {
     async fn take(
         &mut self,
         gate: &Arc<HeldNode>,
-        link: &Connection,
+        link: &BatchedLink,
         stored: Stored,
         left: usize,
         makes_directory: bool,
@@ -187,7 +187,7 @@ impl PermitAttempt {
     }
 
     /// Step 5.
-    async fn recover(&mut self, gate: &HeldNode, link: &Arc<Connection>, fault: Fault) -> Result<Round> {
+    async fn recover(&mut self, gate: &HeldNode, link: &Arc<BatchedLink>, fault: Fault) -> Result<Round> {
         let session = gate.session();
         match fault {
             Fault::Unknown => session.wait_reconnect(link).await,

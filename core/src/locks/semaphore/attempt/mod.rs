@@ -4,7 +4,7 @@
 //!    go there one at a time (`tries.rs`), and wait for callers that are only passing through (`behind.rs`).
 //! 2. Delete the permits that this client has lost. List `<path>/leases` and watch it, and read the number of permits
 //!    (`count.rs`). Every child is a permit that is held. The answers of this link's server are new enough: it has shown the gate
-//!    to be free, and earlier callers created their permits before they left the gate. A new link begins with a fence
+//!    to be free, and earlier callers created their permits before they left the gate. A new link begins with a quorum sync
 //!    (`Session::settled_link`). If the gate was free, step 1 may already have shown enough free permits: it has read both nodes
 //!    (`queue/read_ahead.rs`), or has created the semaphore.
 //! 3. If enough are free, create as many nodes `<path>/leases/_c_<uuid>-lease-` as wanted in one `multi`, which also checks that
@@ -14,7 +14,7 @@
 //! 4. If too few are free, wait for a change of the list or of the number of permits, then go on at step 2. The gate stays held,
 //!    so no other caller overtakes; a caller whose number is no longer that of the semaphore must not stay there. No permit is
 //!    held while waiting for more. A caller that leaves permits unused meanwhile marks its gate's node, for tries.
-//! 5. If the connection is lost, send a fence over the new one, then look for the uuid. If it is found, the permits are acquired;
+//! 5. If the connection is lost, send a quorum sync over the new one, then look for the uuid. If it is found, the permits are acquired;
 //!    if not, they were not created and never will be: go on at step 2. If the session or the gate's node is gone, go on at step 1.
 //! 6. An attempt that gives up finds out whether its `multi` was applied. It releases its own permits, the others get theirs, and the
 //!    gate is released.
@@ -39,7 +39,7 @@ use crate::locks::queue::{LockAttempt, ReadAhead, is_connected};
 use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, OneAcquire, Retry};
 use crate::path::ZnodePath;
-use crate::session::{Search, Tenant, Watch};
+use crate::session::{Search, TrackedNode, Watch};
 use grant::Round;
 use transaction::{Transaction, Wish, settle};
 

@@ -10,7 +10,7 @@ use crate::locks::held::HeldNode;
 use crate::locks::semaphore::count::MAX_AT_ONCE;
 use crate::locks::succession::{Claimed, DelegatedWork, Waiter};
 use crate::path::ZnodePath;
-use crate::session::{Fault, Tenant};
+use crate::session::{Fault, TrackedNode};
 
 /// The permits that an attempt wants, for the attempt of the same client that holds the gate.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub(super) struct Transaction {
     wanted: usize,
     identity: Arc<str>,
     /// The unique part of the names of all the permits' nodes.
-    marker: String,
+    name_prefix: String,
     claimed: Option<Claimed>,
 }
 
@@ -47,7 +47,7 @@ impl Transaction {
         own: &Wish,
         left: usize,
     ) -> Transaction {
-        let marker = format!("_c_{}-lease-", context.uuids().next().hyphenated());
+        let name_prefix = format!("_c_{}-lease-", context.uuids().next().hyphenated());
         let mut left = left.min(MAX_AT_ONCE - own.wanted);
         let fits = |work: &DelegatedWork| {
             let wish = work.downcast_ref::<Wish>().filter(|wish| wish.total == own.total);
@@ -61,14 +61,14 @@ impl Transaction {
             gate,
             wanted: own.wanted,
             identity: own.identity.clone(),
-            marker,
+            name_prefix,
             claimed,
         }
     }
 
     /// Returns the path of the permits' nodes without their numbers.
     pub(super) fn prefix(&self) -> String {
-        self.leases.child(&self.marker)
+        self.leases.child(&self.name_prefix)
     }
 
     /// Returns the attempts that get permits beside the holder of the gate.
@@ -102,8 +102,8 @@ impl Transaction {
 /// Finds out whether the permits were created, and shares them out. Returns `None` if there are none. The wait can be dropped and
 /// started again.
 pub(super) async fn settle(transaction: &mut Option<Transaction>) -> Result<Option<Guard>, Fault> {
-    let Some(Transaction { leases, gate, marker, wanted, .. }) = transaction else { return Ok(None) };
-    let names = gate.session().find(leases, marker).await?;
+    let Some(Transaction { leases, gate, name_prefix, wanted, .. }) = transaction else { return Ok(None) };
+    let names = gate.session().find(leases, name_prefix).await?;
     let nodes: Vec<_> = names.iter().map(|name| leases.child(name)).collect();
     if nodes.is_empty() {
         // A server that creates them later deletes them too (`session/late_creates.rs`).
@@ -118,8 +118,8 @@ pub(super) async fn settle(transaction: &mut Option<Transaction>) -> Result<Opti
         return Ok(transaction.grant(nodes));
     }
     // Another program has deleted some of them since.
-    if let Some(Transaction { leases, gate, marker, .. }) = transaction {
-        drop(gate.session().delete_marked(leases, marker).await);
+    if let Some(Transaction { leases, gate, name_prefix, .. }) = transaction {
+        drop(gate.session().delete_by_prefix(leases, name_prefix).await);
     }
     *transaction = None;
     Ok(None)

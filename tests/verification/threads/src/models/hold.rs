@@ -10,7 +10,7 @@ use crate::locks::held::hold::Hold;
 use crate::locks::held::{HeldNode, HoldState};
 use crate::op::Op;
 use crate::runtime::Runtime;
-use crate::session::{Loss, Tenant};
+use crate::session::{Loss, TrackedNode};
 
 /// Listens for a loss and releases, on two threads. Returns whether the guard must delete the node.
 fn listen_and_release(hold: Arc<Hold>) -> bool {

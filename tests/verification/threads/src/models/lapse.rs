@@ -8,7 +8,7 @@ use std::thread;
 use super::{Seen, beside, grant, millis, session, settle};
 use crate::locks::held::HoldState;
 use crate::locks::held::hold::{Hold, Listener};
-use crate::session::{Loss, Tenant};
+use crate::session::{Loss, TrackedNode};
 use crate::util::time::BootInstant;
 
 const BLOCK: u64 = 1;

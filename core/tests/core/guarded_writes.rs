@@ -107,7 +107,7 @@ fn deletes_that_are_started_together_share_their_round_trips() {
     let proxy = sandbox.proxy();
     let client = sandbox.client_through(&proxy);
     let guard = client.mutex("/lock").acquire().wait().unwrap();
-    // Many more reads would wait for a second fence.
+    // Many more reads would wait for a second quorum sync.
     let paths = ["/a", "/b", "/c"];
     all_at_once(paths.iter().map(|path| guard.create(path, "")).collect());
     proxy.clear_frames();

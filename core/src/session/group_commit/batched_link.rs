@@ -20,7 +20,7 @@ use crate::util::time::Instant;
 
 /// Has all requests of a [`Link`], and those that go out together with the requests of other tasks.
 #[derive(Debug)]
-pub(crate) struct Connection {
+pub(crate) struct BatchedLink {
     link: Arc<Link>,
     pub(super) group_commit: GroupCommit,
     pub(super) directories: Mutex<Directories>,
@@ -40,7 +40,7 @@ impl Drop for Caller<'_> {
     }
 }
 
-impl Deref for Connection {
+impl Deref for BatchedLink {
     type Target = Arc<Link>;
 
     fn deref(&self) -> &Arc<Link> {
@@ -48,13 +48,13 @@ impl Deref for Connection {
     }
 }
 
-impl Connection {
+impl BatchedLink {
     /// Starts the group commit of a link. It ends with the link.
-    pub(crate) fn start(link: Arc<Link>) -> Arc<Connection> {
+    pub(crate) fn start(link: Arc<Link>) -> Arc<BatchedLink> {
         let (group_commit, directories, callers) = Default::default();
-        let connection = Arc::new(Connection { link: link.clone(), group_commit, directories, callers });
-        link.spawn(Box::pin(sender::run(connection.clone())));
-        connection
+        let batched = Arc::new(BatchedLink { link: link.clone(), group_commit, directories, callers });
+        link.spawn(Box::pin(sender::run(batched.clone())));
+        batched
     }
 
     /// Creates an ephemeral sequential node whose path begins with `prefix`, in one request with the writes of other tasks at
@@ -93,16 +93,16 @@ impl Connection {
         answer.await.unwrap_or(Err(MultiFault::whole(Fault::Unknown)))
     }
 
-    /// Reads nodes, in one request with the reads of other tasks. If they are `fenced`, they share the fence too.
-    pub(crate) async fn get_grouped(&self, paths: &[&str], fenced: bool) -> Vec<Result<Entry, Fault>> {
+    /// Reads nodes, in one request with the reads of other tasks. If they are `quorum_synced`, they share the quorum sync too.
+    pub(crate) async fn get_grouped(&self, paths: &[&str], quorum_synced: bool) -> Vec<Result<Entry, Fault>> {
         let caller = self.caller();
         if caller.is_alone {
-            return self.get_each(paths, fenced).await;
+            return self.get_each(paths, quorum_synced).await;
         }
         let answers = paths.iter().map(|&path| {
             let (reply, answer) = oneshot::channel();
             self.group_commit
-                .add(|waiting| waiting.reads.push(PendingRead { path: path.into(), fenced, reply }));
+                .add(|waiting| waiting.reads.push(PendingRead { path: path.into(), quorum_synced, reply }));
             answer
         });
         let answers = join_all(answers).await.into_iter();
@@ -110,10 +110,11 @@ impl Connection {
     }
 
     /// Reads nodes at once, and returns an outcome for each.
-    pub(super) async fn get_each(&self, paths: &[&str], fenced: bool) -> Vec<Result<Entry, Fault>> {
-        let entries = if fenced {
-            let (fence, entries) = join(self.send_fence().await.answer(), self.get_all(paths)).await;
-            fence.and(entries)
+    pub(super) async fn get_each(&self, paths: &[&str], quorum_synced: bool) -> Vec<Result<Entry, Fault>> {
+        let entries = if quorum_synced {
+            let (quorum_sync, entries) =
+                join(self.send_quorum_sync().await.answer(), self.get_all(paths)).await;
+            quorum_sync.and(entries)
         } else {
             self.get_all(paths).await
         };
@@ -129,7 +130,7 @@ impl Connection {
         self.queue_delete(path).await.unwrap_or_else(|_| Err(self.unsent_fault()))
     }
 
-    /// Does the same as [`delete_grouped`](Connection::delete_grouped), also if nobody waits for the response.
+    /// Does the same as [`delete_grouped`](BatchedLink::delete_grouped), also if nobody waits for the response.
     pub(crate) fn queue_delete(&self, path: Arc<str>) -> oneshot::Receiver<Result<(), Fault>> {
         let (reply, answer) = oneshot::channel();
         self.group_commit.write(Member::Delete { path, reply });

@@ -18,38 +18,40 @@ use crate::locks::held::hold::Hold;
 use crate::locks::held::write_order::Ticket;
 use crate::op::Deadline;
 use crate::path::ZnodePath;
-use crate::session::{Fault, Link, Loss, MultiFault, NodeMode, Refusal, Session, Tenant, Write, check_data};
+use crate::session::{
+    Fault, Link, Loss, MultiFault, NodeMode, Refusal, Session, TrackedNode, Write, check_data,
+};
 use crate::values::{Attempt, Node, UNMARKED};
 
 /// A write that takes effect only while a lock is held.
 #[derive(Debug)]
-pub(crate) enum FencedWrite {
+pub(crate) enum GuardedWrite {
     Set { data: Vec<u8>, version: Option<i32> },
     Create { data: Vec<u8> },
     Delete { version: Option<i32> },
 }
 
-impl FencedWrite {
+impl GuardedWrite {
     fn request<'a>(&'a self, path: &'a str) -> Write<'a> {
         match self {
-            FencedWrite::Set { data, version } => Write::Set { path, data, version: *version },
-            FencedWrite::Create { data } => Write::Create { path, data, mode: NodeMode::Persistent },
-            FencedWrite::Delete { version } => Write::Delete { path, version: *version },
+            GuardedWrite::Set { data, version } => Write::Set { path, data, version: *version },
+            GuardedWrite::Create { data } => Write::Create { path, data, mode: NodeMode::Persistent },
+            GuardedWrite::Delete { version } => Write::Delete { path, version: *version },
         }
     }
 
     /// Checks that the data fits in a request.
     pub(crate) fn check(&self) -> Result<()> {
         match self {
-            FencedWrite::Set { data, .. } | FencedWrite::Create { data } => check_data(data),
-            FencedWrite::Delete { .. } => Ok(()),
+            GuardedWrite::Set { data, .. } | GuardedWrite::Create { data } => check_data(data),
+            GuardedWrite::Delete { .. } => Ok(()),
         }
     }
 
     fn version(&self) -> Option<i32> {
         match self {
-            FencedWrite::Set { version, .. } | FencedWrite::Delete { version } => *version,
-            FencedWrite::Create { .. } => None,
+            GuardedWrite::Set { version, .. } | GuardedWrite::Delete { version } => *version,
+            GuardedWrite::Create { .. } => None,
         }
     }
 }
@@ -62,7 +64,7 @@ pub(crate) async fn run(
     session: &Arc<Session>,
     holds: &[Arc<Hold>],
     path: &ZnodePath,
-    write: FencedWrite,
+    write: GuardedWrite,
     ticket: Ticket,
     deadline: Deadline,
 ) -> Result<()> {
@@ -80,8 +82,8 @@ pub(crate) async fn run(
     };
     let checks: Vec<_> = holds.iter().map(|hold| Write::Check { path: hold.held_node().node() }).collect();
     let request = write.request(path);
-    let is_create = matches!(write, FencedWrite::Create { .. });
-    let mut reads = matches!(write, FencedWrite::Delete { .. });
+    let is_create = matches!(write, GuardedWrite::Create { .. });
+    let mut reads = matches!(write, GuardedWrite::Delete { .. });
     let mut is_overtaken = false;
     // An overloaded server can put off even the request of a call that tries once, again and again.
     let end = deadline.once_within(session.timeout());
