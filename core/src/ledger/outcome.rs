@@ -15,7 +15,7 @@
 //!   began as a directory: its marker is younger than the node (`session/link/containers.rs`).
 //!
 //! The first and the last of these are of one moment: they count only if the write cannot be applied any more. No quorum sync proves that.
-//! A server that was paused may still have the write, and the session may return to it (`session/late_creates.rs`). So without a
+//! A server that was paused may still have the write, and the session may return to it (`session/orphans/late_creates.rs`). So without a
 //! record, the node is read, and if it is unchanged, written with the state that it had, on the condition of the lost write.
 //! Like any write without a record, it can still meet a node that was created again between that read and the write.
 //!

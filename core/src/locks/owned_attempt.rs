@@ -7,7 +7,7 @@
 //!    (`owner/downgrade.rs`).
 //! 4. If it holds the lock in another role, the attempt fails with `WOULD_DEADLOCK`.
 //! 5. If it has lost the lock and the loss was not reported yet, it is reported now. The lost node may still exist, and is deleted
-//!    when the handlers of the loss have returned (`session/lost_nodes.rs`).
+//!    when the handlers of the loss have returned (`session/orphans/lost_nodes.rs`).
 //! 6. Otherwise it queues like any other contender (`queue/`), and the new hold is recorded.
 
 use std::sync::Arc;

@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-use super::lost_nodes::children_in;
+use super::orphan_lists::children_in;
 use super::{Session, TrackedNode, hexadecimal};
 use crate::path::ZnodePath;
 use crate::util::time::Instant;

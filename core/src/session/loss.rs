@@ -1,6 +1,9 @@
-//! The reasons for which a lock is lost.
+//! The reasons for which a lock is lost, and the count of the handlers that a loss waits for.
 
 use std::fmt;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use tokio::sync::Notify;
 
 use crate::metrics::labels::Reason;
 
@@ -61,5 +64,35 @@ impl fmt::Display for Loss {
             Loss::HeldTooLong => "it was held for longer than max_hold",
             Loss::Resigned => "its holder resigned",
         })
+    }
+}
+
+/// Counts the handlers of one node's loss. Each counts from its registration, so that no loss can come in between, until it has
+/// returned or will not be called any more.
+#[derive(Debug, Default)]
+pub(crate) struct LossHandlers {
+    count: AtomicUsize,
+    none_left: Notify,
+}
+
+impl LossHandlers {
+    pub(crate) fn add(&self) {
+        self.count.fetch_add(1, Ordering::AcqRel);
+    }
+
+    pub(crate) fn remove(&self) {
+        if self.count.fetch_sub(1, Ordering::AcqRel) == 1 {
+            self.none_left.notify_one();
+        }
+    }
+
+    pub(crate) fn are_done(&self) -> bool {
+        self.count.load(Ordering::Acquire) == 0
+    }
+
+    pub(crate) async fn done(&self) {
+        while !self.are_done() {
+            self.none_left.notified().await;
+        }
     }
 }

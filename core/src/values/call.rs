@@ -1,7 +1,7 @@
 //! One call on a value: its reads, its writes, and its error.
 //!
 //! A call is *in doubt* from the moment at which it sends a write until the server has answered. After a lost response it stays in doubt,
-//! because no read shows that the write cannot come any more (`session/late_creates.rs`). Whatever ends a call in doubt, its error is
+//! because no read shows that the write cannot come any more (`session/orphans/late_creates.rs`). Whatever ends a call in doubt, its error is
 //! `INDETERMINATE`.
 
 use std::future::Future;

@@ -7,7 +7,7 @@
 //! 2. The lease keeper forgets it.
 //! 3. A node that was released is recorded as passed on, so that the client's next attempt need not list the queue
 //!    (`locks/succession.rs`), and is deleted. A node that was lost is never recorded. Its loss is reported, and it is deleted when the
-//!    handlers of the loss have returned (`session/lost_nodes.rs`). If only its lease has ended, it may first wait for the block
+//!    handlers of the loss have returned (`session/orphans/lost_nodes.rs`). If only its lease has ended, it may first wait for the block
 //!    that runs under it (`lapse.rs`).
 
 mod grace;

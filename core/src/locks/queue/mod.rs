@@ -3,7 +3,7 @@
 //! 1. Send `create(EPHEMERAL_SEQUENTIAL)` of `<directory>/<prefix with a uuid>` and `getChildren(<directory>)` back to back.
 //!    The server answers a session's requests in order, so the list contains the new node: a free lock costs one round
 //!    trip. The uuid identifies the attempt even if the replies are lost. If this client has lost the lock before, and its node
-//!    may be deleted by now, send the delete of that node ahead (`session/lost_nodes.rs`). If another attempt of this client waits, so
+//!    may be deleted by now, send the delete of that node ahead (`session/orphans/lost_nodes.rs`). If another attempt of this client waits, so
 //!    will this one, and there will be time for the list later.
 //! 2. If the directory is missing, group commit creates it in one transaction with the node, which is then first without a list. If
 //!    that fails with `NoNode`, create the directory and its parents, then repeat step 1.

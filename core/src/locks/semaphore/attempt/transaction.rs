@@ -106,7 +106,7 @@ pub(super) async fn settle(transaction: &mut Option<Transaction>) -> Result<Opti
     let names = gate.session().find(leases, name_prefix).await?;
     let nodes: Vec<_> = names.iter().map(|name| leases.child(name)).collect();
     if nodes.is_empty() {
-        // A server that creates them later deletes them too (`session/late_creates.rs`).
+        // A server that creates them later deletes them too (`session/orphans/late_creates.rs`).
         *transaction = None;
         return Ok(None);
     }

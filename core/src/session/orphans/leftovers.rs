@@ -20,9 +20,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 
-use super::link::KnownNode;
-use super::{Fault, Link, Session, TrackedNode};
 use crate::path::split;
+use crate::session::link::KnownNode;
+use crate::session::{Fault, Link, Session, TrackedNode};
 use crate::util::hash::FastMap;
 
 /// The time between two checks whether the nodes that stay may go.
@@ -33,7 +33,7 @@ const MAX_AT_ONCE: usize = 128;
 
 /// The nodes of a client's earlier sessions that may still exist.
 #[derive(Debug, Default)]
-pub(super) struct Leftovers {
+pub(in crate::session) struct Leftovers {
     nodes: Mutex<Vec<Arc<Leftover>>>,
     /// One pass at a time: the second delete of a path could hit a node that another session has created since.
     pass: tokio::sync::Mutex<()>,
@@ -60,7 +60,7 @@ impl Leftover {
 
 impl Leftovers {
     /// Notes the nodes of a session (step 1). To be called before its end is published, at which its locks are forgotten.
-    pub(super) fn add(&self, session: &Session) {
+    pub(in crate::session) fn add(&self, session: &Session) {
         let nodes =
             session.lease_keeper.tracked_nodes().into_iter().chain(session.lost_nodes.tracked_nodes());
         let nodes: FastMap<_, _> = nodes.map(|tracked| (tracked.node().clone(), tracked)).collect();
@@ -71,19 +71,19 @@ impl Leftovers {
         self.nodes.lock().extend(session.ephemerals.known_nodes().into_iter().map(leftover));
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(in crate::session) fn is_empty(&self) -> bool {
         self.nodes.lock().is_empty()
     }
 
     /// Deletes each node when it may go (step 3), until none is left or the link has ended.
-    pub(super) async fn delete_in_time(self: Arc<Leftovers>, link: Arc<Link>) {
+    pub(in crate::session) async fn delete_in_time(self: Arc<Leftovers>, link: Arc<Link>) {
         while !self.is_empty() && !link.has_ended() && self.delete(&link, Leftover::may_go).await.is_ok() {
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 
     /// Deletes all nodes now (step 4).
-    pub(super) async fn delete_all(&self, link: &Link) {
+    pub(in crate::session) async fn delete_all(&self, link: &Link) {
         let _left_to_the_servers = self.delete(link, |_| true).await;
     }
 

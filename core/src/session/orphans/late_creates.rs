@@ -1,0 +1,62 @@
+//! Deletes nodes that a server creates late.
+//!
+//! A server can be paused while it has a create in its buffers. The client moves its session to another server, finds no node
+//! behind a quorum sync, and gives the create up. From then on the leader refuses it, because the session belongs to the other
+//! server (`SessionMovedException`). But the session can return to the first server just when that one continues. The leader
+//! may then note the return before it looks at the create, and creates the node. Every contender of a lock would wait for it
+//! for as long as the session lives. So:
+//!
+//! 1. A create that was given up is remembered, with its directory.
+//! 2. After each further connection, the directory is listed behind a quorum sync, and the node is deleted if it is there. By then it
+//!    is there or never will be: a server closes the older connections of a session in the handshake, and handles what came
+//!    over them first.
+//! 3. The session can also return unnoticed: the paused server may find a handshake in its buffers that the client has given up. The leader
+//!    then refuses the next write of the client, but a client that waits makes none. So a quorum sync is sent in every session timeout
+//!    while creates are remembered. If it is refused, the client connects again, and step 2 follows.
+//! 4. A create is forgotten after [`MAX_CREATE_DELAY`](crate::session::MAX_CREATE_DELAY). The leader gives up a server that says nothing for `syncLimit` ticks, and such a
+//!    server closes all its connections.
+
+use std::sync::Arc;
+
+use tokio::time::timeout;
+
+use crate::path::ZnodePath;
+use crate::runtime::spawn;
+use crate::session::{Fault, Link, Session};
+
+impl Session {
+    /// Remembers a create that had no effect so far and that nobody waits for any more (step 1). `name_prefix` is the beginning of the
+    /// node's name, which must not be used again.
+    pub(crate) fn give_up_create(&self, directory: &ZnodePath, name_prefix: &str) {
+        self.late_creates.add(directory, name_prefix);
+        // The few that come after all are deleted at once, and fit into the margin of the limit.
+        self.ephemerals.note_found(directory, name_prefix, &[]);
+    }
+
+    /// Deletes late nodes over a new connection, in the background (steps 2 and 3).
+    pub(in crate::session) fn delete_late(self: &Arc<Session>, link: Arc<Link>) {
+        spawn(self.clone().send_quorum_syncs(link));
+        for directory in self.late_creates.directories() {
+            let session = self.clone();
+            spawn(async move {
+                // A directory that is missing has no late nodes either.
+                let Ok((names, _shared)) = session.list_shared(&directory).await else { return };
+                for name in session.late_creates.among(&directory, &names) {
+                    tracing::warn!(name, "a server created a node late; deleting it");
+                    let _logged = session.delete(directory.child(&name).into()).await;
+                }
+            });
+        }
+    }
+
+    /// Does step 3. Creates are given up some time after the connection was made.
+    async fn send_quorum_syncs(self: Arc<Session>, link: Arc<Link>) {
+        while timeout(self.timeout(), link.ended()).await.is_err()
+            && !self.late_creates.directories().is_empty()
+        {
+            if let Err(Fault::Unknown) = link.quorum_sync().await {
+                link.cut();
+            }
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! Deletes the nodes of locks that were lost while their session may live on.
+//!
+//! No client holds such a lock, but all of them would wait for its node for as long as the session lives, its own client included. So:
+//!
+//! 1. The loss is reported. The node stays until the handlers of the loss have returned, but not beyond its grace period
+//!    (`locks/held/grace.rs`). It also stays while it is retained for a block that is still running (`locks/held/lapse.rs`).
+//! 2. Then the node is deleted, as soon as there is a connection. The token fences off the work that the former
+//!    holder still does.
+//! 3. An attempt of the same client waits for the handlers like any other contender, but not for step 2. It sends the delete
+//!    itself, ahead of its own requests.
+
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+
+use crate::path::ZnodePath;
+use crate::runtime::Runtime;
+use crate::session::{BatchedLink, Fault, Session, TrackedNode};
+
+impl Session {
+    /// Deletes the nodes of locks that this session has lost in a directory, as far as they may go and still exist (step 3). The
+    /// deletes go out ahead of all that is requested after this call, whether the caller waits for the answers or not.
+    pub(crate) fn delete_lost_in(
+        &self,
+        link: &BatchedLink,
+        directory: &ZnodePath,
+    ) -> Vec<oneshot::Receiver<Result<(), Fault>>> {
+        let lost = self.lost_nodes.deletable_in(directory);
+        lost.into_iter().map(|node| link.queue_delete(node)).collect()
+    }
+
+    /// Deletes the node of a lost lock, in the background (steps 1 and 2).
+    pub(crate) fn delete_lost(
+        &self,
+        lost: Arc<dyn TrackedNode>,
+        deletable: impl Future<Output = ()> + Send + 'static,
+    ) {
+        // Not on the current runtime, because losses are reported on threads of callers too.
+        let Some(runtime) = Runtime::get().ok().filter(|_| !self.is_gone()) else { return };
+        self.lost_nodes.insert(lost.clone());
+        runtime.spawn(async move {
+            let (session, node) = (lost.session(), &**lost.node());
+            deletable.await;
+            if let Err(fault) = session.delete(lost.node().clone()).await {
+                tracing::warn!(node, ?fault, "could not delete the node of a lost lock");
+            }
+            session.lost_nodes.remove(node);
+        });
+    }
+}

@@ -1,0 +1,325 @@
+//! The task that keeps a client connected: it opens the first session, reconnects it, and opens a new session when one has ended.
+//!
+//! "The life of a disconnect" in ARCHITECTURE.md follows it step by step.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::future::{FutureExt, OptionFuture, maybe_done, pending};
+
+use super::{Slot, Supervisor};
+use crate::error::{Error, ErrorCode, Result, shown};
+use crate::runtime::{restarted, spawn};
+use crate::session::connect::{Backoff, ConnectFault, Diagnosis};
+use crate::session::link::Health;
+use crate::session::orphans::leftovers::Leftovers;
+use crate::session::protocol::{LinkEnd, hexadecimal};
+use crate::session::{BatchedLink, Link, LinkState, Session, State};
+use crate::util::time::Instant;
+
+/// The time that a close waits for a connection, if there is none, and then until the close request is sent.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Supervisor {
+    /// Checks the TLS files, and opens the first session if the caller will `wait` for it.
+    pub(super) async fn open_first(&self, wait: bool) -> Result<Option<Arc<Link>>> {
+        let diagnosis = Diagnosis::new(&self.connector);
+        let opening = async {
+            if let Some(credentials) = &self.options().tls
+                && let Err(error) = credentials.options().await
+                && error.code() != ErrorCode::ConnectionLost
+            {
+                return Err(error);
+            }
+            if wait { self.open().await.map(Some) } else { Ok(None) }
+        };
+        diagnosis.beside(opening).await.unwrap_or_else(|why| {
+            let message =
+                format!("could not connect within {}: {why}", shown(self.options().connect_timeout));
+            Err(Error::new(ErrorCode::ConnectionLost, message))
+        })
+    }
+
+    /// Starts the task. `link` belongs to the first session, if that is already open.
+    pub(super) fn spawn_task(self: &Arc<Supervisor>, link: Option<Arc<Link>>) {
+        let mut first = link.map(|link| self.publish_session(link));
+        if first.is_none() {
+            self.set_state(State::Suspended);
+        }
+        // Created outside the task, so that a restart after a panic keeps the leftovers.
+        let leftovers = Arc::<Leftovers>::default();
+        let supervisor = self.clone();
+        spawn(restarted(Box::new(move || Box::pin(supervisor.clone().run(leftovers.clone(), first.take())))));
+    }
+
+    /// Serves one session after another until the client is closed. Begins with a session that is open, or without one if
+    /// nobody waits for the first or this task panicked before.
+    async fn run(
+        self: Arc<Supervisor>,
+        leftovers: Arc<Leftovers>,
+        mut current: Option<(Arc<Session>, Arc<BatchedLink>)>,
+    ) {
+        if current.is_none()
+            && let Some(abandoned) = self.session_now()
+        {
+            abandoned.abandon();
+        }
+        let mut backoff = Backoff::new(self.options().session_timeout);
+        loop {
+            let mut pause = None;
+            if let Some((session, link)) = current {
+                let opened = Instant::now();
+                let end = self.serve(&session, link, &leftovers).await;
+                session.set_link_state(LinkState::Gone);
+                let session = hexadecimal(session.id());
+                match end {
+                    SessionEnd::Closed => break,
+                    SessionEnd::Expired => tracing::warn!(%session, "the session expired; opening a new one"),
+                    SessionEnd::Disconnected => {
+                        tracing::warn!(%session, "the connection is lost, and the session with it; opening a new one");
+                        backoff.after_link(opened.elapsed());
+                        pause = Some(backoff.next());
+                    }
+                }
+            }
+            if matches!(self.slot.send_replace(Slot::Opening), Slot::Open(_)) {
+                self.expirations.fetch_add(1, Ordering::Relaxed);
+                self.set_state(State::Expired);
+            }
+            let mut opening = Box::pin(async {
+                OptionFuture::from(pause.map(tokio::time::sleep)).await;
+                self.explain(self.open_until_success()).await
+            });
+            let link = tokio::select! {
+                () = self.close_requested() => {
+                    if !leftovers.is_empty()
+                        && let Ok(link) = tokio::time::timeout(CLOSE_TIMEOUT, opening).await
+                    {
+                        close_last(&link, &leftovers).await;
+                    }
+                    break;
+                }
+                link = &mut opening => link,
+            };
+            if !leftovers.is_empty() {
+                spawn(leftovers.clone().delete_in_time(link.clone()));
+            }
+            current = Some(self.publish_session(link));
+        }
+        self.slot.send_replace(Slot::Closed);
+        self.set_state(State::Closed);
+    }
+
+    /// Makes the session of this link the current one.
+    fn publish_session(&self, link: Arc<Link>) -> (Arc<Session>, Arc<BatchedLink>) {
+        let link = BatchedLink::start(link);
+        let session = Session::new(&link, self.options().grace_period);
+        tracing::info!(session = %hexadecimal(session.id()), "connected, with a new session");
+        self.generation.store(self.expirations.load(Ordering::Relaxed), Ordering::Release);
+        self.slot.send_replace(Slot::Open(session.clone()));
+        self.set_state(State::Connected);
+        self.is_starting.store(false, Ordering::Release);
+        (session, link)
+    }
+
+    fn set_state(&self, state: State) {
+        self.outage.set(matches!(state, State::Suspended | State::Expired));
+        self.state.send_replace(state);
+    }
+
+    async fn explain<T>(&self, connecting: impl Future<Output = T>) -> T {
+        let is_starting = self.is_starting.load(Ordering::Acquire);
+        let warning = if is_starting { "could not connect yet" } else { "could not reconnect" };
+        self.outage.explain(&self.connector, warning, connecting).await
+    }
+
+    /// Keeps one session connected until it has ended.
+    async fn serve(
+        &self,
+        session: &Arc<Session>,
+        mut link: Arc<BatchedLink>,
+        leftovers: &Leftovers,
+    ) -> SessionEnd {
+        let mut backoff = Backoff::new(session.timeout());
+        loop {
+            let mut reconnecting = Box::pin(maybe_done(self.reconnect(&link, &mut backoff)));
+            let searching = reconnecting.as_mut().then(|()| pending());
+            tokio::select! {
+                biased;
+                end = self.follow(session, &link) => match end {
+                    LinkEnd::Disconnected if link.resumes_sessions() => {}
+                    // At once, because the servers may have given its locks away already: Keeper does when it is stopped.
+                    LinkEnd::Disconnected => {
+                        leftovers.add(session);
+                        return SessionEnd::Disconnected;
+                    }
+                    LinkEnd::Expired | LinkEnd::Closed => return SessionEnd::Expired,
+                },
+                () = self.close_requested() => {
+                    // Set first, so that no waiter mistakes the end of this session's own locks for its turn.
+                    session.set_closed();
+                    close_last(&link, leftovers).await;
+                    return SessionEnd::Closed;
+                }
+                never = searching => never,
+            }
+            session.set_link_state(LinkState::Unlinked);
+            if self.state() != State::Suspended {
+                self.set_state(State::Suspended);
+            }
+            tracing::info!(session = %hexadecimal(session.id()), "the connection is lost; connecting again");
+            let mut reconnecting = Box::pin(self.explain(async move {
+                reconnecting.as_mut().await;
+                reconnecting.as_mut().take_output().flatten()
+            }));
+            let reconnected = tokio::select! {
+                link = &mut reconnecting => link,
+                () = self.close_requested() => {
+                    session.set_closed();
+                    // Without a connection, the session's locks would stay until its timeout.
+                    match tokio::time::timeout(CLOSE_TIMEOUT, reconnecting).await {
+                        Ok(Some(link)) => close(&link).await,
+                        Ok(None) => {}
+                        Err(_) => log_unconfirmed_close(session.id()),
+                    }
+                    return SessionEnd::Closed;
+                }
+            };
+            drop(reconnecting);
+            let Some(next) = reconnected else { return SessionEnd::Expired };
+            link = BatchedLink::start(next.clone());
+            session.set_link_state(LinkState::Linked(link.clone()));
+            tracing::info!(session = %hexadecimal(session.id()), "connected again, with the same session");
+            self.set_state(State::Connected);
+            session.delete_late(next);
+        }
+    }
+
+    /// Waits until the link has ended. While it is silent, calls wait as they do without one.
+    async fn follow(&self, session: &Session, link: &Arc<BatchedLink>) -> LinkEnd {
+        loop {
+            link.wait_for(|health| *health == Health::Silent).await;
+            if link.has_ended() {
+                return link.ended().await;
+            }
+            session.set_link_state(LinkState::Silent(link.clone()));
+            self.set_state(State::Suspended);
+            self.explain(link.wait_for(|health| *health != Health::Silent)).await;
+            if !link.has_ended() {
+                session.set_link_state(LinkState::Linked(link.clone()));
+                self.set_state(State::Connected);
+            }
+        }
+    }
+
+    /// Connects again for the session of `last`, once that has ended or a faster server is found. Returns `None` if the server says that
+    /// the session has ended.
+    ///
+    /// zookeeper-client would declare the session expired on its own after 1.4 timeouts. The supervisor goes on asking:
+    /// after an outage of the whole ensemble the servers still know the session, and only they can say whether it lives.
+    async fn reconnect(&self, last: &Link, backoff: &mut Backoff) -> Option<Arc<Link>> {
+        let (mut linked_at, mut refused_since) = (Some(Instant::now()), None);
+        loop {
+            last.wait_for(|health| *health != Health::Prompt).await;
+            if !last.resumes_sessions() {
+                last.cut();
+            } else if !last.has_ended() && !self.connector.gives_up_on(last).await {
+                let _until_the_next_check =
+                    tokio::time::timeout(last.session_timeout() / 16, last.ended()).await;
+                continue;
+            }
+            linked_at.take_if(|_| last.has_ended()).inspect(|at| backoff.after_link(at.elapsed()));
+            let pause = if last.has_ended() { backoff.next() } else { last.session_timeout() / 100 };
+            tokio::time::sleep(pause).await;
+            match self.connector.connect(Some(last)).await {
+                Ok(link) if link.session_id() == last.session_id() => return Some(link),
+                Ok(link) => {
+                    // The server has opened a new session in place of the expired one.
+                    close(&link).await;
+                    return None;
+                }
+                Err(ConnectFault::Expired) => return None,
+                Err(ConnectFault::NotAuthorized(why)) => {
+                    let since = refused_since.get_or_insert_with(|| {
+                        tracing::warn!(why, "could not reconnect; trying again");
+                        Instant::now()
+                    });
+                    // A handshake renews the session even if its login is refused. Locks that are lost by now would stay for ever.
+                    if since.elapsed() > last.session_timeout() {
+                        tokio::time::sleep(last.session_timeout() * 2).await;
+                    }
+                }
+                Err(fault) => tracing::debug!(?fault, "could not reconnect; trying again"),
+            }
+        }
+    }
+
+    /// Opens a new session. Tries again until the servers refuse the authentication or the chroot.
+    ///
+    /// # Errors
+    /// `NOT_AUTHORIZED` if the servers refuse the authentication or the creation of the chroot, `UNSUPPORTED` if a server is too
+    /// old.
+    async fn open(&self) -> Result<Arc<Link>> {
+        let mut backoff = Backoff::new(self.options().session_timeout);
+        loop {
+            match self.connector.connect(None).await {
+                Ok(link) => return Ok(link),
+                Err(ConnectFault::NotAuthorized(message)) => {
+                    return Err(Error::new(ErrorCode::NotAuthorized, message));
+                }
+                Err(ConnectFault::Unsupported(message)) => {
+                    return Err(Error::new(ErrorCode::Unsupported, message));
+                }
+                Err(fault) => tracing::debug!(%fault, "could not open a session; trying again"),
+            }
+            tokio::time::sleep(backoff.next()).await;
+        }
+    }
+
+    /// Opens a new session, however long it takes.
+    async fn open_until_success(&self) -> Arc<Link> {
+        loop {
+            match self.open().await {
+                Ok(link) => return link,
+                Err(refused) => {
+                    tracing::warn!(%refused, "could not open a new session; trying again");
+                    tokio::time::sleep(self.options().session_timeout).await;
+                }
+            }
+        }
+    }
+}
+
+/// Ends the last session of the client, and deletes what earlier ones have left.
+async fn close_last(link: &Link, leftovers: &Leftovers) {
+    if !leftovers.is_empty() {
+        let _bounded = tokio::time::timeout(CLOSE_TIMEOUT, leftovers.delete_all(link)).await;
+    }
+    close(link).await;
+}
+
+/// Closes the session of a link, and its connection. If no server receives the close request in time, the session ends by its
+/// timeout.
+async fn close(link: &Link) {
+    let end = tokio::time::timeout(CLOSE_TIMEOUT, link.close()).await;
+    if !matches!(end, Ok(LinkEnd::Closed | LinkEnd::Expired)) {
+        log_unconfirmed_close(link.session_id());
+    }
+    // Otherwise the connection would stay open for as long as the server answers pings.
+    link.cut();
+}
+
+fn log_unconfirmed_close(session: i64) {
+    let session = hexadecimal(session);
+    tracing::warn!(%session, "no server confirmed the close; the session's locks may stay until it expires");
+}
+
+/// The reason why a session ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SessionEnd {
+    Expired,
+    /// The connection was lost, and the servers resume no session.
+    Disconnected,
+    Closed,
+}
