@@ -21,10 +21,10 @@ use crate::stats::{Call, Wait};
 /// in the background.
 pub(crate) const LEAVE_LIMIT: Duration = Duration::from_millis(250);
 
-/// A call that tries once waits for the server's answer for the session timeout divided by this, unless it has a timeout.
+/// The session timeout divided by this is how long a try without a timeout waits for the server's response.
 pub(crate) const TRIES_PER_SESSION_TIMEOUT: u32 = 4;
 
-/// The description of what an attempt waits for, once the servers have been asked for it.
+/// A future that asks the servers what an attempt is waiting for, for the message of a timeout.
 pub(crate) type Explanation = Pin<Box<dyn Future<Output = Option<String>> + Send>>;
 
 /// One attempt to acquire a lock or permits. Dropping it leaves the queue, in the background.
@@ -51,7 +51,7 @@ pub(crate) trait Attempt: Send + 'static {
         None
     }
 
-    /// Returns whether an attempt that tries once, and whose time is up, was certainly behind others.
+    /// Returns whether a try that has timed out was certainly behind other contenders, so that it can report "busy" instead.
     fn is_behind(&self) -> bool {
         false
     }
@@ -77,8 +77,8 @@ impl Op<Guard> {
     }
 }
 
-/// Acquires a lock or permits within the operation's deadline. `make` gets whether the attempt may try again, and the
-/// options if they concern the queue. `call` measures the wait and the hold.
+/// Acquires a lock or permits within the operation's deadline. `make` builds the attempt; it gets the options only if they depend
+/// on the position in the queue. `call` measures the wait and the hold.
 pub(crate) fn acquire<A: Attempt>(
     context: &Arc<Context>,
     call: Call,
@@ -114,7 +114,7 @@ pub(crate) fn run_acquire(
     options: CallOptions,
     mut wait: Wait,
 ) -> impl Future<Output = Result<Guard>> + Send {
-    // The steps after the wait are boxed, because a thousand attempts may wait.
+    // Box the steps after the wait to keep this future small, because thousands of attempts may wait.
     async move {
         let error = match run(&mut attempt, &context, deadline, deadline.retry()).await {
             Ok(Outcome::Acquired(guard)) => {
@@ -180,7 +180,7 @@ pub(crate) async fn try_once<T>(
 ) -> Result<Option<T>> {
     let supervisor = context.supervisor();
     let outcome = match deadline {
-        // The future may need no connection.
+        // Poll once even in an outage, because the future may need no connection.
         _ if !supervisor.expects_connection() => future.now_or_never(),
         Deadline::At(_) => deadline.run(future).await,
         _ => timeout(supervisor.session_timeout() / TRIES_PER_SESSION_TIMEOUT, future).await.ok(),
@@ -191,8 +191,8 @@ pub(crate) async fn try_once<T>(
     }
 }
 
-/// As [`try_once`], but waits only through a short gap, and with a timeout of 0 only for a client's first connection. For
-/// calls that have an answer of their own in an outage.
+/// Like [`try_once`], but gives up as soon as there is an outage. With a timeout of 0, it waits only for the client's first
+/// connection. For calls that have a fallback answer, such as `on_unreachable`.
 pub(crate) async fn try_while_connected<T>(
     context: &Context,
     deadline: Deadline,
@@ -208,14 +208,14 @@ pub(crate) async fn try_while_connected<T>(
         Err(Error::new(ErrorCode::ConnectionLost, "the connection was lost before the server answered"))
     };
     tokio::select! {
-        // The future first, because it may need no connection, or know its outcome already.
+        // Poll the future first, because it may be ready without a connection.
         biased;
         outcome = try_once(context, deadline, future) => outcome,
         error = disconnected => error,
     }
 }
 
-/// Leaves the queue. After a limit it returns, and the rest goes on in the background.
+/// Leaves the queue. Returns after [`LEAVE_LIMIT`] at the latest, and the rest goes on in the background.
 async fn leave(attempt: &mut impl Attempt) {
     let _result = timeout(LEAVE_LIMIT, Box::pin(attempt.leave())).await;
 }
@@ -272,7 +272,7 @@ async fn run(
     retry: Retry,
 ) -> Result<Outcome> {
     let acquiring = Box::pin(attempt.acquire());
-    // Boxed, so that only a wait with a deadline has room for a timer.
+    // Box the timers, so that a wait without a deadline does not reserve memory for one.
     let acquired = match (retry, deadline) {
         (Retry::Never, _) => Box::pin(try_once(context, deadline, acquiring)).await?,
         (Retry::UntilDone, Deadline::Never) => Some(acquiring.await?),

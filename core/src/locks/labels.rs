@@ -1,4 +1,4 @@
-//! The text by which other clients know a lock.
+//! The identity that a lock writes into its nodes, by which other clients know the holder.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::error::Result;
 use crate::session::ClientOptions;
 
-/// The identity that a lock was given.
+/// The identity that the caller has set for one lock, if any.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Labels {
     identity: Option<Arc<str>>,

@@ -6,7 +6,7 @@
 //! | `owned_attempt.rs` | acquiring a lock for an owner that may already hold it |
 //! | `handoff/` | handing a mutex over within the process |
 //! | `owner/` | the holds of each owner, and what it may acquire beside them |
-//! | `scope.rs` | the owners that a call comes from |
+//! | `scope.rs` | owner ids, and which of them the calling code runs under |
 //! | `queue/` | the queue in a lock's directory |
 //! | `acquire.rs` | the part of acquiring that all locks share: the deadline, a single try or a wait, the cleanup |
 //! | `wait_reason.rs` | the cause of a timeout |

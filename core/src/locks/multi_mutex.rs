@@ -1,8 +1,8 @@
 //! Several mutexes acquired as one: all or none.
 //!
 //! 1. Sort the paths and remove duplicates. All clients acquire them in that order, so there is no circular wait.
-//! 2. Queue for one after another (`queue/`), all under one deadline. Those that are acquired meanwhile outlast the lease, because
-//!    no work depends on them yet. The last grant has a valid lease, which then covers all.
+//! 2. Queue for one after another (`queue/`), all under one deadline. The locks acquired so far are provisional: they are not
+//!    lost when the lease ends, because no work depends on them yet. The last grant needs a valid lease, which then covers all.
 //! 3. If one cannot be acquired, release those acquired before it. If one was lost while waiting for a later one, release all of
 //!    them and go on at step 2.
 
@@ -240,7 +240,8 @@ impl MultiMutex {
         self.meters.stats()
     }
 
-    /// Refuses more locks than a client can ever hold, before any of them blocks somebody.
+    /// Fails early if the paths exceed `max_ephemeral_bytes`, so that an attempt that cannot succeed does not block others
+    /// meanwhile.
     fn check_size(&self, context: &Context, paths: &[ZnodePath]) -> Result<()> {
         let name = node_name::prefix(Uuid::nil(), self.scheme, node_name::Kind::Mutex);
         let bytes: usize = paths.iter().map(|path| sequential_bytes(context.options(), path, &name)).sum();
@@ -291,7 +292,7 @@ struct MultiLockAttempt {
     options: CallOptions,
     acquired: Vec<Guard>,
     current: Option<OwnedLockAttempt>,
-    /// The most contenders that were ahead at one of the locks before the current one.
+    /// The largest number of contenders that were ahead at any of the locks acquired so far.
     position: usize,
 }
 
@@ -300,7 +301,7 @@ impl Attempt for MultiLockAttempt {
         if !self.retry.is_never() {
             self.paths.iter().for_each(|path| owner::give_up_abandoned(&self.context, path, self.requester));
         }
-        // All paths first: an acquire that must fail with `WOULD_DEADLOCK` does not wait for other locks.
+        // Check all paths before queueing, so that a `WOULD_DEADLOCK` is not delayed by a wait for another lock.
         self.paths
             .iter()
             .try_for_each(|path| owner::check(&self.context, path, Role::Mutex, self.requester))?;
@@ -319,7 +320,7 @@ impl Attempt for MultiLockAttempt {
                 }
                 continue;
             }
-            // The attempt failed, or tries only once and the lock is taken. Then it leaves.
+            // The attempt has failed, or it is a try and the lock is taken. The caller then releases the rest through `leave`.
             return outcome;
         }
         self.acquired.iter().for_each(|guard| guard.set_provisional(false));

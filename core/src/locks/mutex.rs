@@ -57,7 +57,7 @@ pub struct Mutex {
     requester: Requester,
     handoff: u32,
     linger: Duration,
-    /// Looked up by the first acquire with a hand-over.
+    /// The local queue for `handoff` and `linger`, looked up by the first acquire that needs it.
     local_queue: OnceLock<Arc<ProcessBound<Arc<LocalQueue>>>>,
     meters: Arc<Meters>,
 }
@@ -412,8 +412,8 @@ impl Mutex {
         self.meters.stats()
     }
 
-    /// Joins the local queue. Starts on the caller's thread, as hand-overs do: tasks of one thread can hand the lock over without
-    /// a switch to another thread.
+    /// Joins the local queue. This runs on the caller's thread, so that tasks of one thread hand the lock over without a thread
+    /// switch.
     fn acquire_locally(
         &self,
         context: Arc<Context>,

@@ -36,11 +36,11 @@ pub(crate) struct OwnedLockAttempt {
     role: Role,
     requester: Requester,
     retry: Retry,
-    /// Set if the attempt fails while tasks of this client hold the lock by hand-over, or wait for it.
+    /// Set for a mutex with `handoff` or `linger`. The attempt then gives up if the local queue holds the lock or waits for it.
     handoff: Option<HandoffOptions>,
     scheme: Scheme,
     attempt: LockAttempt,
-    /// Allocated only if needed, which is rare.
+    /// Boxed, because a downgrade is rare.
     downgrade: Option<Box<Downgrade>>,
     turn: Option<OwnedMutexGuard<()>>,
 }
@@ -97,7 +97,7 @@ impl OwnedLockAttempt {
         Some(guard)
     }
 
-    /// Step 1. Returns `false` if the attempt would have to wait and tries only once.
+    /// Waits until no other attempt of the same owner is running (step 1). Returns `false` if a try would have to wait.
     async fn take_turn(&mut self, entry: &Entry) -> bool {
         let turn = entry.turn.clone();
         self.turn = match self.retry.is_never() {
@@ -119,10 +119,10 @@ impl OwnedLockAttempt {
         let guard = loop {
             let hold = match entry.route(&self.path, self.role)? {
                 Route::Join(hold) => Some(hold),
-                // If there is none, the write lock is lost and does not count as held any more.
+                // `None` means that the write lock is lost. The next round then queues.
                 Route::Downgrade(write) => Box::pin(self.downgrade().acquire(&write)).await?,
                 Route::Queue => {
-                    // Step 5.
+                    // Give up the owner's lost nodes first, or the new node would wait behind them (step 5).
                     entry.forfeit_lost();
                     break self.attempt.acquire().await?;
                 }
@@ -137,7 +137,7 @@ impl OwnedLockAttempt {
         Ok(guard)
     }
 
-    /// Step 3.
+    /// Returns the state of the downgrade, and creates it on first use (step 3).
     fn downgrade(&mut self) -> &mut Downgrade {
         let identity = self.attempt.identity.clone();
         let make = || Box::new(Downgrade::new(self.context.clone(), self.path.clone(), identity));
@@ -160,7 +160,7 @@ impl Attempt for OwnedLockAttempt {
             return Ok(None);
         }
         match self.requester {
-            // Boxed, because a thousand others may wait.
+            // Box this rare path to keep the future small, because thousands of attempts may wait.
             Requester::Owning(owner) => Box::pin(self.acquire_for(owner)).await,
             Requester::Asking(_) | Requester::Unknown => Ok(self.attempt.acquire().await?.inspect(|guard| {
                 if self.role == Role::Mutex {

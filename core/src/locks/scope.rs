@@ -1,5 +1,7 @@
-//! The numbers of owners, and the running functions that a call comes from. A close never waits for those functions, and only they
-//! learn of a loss that the call sees.
+//! Owner ids, and the run functions that the calling code is part of.
+//!
+//! A close that is called from inside such a function does not wait for it. A loss that a call sees counts as seen by those
+//! functions only.
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -43,7 +45,7 @@ pub fn unique_owner() -> u64 {
 
 /// Returns the owners of all functions that the caller is a part of.
 pub(crate) fn current_owners() -> Vec<u64> {
-    // An exit handler may run after the thread's storage is destroyed.
+    // Use `try_with`, because an exit handler may run after the thread-local storage is destroyed.
     let mut owners = ENTERED.try_with(|owners| owners.borrow().clone()).unwrap_or_default();
     owners.push(thread_owner());
     owners

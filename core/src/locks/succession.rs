@@ -11,14 +11,14 @@
 //!    have asked for the lock.
 //! 3. In all other cases, the successor lists the queue: when the node before it is deleted in another way, and when the transaction
 //!    fails.
-//! 4. The holder may do the work for which its successors want the lock, with the same request ([`OwnPosition::claim`]). It deletes their
-//!    nodes with that, and notifies them.
-//! 5. If the client's next node does not have the next number but is [near](MAX_GAP), the creates of further attempts are deferred, as
-//!    after a hand-over (`session/group_commit/succession.rs`). They go out together then, and get consecutive numbers. So while several processes
-//!    contend, each soon gets the lock for all its waiting threads in a row, which takes half the requests.
-//! 6. A successor that has waited for [`WATCH_AFTER`] watches its own node, or later if it is [far](FAR) back. It needs no watch on the node
-//!    before it: the attempt or guard of that one learns of its end, and drops its position. That also tells an attempt far back in time
-//!    if its own node or its session is gone.
+//! 4. The holder may do the work for which its successors want the lock, in its own transaction ([`OwnPosition::claim`]). That
+//!    also deletes their nodes, and the holder notifies them. Semaphores use this to grant several callers at once.
+//! 5. If the client's next node is not adjacent but [near](MAX_GAP), the creates of further attempts are deferred, as they are
+//!    after step 2 (`session/group_commit/succession.rs`). They are then sent together, and get consecutive numbers. So while
+//!    several processes contend, each soon gets the lock for all its waiting threads in a row, which halves the requests.
+//! 6. A successor that has waited for [`WATCH_AFTER`] watches its own node, or later if it is [far](FAR) back. It never watches
+//!    the node before it, because that node's attempt or guard tells it of the end. The same message wakes an attempt far back if
+//!    its own node or its session is gone.
 
 use std::any::Any;
 use std::future::Future;
@@ -40,15 +40,15 @@ use crate::util::weak_map::WeakMap;
 /// node was deleted, that its session has ended, or that another client asks for the lock.
 pub(crate) const WATCH_AFTER: Duration = Duration::from_millis(250);
 
-/// An attempt with more contenders ahead does not watch its node yet. Otherwise thousands of them would need as many watches, and would
-/// have to set them again after each lost connection.
+/// An attempt with more than this many contenders ahead does not watch its node yet. Otherwise thousands of waiters would need a
+/// watch each, and set it again after every reconnect.
 pub(crate) const FAR: usize = 100;
 
-/// The time after which such an attempt checks again how many are ahead.
+/// How often an attempt that is [far](FAR) back checks whether it has moved up.
 pub(crate) const POLL_EVERY: Duration = Duration::from_secs(10);
 
-/// The largest distance between two nodes of a client at which the second will have the lock soon: about as many times as a lock is
-/// handed over while a create is deferred.
+/// The largest difference in sequence numbers at which the client's next node counts as getting the lock soon. A lock changes
+/// hands about this often while a create is deferred.
 const MAX_GAP: i32 = 8;
 
 /// The positions of one client's nodes, by directory and session.
@@ -66,8 +66,8 @@ impl PerClient for Successions {
 pub(crate) struct OwnPositions {
     /// The position that was registered last.
     last: Mutex<Weak<OwnPosition>>,
-    /// The node by which this client held the lock last, once it is released. No contender is left ahead of it, and none can take
-    /// its place: only the node of a write lock can be succeeded, and that registers no position.
+    /// The last node with which this client held the lock, once it is released. No contender is left ahead of it. None can take
+    /// its position either: only a write lock can be downgraded, and write locks are not registered here.
     passed: Mutex<Option<Arc<str>>>,
     /// The number of the node by which this client held the lock last.
     held: AtomicI32,
@@ -82,10 +82,10 @@ pub(crate) struct OwnPosition {
     number: i32,
     /// The data of the node, for the messages of its successor.
     identity: Arc<str>,
-    /// The number of contenders ahead, or more if some have gone meanwhile. 0 once the node holds the lock.
+    /// An upper bound for the number of contenders ahead. 0 once the node holds the lock.
     ahead: AtomicU32,
     next: Mutex<Next>,
-    /// `true` once the holder deletes the node.
+    /// `true` once the holder has claimed this attempt's work, and will delete its node (step 4).
     is_claimed: AtomicBool,
 }
 
@@ -116,11 +116,11 @@ pub(crate) struct Waiter {
 /// A message to a successor from the attempt before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Notice {
-    /// The lock is its own.
+    /// The successor now holds the lock.
     Granted,
     /// The holder has done the successor's work, and deleted the successor's node.
     Completed,
-    /// It must list the queue.
+    /// The successor must list the queue to find out.
     Unclear,
 }
 
@@ -161,7 +161,7 @@ impl OwnPositions {
         self.passed.lock().as_deref() == Some(node)
     }
 
-    /// Step 1. Registers `node`, which has this number. Returns a receiver too if the node is a successor.
+    /// Registers `node`, which has this sequence number (step 1). Also returns a receiver if the node is a successor.
     pub(crate) fn register(
         self: &Arc<OwnPositions>,
         node: &Created,
@@ -189,7 +189,7 @@ impl OwnPositions {
 }
 
 impl OwnPosition {
-    /// Step 1. Returns `None` if there are others in between, or if this position is being given up.
+    /// Makes `position` the successor of this one (step 1). Returns `None` if they are not adjacent, or this position is closed.
     fn set_next(
         self: &Arc<OwnPosition>,
         position: &Arc<OwnPosition>,
@@ -207,7 +207,7 @@ impl OwnPosition {
         Some(GrantReceiver { number: position.number, before: Arc::downgrade(self), notice })
     }
 
-    /// Step 4. Claims the work of the successors, up to the first whose work is not `accepted`.
+    /// Claims the work of the successors, up to the first whose work is not `accepted` (step 4).
     pub(crate) fn claim(&self, mut accepted: impl FnMut(&DelegatedWork) -> bool) -> Claimed {
         let (mut waiters, mut next) = (Vec::new(), self.close());
         while let Next::Taken(waiter) = &next
@@ -222,7 +222,8 @@ impl OwnPosition {
         Claimed { waiters, next }
     }
 
-    /// Step 4. Notifies the successors that their work is done. Nobody is between this position and the one behind theirs now.
+    /// Notifies the claimed successors that their work is done (step 4). The node after the last of them becomes this position's
+    /// next.
     pub(crate) fn complete(&self, claimed: Claimed) {
         *self.next.lock() = claimed.next;
         for waiter in claimed.waiters {
@@ -250,13 +251,14 @@ impl OwnPosition {
     /// Returns how many contenders are ahead at most.
     pub(crate) fn ahead(&self) -> usize {
         let ahead = self.ahead.load(Ordering::Relaxed) as usize;
-        // Nobody is left before the node that held the lock last, unless the directory has begun to count again.
+        // Bound it by the distance to this client's last holder, ahead of which nobody is left. Skip that if the numbers have
+        // restarted.
         let behind_held = self.number.saturating_sub(self.positions.held.load(Ordering::Relaxed));
         if behind_held > 0 { ahead.min(behind_held as usize) } else { ahead }
     }
 
-    /// Lets the successors list the queue at once, up to the first whose node `exists`. They may be too [far](FAR) back to notice
-    /// that theirs are gone.
+    /// Wakes the successors whose nodes are gone, up to the first whose node `exists`. They may be too [far](FAR) back to have a
+    /// watch.
     pub(crate) fn close_missing(&self, exists: impl Fn(&str) -> bool) {
         let mut next = self.close();
         while let Next::Taken(waiter) = next
@@ -267,22 +269,23 @@ impl OwnPosition {
         }
     }
 
-    /// Step 3. Lets the successor list the queue, once the result is dropped.
+    /// Detaches the successor, and returns it. Dropping the result makes the successor list the queue (step 3).
     fn close(&self) -> Next {
         std::mem::replace(&mut *self.next.lock(), Next::Closed)
     }
 
-    /// Step 3. Notes that the node of this position no longer holds the lock.
+    /// Makes the successor list the queue, because this node has lost the lock (step 3).
     pub(crate) fn lose(&self) {
         drop(self.close());
     }
 
     /// Does steps 2, 3 and 5 for `node`, the node of this position, which held the lock until now. Returns whether it is deleted.
     pub(crate) async fn pass_on(&self, session: &Session, node: &Arc<str>) -> bool {
-        // Before the deletion, whose event may arrive ahead of its response.
+        // Record the release before sending the delete, whose watch event may arrive before its response.
         *self.positions.passed.lock() = Some(node.clone());
         let mut returns_soon = false;
-        // The successor lists the queue as soon as its wait is dropped, which is before the deletion: that may take long.
+        // Unless the lock is passed on here, the successor is dropped and lists the queue at once, without waiting for the
+        // delete.
         match (self.close(), session.linked_now()) {
             (Next::Taken(Waiter { node: next, sender, .. }), Some(link))
                 if !sender.is_closed()
@@ -295,7 +298,8 @@ impl OwnPosition {
                 }
                 return true;
             }
-            // Without `create2`, no two nodes of a client are side by side (`session/group_commit/write.rs`).
+            // Deferring helps only with `create2`. Without it, probes keep the nodes from being adjacent
+            // (`session/group_commit/write.rs`).
             (Next::Apart(position), Some(link))
                 if link.has_create2()
                     && position
@@ -333,7 +337,7 @@ impl Future for GrantReceiver {
 }
 
 impl Drop for GrantReceiver {
-    /// Frees what the position before keeps for the attempt. Its release needs no proof then.
+    /// Removes the attempt from the position before it, whose release is then a plain delete.
     fn drop(&mut self) {
         let Some(before) = self.before.upgrade() else { return };
         let mut next = before.next.lock();

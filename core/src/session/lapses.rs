@@ -19,16 +19,17 @@ pub(super) struct Lapses(Mutex<Record>);
 struct Record {
     /// The nodes that were held during a lapse, by their paths.
     nodes: BTreeMap<Arc<str>, Weak<dyn TrackedNode>>,
-    /// The threads and tasks that have asked for those nodes, each with the time at which it last saw a loss.
+    /// The threads and tasks that acquired those nodes, each with the time at which it last saw a loss.
     askers: BTreeMap<u64, Option<Instant>>,
     /// The last time at which any code saw a loss.
     seen: Option<Instant>,
 }
 
 impl Session {
-    /// Records a lapse, if the lease is over while nodes are held. Whoever finds the lease over calls this before it reports a loss.
+    /// Records a lapse, if the lease is over while nodes are held. Call it before reporting a loss that the end of the lease has
+    /// caused.
     pub(crate) fn note_lapse(&self) {
-        // Taken first, so that no caller returns before the record is complete.
+        // Lock before the checks, so that a concurrent caller does not return while the record is incomplete.
         let mut record = self.lapses.0.lock();
         if self.is_gone() || !self.lease_keeper.has_leased_nodes() || !self.lease.begin_lapse() {
             return;
@@ -49,7 +50,7 @@ impl Session {
         );
     }
 
-    /// Notes that code with these owners has seen a loss that a lapse has caused.
+    /// Records that code with these owner ids has seen a loss that a lapse has caused.
     pub(crate) fn note_loss_seen(&self, owners: &[u64]) {
         let (mut record, now) = (self.lapses.0.lock(), Some(Instant::now()));
         record.seen = now;
@@ -58,7 +59,7 @@ impl Session {
         }
     }
 
-    /// Returns whether `asker` has seen such a loss since `time`. `None` stands for any code.
+    /// Returns whether `requester` has seen a loss caused by a lapse since `time`. `None` stands for any code.
     pub(crate) fn is_loss_seen_since(&self, asker: Option<u64>, time: Instant) -> bool {
         let record = self.lapses.0.lock();
         asker.map_or(record.seen, |asker| record.askers.get(&asker).copied().flatten()) >= Some(time)

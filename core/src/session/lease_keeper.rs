@@ -1,17 +1,19 @@
 //! The lease keeper renews the lease of a session while a node is held or a caller is next in line, and reports losses in time.
 //!
-//! Meanwhile it does the following:
-//! 1. It sends a heartbeat, a write that changes nothing, whenever an eighth of the session timeout has passed since the last write
-//!    was sent that extended the lease (`lease.rs`). Other waiters write nothing, and [confirm](Session::confirm) the session before
-//!    their grant. They only check that their server reaches the leader, or the session could expire and cost them their places.
-//! 2. It watches every node that has been held for longer than [`WATCH_AFTER`], because another client may delete it, and much
-//!    earlier if somebody listens for its loss.
-//! 3. It declares every node lost when the session ends. When only the lease ends, each node [decides](TrackedNode::check_lease) whether
-//!    that is a loss. This happens on a thread of its own ([`Runtime::for_losses`]), because the lease can end while the worker that
-//!    renews it is busy.
+//! Its tasks are:
+//! 1. **Heartbeats.** It sends a write that changes nothing when the last write that extended the lease is an eighth of the
+//!    session timeout old (`link/lease.rs`). Waiters further back need no lease, because they [confirm](Session::confirm) the
+//!    session before their grant. For them it only checks that the server reaches the leader, so that the session does not expire
+//!    and cost them their places.
+//! 2. **Watches.** It watches every node that has been held for longer than [`WATCH_AFTER`], because another client may delete
+//!    it. A node with a listener is watched much earlier.
+//! 3. **Losses.** It declares every node lost when the session ends. When only the lease ends, each node
+//!    [decides](TrackedNode::check_lease) whether that is a loss. This runs on a thread of its own ([`Runtime::for_losses`]), so
+//!    that a busy worker cannot delay it.
 //!
-//! A node that a waiting call holds on its way, such as the gate of a semaphore, is [provisional](LeaseKeeper::set_provisional). No
-//! work depends on it, so it outlasts the lease, and the call keeps its place.
+//! A node that a call holds while it still waits, such as the gate of a semaphore, is
+//! [provisional](LeaseKeeper::set_provisional). No work depends on it, so it is not lost when the lease ends, and the call keeps
+//! its place.
 
 use std::fmt;
 use std::sync::Arc;
@@ -33,13 +35,13 @@ pub(crate) const REVOCATIONS: [&[u8]; 2] = [b"__REVOKE__", b"unlock"];
 /// The age from which a held node is watched, so that a short critical section does not pay for a watch.
 const WATCH_AFTER: Duration = Duration::from_secs(1);
 
-/// The same for a node with a listener.
+/// The age from which a held node is watched if the program listens for its loss.
 const WATCH_AFTER_WITH_LISTENER: Duration = Duration::from_millis(50);
 
 /// The longest time between two checks while a node is held or a caller waits.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A held node that depends on a session, as the lease keeper sees it.
+/// The session's view of a held node. It is a trait, so that the session does not depend on `locks/`.
 pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
     /// Returns the session that the node depends on.
     fn session(&self) -> &Arc<Session>;
@@ -71,13 +73,14 @@ pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
     /// Declares the node lost, unless it has been released or lost before.
     fn lose(self: Arc<Self>, loss: Loss);
 
-    /// Declares the node lost if the lease is over and that cannot wait until the program looks.
+    /// Declares the node lost if the lease is over, unless that can wait for the program's next check (`locks/held/lapse.rs`).
     fn check_lease(self: Arc<Self>);
 
-    /// Notes that the node is held during a lapse of the lease. Returns the thread or task that has asked for it, if that is known.
+    /// Records that the node is held during a lapse of the lease. Returns the id of the thread or task that acquired it, if
+    /// known.
     fn note_lapse(&self) -> Option<u64>;
 
-    /// Notes that a call of the same client is about to wait for the node, which was held during a lapse. `asker` makes the call.
+    /// Tells a node that was held during a lapse that `requester`, a thread or task of the same client, is about to wait for it.
     fn note_own_waiter(self: Arc<Self>, asker: Option<u64>);
 
     /// Notes that another client asks for the lock.
@@ -109,7 +112,7 @@ struct TrackedNodes {
 /// A held node with its place in the order in which the nodes were granted.
 type Numbered = (u64, Arc<dyn TrackedNode>);
 
-/// Returns nodes in the order of their grants. Their addresses must not decide the order of requests or of reports.
+/// Sorts nodes in the order of their grants. The maps are keyed by memory address, whose order would differ from run to run.
 fn in_order(nodes: impl Iterator<Item = Numbered>) -> Vec<Arc<dyn TrackedNode>> {
     let mut nodes: Vec<_> = nodes.collect();
     nodes.sort_unstable_by_key(|(number, _)| *number);
@@ -117,7 +120,7 @@ fn in_order(nodes: impl Iterator<Item = Numbered>) -> Vec<Arc<dyn TrackedNode>> 
 }
 
 impl LeaseKeeper {
-    /// Watches over a held node until it is lost or [removed](LeaseKeeper::remove).
+    /// Tracks a held node until it is lost or [removed](LeaseKeeper::remove).
     pub(crate) fn hold(&self, tracked: Arc<dyn TrackedNode>) {
         let first = {
             let mut held = self.held.lock();
@@ -130,9 +133,9 @@ impl LeaseKeeper {
             self.wake.notify_one();
             self.start_to_report(tracked.session());
         }
-        // Not only for the first, because the task also sleeps during a lapse.
+        // Wake the loss task for every node, not only the first, because it also sleeps during a lapse.
         self.held_again.notify_one();
-        // The keeper may already have made its last check.
+        // Report the loss here if the session has ended, because the loss task may have exited already.
         if tracked.session().is_gone() {
             self.lose_all();
         }
@@ -146,7 +149,7 @@ impl LeaseKeeper {
         }
     }
 
-    /// Sets whether a held node outlasts the lease.
+    /// Sets whether a held node is provisional, so that it is not lost when the lease ends.
     pub(crate) fn set_provisional(&self, tracked: &dyn TrackedNode, is_provisional: bool) {
         let TrackedNodes { leased, provisional, .. } = &mut *self.held.lock();
         let (from, to) = if is_provisional { (leased, provisional) } else { (provisional, leased) };
@@ -172,7 +175,7 @@ impl LeaseKeeper {
         if self.reports_losses.swap(true, Ordering::AcqRel) {
             return;
         }
-        // Without a thread for it, the worker reports losses, as long as it is not busy.
+        // If the thread cannot be started, fall back to the worker, which reports losses late when it is busy.
         let runtime =
             Runtime::for_losses().inspect_err(|error| tracing::warn!(%error, "losses may be reported late"));
         if let Ok(runtime) = runtime.or_else(|_| Runtime::get()) {
@@ -235,7 +238,7 @@ impl Waiting<'_> {
         Waiting { lease_keeper, is_next: false }
     }
 
-    /// Renews the lease from now on, so that an event can grant the lock without another request.
+    /// Marks the caller as next in line. The lease is renewed from now on, so that a watch event alone can grant the lock.
     pub(crate) fn set_next(&mut self) {
         if !std::mem::replace(&mut self.is_next, true)
             && self.lease_keeper.next.fetch_add(1, Ordering::AcqRel) == 0
@@ -257,10 +260,10 @@ async fn report_losses(session: Arc<Session>) {
     let (lease_keeper, lease) = (&session.lease_keeper, &session.lease);
     let gone = session.gone();
     tokio::pin!(gone);
-    // A restarted task does not know whether a node is held.
+    // Start with a check, because after a restart of this task nodes may already be held.
     let mut is_idle = false;
     loop {
-        // On Linux, timers stop while the machine sleeps, and a lease does not. So the pause is bounded.
+        // Wake up regularly, because on Linux timers stop while the machine is suspended, but the lease keeps running out.
         let pause = lease.remaining().min(MAX_CHECK_INTERVAL);
         tokio::select! {
             () = &mut gone => break,
@@ -269,12 +272,13 @@ async fn report_losses(session: Arc<Session>) {
             () = tokio::time::sleep(pause), if !is_idle => {}
         }
         if lease.is_valid() {
-            // It pauses even if the node is already released, so that a series of short holds wakes this thread only once per pause.
+            // Go idle only after a full pause, so that a series of short holds wakes this thread once per pause and not once per
+            // hold.
             is_idle = !is_idle && !lease_keeper.has_leased_nodes();
         } else {
             session.note_lapse();
             lease_keeper.leased().into_iter().for_each(TrackedNode::check_lease);
-            // The renewal wakes this task, unless it came too early to end a lapse.
+            // Sleep until the lease is renewed. Check it again first, because a renewal before `note_lapse` sends no wake-up.
             is_idle = !lease.is_valid();
         }
     }
@@ -287,21 +291,22 @@ pub(super) async fn keep(session: Arc<Session>) {
     let gone = session.gone();
     tokio::pin!(gone);
     let mut link_state = session.link_state.subscribe();
-    // The number of the link over which the last heartbeat went, and when.
+    // The link number and the send time of the last heartbeat.
     let mut last_heartbeat: Option<(u64, BootInstant)> = None;
     let mut last_ping = None;
     loop {
         // Read every time, because a server may grant another session timeout on a reconnect.
         let period = session.lease.shortest_timeout() / 8;
-        // Half a period, so that a heartbeat leaves at most one period after the last.
+        // Check twice per period, so that a heartbeat is sent at most one period after the last.
         let interval = (period / 2).clamp(Duration::from_millis(5), MAX_CHECK_INTERVAL);
         let idle = lease_keeper.is_idle();
-        // While the lease is fresh, the next check comes early enough, and a series of short holds does not wake this task each time.
+        // Ignore wake-ups while the lease is fresh. The next timed check is early enough, and short holds would wake this task
+        // constantly.
         let is_stale = session.lease.needs_heartbeat(None, period);
         tokio::select! {
             () = &mut gone => return,
             () = lease_keeper.wake.notified(), if idle || is_stale => link_state.mark_unchanged(),
-            // After an outage little of the lease may be left, and the handshake has not extended it.
+            // Check right after a reconnect, because little of the lease may be left and the handshake does not extend it.
             _ = link_state.changed(), if !idle => {}
             () = tokio::time::sleep(interval), if !idle => {}
         }
@@ -309,7 +314,7 @@ pub(super) async fn keep(session: Arc<Session>) {
             // A heartbeat goes out even if the last one is unanswered, so that the client is never silent for longer (`lease.rs`).
             let last = last_heartbeat.filter(|(number, _)| *number == link.number()).map(|(_, sent)| sent);
             if !lease_keeper.needs_lease() {
-                // Reads do not count, because a server answers them without its leader.
+                // Ping the leader even if the client is reading, because a server answers reads without its leader.
                 if session.lease.needs_heartbeat(last_ping, 2 * period) {
                     last_ping = Some(BootInstant::now());
                     spawn(Arc::<Link>::clone(&link).ping_leader());
@@ -326,7 +331,7 @@ pub(super) async fn keep(session: Arc<Session>) {
 }
 
 async fn send_heartbeat(link: Arc<BatchedLink>) {
-    // The leader refuses every write over this link if it believes that the session has moved to another server.
+    // Reconnect if the heartbeat fails. A leader that believes that the session has moved refuses every write over this link.
     if let Err(Fault::Unknown) = link.heartbeat().await {
         link.cut();
     }
@@ -335,11 +340,11 @@ async fn send_heartbeat(link: Arc<BatchedLink>) {
 /// Watches a held node, and declares it lost when another client deletes it. Starts with `watch`, which may be left from
 /// the time when the node waited in its queue.
 ///
-/// Thousands of nodes may be held, so what precedes the wait is boxed while it runs.
+/// Setting the watch is boxed to keep this future small, because thousands of nodes may be held.
 pub(crate) async fn watch_over(tracked: Arc<dyn TrackedNode>, mut watch: Option<Watch>) {
     loop {
         let event = match &mut watch {
-            // Also after a release, whose deletion ends the watch. To remove it first would take another request.
+            // Keep waiting after a release too. The delete fires the watch, whereas removing the watch would cost a request.
             Some(watch) => watch.wait().await,
             None if !tracked.is_current() && !tracked.is_retained() => return,
             None => match Box::pin(set_watch(&*tracked)).await {
@@ -358,11 +363,12 @@ pub(crate) async fn watch_over(tracked: Arc<dyn TrackedNode>, mut watch: Option<
     }
 }
 
-/// Sets a watch on a held node, or returns the event that it came too late for. Returns `None` if the node cannot be watched.
+/// Sets a watch on a held node. Returns the event instead if the node is already gone or the link ends, and `None` if the node
+/// cannot be watched.
 async fn set_watch(tracked: &dyn TrackedNode) -> Option<Result<Watch, WatchEvent>> {
     let session = tracked.session();
     let turn = session.turn_to_watch().await;
-    // A server that does not know the node yet would report it as deleted.
+    // Wait until the server has caught up, because a server that does not know the node yet would report it as deleted.
     let link = session.settled_link().await.ok()?;
     let watched = link.watch(tracked.node()).await;
     drop(turn);
@@ -389,7 +395,7 @@ async fn set_watch(tracked: &dyn TrackedNode) -> Option<Result<Watch, WatchEvent
     }
 }
 
-/// For `tests/verification/threads`, which has no server.
+/// Constructors and accessors for the models in `tests/verification/threads`, which run without a server.
 #[cfg(threads)]
 impl Session {
     /// Returns a session that has just lost its connection.

@@ -67,8 +67,8 @@ impl fmt::Display for Loss {
     }
 }
 
-/// Counts the handlers of one node's loss. Each counts from its registration, so that no loss can come in between, until it has
-/// returned or will not be called any more.
+/// Counts the loss handlers of one node, which delay its deletion. A handler counts from its registration, so that a loss cannot
+/// overtake it, until it has returned or is dropped uncalled.
 #[derive(Debug, Default)]
 pub(crate) struct LossHandlers {
     count: AtomicUsize,

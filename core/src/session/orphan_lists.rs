@@ -12,7 +12,7 @@ use super::TrackedNode;
 use crate::path::{ZnodePath, directory_of};
 use crate::util::time::Instant;
 
-/// The nodes of lost locks that may still exist, by their paths. The end of a lease adds all that the client holds at once.
+/// The nodes of lost locks that may still exist. Indexed by path, because the end of a lease can add thousands at once.
 #[derive(Debug, Default)]
 pub(super) struct LostNodes {
     nodes: Mutex<BTreeMap<Arc<str>, Arc<dyn TrackedNode>>>,
@@ -31,7 +31,7 @@ impl LostNodes {
         self.nodes.lock().values().cloned().collect()
     }
 
-    /// Returns those in this directory whose handlers have returned.
+    /// Returns the lost nodes in `directory` that may be deleted: they are not retained, and their loss handlers have returned.
     pub(super) fn deletable_in(&self, directory: &ZnodePath) -> Vec<Arc<str>> {
         let lost = self.nodes.lock();
         children_in(&lost, directory.as_str())
@@ -46,7 +46,7 @@ pub(super) fn children_in<'a, T>(
     nodes: &'a BTreeMap<Arc<str>, T>,
     directory: &'a str,
 ) -> impl Iterator<Item = (&'a Arc<str>, &'a T)> {
-    // Nearly always empty, and every acquire gets here.
+    // Skip the allocation for an empty map, which is the common case on every acquire.
     let prefix = (!nodes.is_empty()).then(|| format!("{}/", directory.trim_end_matches('/')));
     prefix.into_iter().flat_map(move |prefix| {
         nodes
@@ -56,7 +56,8 @@ pub(super) fn children_in<'a, T>(
     })
 }
 
-/// Longer than any `syncLimit`, which is 10 seconds in ZooKeeper's sample configuration.
+/// How long after it was given up a create may still be applied. This exceeds any usual `syncLimit`, which is 10 seconds in
+/// ZooKeeper's sample configuration.
 pub(crate) const MAX_CREATE_DELAY: Duration = Duration::from_secs(600);
 
 /// The creates of a session that were given up, by directory. There can be thousands after an outage, so only the uuids in the
@@ -77,7 +78,7 @@ impl LateCreates {
         self.0.lock().entry(directory.clone()).or_default().push(create);
     }
 
-    /// Returns the directories that need a look, and forgets what is too old.
+    /// Returns the directories in which a late node may still appear, and forgets the creates that are too old.
     pub(super) fn directories(&self) -> Vec<ZnodePath> {
         let mut directories = self.0.lock();
         directories.retain(|_, creates| {
@@ -91,7 +92,7 @@ impl LateCreates {
     pub(super) fn among(&self, directory: &ZnodePath, names: &[String]) -> Vec<String> {
         let directories = self.0.lock();
         let Some(creates) = directories.get(directory) else { return Vec::new() };
-        // Both may be thousands, and this thread keeps the leases.
+        // Use a set, because both lists may have thousands of entries, and a slow search would delay the heartbeats.
         let uuids: HashSet<Uuid> = creates.iter().map(|create| create.uuid).collect();
         names.iter().filter(|name| uuid_in(name).is_some_and(|uuid| uuids.contains(&uuid))).cloned().collect()
     }

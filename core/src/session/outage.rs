@@ -10,16 +10,17 @@ use super::connect::{Connector, Diagnosis};
 use crate::runtime::Runtime;
 use crate::util::time::{Instant, timeout_at};
 
-/// Most elections and restarts are over by then, and deserve no warning.
+/// How long an outage lasts before its cause is diagnosed and logged. Most elections and restarts are over sooner, and need no
+/// warning.
 const FIRST_DIAGNOSIS: Duration = Duration::from_secs(2);
 
 /// The pause between two diagnoses doubles up to this.
 const MAX_PAUSE: Duration = Duration::from_secs(16);
 
 pub(super) struct Outage {
-    /// The handle through which the client's operations learn of it.
+    /// The client's runtime handle, which adds the cause of the outage to the errors of its operations.
     pub(super) runtime: Runtime,
-    /// `None` while there is a connection, and when the client is closed.
+    /// The start of the outage. `None` while there is a connection, and when the client is closed.
     since: watch::Sender<Option<Instant>>,
 }
 

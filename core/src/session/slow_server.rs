@@ -12,9 +12,10 @@ use tokio::sync::Notify;
 use super::Session;
 use crate::util::time::Instant;
 
-/// The number of session timeouts without a slow heartbeat that end a spell.
+/// A slow period ends after this many session timeouts without a slow heartbeat.
 const LONGEST_GAP: u32 = 2;
 
+/// The current period in which heartbeats are committed too late to confirm the session.
 #[derive(Debug, Default)]
 pub(super) struct SlowSpell {
     time: Mutex<Option<Range<Instant>>>,
@@ -35,7 +36,8 @@ impl Session {
         }
     }
 
-    /// Waits until it is time to step aside. That can only happen while a caller [confirms](Session::confirm) the session.
+    /// Waits until heartbeats have been too slow for a whole session timeout, so that the caller must step aside. Only a
+    /// concurrent [`confirm`](Session::confirm) sends those heartbeats.
     pub(crate) async fn too_slow(&self) {
         self.slow_spell.is_long.notified().await;
     }

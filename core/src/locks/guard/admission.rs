@@ -1,4 +1,4 @@
-//! Lets a client that is being closed wait for, or refuse, each lock that is still granted.
+//! A hook on each new guard, through which a closing client waits for the locks that are still granted, or refuses them.
 
 use std::sync::OnceLock;
 

@@ -12,8 +12,8 @@ use crate::runtime::ProcessBound;
 use crate::session::{Loss, TrackedNode};
 use crate::util::debug::debug_fields;
 
-/// Stands for a callback of a guard's loss that has not returned. Until it is dropped, the nodes of the lost lock stay, for the
-/// grace period at most. For bindings that run such callbacks in an event loop.
+/// Represents a loss callback that has not returned. Until it is dropped, the nodes of the lost lock stay, for the grace period
+/// at most. For bindings that run such callbacks in an event loop.
 #[doc(hidden)]
 pub struct LossHandler {
     _nodes: ProcessBound<HandledNodes>,
@@ -24,7 +24,7 @@ debug_fields!(LossHandler);
 #[derive(Debug)]
 struct HandledNodes {
     nodes: Vec<Arc<HeldNode>>,
-    /// Set if the handler is the program's, rather than a binding's.
+    /// Makes the end of the lease a loss. Set only for the program's handlers, not for a binding's own.
     _listener: Option<Listener>,
 }
 
@@ -50,7 +50,7 @@ impl Guard {
         self.handle_loss(self.keep_nodes(None)?, callback)
     }
 
-    /// Like [`loss`](Guard::loss), for a binding's bookkeeping. It does not count as a look, so it never turns a lapse into a loss.
+    /// Like [`loss`](Guard::loss), but never turns a lapse of the lease into a loss. For a binding's own bookkeeping.
     ///
     /// # Errors
     /// `FORKED`.
@@ -59,7 +59,7 @@ impl Guard {
         Ok(self.state.get()?.holds.iter().find_map(|hold| hold.peek_loss()))
     }
 
-    /// Returns what [`is_held`](Guard::is_held) would, in the manner of [`peek_loss`](Guard::peek_loss).
+    /// Like [`is_held`](Guard::is_held), but never turns a lapse of the lease into a loss.
     #[doc(hidden)]
     pub fn peek_held(&self) -> bool {
         self.state.get().is_ok_and(|state| state.holds.iter().all(|hold| hold.is_certain()))
@@ -100,7 +100,7 @@ impl Guard {
         }
     }
 
-    /// Notes that the calling code has found that the lock is not certainly held.
+    /// Makes the loss final, because the calling code has found that the lock is not certainly held.
     pub(super) fn note_look(&self) {
         note_look(self.holds(), &current_owners());
     }
@@ -116,9 +116,9 @@ impl Guard {
     }
 }
 
-/// Notes that code with these owners has found that a guard's lock is not certainly held.
+/// Makes the loss of these holds final, because code with these owner ids has found that the lock is not certainly held.
 pub(super) fn note_look(holds: &[Arc<Hold>], owners: &[u64]) {
-    // The cause may be a release on another thread, which ends one hold after another.
+    // Declare nothing lost if any hold is released. Another thread may be releasing the guard, one hold after another.
     if holds.iter().all(|hold| hold.state() != HoldState::Released) {
         holds.iter().for_each(|hold| hold.note_look(owners));
     }

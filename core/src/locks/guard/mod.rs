@@ -65,7 +65,7 @@ struct GuardState {
     context: Arc<Context>,
     /// One for each node: a guard of several locks, or of several permits, has several.
     holds: Few<Arc<Hold>>,
-    /// Most guards never write.
+    /// Created by the first guarded write, because most guards never write.
     writes: OnceLock<Arc<WriteOrder>>,
 }
 
@@ -103,7 +103,7 @@ impl Guard {
         Some(Guard::new(self.state.get().ok()?.context.clone(), self.hold().ok()?.held_node().join()?))
     }
 
-    /// Sets what records the end of the guard. If there are several nodes, the first counts.
+    /// Sets the timer that records the duration of the hold, and marks the guard as the program's. Only the first node is timed.
     pub(crate) fn measure(&self, held: Held) {
         self.set_in_use(true);
         if let Some(hold) = self.holds().first() {
@@ -111,7 +111,7 @@ impl Guard {
         }
     }
 
-    /// Changes what records the end of the guard. Returns `None` if that has come.
+    /// Calls `change` on the guard's timer. Returns `None` if there is none, or the guard is released or lost.
     pub(crate) fn with_measured<T>(&self, change: impl FnOnce(&mut Held) -> T) -> Option<T> {
         self.holds().first()?.with_measured(change)
     }
@@ -302,7 +302,7 @@ impl Guard {
     /// ```
     pub fn max_hold(&self, limit: Duration) -> Result<()> {
         let state = self.state.get()?;
-        // Not on the worker, which the program may keep busy.
+        // Run the timer on the thread for losses, because the program may keep the worker busy.
         let runtime = Runtime::for_losses().unwrap_or_else(|_| state.context.runtime().clone());
         state.holds.iter().for_each(|hold| hold.limit(&runtime, limit));
         Ok(())
@@ -349,7 +349,7 @@ impl Guard {
         Op::attempt(|| {
             let state = self.state.get()?;
             let (holds, listener) = (state.holds.clone(), Listener::from(current_owners()));
-            // Not on the worker, which may be busy while a lock is lost.
+            // Wait on the thread for losses, because the worker may be busy when the lock is lost.
             let runtime = Runtime::for_losses().unwrap_or_else(|_| state.context.runtime().clone());
             Ok(Op::new(&runtime, |deadline| async move {
                 let timed_out = || Error::new(ErrorCode::Timeout, "the lock was not lost within the timeout");
@@ -357,7 +357,7 @@ impl Guard {
                 let any = select_all(holds.iter().map(|hold| Box::pin(hold.lost())));
                 let lost = deadline.once_within(Duration::ZERO).run(any).await;
                 let (loss, ..) = lost.ok_or_else(timed_out)?;
-                // The caller may go on before the report of the loss has reached the holds.
+                // Mark the loss as seen here, because the caller may continue before the report reaches the holds.
                 holds.iter().for_each(|hold| hold.held_node().note_heard(&listener));
                 Ok(loss)
             }))
@@ -438,7 +438,7 @@ impl Guard {
             register(
                 hold,
                 Box::new(move |event| {
-                    // Unlocked before the call.
+                    // Take the callback out first, so that the mutex is not held while it runs.
                     let callback = callback.lock().take();
                     if let Some(callback) = callback {
                         callback(event);

@@ -43,7 +43,7 @@ impl Guard {
         Op::attempt(|| {
             let state = self.state.get()?;
             let (context, holds, node) = (state.context.clone(), state.holds.clone(), self.node.clone());
-            // The client must not close while a caller waits for the server.
+            // Keep the client alive while the caller waits, even if the guard is dropped meanwhile.
             let client = ProcessBound::new(state.context.clone());
             let releasing = Op::starting(&state.context.runtime().clone(), move |deadline| {
                 let unused = holds.iter().filter_map(|hold| end_hold(&context, hold)).collect();
@@ -74,16 +74,16 @@ fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
     if let Some((target, options)) = hold.handoff_target() {
         let is_passed_on = match is_first_release {
             true => target.clone().hand_over(context, held_node, options),
-            // By the first release. Nobody may hold the lock at the moment, and yet it is not this guard's any more.
+            // On a repeated release, a node that is still held was passed on or lingers, so it is not this guard's to delete.
             false => held_node.is_current(),
         };
         if is_passed_on {
             return None;
         }
     }
-    // A block that knows of no loss expects the lock to be free when its release returns.
+    // Delete a retained node here too, because its block has seen no loss and expects the lock to be free after the release.
     let is_freed = was_retained && !held_node.has_guards() && held_node.loss_handlers().are_done();
-    // Without a lease the release does not wait, and its delete would only fail the transaction that deletes the lost node.
+    // Skip that without a lease. The release would not wait, and a second delete would only fail the transaction of the first.
     (held_node.close() || is_freed && held_node.session().is_alive()).then(|| held_node.clone())
 }
 
@@ -96,7 +96,7 @@ pub(crate) fn delete(context: &Context, held_nodes: Few<Arc<HeldNode>>) -> Optio
     context.spawn(async move {
         let mut deleting = pin!(async {
             match &held_nodes[..] {
-                // Most guards have one node. To join its deletion with no others would take four allocations.
+                // Avoid `join_all` for the usual single node, which saves four allocations.
                 [only] => only.delete().await,
                 all => join_all(all.iter().map(|held_node| held_node.delete())).await.into_iter().collect(),
             }
@@ -107,7 +107,7 @@ pub(crate) fn delete(context: &Context, held_nodes: Few<Arc<HeldNode>>) -> Optio
                 return drop(sender.send(outcome));
             }
         }
-        // The lock would be lost by now, so nobody needs to wait for the end of the outage.
+        // Let the release return once the lease has ended, instead of waiting out the outage. The delete goes on.
         drop(sender.send(Ok(())));
         let _logged = deleting.await;
     });

@@ -86,7 +86,7 @@ impl Guard {
             if !self.peek_held() && self.peek_loss()? != Some(Loss::Resigned) {
                 self.note_look();
             }
-            // After a release, the lock's node may still exist for a moment.
+            // Refuse here, because after a release the lock's node may exist for a moment, and the server would accept the write.
             state.holds.iter().try_for_each(|hold| hold.check_writable())?;
             Ok((state, path))
         });

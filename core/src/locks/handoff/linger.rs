@@ -1,7 +1,7 @@
 //! Lingering: a released lock stays with its client for the next local acquire, while nobody else wants it.
 //!
-//! 1. A guard ends, and no local waiter is left. The lock becomes idle instead of being released. The first time, a task begins to
-//!    look out for others.
+//! 1. A guard ends, and no local waiter is left. The lock becomes idle instead of being released. The first time, a task begins
+//!    to watch for other contenders.
 //! 2. The next local acquire takes the idle lock, without a request.
 //! 3. The task ends the linger when another contender queues, when another client asks for the lock, when the node is deleted, when
 //!    the connection is lost, or when the lock was idle for too long. An idle lock is released at once, and one in use at the end
@@ -25,16 +25,17 @@ use crate::runtime::guarded;
 use crate::session::{Loss, REVOCATIONS, TrackedNode, WatchEvent};
 use crate::util::time::Instant;
 
-/// The part of a local queue's state that is about lingering. Each node has its own.
+/// The lingering state of a local queue. It is reset for each new node.
 #[derive(Default)]
 pub(super) struct Linger {
-    /// The end of the linger while the lock is idle, by the option of the handle whose guard ended last.
+    /// When the idle lock is released, according to the `linger` of the last guard. `None` while the lock is in use.
     idle_until: Option<Instant>,
-    /// The time at which the task looks at that again. So a lock that is taken often does not wake the task each time.
+    /// When the task next checks `idle_until`. It is woken only for an earlier time, so that frequent acquires do not wake it.
     next_check: Option<Instant>,
-    /// Set once a task looks out for others.
+    /// `true` once the task of step 3 runs.
     is_watched: bool,
-    /// Set when the lock must not become idle any more, or not at all: others were ahead of this node, and may come again.
+    /// `true` if the lock must not linger: another client wants it, or this node had to queue, so others are likely to come
+    /// again.
     pub(super) is_over: bool,
 }
 
@@ -45,7 +46,7 @@ impl Linger {
 }
 
 impl LocalQueue {
-    /// Step 1. Returns whether the lock stays with this client, for `time` at most.
+    /// Keeps the lock idle in this client for at most `time` (step 1). Returns `false` if it must be released instead.
     pub(super) fn keep(
         self: &Arc<LocalQueue>,
         context: &Arc<Context>,
@@ -74,14 +75,14 @@ impl LocalQueue {
         true
     }
 
-    /// Step 2. Returns the node of the lock if it was idle. The caller must grant it or release it.
+    /// Takes the idle lock, if there is one (step 2). The caller must grant or release the returned node.
     pub(super) fn take_idle(&self) -> Option<Arc<HeldNode>> {
         let mut state = self.state.lock();
         state.linger.idle_until.take()?;
         state.held_node.clone()
     }
 
-    /// Step 3.
+    /// Ends the linger when another client wants the lock, or it has been idle for too long (step 3).
     async fn look_out(self: Arc<LocalQueue>, client: Weak<Context>, held_node: Arc<HeldNode>) {
         tokio::select! {
             _ = held_node.ended() => return,
@@ -99,7 +100,7 @@ impl LocalQueue {
         state.linger.is_over = true;
         let was_idle = state.linger.idle_until.take().is_some();
         drop(state);
-        // The session of a client that is gone is being closed, and its nodes go with it.
+        // If the client is gone, no delete is needed: its session is being closed.
         if was_idle
             && held_node.close()
             && let Some(context) = client.upgrade()
@@ -108,7 +109,7 @@ impl LocalQueue {
         }
     }
 
-    /// Waits until somebody else wants the lock, or nobody can tell any more.
+    /// Waits until another client wants the lock, or until that can no longer be observed, as after a lost connection.
     async fn wanted(&self, held_node: &Arc<HeldNode>) {
         let Some(link) = held_node.session().linked_now() else { return };
         let (own, others) = join(link.watch(held_node.node()), link.watch_children(self.path.as_str())).await;
@@ -119,7 +120,7 @@ impl LocalQueue {
             return;
         }
         tokio::select! {
-            // The own node first: its deletion is an event for both.
+            // Poll the own node first, because its deletion fires both watches and must be reported as a loss.
             biased;
             event = own.wait() => if event == WatchEvent::Deleted {
                 held_node.give_up(Loss::NodeDeleted);

@@ -44,7 +44,7 @@ use linger::Linger;
 pub(crate) use waiters::Waiter;
 use waiters::Waiters;
 
-/// The reason of a timeout while the lock is with this client's local queue.
+/// The reason that a timeout gives if another task of this client holds the lock.
 pub(crate) const HELD_IN_PROCESS: &str = "held by another task of this client";
 
 /// The path, the scheme and the identity that the waiters of a local queue have in common, because one node stands for all of them.
@@ -109,7 +109,7 @@ pub(crate) struct LocalQueue {
     waiter_left: Notify,
     /// Notified when this client's node has left the server's queue.
     left_server: Notify,
-    /// Notified when the lock becomes idle and its linger must be looked at sooner than planned.
+    /// Notified when the lock becomes idle, and its linger ends before the task's next check.
     became_idle: Notify,
     /// The number of hand-overs since the server granted the lock.
     handovers: AtomicU32,
@@ -118,7 +118,8 @@ pub(crate) struct LocalQueue {
 
 #[derive(Default)]
 struct State {
-    /// Keeps the client for the waiters. `None` at the latest when the lock is idle, see [linger].
+    /// Keeps the client alive while there are waiters. It is `None` while the lock is idle, so that lingering does not prevent a
+    /// close.
     client: Option<Arc<Context>>,
     waiters: Waiters,
     /// `true` while the background task runs.
@@ -130,7 +131,7 @@ struct State {
     /// The contender that this client's node waits for.
     blocker: Arc<Blocker>,
     linger: Linger,
-    /// The last waiters, if all had too many before them. They hear of that once this client's node is gone.
+    /// The last waiters, if all exceeded their `max_waiters`. They get their errors once this client's node is deleted.
     refused: Vec<(Waiter, Error)>,
 }
 
@@ -141,7 +142,7 @@ impl State {
 }
 
 impl LocalQueue {
-    /// Step 1.
+    /// Adds a waiter, and starts the background task if none runs (step 1).
     pub(crate) fn join(
         self: &Arc<LocalQueue>,
         context: &Arc<Context>,
@@ -151,7 +152,7 @@ impl LocalQueue {
         let timer;
         (timer, waiter.timer) = (deadline != Deadline::Never).then(oneshot::channel).unzip();
         let mut state = self.state.lock();
-        // A lock that is idle is taken without a wait.
+        // Skip the check of the queue's length if the lock is idle, because the waiter gets it at once.
         let ahead = state.ahead.filter(|_| !state.linger.is_idle());
         let checked = ahead.map(|ahead| state.waiters.check(&waiter, ahead, &lock_name(&self.path)));
         if let Some(Err(error)) = checked {
@@ -203,11 +204,12 @@ impl LocalQueue {
             if !waiter.is_cancelled() {
                 guard.measure(waiter.wait.succeed(guard.token()));
             }
-            // It can fail only in a child of fork().
+            // Ignore the error, which occurs only in a child of fork().
             let _forked = limit_hold(&guard, &waiter.options);
             match waiter.answer.send(Ok(guard)) {
                 Ok(()) => return true,
-                // The waiter was cancelled. To drop its guard would hand the lock over, and call this function again.
+                // The waiter was cancelled. Take its guard apart instead of dropping it, which would call this function
+                // recursively.
                 Err(returned) => drop(returned.map(Guard::into_held_node)),
             }
         }
@@ -223,7 +225,7 @@ impl LocalQueue {
         granted
     }
 
-    /// Steps 2 to 5, as long as there are waiters.
+    /// Queues at the server and serves the local waiters, for as long as there are any (steps 2 to 5).
     async fn run(self: Arc<LocalQueue>) {
         while let Some(context) = self.needed_by() {
             match self.queue(&context).await {
@@ -231,12 +233,12 @@ impl LocalQueue {
                 Ok(None) => {}
                 Err(error) => self.fail_all(&error),
             }
-            // The delete of the released node is then sent before the next create.
+            // Yield, so that the delete of the released node is sent before the next create.
             tokio::task::yield_now().await;
         }
     }
 
-    /// Returns the client if there are waiters. If not, the next one starts a new background task.
+    /// Resets the state for the next node, and returns the client if there are waiters. Otherwise the background task must end.
     fn needed_by(&self) -> Option<Arc<Context>> {
         let mut state = self.state.lock();
         (state.held_node, state.ahead, state.linger) = (None, None, Linger::default());
@@ -247,13 +249,13 @@ impl LocalQueue {
             return state.client.clone();
         }
         let unused = state.client.take();
-        // The end of a client does much, so it does not happen below the lock.
+        // Drop the client outside the lock, because the last reference closes it.
         drop(state);
         drop(unused);
         None
     }
 
-    /// Step 2. Returns `None` if all waiters gave up.
+    /// Queues at the server for all local waiters (step 2). Returns `None` if they all gave up.
     async fn queue(self: &Arc<LocalQueue>, context: &Arc<Context>) -> Result<Option<Guard>> {
         let local_queue = self.clone();
         let attempt = LockAttempt::new(context.clone(), self.path.clone(), self.scheme, Kind::Mutex);
@@ -281,7 +283,7 @@ impl LocalQueue {
         Ok(None)
     }
 
-    /// Steps 3 to 5. Returns when the lock is not held any more.
+    /// Grants the lock to the first waiter, and waits until the node is released or lost (steps 3 to 5).
     async fn serve(self: &Arc<LocalQueue>, context: Arc<Context>, guard: Guard) {
         let Some(held_node) = guard.into_held_node() else { return };
         self.state.lock().held_node = Some(held_node.clone());
@@ -289,7 +291,7 @@ impl LocalQueue {
         if !self.grant_or_release(&context, &held_node) {
             return;
         }
-        // From here on, guards and waiters keep the client.
+        // Let go of the client, so that only guards and waiters keep it alive.
         drop(context);
         // The first waiter has the lock now, so the others have moved up.
         let refused = self.set_ahead(&mut self.state.lock(), 0);
@@ -305,7 +307,7 @@ impl LocalQueue {
         state.waiters.check_all(ahead, &lock_name(&self.path))
     }
 
-    /// Fails the waiters that have too many before them.
+    /// Fails the waiters that exceed their `max_waiters`, now that `ahead` contenders wait at the server before this client.
     ///
     /// # Errors
     /// `TIMEOUT` if no waiter is left.
@@ -336,7 +338,7 @@ fn fail_refused(refused: Vec<(Waiter, Error)>) {
 }
 
 impl HandoffTarget for LocalQueue {
-    /// Step 4.
+    /// Gives the lock to the next local waiter (step 4), or else lets it linger.
     fn hand_over(
         self: Arc<LocalQueue>,
         context: &Arc<Context>,

@@ -1,7 +1,6 @@
 //! The deadline of a waiter in a local queue.
 //!
-//! Each waiter has its own, which passes whatever the queue does meanwhile. A grant goes straight from the guard that ends to the
-//! waiter's caller, and only ends this wait.
+//! Each waiter has its own timer task, independent of the queue. A grant does not pass through that task; it only ends it.
 
 use std::sync::Arc;
 

@@ -56,7 +56,7 @@ impl Waiter {
     }
 }
 
-/// The number of waiters below which cancelled ones are not looked for.
+/// Cancelled waiters are pruned only when the queue has at least this length.
 const MIN_PRUNE: usize = 64;
 
 /// The waiters in order of arrival.
@@ -107,17 +107,17 @@ impl Waiters {
         self.waiting.pop_front()
     }
 
-    /// Notes for a new waiter how many others wait before it, if `ahead` contenders wait at the server before this client.
+    /// Reports a new waiter's position to its options, and checks its `max_waiters`. `ahead` contenders wait at the server.
     ///
     /// # Errors
-    /// `TIMEOUT` if these are too many.
+    /// `TIMEOUT` if too many wait before it.
     pub(super) fn check(&self, waiter: &Waiter, ahead: usize, lock: &str) -> Result<()> {
         let Some(options) = waiter.queue_options() else { return Ok(()) };
         let waiting = self.waiting.iter().filter(|waiter| !waiter.is_cancelled());
         options.queue(ahead + waiting.count(), lock)
     }
 
-    /// Notes the positions in the spans of the waiters that came before the length of the server's queue was known. They are the last.
+    /// Records the positions in the spans of the newest waiters, which arrived before the length of the server's queue was known.
     pub(super) fn note_positions(&mut self, ahead: usize) {
         let mut from_last = self.waiting.iter_mut().enumerate().rev();
         from_last.all(|(index, waiter)| waiter.wait.note_position(|| ahead + index + 1));
@@ -158,7 +158,7 @@ impl Waiters {
         Some((self.waiting.remove(index)?, ahead))
     }
 
-    /// Waits until no waiter is left. To watch the first one is enough: when it is cancelled, the next becomes the first.
+    /// Waits until all waiters are cancelled. Polling the first is enough, because the next takes its place when it is cancelled.
     pub(super) fn poll_abandoned(&mut self, cx: &mut task::Context<'_>) -> Poll<()> {
         while let Some(first) = self.waiting.front_mut() {
             ready!(first.answer.poll_closed(cx));

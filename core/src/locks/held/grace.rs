@@ -1,8 +1,10 @@
-//! The grace period of a lost lock: how long its node stays while the holder winds down.
+//! The grace period: how long the node of a lost lock stays, so that its holder can stop before the next one starts.
 //!
-//! 1. After an unplanned loss it is the reserve of the lease. By then the servers could have given the lock away themselves.
-//! 2. A holder that resigns gets the client's `grace_period`, and the lease is renewed meanwhile.
-//! 3. Any time beyond the reserve ends with the lease or with `max_hold`, so that the option extends neither.
+//! 1. After an unplanned loss, it lasts 3/8 of the session timeout (`Session::lease_margin`). It is no longer, because the
+//!    servers could have expired the session by then.
+//! 2. After a resignation, it lasts for the client's `grace_period`, and the lease is renewed meanwhile.
+//! 3. A `grace_period` longer than step 1's is cut short when the lease ends or `max_hold` passes, so that it extends neither
+//!    limit.
 //! 4. The grace period of a retained node begins when its retention ends (`lapse.rs`).
 
 use std::future::pending;
@@ -32,7 +34,7 @@ impl HeldNode {
         self.end_retention(Event::Resign);
     }
 
-    /// Returns whether the holder has resigned, and could otherwise still count on its lock.
+    /// Returns whether the holder has resigned while its lock is still safe: the lease is valid, and `max_hold` has not passed.
     pub(crate) fn is_resigning(&self) -> bool {
         self.phase() == (Phase::Resigning { loss: Loss::Resigned, is_overdue: false })
             && self.session.is_alive()
@@ -44,7 +46,7 @@ impl HeldNode {
         self.is_resigning() || (is_requested && self.session.is_closed())
     }
 
-    /// Returns the length of the grace period, as far as it is known now.
+    /// Returns the length of the grace period that applies now.
     pub(crate) fn grace(&self) -> Duration {
         if self.is_resigning() { self.session.grace() } else { self.session.reserve() }
     }
@@ -69,7 +71,7 @@ impl HeldNode {
         }
     }
 
-    /// Does steps 2 and 3.
+    /// Waits out the grace period of a holder that has resigned, and renews the lease meanwhile (steps 2 and 3).
     async fn resignation_ended(&self) {
         let mut renewal = Waiting::new(&self.session);
         renewal.set_next();

@@ -2,13 +2,15 @@
 //!
 //! 1. One `multi` checks that the lock's node exists, and makes the write. The server applies both or neither, in the order
 //!    of all transactions: once the lock is granted to the next holder, the node is gone and the write is refused.
-//! 2. If the lock's node is gone, the write fails with `LOCK_LOST`, and nothing was written. The same holds after a reported loss, when the
-//!    node may still exist for a moment. The exception is a planned hand-over: the next holder waits for the node, so step 1 alone decides.
+//! 2. If the lock's node is gone, the write fails with `LOCK_LOST`, and nothing was written. It also fails once a loss has been
+//!    reported, even if the node still exists. A holder that has resigned may still write, because the next holder waits for its
+//!    node.
 //! 3. If the connection is lost, the write may have been applied. It fails with `INDETERMINATE` and is not tried again.
 //! 4. The writes of one guard are sent in order (`write_order.rs`). A set or a create waits for no response first, so it reaches the
 //!    server even if its caller is cancelled a moment later.
-//! 5. A delete first reads the node (`values/node.rs`), once the earlier writes in its subtree have ended. It reads ahead of them if
-//!    they can leave only an ordinary node. If it may need several transactions, later writes wait for its end.
+//! 5. A delete first reads the node (`values/node.rs`), after the guard's earlier writes to that subtree have ended. It skips
+//!    that wait if those writes cannot change the kind of the node. A delete that may need several transactions holds back later
+//!    writes until it ends.
 //! 6. A create that finds its path taken reads the node, and is sent again if that is a placeholder. Later writes can overtake it then.
 
 use std::sync::Arc;
@@ -85,11 +87,11 @@ pub(crate) async fn run(
     let is_create = matches!(write, GuardedWrite::Create { .. });
     let mut reads = matches!(write, GuardedWrite::Delete { .. });
     let mut is_overtaken = false;
-    // An overloaded server can put off even the request of a call that tries once, again and again.
+    // Bound even a call that tries only once, because an overloaded server can throttle its request indefinitely.
     let end = deadline.once_within(session.timeout());
     let (link, fault) = loop {
         let link = match deadline.is_once() {
-            // A holder that has resigned is not told again when its session ends.
+            // Check the session here, because a holder that has resigned gets no second loss when its session ends.
             true if session.is_gone() => return Err(lost(0)),
             true => session.linked_now().ok_or_else(not_connected)?,
             false => deadline
@@ -107,7 +109,7 @@ pub(crate) async fn run(
             if link.has_ended() { Err(Fault::Unknown) } else { read }
         };
         let read = end.run(prepare).await.ok_or_else(timed_out)?;
-        // The loss may have been reported while there was no connection.
+        // Check again, because the lock may have been lost while this write waited for a connection.
         holds.iter().try_for_each(|hold| hold.check_writable())?;
         let node = match read {
             Ok(node) => node,
@@ -130,7 +132,8 @@ pub(crate) async fn run(
             None => return unknown("the timeout passed before the server answered"),
             Some(Ok(Attempt::Applied)) => return Ok(()),
             Some(Ok(Attempt::Unmarked)) => return unknown(UNMARKED),
-            // Another client has changed the node since the read, and a second attempt would be out of order.
+            // Fail instead of retrying. Another client has changed the node, and a retry would come after the guard's later
+            // writes.
             Some(Ok(Attempt::ReadAgain(refusal))) if node.is_plain() && !ticket.reclaim() => {
                 return Err(refused(&refusal, path, None));
             }
@@ -143,28 +146,28 @@ pub(crate) async fn run(
     };
     match (fault.refusal(), &fault.fault) {
         (Some((Refusal::NoNode, member)), _) if member < holds.len() => {
-            // The node may not be watched yet, and the guard must not say that it is held after this error.
+            // Report the loss now: the node may have no watch yet, and the guard must not look held after this error.
             holds[member].held_node().give_up(Loss::NodeDeleted);
             Err(lost(member))
         }
         (_, Fault::Gone) => Err(lost(0)),
         (Some((refusal, _)), _) => Err(refused(refusal, path, write.version())),
         (None, _) => {
-            // The caller's next write then waits for the next link.
+            // End the link, so that the caller's next write waits for a new one.
             link.cut();
             unknown("the connection was lost before the server answered")
         }
     }
 }
 
-/// Returns the node as the guard's earlier writes leave it (step 5).
+/// Reads the node as it will be after the guard's earlier writes (step 5).
 async fn read_in_order<'a>(
     link: &Arc<Link>,
     path: &'a str,
     ticket: &Ticket,
     is_create: bool,
 ) -> Result<Node<'a>, Fault> {
-    // Without this, a batch that deletes many small trees would take two round trips for each.
+    // Predict the effect of the earlier writes if possible. Waiting for them costs a batch of deletes two round trips per tree.
     if !is_create
         && let Some((is_written, children)) = ticket.pending_changes()
         && let Some(node) = Node::read_if_allowed(link, path).await?.after(is_written, children)

@@ -1,4 +1,5 @@
-//! One guard's hold on a held node. Several guards may have one each. Each is notified of a loss, and each ends its own.
+//! A *hold* is one guard's share of a held node. Guards that share a node are each notified of its loss, and are released
+//! separately.
 
 use std::any::Any;
 use std::fmt;
@@ -19,24 +20,25 @@ use crate::stats::Held;
 
 pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
 
-/// A value that is kept only to be dropped at the right moment.
+/// A value that a hold keeps alive, and drops when it ends.
 pub(crate) type Attachment = Box<dyn Any + Send + Sync>;
 
-/// The program's interest in the loss of a hold, until this is dropped or the hold ends. It has the owners of the listening code.
+/// A registration of code that waits for the loss of a hold. It lasts until it is dropped or the hold ends. It contains the owner
+/// ids of that code.
 pub(crate) type Listener = Arc<[u64]>;
 
-/// The options of the handle that acquired a lock, as far as they concern the end of its guard.
+/// The mutex's options for passing the lock to another task of this client when the guard is released.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct HandoffOptions {
-    /// The lock is handed over only if that was done fewer times in a row.
+    /// The maximum number of consecutive handoffs before the lock is released at the server.
     pub(crate) max: u32,
-    /// The time for which the lock may stay with the client if nobody waits for it.
+    /// How long the client keeps the lock after a release if none of its tasks is waiting.
     pub(crate) linger: Duration,
 }
 
 /// The recipient of a lock that is handed over instead of being released at the server.
 pub(crate) trait HandoffTarget: Send + Sync {
-    /// Hands the lock over or keeps it, if the options allow that. Returns whether it did.
+    /// Passes the lock to a local waiter, or keeps it for one, if the options allow that. Returns `false` if it must be released.
     fn hand_over(
         self: Arc<Self>,
         context: &Arc<Context>,
@@ -51,13 +53,13 @@ pub(crate) struct Hold {
     /// The final state, set when the guard ends the hold.
     ended: OnceLock<HoldState>,
     callbacks: Mutex<Callbacks>,
-    /// Keeps the record of the owner, if that is known, as long as the hold.
+    /// Keeps the owner's record of its locks (`owner/`) alive until the hold is dropped.
     owner: OnceLock<Arc<dyn Any + Send + Sync>>,
-    /// The task that gives the lock up when it was held for too long.
+    /// The timer task that gives the lock up after `max_hold`.
     limit: Mutex<Option<AbortHandle>>,
-    /// The next holder within the process, if there may be one.
+    /// The local queue that may get the lock when the hold ends.
     handoff_target: OnceLock<(Arc<dyn HandoffTarget>, HandoffOptions)>,
-    /// `true` while the hold counts as a handler of its node's loss.
+    /// `true` while the hold counts as a loss handler, which delays the deletion of a lost node.
     handles_loss: AtomicBool,
     listeners: Mutex<Vec<Weak<[u64]>>>,
     attachments: Mutex<Vec<Attachment>>,
@@ -70,7 +72,7 @@ struct Callbacks {
     /// Called when another client asks for the lock; dropped uncalled if the hold ends before, or the node is lost and
     /// not retained.
     on_revoke: Vec<Callback<()>>,
-    /// Ended together with the hold, or by a loss. `None` if no caller has got the hold.
+    /// Times the hold for the statistics, until it ends or is lost. `None` if the hold never reached a caller.
     measured: Option<Held>,
 }
 
@@ -106,7 +108,7 @@ impl Hold {
         }
     }
 
-    /// Sets what records the end of the hold.
+    /// Sets the timer that records the duration of the hold in the statistics.
     pub(crate) fn measure(&self, held: Held) {
         let mut callbacks = self.callbacks.lock();
         match self.state() {
@@ -115,7 +117,7 @@ impl Hold {
         }
     }
 
-    /// Changes what records the end of the hold. Returns `None` if that has come.
+    /// Calls `change` on the hold's timer. Returns `None` if there is none, or the hold has ended or is lost.
     pub(crate) fn with_measured<T>(&self, change: impl FnOnce(&mut Held) -> T) -> Option<T> {
         self.callbacks.lock().measured.as_mut().map(change)
     }
@@ -126,7 +128,7 @@ impl Hold {
         let task = runtime.spawn(async move {
             tokio::time::sleep(limit).await;
             let Some(hold) = hold.upgrade() else { return };
-            // `end` takes this lock too, so the node cannot be handed over to a guard without this limit in between.
+            // Keep the lock that `end` takes, so that the node cannot be handed to another guard between the check and the loss.
             let callbacks = hold.callbacks.lock();
             if !hold.has_ended() {
                 hold.held_node.give_up_under(callbacks, Loss::HeldTooLong);
@@ -136,7 +138,7 @@ impl Hold {
         self.replace_limit(task.map(|task| task.abort_handle()));
     }
 
-    /// Lets the hold count as a handler of any loss of its node, from now until it ends.
+    /// Keeps the node from being deleted after a loss until this hold ends, or the grace period does.
     pub(crate) fn keep_after_loss(&self) {
         let _callbacks = self.callbacks.lock();
         if !self.has_ended() {
@@ -144,7 +146,7 @@ impl Hold {
         }
     }
 
-    /// To be called under the lock of the callbacks, which `end` takes too.
+    /// Counts the hold as a loss handler, once. Call it with `callbacks` locked, so that it cannot race with `end`.
     fn count_as_handler(&self) {
         if !self.handles_loss.swap(true, Ordering::AcqRel) {
             self.held_node.loss_handlers().add();
@@ -184,10 +186,11 @@ impl Hold {
         self.ended.get().copied().unwrap_or_else(|| self.held_node.state())
     }
 
-    /// Returns the reason if the lock is lost. This is no look: a lapse that nobody listens to is no loss yet.
+    /// Returns the reason if the lock is lost. Unlike a check by the program, this does not turn a lapse into a loss
+    /// (`lapse.rs`).
     pub(crate) fn peek_loss(&self) -> Option<Loss> {
         if !self.has_ended() {
-            // A process that was paused may ask before the lease keeper has run.
+            // Check the lease here, because after a pause of the process this call can run before the lease keeper.
             self.held_node.lose_if_listened_to();
         }
         match self.state() {
@@ -196,16 +199,16 @@ impl Hold {
         }
     }
 
-    /// Returns whether the lock is certainly held at this moment. This is no look.
+    /// Returns whether the lock is certainly held at this moment. Unlike a check by the program, this never declares it lost.
     pub(crate) fn is_certain(&self) -> bool {
         !self.has_ended() && self.held_node.is_certain()
     }
 
-    /// Notes that code with these owners has found that the lock is not certainly held. Unless it was released, it is then lost, even if
-    /// the lease has been renewed since.
+    /// Records that a check by code with these owner ids has found the lock not certainly held. That makes the loss final, even
+    /// if the lease has been renewed since. A released hold stays released.
     pub(crate) fn note_look(&self, owners: &[u64]) {
         self.held_node.session().note_lapse();
-        // `end` takes this lock too, so the node cannot be handed over in between.
+        // Keep the lock that `end` takes, so that the node cannot be handed to another guard between the check and the loss.
         let callbacks = self.callbacks.lock();
         match self.has_ended() {
             false => self.held_node.give_up_under(callbacks, self.held_node.likely_loss()),
@@ -216,7 +219,7 @@ impl Hold {
         }
     }
 
-    /// Notes that the program listens for the loss, which the end of the lease then is.
+    /// Registers a listener for the loss. While one is registered, the end of the lease loses the lock at once.
     pub(crate) fn listen(&self, listener: &Listener) {
         let mut listeners = self.listeners.lock();
         listeners.retain(|other| other.strong_count() > 0);
@@ -279,10 +282,10 @@ impl Hold {
             _ => Callbacks::default(),
         };
         drop(callbacks);
-        // Outside the lock, because dropping what they own may call back.
+        // Drop the callbacks outside the lock, because their destructors may call into this hold.
         drop((on_lost, on_revoke));
         measured.into_iter().for_each(Held::release);
-        // A loss that has happened already is still reported.
+        // Report a loss that happened before the release, in case the report has not reached this hold yet.
         if let HoldState::Lost(loss) = state {
             self.notify_lost(loss);
         }
@@ -297,11 +300,11 @@ impl Hold {
     /// Logs a loss, and dispatches its callbacks.
     pub(crate) fn notify_lost(&self, loss: Loss) {
         self.held_node.log_loss(loss);
-        // Before a callback can stop a job.
+        // Mark the loss as seen before any callback runs, so that a job which a callback stops is not recorded as done.
         let listeners: Vec<_> = self.listeners.lock().iter().filter_map(Weak::upgrade).collect();
         listeners.iter().for_each(|listener| self.held_node.note_heard(listener));
         let mut callbacks = self.callbacks.lock();
-        // Counted under the lock: a release that follows the loss then returns after the count.
+        // Count the loss under the lock, so that the metrics include it by the time a later release returns.
         callbacks.measured.take().into_iter().for_each(|held| held.lose(self.held_node.reason_of(loss)));
         let on_lost = std::mem::take(&mut callbacks.on_lost);
         let on_revoke = (!self.keeps_others_waiting()).then(|| std::mem::take(&mut callbacks.on_revoke));
@@ -323,7 +326,7 @@ impl Hold {
     pub(crate) fn on_lost(&self, callback: Callback<Loss>) {
         self.held_node.add_listener();
         let mut callbacks = self.callbacks.lock();
-        // Decided under the lock under which `notify_lost` empties the list, so that no callback is forgotten.
+        // Check the state under the lock that `notify_lost` takes, so that a concurrent loss cannot miss this callback.
         match self.state() {
             HoldState::Held => callbacks.on_lost.push(callback),
             HoldState::Lost(loss) => dispatch_at_once(move || callback(loss)),

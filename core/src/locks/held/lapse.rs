@@ -1,14 +1,18 @@
-//! What a lapse of the lease means for a held node. The session often survives a lapse, and then nobody else has had the lock.
+//! Decides whether a held node is lost when the lease *lapses*, that is, ends without a renewal.
 //!
-//! 1. The node is lost if the program *listens* for its loss, or *looks* at a guard before the lease is renewed. A loss is final.
-//!    Otherwise the node stays held. A node that a recipe holds for itself is lost at once.
-//! 2. If other code has looked, such as a health check, the lost node is *retained* for the blocks that run under it, until they end,
-//!    look or listen. `max_hold`, a resignation, and the end of the node or its session end that too. The grace period of the node
-//!    begins only then (`grace.rs`).
-//! 3. A function that has run during a lapse may have returned early if the program has seen the client lose another lock. Its own lock
-//!    is then lost too. The loss of a job counts only for the jobs that are nested in it.
-//! 4. A thread or task that has seen a loss gives up a mutex that it kept through the lapse by asking for it again, unless a block runs
-//!    under it. Any other call that may wait for its own client forever is warned (`warnings.rs`).
+//! The session often survives a lapse, and then no other client has had the lock. So a lapse is a loss only if the program can
+//! observe it. A *block* is the code that runs under a guard: a `with` block, or a function passed to `run`.
+//!
+//! 1. The node is lost if the program listens for its loss, or checks a guard before the lease is renewed. A loss is final.
+//!    Otherwise the node stays held. A node that a recipe holds for its own use is lost at once.
+//! 2. If the check came from outside the block, such as from a health check, the block does not know of the loss. The lost node
+//!    is then *retained*: it is not deleted until its blocks end, check the guard or listen. `max_hold`, a resignation, and the
+//!    end of the node or its session also end the retention. The grace period begins only then (`grace.rs`).
+//! 3. A function that ran during a lapse loses its lock if the program has seen the loss of any other lock of the client, because
+//!    it may have returned early for that reason. The loss of a job's lock affects only the jobs nested in that job.
+//! 4. A thread or task that has seen a loss may acquire a mutex again that it has in fact kept through the lapse. It would wait
+//!    for itself, so the old node is given up, unless a block runs under it. Other calls that may wait forever for their own
+//!    client cause a warning (`warnings.rs`).
 
 use std::sync::Arc;
 
@@ -17,7 +21,7 @@ use super::state::{Event, Holder, Phase};
 use super::{HeldNode, HoldState};
 use crate::session::{Loss, TrackedNode, Waiting};
 
-/// A block or function that runs under a node until this is dropped.
+/// Marks a block as running under a node, until this is dropped.
 pub(crate) struct Block {
     node: Arc<HeldNode>,
     owner: u64,
@@ -29,20 +33,20 @@ impl Drop for Block {
     }
 }
 
-/// Step 1.
+/// Turning a lapse into a loss (step 1).
 impl HeldNode {
-    /// Notes that the node goes to a new guard, for which this thread or task has asked.
+    /// Resets the node for a new guard. `requester` is the id of the thread or task that acquires it, if that is known.
     pub(crate) fn grant_to(&self, asker: Option<u64>) {
         let mut state = self.state.lock();
         (state.asker, state.has_lapsed) = (asker, false);
     }
 
-    /// Sets whether the program has the node's guard, rather than a recipe.
+    /// Sets whether the guard is in the program's hands. Otherwise a recipe holds the node for its own use.
     pub(crate) fn set_in_use(&self, is_in_use: bool) {
         self.state.lock().holder = if is_in_use { Holder::Program } else { Holder::Recipe };
     }
 
-    /// Notes that the function under the node has dropped its guard, so that it must be cancelled when the lease ends.
+    /// Records that the function running under the node has dropped its guard. It cannot check the lock, so a lapse cancels it.
     pub(crate) fn set_cancellable(self: &Arc<HeldNode>) {
         let mut state = self.state.lock();
         if state.holder == Holder::Program {
@@ -52,7 +56,8 @@ impl HeldNode {
         self.lose_if_listened_to();
     }
 
-    /// Declares the node lost if its session has ended, or if its lease has ended and the loss cannot wait for a look.
+    /// Declares the node lost if its session has ended. If only the lease has ended, does so unless the program has the guard and
+    /// no listener; then the next check decides.
     pub(crate) fn lose_if_listened_to(self: &Arc<HeldNode>) {
         if self.session.is_alive() {
             return;
@@ -68,7 +73,7 @@ impl HeldNode {
         self.state.lock().has_lapsed
     }
 
-    /// Notes that code with these owners has seen the loss.
+    /// Records that code with these owner ids has seen the loss. Its blocks no longer retain the node.
     pub(crate) fn note_seen(&self, owners: &[u64]) {
         let mut state = self.state.lock();
         state.is_loss_seen = true;
@@ -81,7 +86,8 @@ impl HeldNode {
         self.end_blocks(|owner| owners.contains(&owner));
     }
 
-    /// Notes that the loss has reached a listener, which code with these owners has registered. A listener stops every block.
+    /// Records that a listener with these owner ids was told of the loss. No block retains the node then, because a listener can
+    /// stop them all.
     pub(crate) fn note_heard(&self, owners: &[u64]) {
         self.note_seen(owners);
         self.end_blocks(|_| true);
@@ -93,12 +99,12 @@ impl HeldNode {
     }
 }
 
-/// Step 2.
+/// Retaining a lost node (step 2).
 impl HeldNode {
-    /// Notes that a block runs under the node. `runners` are the numbers of its thread or task.
+    /// Records that a block runs under the node. `runners` are the ids of the thread and task that run it.
     pub(crate) fn open_block(self: &Arc<HeldNode>, owner: u64, runners: &[u64]) -> Block {
         let mut state = self.state.lock();
-        // A guard that was passed on is no longer the asker's to give up.
+        // Forget the requester if it has passed the guard on, so that its next acquire does not give up another task's lock.
         state.asker.take_if(|asker| !runners.contains(asker));
         state.blocks.push(owner);
         Block { node: self.clone(), owner }
@@ -141,28 +147,29 @@ impl HeldNode {
     }
 }
 
-/// Steps 3 and 4.
+/// Nodes that stayed held through a lapse (steps 3 and 4).
 impl HeldNode {
-    /// Sets whether the node belongs to a job in which no other job is nested.
+    /// Sets whether the node belongs to a job without nested jobs. Its loss then does not affect other locks (step 3).
     pub(crate) fn set_independent(&self, is_independent: bool) {
         self.state.lock().is_independent = is_independent;
     }
 
-    /// Declares the node lost if it has been through a lapse, and the program has seen the loss of another.
+    /// Declares the node lost if it was held during a lapse, and the program has seen the loss of another lock since (step 3).
     pub(crate) fn lose_if_interrupted(self: &Arc<HeldNode>) {
         self.lose_if_loss_seen(None);
     }
 
-    /// Does the same if `asker` has seen the loss. `None` stands for any code.
+    /// Declares the node lost if it was held during a lapse, and `requester` has seen a loss since. `None` stands for any code.
     fn lose_if_loss_seen(self: &Arc<HeldNode>, asker: Option<u64>) {
         if self.has_lapsed() && self.session.is_loss_seen_since(asker, self.since) {
             self.give_up(self.likely_loss());
         }
     }
 
-    /// Returns a hold for the record of a job, unless the job may have returned early because it was told to stop.
+    /// Returns a new hold under which a job's completion can be recorded. Returns `None` if the lock is lost, unless the holder
+    /// is resigning and the job has not seen that. A job that has seen a loss may have returned early.
     pub(crate) fn join_to_record(self: &Arc<HeldNode>) -> Option<Arc<Hold>> {
-        // The recipe holds the lock for itself from now on, so a lapse fails the job at once.
+        // Treat the lock as the recipe's own from here on, so that a lapse fails the recording at once.
         self.set_in_use(false);
         self.lose_if_uncertain();
         self.lose_if_interrupted();
@@ -172,7 +179,8 @@ impl HeldNode {
         })
     }
 
-    /// Does step 4 for an owner that has promised to keep the guard to itself. So it does not matter which code has seen the loss.
+    /// Gives the node up because its owner acquires the lock again (step 4). An owner never passes its guard on, so a loss that
+    /// any code has seen counts.
     pub(crate) fn yield_to_owner(self: &Arc<HeldNode>) {
         let is_in_block = !self.state.lock().blocks.is_empty();
         if !is_in_block {
@@ -180,7 +188,8 @@ impl HeldNode {
         }
     }
 
-    /// Does step 4 for a call that `asker` has just made, or with `None` for one that has found that it must wait.
+    /// Gives the node up or warns, because a call of the same client is about to wait for it (step 4). `requester` identifies the
+    /// caller when the call starts, and is `None` once the call has found that it must wait.
     pub(super) fn yield_or_warn(self: &Arc<HeldNode>, asker: Option<u64>) {
         let state = self.state.lock();
         let (is_asker, is_in_block) = (asker.is_some() && asker == state.asker, !state.blocks.is_empty());
@@ -190,7 +199,7 @@ impl HeldNode {
         } else if is_asker {
             self.lose_if_loss_seen(asker);
         }
-        // Another thread's block ends by itself, unless it has reacted to a loss by waiting for this call.
+        // Don't warn about waiting for another thread's block, which normally ends by itself.
         let may_wait_forever = is_asker || (asker.is_none() && !is_in_block);
         if self.is_retained() || (may_wait_forever && self.has_lapsed() && self.is_current()) {
             self.warn_of_own_waiter();

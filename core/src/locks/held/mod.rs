@@ -1,14 +1,14 @@
-//! A lock's node that this process holds. The session reports a loss to it; guards have holds on it (`hold.rs`).
+//! A lock's node that this process holds. Guards share it through holds (`hold.rs`), and the session reports losses to it.
 //!
-//! Holding a node ends in one order, whatever ends it:
+//! Whether the node is released or lost, it ends in the same order:
 //!
 //! 1. It leaves the phase `Held` (`state.rs`). From then on nobody can use it: no guard, downgrade or hand-over. Guarded writes go on
 //!    only if the holder resigned (`guarded_write.rs`).
 //! 2. The lease keeper forgets it.
-//! 3. A node that was released is recorded as passed on, so that the client's next attempt need not list the queue
-//!    (`locks/succession.rs`), and is deleted. A node that was lost is never recorded. Its loss is reported, and it is deleted when the
-//!    handlers of the loss have returned (`session/orphans/lost_nodes.rs`). If only its lease has ended, it may first wait for the block
-//!    that runs under it (`lapse.rs`).
+//! 3. A released node is deleted, and the client's next waiter is told, so that it need not list the queue
+//!    (`locks/succession.rs`). For a lost node, the loss is reported, and the node is deleted when the loss handlers have
+//!    returned (`session/orphans/lost_nodes.rs`). If only its lease has ended, it may first be retained for the block that runs
+//!    under it (`lapse.rs`).
 
 mod grace;
 pub(crate) mod guarded_write;
@@ -41,14 +41,14 @@ use state::{Event, Phase, State};
 pub(crate) struct HeldNode {
     session: Arc<Session>,
     node: Arc<str>,
-    /// The data of the node.
+    /// The data of the node, which names the holder.
     identity: Arc<str>,
     token: u64,
     since: Instant,
     state: Mutex<State>,
     /// Wakes those that wait for a change of the phase.
     changed: Notify,
-    /// Each is removed when it ends.
+    /// The holds that have not ended.
     holds: Mutex<Few<Weak<Hold>>>,
     watched: AtomicBool,
     has_listener: AtomicBool,
@@ -58,9 +58,9 @@ pub(crate) struct HeldNode {
     loss_handlers: LossHandlers,
     /// The other nodes of the same guard, if it has several: the loss of one is the loss of all.
     companions: OnceLock<Arc<Mutex<Vec<Weak<HeldNode>>>>>,
-    /// The companion that was lost first, if this node was given up for it.
+    /// The path of the companion whose loss caused that of this node, if any.
     lost_companion: OnceLock<Arc<str>>,
-    /// Its position among the client's nodes for this lock, if it has one.
+    /// The node's position among this client's nodes in the queue, through which it passes the lock on.
     position: OnceLock<Arc<OwnPosition>>,
 }
 
@@ -91,7 +91,7 @@ impl HeldNode {
         hold
     }
 
-    /// Notes that these nodes belong to one guard. When one of them is lost, all are.
+    /// Makes these nodes *companions*: they belong to one guard, and when one of them is lost, all are.
     pub(crate) fn bind(held_nodes: &[&Arc<HeldNode>]) {
         let companions = held_nodes.iter().map(|held_node| Arc::downgrade(held_node)).collect();
         let companions = Arc::new(Mutex::new(companions));
@@ -105,11 +105,11 @@ impl HeldNode {
         companions.into_iter().filter_map(|node| node.upgrade()).chain([self.clone()])
     }
 
-    /// Notes the position of the node, once.
+    /// Sets the position of the node, once.
     pub(crate) fn set_position(&self, position: Arc<OwnPosition>) {
         position.note_ahead(0);
         let position = self.position.get_or_init(|| position);
-        // A loss in between has found no position.
+        // If the node was lost before the position was set, the report of the loss has missed the position.
         if !self.is_current() {
             position.lose();
         }
@@ -150,7 +150,7 @@ impl HeldNode {
         self.state.lock().phase
     }
 
-    /// Changes the phase by the event that follows from the state. Returns whether the node was held before, and is not any more.
+    /// Applies the event that `event` derives from the state, if any. Returns whether this call ended the phase `Held`.
     fn apply(&self, event: impl FnOnce(&mut State) -> Option<Event>) -> bool {
         let mut state = self.state.lock();
         let before = state.phase;
@@ -172,7 +172,7 @@ impl HeldNode {
         self.is_current() && self.session.is_alive()
     }
 
-    /// Returns the reason why the node is not certainly held, if no loss was reported yet.
+    /// Returns the loss to report for a node that is not certainly held: the end of the session, or else of the lease.
     pub(crate) fn likely_loss(&self) -> Loss {
         if self.session.is_gone() { Loss::SessionGone } else { Loss::LeaseEnded }
     }
@@ -222,7 +222,7 @@ impl HeldNode {
     /// Releases the node if no hold is left. Returns whether the caller must delete it then: a lost node is deleted without a
     /// release, once its loss was reported.
     pub(crate) fn close(&self) -> bool {
-        // Kept, so that no hold can be added in between.
+        // Keep the holds locked, so that none can be added between the check and the release.
         let holds = self.holds.lock();
         if holds.is_empty() {
             self.apply(|_| Some(Event::Release));
@@ -230,15 +230,15 @@ impl HeldNode {
         holds.is_empty() && self.state() == HoldState::Released
     }
 
-    /// Does steps 1 and 2 for a loss. Returns whether the node was held until now.
+    /// Marks the node as lost (steps 1 and 2). Returns whether it was held until now.
     fn end(&self, loss: Loss) -> bool {
         self.apply(|state| Some(Event::Lose { loss, is_in_block: !state.blocks.is_empty() }))
     }
 
-    /// Ends the hold of the node, and of its companions. Returns the companions that were held until now, or `None` if this node was
+    /// Marks the node and its companions as lost. Returns the companions that were held until now, or `None` if this node was
     /// not.
     fn end_with_companions(&self, loss: Loss) -> Option<Vec<Arc<HeldNode>>> {
-        // Kept, so that one loss ends all of them, although each may be noticed by another thread.
+        // Keep the companions locked, so that they all get the same loss even if several threads report one.
         let companions = self.companions.get().map(|companions| companions.lock());
         if !self.end(loss) {
             return None;
@@ -253,7 +253,7 @@ impl HeldNode {
         Some(companions.filter_map(Weak::upgrade).filter(is_lost_now).collect())
     }
 
-    /// Does step 3 for a node that was lost.
+    /// Reports the loss to the holds, and schedules the deletion of the node if it `may_exist` (step 3).
     fn report_loss(self: &Arc<HeldNode>, loss: Loss, may_exist: bool) {
         if may_exist {
             self.session.delete_lost(self.clone(), self.clone().deletable());
@@ -285,7 +285,7 @@ impl HeldNode {
 
     async fn until(&self, condition: fn(Phase) -> bool) {
         loop {
-            // Made before the phase is read, so that it notices a change in between.
+            // Subscribe before reading the phase, so that a change in between is not missed.
             let changed = self.changed.notified();
             if condition(self.phase()) {
                 return;
@@ -356,8 +356,8 @@ impl TrackedNode for HeldNode {
     fn request_revoke(&self) {
         self.revoke_requested.store(true, Ordering::Release);
         self.holds().iter().for_each(|hold| hold.notify_revoke_requested());
-        // The request has overwritten the identity, which others need for as long as the lock is held. If this write is lost, the
-        // watch of the next connection finds the request again.
+        // Restore the node's data, which the request has overwritten, so that other clients can still see who holds the lock. If
+        // this write is lost, the watch on the next connection finds the request again and repeats it.
         let (session, node, identity) = (self.session.clone(), self.node.clone(), self.identity.clone());
         spawn(async move {
             if let Ok(link) = session.link().await {

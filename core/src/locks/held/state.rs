@@ -3,19 +3,20 @@
 use crate::session::Loss;
 use crate::util::few::Few;
 
-/// Everything that decides what becomes of a node, under one lock.
+/// The mutable state of a held node. It has one mutex, so that each transition sees all of it at once.
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) phase: Phase,
     pub(super) holder: Holder,
-    /// The owners of the blocks that run under the node and know of no loss.
+    /// The owner ids of the blocks that run under the node and have not seen a loss.
     pub(super) blocks: Few<u64>,
-    /// The thread or task that has asked for the current guard, unless another one runs a block under it.
+    /// The thread or task that acquired the current guard. `None` if that is unknown, or another one runs a block under the
+    /// guard.
     pub(super) asker: Option<u64>,
-    /// The lease has lapsed since the node went to its current guard.
+    /// `true` if the lease has lapsed since the current guard was granted.
     pub(super) has_lapsed: bool,
     pub(super) is_loss_seen: bool,
-    /// The node belongs to a job in which no other job is nested, so its loss stops no other code.
+    /// `true` if the node belongs to a job without nested jobs, so that its loss affects no other lock.
     pub(super) is_independent: bool,
 }
 
@@ -30,24 +31,26 @@ pub(super) enum Holder {
     Cancellable,
 }
 
+/// The phase of a held node. ARCHITECTURE.md has a diagram of the transitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Phase {
     #[default]
     Held,
-    /// Lost in a lapse. The node stays for a block that does not know that.
+    /// Lost in a lapse, but not deleted yet, because a running block has not seen the loss.
     Retained,
     /// Lost, but the holder may finish within the grace period of a planned stop. `max_hold` can cut that short.
     Resigning {
         loss: Loss,
         is_overdue: bool,
     },
-    /// The node goes once the handlers of the loss have returned.
+    /// Lost. The node is deleted when the loss handlers have returned or the grace period is over.
     Lost(Loss),
-    /// Like `Lost`, after a retention that has ended under the running block.
+    /// Like `Lost`, but the retention was ended while the block was still running.
     Forfeited,
     Released,
 }
 
+/// An event that may change the [`Phase`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Event {
     /// The last hold has ended.
@@ -62,7 +65,7 @@ pub(super) enum Event {
     Resign,
     /// `max_hold` passes after the loss.
     Overdue,
-    /// The node is deleted after the loss, or its own holder is about to wait for it.
+    /// The retained node was deleted, or the thread or task of its block is acquiring the same lock again.
     Forfeit,
 }
 

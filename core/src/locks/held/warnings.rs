@@ -1,4 +1,4 @@
-//! What the log, the metrics and stderr say about a lost node.
+//! The log messages, metric labels and warnings on stderr for a lost node.
 
 use std::sync::atomic::Ordering;
 
@@ -12,17 +12,20 @@ use crate::util::stderr::OnceEachProcess;
 impl HeldNode {
     /// Returns the reason of a loss in metrics, or `None` if the program asked for it.
     pub(super) fn reason_of(&self, loss: Loss) -> Option<Reason> {
-        // The watch of a node may report the close before the lease keeper does.
+        // Count a deleted node as part of the client's close too, because its watch may fire before the lease keeper reports the
+        // close.
         let is_close = !loss.leaves_node() && self.session.is_closed();
         loss.reason().filter(|_| !is_close)
     }
 
-    /// Logs the loss, once. Each hold calls this, also one that is released before the report reaches it. A lock that only stays with
-    /// its client (`handoff/linger.rs`) has no hold, and its loss is no news.
+    /// Logs the loss, once for each node.
+    ///
+    /// The holds call this, even if they are released before the report arrives. So nothing is logged for a lock that merely
+    /// lingers in the client (`handoff/linger.rs`), which has no hold.
     pub(super) fn log_loss(&self, loss: Loss) {
         match loss {
             _ if self.is_loss_logged.swap(true, Ordering::AcqRel) => {}
-            // Nothing is wrong, and thousands of shards may move at once.
+            // Log a planned stop at debug level only, because thousands of shards may move at once.
             _ if self.reason_of(loss).is_none() => tracing::debug!(node = &*self.node, "lock given up"),
             _ => tracing::warn!(node = &*self.node, %loss, "lock lost"),
         }
@@ -40,7 +43,8 @@ impl HeldNode {
         }
     }
 
-    /// Notes that the last hold has ended. Warns if the program has not seen a loss, although the node was gone.
+    /// Warns if the node was gone while the program used it, and the program never saw the loss. Called when the last hold has
+    /// ended.
     pub(super) fn warn_if_unseen(&self) {
         let mut state = self.state.lock();
         let was_unaware = std::mem::take(&mut state.holder) != Holder::Recipe && !state.is_loss_seen;
@@ -53,13 +57,14 @@ impl HeldNode {
             _ => self.session.is_gone(),
         };
         if is_gone && callback::check_may_wait().is_ok() {
-            // At once, because the process may be about to exit.
+            // Print on this thread, because the process may be about to exit.
             warn_of_unseen_loss(self.lost_node());
         } else if (is_gone || self.session.may_have_expired())
             && let Ok(runtime) = Runtime::get()
         {
             let (session, node) = (self.session.clone(), self.lost_node().to_owned());
-            // A process that was paused or cut off learns only later what has become of its session.
+            // Ask the servers first, because a process that was paused or cut off does not know yet whether its session has
+            // expired.
             runtime.spawn(async move {
                 if is_gone || session.confirm().await.is_err() {
                     compute(move || warn_of_unseen_loss(&node)).await;

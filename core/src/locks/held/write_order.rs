@@ -19,11 +19,11 @@ pub(crate) struct WriteOrder(Mutex<Writes>);
 #[derive(Debug, Default)]
 struct Writes {
     last_started: u64,
-    /// The number of the last write that had its turn.
+    /// The number of the latest write that was allowed to be sent.
     last_turn: u64,
-    /// The writes that hold back later ones, by number. The first has the turn.
+    /// The writes that later ones must wait for, by number. Only the first may be sent.
     queue: BTreeMap<u64, Arc<Notify>>,
-    /// By path and number.
+    /// The writes that have not ended, by path and number.
     unfinished: BTreeMap<(String, u64), Unfinished>,
 }
 
@@ -67,8 +67,8 @@ impl Ticket {
         }
     }
 
-    /// Returns whether any of those writes is at this path, and how many are at its children. Returns `None` if there are no such
-    /// writes, or if one is a create.
+    /// Describes the earlier unfinished writes in this subtree: whether one is at this path, and how many are at its children.
+    /// Returns `None` if there are none, or if one is a create.
     pub(super) fn pending_changes(&self) -> Option<(bool, usize)> {
         let (writes, mut changes) = (self.order.0.lock(), None);
         for (path, write) in self.earlier_in_subtree(&writes) {
@@ -88,7 +88,7 @@ impl Ticket {
     ) -> impl DoubleEndedIterator<Item = (&'a str, &'a Unfinished)> {
         let path = &self.path;
         let same = writes.unfinished.range((path.clone(), 0)..(path.clone(), self.number));
-        // '0' is the character after '/'.
+        // This range covers the paths that begin with `path/`, because '0' follows '/' in ASCII.
         let below = writes.unfinished.range((format!("{path}/"), 0)..(format!("{path}0"), 0));
         let earlier = below.chain(same).filter(|((_, number), _)| *number < self.number);
         earlier.map(|((path, _), write)| (path.as_str(), write))

@@ -8,8 +8,8 @@
 //!    a uuid.
 //! 3. If the write lock has ended or its node is gone, so is its position. Queue for the read lock like any other contender.
 //!
-//! The token is that of the write lock, as the position is: a writer that waits already has a larger token than the write lock,
-//! but the read lock's node is younger than that writer's.
+//! The read lock keeps the token of the write lock. Its own `czxid` would be larger than the token of a writer that already
+//! waits, and gets the lock later.
 
 use std::sync::Arc;
 
@@ -48,7 +48,7 @@ impl Downgrade {
         ];
         let mut link = session.link().await.ok();
         while let Some(current) = link {
-            // The node of a write lock that has ended may still exist, and the wait for a link may have been long.
+            // Check the write lock again, because it may have ended during the wait for a link while its node still exists.
             if !write.is_current() {
                 self.leave().await;
                 return Ok(None);
@@ -58,7 +58,7 @@ impl Downgrade {
             match (fault.refusal(), &fault.fault) {
                 (Some((Refusal::NoNode, 0)), _) => {
                     self.leave().await;
-                    // Without effect if it was just released: then it does not count as lost.
+                    // Report the loss. This has no effect if the write lock was just released.
                     write.give_up(Loss::NodeDeleted);
                     return Ok(None);
                 }
@@ -73,7 +73,7 @@ impl Downgrade {
                 }
             }
         }
-        // The server deletes the session's nodes.
+        // The session is gone, so there is no node left to delete.
         self.created = None;
         Ok(None)
     }

@@ -63,7 +63,8 @@ pub(crate) fn record_mutex(context: &Context, path: &ZnodePath, requester: Reque
     }
 }
 
-/// Gives up the mutex at `path` if the requester, which is about to wait for it, has abandoned it in an outage (`held/lapse.rs`, step 4).
+/// Gives up the requester's own earlier node at `path`, if it believes that it lost that mutex in an outage and would now wait
+/// for itself (`held/lapse.rs`, step 4).
 pub(crate) fn give_up_abandoned(context: &Context, path: &ZnodePath, requester: Requester) {
     match requester {
         Requester::Unknown => {}
@@ -118,7 +119,7 @@ impl Entry {
             Verdict::Downgrade => held_nodes(Role::Write).next().cloned().map(Route::Downgrade),
             Verdict::Refuse(why) => return Err(would_deadlock(path, why)),
         };
-        // Since the verdict, the lock may have been lost, or released by another thread.
+        // Fall back to the queue if the lock was lost, or released by another thread, since the verdict.
         Ok(route.unwrap_or(Route::Queue))
     }
 
@@ -138,8 +139,8 @@ impl Entry {
         }
     }
 
-    /// Waits until a lapse has ended in the renewal of the lease, or the owner's nodes may go. So a call that times out in an
-    /// outage costs the owner nothing.
+    /// Waits until the outcome of a lapse is known: the lease is renewed, or the owner's nodes are lost. Waiting instead of
+    /// giving them up means that a call that times out in an outage does not cost the owner its lock.
     pub(crate) async fn lapse_ended(&self) {
         for (_, hold) in self.holds() {
             let node = hold.held_node();

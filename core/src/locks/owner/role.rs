@@ -7,9 +7,9 @@ use crate::locks::queue::node_name::Kind;
 pub(crate) enum Requester {
     #[default]
     Unknown,
-    /// This owner asks. The holder will be any thread that has the guard.
+    /// This owner makes the call, but may pass the guard to another thread or task.
     Asking(u64),
-    /// This owner asks, and will hold the lock.
+    /// This owner makes the call, and keeps the guard until the release.
     Owning(u64),
 }
 
@@ -27,7 +27,7 @@ impl Requester {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     Mutex,
-    /// A candidate's, which is a mutex to everyone else.
+    /// The mutex of an election's candidate. Other contenders see an ordinary mutex.
     Election,
     Reentrant,
     Read,

@@ -8,7 +8,7 @@ use crate::locks::succession::{FAR, GrantReceiver, Notice, POLL_EVERY, WATCH_AFT
 use crate::session::{Fault, Refusal, WatchEvent};
 
 impl Queued<'_> {
-    /// Step 5, behind a node of the same client.
+    /// Waits behind a node of the same client until that one sends a notice (step 5).
     pub(super) async fn wait_behind_own(
         &mut self,
         receiver: &mut GrantReceiver,
@@ -21,7 +21,7 @@ impl Queued<'_> {
             Notice::Granted if self.session.is_confirmed() => State::Granted,
             Notice::Granted | Notice::Unclear => State::Listing,
             Notice::Completed => {
-                // The response to the transaction that deleted the node may have been lost.
+                // Mark the node as gone here, because the response to the transaction that deleted it may have been lost.
                 self.session.ephemerals().note_gone(&self.own.path);
                 self.attempt.own_node = None;
                 State::Ended
@@ -34,13 +34,14 @@ impl Queued<'_> {
         let mut limit = WATCH_AFTER;
         loop {
             if let Ok(notice) = Box::pin(timeout(limit, &mut *receiver)).await {
-                // If the lock is granted, nobody wrote to the own node: the release has proved that.
+                // After a grant, the guard needs no immediate watch: the release has proved that nobody wrote a revocation to the
+                // node.
                 if notice == Notice::Unclear {
                     self.watches.note_wait();
                 }
                 return Some(notice);
             }
-            // Some that were ahead may have gone.
+            // Update the position, because contenders ahead may have left.
             self.attempt.blocker.set_ahead(receiver.ahead());
             if receiver.ahead() <= FAR {
                 return None;
@@ -53,10 +54,10 @@ impl Queued<'_> {
     async fn wait_watched(&mut self, receiver: &mut GrantReceiver) -> Result<Notice, Interruption> {
         let ended = loop {
             let watched = tokio::select! {
-                // First, so that a watch that is set already goes to the guard.
+                // Poll the watch first, so that one that is already set is passed to the guard.
                 biased;
                 watched = Box::pin(self.watch_own()) => Ok(watched),
-                // A lost connection, or thousands of others, may delay the watch. The lock does not wait for that.
+                // Accept the notice without the watch, which a lost connection or thousands of other watches may delay.
                 notice = &mut *receiver => Err(notice),
             };
             match watched {
@@ -67,13 +68,13 @@ impl Queued<'_> {
                 Ok(Ok(())) => match self.watches.notice_or_event(receiver).await {
                     Ok(notice) => return Ok(notice),
                     Err(WatchEvent::Deleted) => break Interruption::Requeue,
-                    // The data has changed: another client may ask for the lock. Or the connection was lost.
+                    // Watch again. Either another client has asked for the lock, or the connection was lost.
                     Err(WatchEvent::Changed | WatchEvent::LinkEnded) => {}
                 },
                 Ok(Err(ended)) => break ended,
             }
         };
-        // The holder may have deleted the node. Then its notice is on the way.
+        // If the holder has claimed this attempt, it has deleted the node itself, and its notice will follow.
         match self.attempt.own_position().is_some_and(|position| position.is_claimed()) {
             true => Ok(receiver.await),
             false => Err(ended),
@@ -88,7 +89,7 @@ impl Queued<'_> {
             match self.watches.watch_own(&link, &self.own.path).await {
                 Ok(()) => return Ok(()),
                 Err(Fault::Unknown) => self.session.wait_reconnect(&link).await,
-                // The release ahead notifies the attempt without a watch too.
+                // Do without the watch if an ACL forbids it. The release ahead still notifies the attempt.
                 Err(Fault::Refused(Refusal::NotAuthorized)) => {
                     drop(permit);
                     return std::future::pending().await;

@@ -73,7 +73,7 @@ impl Blocker {
 
     /// Notes the identity of the nearest predecessor.
     pub(super) fn set_identity(&self, identity: Arc<str>) {
-        // The attempts of a client share its name.
+        // Keep an equal string, so that the attempts of one client go on sharing one allocation.
         if let Some(predecessor) = &mut *self.predecessor.lock()
             && predecessor.name != identity
         {

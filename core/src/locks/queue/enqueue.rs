@@ -20,7 +20,8 @@ impl LockAttempt {
     pub(super) async fn enqueue(&mut self, session: &Arc<Session>) -> Result<(Created, State), Interruption> {
         let positions = self.own_positions(session);
         let lists = !positions.as_ref().is_some_and(|positions| positions.any_waits());
-        // The gate of a semaphore serves more callers at once if they arrive early.
+        // Defer the create if the lock will soon return to this client. Don't defer at a semaphore's gate, where one transaction
+        // can serve all callers that are already queued.
         let is_deferred = !lists
             && self.work.is_none()
             && positions.as_ref().is_some_and(|positions| positions.returns_soon());
@@ -50,7 +51,7 @@ impl LockAttempt {
     /// Registers the position of the attempt's node. Returns a receiver if the node before it is this client's too.
     fn register(&mut self, positions: &Arc<OwnPositions>, own: &Created) -> Option<GrantReceiver> {
         let sequence = ContenderName::parse(name_of(&own.path))?.sequence;
-        // Others may have the same number.
+        // Don't register a node whose number is used up, because other nodes may have the same.
         if is_used_up(sequence) {
             return None;
         }
@@ -58,7 +59,7 @@ impl LockAttempt {
             positions.register(own, sequence, self.identity.clone(), self.work.clone());
         if let Some(before) = receiver.as_ref().and_then(GrantReceiver::identity) {
             let shown = identity(before.as_bytes()).unwrap_or_default();
-            // A thousand attempts may wait, and can share the text.
+            // Reuse the predecessor's string if it is unchanged, so that thousands of waiters share one allocation.
             self.blocker.set_own(
                 sequence - 1,
                 position.ahead(),
@@ -78,12 +79,13 @@ impl LockAttempt {
     ) -> Result<(Created, Option<View>), Interruption> {
         let identity = self.identity.clone();
         loop {
-            // A new one each time: a create that was given up may still come (`late_creates.rs`).
+            // Use a new uuid for each create, because one that was given up may still be applied
+            // (`session/orphans/late_creates.rs`).
             let name_prefix = prefix(self.context.uuids().next(), self.scheme, self.kind);
             let Ok(link) = session.link().await else {
                 return Err(Interruption::Requeue);
             };
-            // Ahead of the create, so that this attempt does not wait for a lock that the client has lost.
+            // Delete this client's lost nodes first, so that the attempt does not queue behind them.
             drop(session.delete_lost_in(&link, &self.directory));
             let _room = link.claim(&self.directory, &name_prefix).map_err(|refusal| self.refused(refusal))?;
             let search = self.search.take();
@@ -113,7 +115,7 @@ impl LockAttempt {
                 Err(Fault::Gone) => return Err(Interruption::Requeue),
                 Err(Fault::Unknown) => {
                     session.wait_reconnect(&link).await;
-                    // Without a name prefix, the create was never sent.
+                    // Without a name prefix, the create was never sent, so just try again.
                     let Some(name_prefix) = node.unconfirmed_name_prefix() else { continue };
                     match Box::pin(self.recover(session, &name_prefix)).await? {
                         Some(created) => {
@@ -132,8 +134,7 @@ impl LockAttempt {
             let Some(names) = names else { return Ok((created, None)) };
             let view = match names {
                 Ok(names) if order::contains(&names, name_of(&created.path)) => View { names, shared: None },
-                // Listed before the node was created: its directory was missing, or another member of its group commit was
-                // refused, and the create was sent again.
+                // List again, because this listing is older than the node: the create was refused at first, and was sent again.
                 Ok(_) | Err(Fault::Refused(Refusal::NoNode)) => {
                     View { names: Box::pin(self.list(session)).await?, shared: None }
                 }

@@ -1,8 +1,8 @@
 //! Finding out that the predecessor is the only contender left ahead, without another list of the directory.
 //!
-//! Nobody can queue ahead of a node that exists. So all that will ever be ahead of an attempt is in the first list that has its node.
-//! Once this client has held the lock by a node of its own, nobody is left ahead of that one. Only the gap between the two nodes remains:
-//! a few contenders, however long the queue is.
+//! No node can be inserted ahead of an existing one, so an attempt's first listing has every contender that will ever be ahead of
+//! it. Once an earlier node of the same client has held the lock, nobody is left ahead of that node. Only the *gap* between it
+//! and the predecessor needs checking, which is a few contenders however long the queue is.
 
 use super::node_name::are_of_one_client;
 use super::order::Order;
@@ -11,7 +11,7 @@ use crate::session::{Names, WatchEvent};
 /// The largest number of contenders in a gap. Each waiting attempt keeps their names.
 const MAX_OTHERS: usize = 24;
 
-/// The contenders that must be gone for the predecessor to be the only one ahead. None, if it is.
+/// The contenders that must be gone for the predecessor to be the only one ahead. It is empty if that is already so.
 #[derive(Debug, Default)]
 pub(super) struct Gap {
     /// The name of the client's node at the far end. `None` if the gap reaches to the head of the queue.
@@ -55,8 +55,8 @@ impl Gap {
         self.own.is_none() && self.others.is_empty()
     }
 
-    /// Returns what is known after this event of the last contender in the gap. `has_passed` returns whether this client has held and
-    /// released the lock by the node of a name.
+    /// Returns what is known of the gap after this event of its last contender. `was_released` tells whether this client has held
+    /// and released the lock with the node of a given name.
     pub(super) fn status(&self, event: WatchEvent, has_passed: impl FnOnce(&str) -> bool) -> GapStatus<'_> {
         if !self.own.as_deref().is_none_or(has_passed) {
             return GapStatus::Unknown;
@@ -65,7 +65,8 @@ impl Gap {
             ([], true) => GapStatus::Empty,
             ([], false) => GapStatus::Unknown,
             ([_gone, others @ ..], true) => GapStatus::EmptyWithout(others),
-            // Another client's hand-over writes to the node before it deletes it (`session/group_commit/succession.rs`).
+            // A change may be the write with which another client's succession begins its delete
+            // (`session/group_commit/succession.rs`), so check that node too.
             (others, false) => GapStatus::EmptyWithout(others),
         }
     }

@@ -113,13 +113,13 @@ enum State {
     Listing,
     /// The connection was lost. All attempts of the client share the next listing.
     Reconnected,
-    /// The attempt is first in a listing that is not enough for a grant.
+    /// The attempt is first, but must renew the lease and list again: the listing is shared, or the lease has run out.
     Confirming(Option<GrantReceiver>),
-    /// Step 4.
+    /// The directory was listed, and the attempt must find its position (step 4).
     Listed(View, Option<GrantReceiver>),
-    /// Step 5, behind the node with the number before, which is this client's.
+    /// The attempt waits behind the adjacent node, which is this client's (step 5).
     BehindOwn(GrantReceiver),
-    /// Steps 5 and 6, behind any other node. A shared listing is kept until the watches are set.
+    /// The attempt waits behind any other node (steps 5 and 6). It keeps a shared listing until its watches are set.
     BehindOther(Box<Ahead>, Option<Arc<SharedListing>>),
     /// No contender is ahead, and the lease is valid.
     Granted,
@@ -193,8 +193,8 @@ impl LockAttempt {
         self
     }
 
-    /// Lets the holder before do the `work` of this attempt ([`OwnPosition::claim`]), if it is of the same client. Then the attempt ends
-    /// without the lock.
+    /// Lets the preceding holder do the `work` of this attempt if it is of the same client ([`OwnPosition::claim`]). The attempt
+    /// then ends without the lock.
     pub(crate) fn delegate(mut self, work: DelegatedWork) -> LockAttempt {
         self.work = Some(work);
         self
@@ -225,7 +225,7 @@ impl LockAttempt {
         self.context.spawn(async move { node.delete(&directory).await });
     }
 
-    /// Steps 1 to 6 within one session.
+    /// Queues and waits for the lock within one session (steps 1 to 6).
     async fn contend(&mut self, session: &Arc<Session>) -> Result<Option<Guard>, Interruption> {
         let (own, mut state) = Box::pin(self.enqueue(session)).await?;
         let mut queued = Queued {

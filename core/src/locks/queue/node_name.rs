@@ -150,8 +150,8 @@ pub(crate) fn prefix(uuid: Uuid, scheme: Scheme, kind: Kind) -> String {
     ["_c_", uuid, suffix].concat()
 }
 
-/// Returns the name of the read lock's node that succeeds the write lock's node `write` in the queue: the part up to the number,
-/// and the number. Returns `None` if `write` is not the node of a write lock.
+/// Returns the name of the read lock's node to which the write lock's node `write` is downgraded, as its prefix and its number.
+/// Returns `None` if `write` is not the node of a write lock.
 pub(crate) fn downgraded_name(uuid: Uuid, write: &str) -> Option<(String, &str)> {
     let name = ContenderName::parse(write).filter(ContenderName::may_be_downgraded)?;
     let scheme = if name.suffix == KindSuffix::CuratorWrite { Scheme::Curator } else { Scheme::Kazoo };
@@ -229,7 +229,7 @@ impl<'a> ContenderName<'a> {
         Some(ContenderName { name, sequence, suffix })
     }
 
-    /// Returns whether a known recipe gives this name. Invoices and queued messages have names that end in a number too.
+    /// Returns whether the name is that of a known lock recipe. Other nodes, such as queued messages, also end in a number.
     pub(crate) fn is_known(&self) -> bool {
         if self.name.starts_with("_c_") {
             return true;
@@ -243,9 +243,9 @@ impl<'a> ContenderName<'a> {
         }
     }
 
-    /// Returns whether the node's owner may create a successor with the same number. Write locks of Curator (from 5.5) and of
-    /// zkcoord do so when they are downgraded to a read lock. In kazoo's scheme, zkcoord's mutex has the same name as its write
-    /// lock.
+    /// Returns whether the node may be a write lock that its owner can downgrade, by creating a read lock with the same number.
+    /// Curator (from 5.5) and zkcoord do that. In kazoo's scheme, zkcoord's mutexes count too, because they are named like its
+    /// write locks.
     pub(super) fn may_be_downgraded(&self) -> bool {
         match self.suffix {
             KindSuffix::CuratorWrite => true,

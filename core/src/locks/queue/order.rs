@@ -16,7 +16,7 @@ pub(crate) struct Order {
     has_doubtful: bool,
 }
 
-/// One contender. It has no name of its own, because there may be many contenders.
+/// One contender in the order. It refers to its name by index, to stay small in a long queue.
 #[derive(Debug)]
 struct Place {
     sequence: i32,
@@ -24,7 +24,7 @@ struct Place {
     name: u32,
     /// The number of contenders up to and including this one that exclude readers.
     writers: u32,
-    /// The last of these, as an index into the places.
+    /// The index in the order of the last of those contenders.
     last_writer: u32,
 }
 
@@ -36,7 +36,7 @@ pub(super) fn contains(names: &Names, name: &str) -> bool {
     }
 }
 
-/// Returns whether an attempt must look for lookalikes beside its own node.
+/// Returns whether the listing has names of no known recipe, which may only look like contenders.
 pub(super) fn has_doubtful(names: &Names) -> bool {
     names.len() > 1 && names.derived(Order::new).has_doubtful
 }
@@ -46,7 +46,7 @@ pub(crate) fn first_contender(names: &Names) -> Option<&str> {
     names.derived(Order::new).places.first().map(|first| first.name(names))
 }
 
-/// Returns why the first contender cannot be told to hold the lock, if the numbers of these contenders have no order.
+/// Returns why the holder cannot be determined, if the sequence numbers of these contenders give no order.
 pub(crate) fn disorder(names: &[String]) -> Option<String> {
     let order = Order::new(names);
     let first = order.places.first()?.contender(names)?;
@@ -59,7 +59,7 @@ pub(crate) fn disorder(names: &[String]) -> Option<String> {
 /// Returns the position of the contender that is named `own` and is of this kind.
 pub(super) fn position(names: &Names, own: &str, kind: Kind) -> Position {
     match &names[..] {
-        // Most locks have one contender. Then there is nothing to order.
+        // Skip building the order for a single contender, which is the common case.
         [only] if only == own && ContenderName::parse(own).is_some_and(|own| !is_used_up(own.sequence)) => {
             Position::First
         }

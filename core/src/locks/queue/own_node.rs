@@ -58,7 +58,7 @@ impl OwnNode {
         }
         let outcome = match &self.state {
             NodeState::Created(node) => {
-                // Creates may be deferred until this attempt's turn (`locks/succession.rs`).
+                // Send the creates that were deferred until this attempt's turn, which will not come now (`locks/succession.rs`).
                 if let Some(link) = self.session.linked_now() {
                     link.note_free(&node.path);
                 }

@@ -3,7 +3,7 @@
 //! 1. The reads go out behind the create and its listing.
 //! 2. They count only if that listing shows the attempt alone in the queue. Every earlier holder had then finished before they were made.
 //!
-//! Only a caller that is alone on its connection reads ahead. A crowd gains more from sharing one listing.
+//! Only a link's single caller reads ahead. Concurrent callers gain more from sharing one listing.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ impl ReadAhead {
         ReadAhead { node, directory, found: None }
     }
 
-    /// Does step 1, and returns the listing of the `queue`.
+    /// Lists the `queue`, and sends the reads behind that listing (step 1).
     pub(super) async fn list(
         &mut self,
         link: &BatchedLink,
@@ -49,7 +49,7 @@ impl ReadAhead {
         Ok(Arc::new(Listing::new(names)))
     }
 
-    /// Does step 2 for the holder whose node has the name `own`.
+    /// Returns the results of the reads if the listing showed only the node named `own` (step 2).
     pub(crate) fn take(&mut self, own: &str) -> Option<Found> {
         let (only, found) = *self.found.take()?;
         (only == own).then_some(found)

@@ -18,7 +18,7 @@ use crate::session::{Fault, Link, REVOCATIONS, Refusal, Watch, WatchEvent};
 pub(super) struct Ahead {
     /// The path of the nearest predecessor.
     pub(super) predecessor: Box<str>,
-    /// The path of the contender ahead of it, if its end is of interest too.
+    /// The path of the contender ahead of the predecessor, if it is to be watched too.
     pub(super) second: Option<Box<str>>,
     /// The contenders that must be gone for the predecessor to be the only one ahead, as far as they are known.
     pub(super) gap: Option<Box<Gap>>,
@@ -28,7 +28,7 @@ pub(super) struct Ahead {
 #[derive(Default)]
 pub(crate) struct Watches {
     own: Option<Watch>,
-    /// Boxed, because most of a thousand waiters do without it.
+    /// Boxed, because waiters behind a node of their own client, which may be thousands, don't need it.
     ahead: Option<Box<WatchedAhead>>,
     /// Set if the predecessor is the only contender ahead.
     is_decisive: bool,
@@ -74,7 +74,7 @@ impl Watches {
         own: &str,
         Ahead { predecessor, second, gap }: &mut Ahead,
     ) -> Result<Option<Arc<str>>, Fault> {
-        // The end of an earlier connection is no event of this one.
+        // Discard the watches of an earlier connection, whose end would look like an event.
         let own_watch = self.own.take().filter(|watch| !watch.has_ended());
         let (path, gap) = (predecessor.clone(), gap.take());
         let known = self.ahead.take().filter(|ahead| ahead.path == path);
@@ -103,7 +103,7 @@ impl Watches {
         let second = match second {
             Some(Ok((_, watch))) => Some(Second { watch: Some(watch), gap }),
             Some(Err(Fault::Refused(Refusal::NoNode))) => Some(Second { watch: None, gap }),
-            // Its ACL may hide it from this client. The list at the end of the predecessor tells enough.
+            // Do without this watch if an ACL forbids it. The attempt then lists the queue when the predecessor is gone.
             None | Some(Err(Fault::Refused(_))) => None,
             Some(Err(fault)) => return Err(fault),
         };
@@ -136,7 +136,7 @@ impl Watches {
         receiver: &mut GrantReceiver,
     ) -> impl Future<Output = Result<Notice, WatchEvent>> {
         poll_fn(|cx| {
-            // The own node first: a lock must never be granted on a node that is gone.
+            // Poll the own node first, so that the lock is never granted on a node that is gone.
             if let Some(own) = &mut self.own
                 && let Poll::Ready(event) = own.poll(cx)
             {
@@ -163,11 +163,12 @@ impl Watches {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Option<(WatchedNode, WatchEvent)>> {
         let (Some(own), Some(ahead)) = (&mut self.own, &mut self.ahead) else { return Poll::Ready(None) };
         let Some(predecessor) = &mut ahead.predecessor else { return Poll::Ready(None) };
-        // The own node first: events come in the order of the changes, and a lock must never be granted on a node that is gone.
+        // Poll the own node first, so that the lock is never granted on a node that is gone.
         if let Poll::Ready(event) = own.poll(cx) {
             return Poll::Ready(Some((WatchedNode::Own, event)));
         }
-        // Ahead of the predecessor, whose end may then be enough.
+        // Poll the second contender before the predecessor, so that the predecessor's deletion may grant the lock without a
+        // listing.
         let second = ahead.second.as_mut().map_or(Poll::Pending, |second| match &mut second.watch {
             Some(watch) => watch.poll(cx),
             None => Poll::Ready(WatchEvent::Deleted),

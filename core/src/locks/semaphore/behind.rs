@@ -1,10 +1,11 @@
-//! A call that is behind others at the gate, and may not wait for permits, or not behind so many. The others may only be passing
-//! through, so it waits for them, until one of these is certain:
+//! Decides whether a call that is behind others at the gate would have to wait for permits.
+//!
+//! A try, or a call with `max_waiters`, must not fail only because the gate is taken: the callers ahead may get their permits at
+//! once. So it waits until one of these is certain:
 //!
 //! 1. Too few permits are free.
-//! 2. The caller at the gate waits for more permits than are free. It has then marked the gate's node, by writing the data once
-//!    more. (A caller that asks for a single permit needs no mark: it waits only while none is free. Curator's asks for one at a
-//!    time.)
+//! 2. The caller at the gate waits for more permits than are free. It shows that by rewriting the data of its gate node. (A
+//!    caller that asks for one permit, as Curator's always do, need not: it waits only while none is free.)
 
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ pub(super) struct Taken {
     queue: Names,
 }
 
-/// A call at the gate of a semaphore that does not wait for permits at any length.
+/// Observes the gate for a try, or for a call with `max_waiters`, while others are ahead of it.
 pub(super) struct Behind {
     pub(super) context: Arc<Context>,
     pub(super) path: ZnodePath,
@@ -45,7 +46,7 @@ impl Behind {
     /// # Errors
     /// `INVALID_ARGUMENT` if the semaphore has another number of permits.
     pub(super) async fn until_taken(self) -> Result<usize> {
-        // After a lost connection, the wait looks at the gate again, and notifies this again.
+        // After a lost connection, the gate's attempt lists the queue again, and sends another notification.
         loop {
             self.others.notified().await;
             let link = self.context.supervisor().session_now().and_then(|session| session.linked_now());
@@ -60,7 +61,7 @@ impl Behind {
         loop {
             self.others.notified().await;
             let link = self.context.supervisor().session_now().and_then(|session| session.linked_now());
-            // After a lost connection, the wait looks at the gate again, and notifies this again.
+            // After a lost connection, the gate's attempt lists the queue again, and sends another notification.
             let waiters = match self.taken(link).await {
                 Ok(Some(taken)) => blocker.ahead_in(&taken.queue),
                 Ok(None) => continue,
@@ -75,7 +76,7 @@ impl Behind {
     /// Returns when it is certain that the caller at the gate waits for permits. Returns `None` if no server answers.
     async fn taken(&self, link: Option<Arc<BatchedLink>>) -> Result<Option<Taken>> {
         let Some(link) = link else { return Ok(None) };
-        // First, because by another number of permits too few may never seem to be free.
+        // Check the total first, because with a wrong total the permits may never seem to be taken.
         let Ok(stored) = Stored::read(&link, &self.path).await else { return Ok(None) };
         stored.check(&self.path, self.total)?;
         Ok(self.wait_until_taken(&link).await.ok())
@@ -96,7 +97,7 @@ impl Behind {
     }
 }
 
-/// Marks the gate's node of a caller that waits while permits are free.
+/// Rewrites the gate node of a caller that waits although some permits are free, so that tries behind it stop waiting.
 pub(super) async fn mark(link: &BatchedLink, gate_node: &str, identity: &str) {
     if let Err(fault) = link.set(gate_node, identity.as_bytes()).await {
         tracing::debug!(gate_node, ?fault, "cannot mark the gate of a semaphore");

@@ -35,7 +35,7 @@ pub(super) enum Stored {
 impl Stored {
     fn of(data: &[u8], version: i32) -> Stored {
         match <[u8; 4]>::try_from(data) {
-            // Text, such as kazoo's "1000", would read as more than half a billion permits.
+            // Reject four bytes of text, such as kazoo's "1000", which would read as more than half a billion permits.
             Ok(bytes) if bytes[0] >= b' ' && bytes.trim_ascii().iter().all(u8::is_ascii_graphic) => {
                 Stored::Unusable
             }
@@ -156,7 +156,7 @@ pub(super) async fn inspect(
     total: usize,
     retry: Retry,
 ) -> Result<Queue> {
-    // The gate first: a caller that gets its permits meanwhile is listed twice rather than not at all.
+    // Read the gate first, so that a caller that gets its permits meanwhile is listed twice rather than not at all.
     let gate = inspect::inspect(context, &path.join("locks"), retry).await?;
     let leases = inspect::inspect(context, &path.join("leases"), retry).await?;
     let mut contenders: Vec<_> = leases.contenders.into_iter().map(holder).collect();

@@ -1,7 +1,7 @@
 //! The tries of one client on one semaphore.
 //!
-//! A service may try a thousand times at once for a hundred permits. So one try at a time goes to the gate, in order of arrival.
-//! If it finds too few free permits, that counts for all that have waited for it, unless they want fewer.
+//! A service may make a thousand tries at once for a hundred permits. So only one try at a time goes to the gate, in order of
+//! arrival. If it finds too few free permits, the tries that were waiting for it fail too, unless they want fewer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -31,7 +31,7 @@ struct Tries {
     arrived: AtomicU64,
     /// The number of tries that got their permits.
     granted: AtomicU64,
-    /// The contender at the gate that the latest try in turn waits for.
+    /// The contender at the gate that blocks the try whose turn it is.
     blocker: parking_lot::Mutex<Arc<Blocker>>,
     full: watch::Sender<Full>,
 }
@@ -66,7 +66,7 @@ impl Place {
         Place { tries, number, granted, turn: None }
     }
 
-    /// Waits for the turn of this try, whose contender at the gate `blocker` will name.
+    /// Waits for this try's turn at the gate. `blocker` is shared with the tries behind it.
     ///
     /// # Errors
     /// The number of permits that are held, if another try finds meanwhile that fewer than `wanted` are free.
@@ -99,7 +99,7 @@ impl Place {
         }
     }
 
-    /// Returns whether the try still waits for its turn, and servers answer: others have got their permits meanwhile, or are known
+    /// Returns whether the try is waiting for other tries rather than for a server: they have got permits meanwhile, or are known
     /// to wait at the gate.
     pub(super) fn is_behind(&self) -> bool {
         let has_moved = self.tries.granted.load(Ordering::Acquire) > self.granted;

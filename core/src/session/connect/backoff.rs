@@ -26,7 +26,7 @@ impl Backoff {
         Backoff { failures: 1, ..Backoff::new(session_timeout) }
     }
 
-    /// Counts a link that ended at this age.
+    /// Records that a link has ended after `age`. A link that lasted long enough resets the back-off.
     pub(crate) fn after_link(&mut self, age: Duration) {
         if age >= Backoff::HEALTHY_LINK {
             self.failures = 0;

@@ -5,8 +5,8 @@
 //! applied. Our transport gives each connection other numbers (`transport/async-net/src/numbers.rs`). Without it:
 //!
 //! 1. Every connection begins with [`RESERVED`] reads, in one burst. So no other request ever has one of their numbers.
-//! 2. A connection that resumes a session sends a quorum sync in place of one of them, each time in place of the next. No other write has
-//!    that number, so only its own commit answers it. A `sync` would not do: a follower matches it like a write.
+//! 2. A connection that resumes a session replaces one of these reads with a quorum sync, at a different position each time. No
+//!    other write has that number, so only its own commit answers it. A `sync` would not do: a follower matches it like a write.
 //! 3. The link is made after that answer. By then its server has applied all that the leader had accepted before the handshake.
 //! 4. From the handshake on, the leader refuses what other servers still forward for the session (`SessionMovedException`). If such a
 //!    refusal answers a new request, the outcome of that request counts as unknown.
@@ -23,7 +23,8 @@ use crate::session::protocol::Fault;
 use crate::session::protocol::limits::MISSING_PATH;
 use crate::session::wire::{self, Client, ErrorKind};
 
-/// The number of request numbers that are kept for quorum syncs. A server would have to lag behind so many connections to confuse two of them.
+/// How many request numbers are reserved for quorum syncs. To confuse two of them, a server would have to lag by this many
+/// connections.
 const RESERVED: usize = 32;
 
 /// The barrier that the connections of one client pass before they become links.
@@ -54,7 +55,7 @@ async fn request(client: &Client, is_quorum_sync: bool) -> Result<(), wire::Erro
             outcome => outcome,
         };
     }
-    // Any answer will do. Without one the connection is lost, and a link that is made of it would not learn that.
+    // Accept any response, but fail if there is none: the connection is lost then, and a link made from it would not notice.
     match client.exists(MISSING_PATH).await {
         Err(error) if !matches!(Fault::from(error.clone()), Fault::Refused(_)) => Err(error),
         _ => Ok(()),

@@ -29,7 +29,7 @@ const THROWAWAY_ZXIDS: Range<i64> = 1_700_000_000_000_000..4_000_000_000_000_000
 /// The likely reason why a server is behind.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::session) enum Behind {
-    /// The server is alone, and the client's history comes from an ensemble.
+    /// The server is standalone, but the client's history comes from an ensemble.
     Stray,
     /// A server for development was restarted, and keeps no data.
     Throwaway,
@@ -43,9 +43,9 @@ pub(super) struct CatchUp<'a> {
     /// The connection, without its chroot.
     pub(super) client: &'a Client,
     pub(super) last_zxid: &'a AtomicI64,
-    /// Empty if there is none.
+    /// The chroot, or an empty string.
     pub(super) chroot: &'a str,
-    /// ClickHouse Keeper does not set `pzxid` reliably, so a witness proves nothing there.
+    /// `true` for ClickHouse Keeper. The witness is not checked there, because Keeper does not set `pzxid` reliably.
     pub(super) is_keeper: bool,
 }
 
@@ -74,9 +74,9 @@ impl CatchUp<'_> {
     /// Returns why a server lacks the client's history.
     pub(super) fn explain(&self, is_alone: bool) -> Behind {
         let seen = self.seen.last_zxid().max(self.seen.witness().zxid);
-        // Without our transport, the server's zxid stays 0.
+        // Exclude 0, which means that the server's zxid is unknown, as it always is without our transport.
         let is_older = (1..seen).contains(&self.last_zxid.load(Ordering::Relaxed));
-        // The upper half of a zxid counts elections.
+        // The upper half of a zxid is the epoch, so a nonzero one suggests that the history comes from an ensemble.
         match is_alone && seen >> 32 > 0 {
             true if THROWAWAY_ZXIDS.contains(&seen) && !is_older => Behind::Throwaway,
             true => Behind::Stray,
@@ -95,7 +95,7 @@ impl CatchUp<'_> {
             match outcome {
                 Ok(None) => {}
                 Ok(Some(zxid)) => return Ok(zxid >= witness.zxid),
-                // An ACL or an overloaded server withholds the evidence.
+                // Accept the server if an ACL or throttling hides the witness, since nothing shows that it is behind.
                 Err(error) if matches!(Fault::from(error.clone()), Fault::Refused(_)) => break,
                 Err(error) => return Err(error),
             }

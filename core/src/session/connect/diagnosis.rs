@@ -6,8 +6,8 @@
 //! operations (`support.rs`). A client that reconnects asks only now and then, to spare servers that are coming back.
 //! A server that is merely slow is asked once, and only by a first connect, because the command costs it as much as a handshake.
 //!
-//! A busy server may take seconds for a handshake of TLS. So a command has no time limit of its own, and a finding stays until the
-//! same server has led to another one.
+//! A command has no time limit of its own, because a busy server may take seconds for a TLS handshake. A server's finding is kept
+//! until a newer one replaces it.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -21,8 +21,8 @@ use super::Connector;
 use crate::session::config::{ClientOptions, Server};
 use crate::session::wire::{Socket, open_socket};
 
-/// The servers are asked when the connect timeout divided by this has passed, unless an attempt has failed before. The first attempt
-/// at a slow server would leave too little time.
+/// The connect timeout divided by this is how long the diagnosis waits for a failed attempt before it asks a server anyway.
+/// Waiting for an attempt at a slow server would leave too little time.
 const PATIENCE: u32 = 4;
 
 /// The command that is sent. It ends with a line break, because a server that expects TLS needs five bytes to decide.
@@ -56,7 +56,7 @@ pub(super) async fn find_kind(options: &ClientOptions, limit: Duration) -> Serve
         if let Some(finding) = explain_age(&status) {
             return ServerKind::TooOld(format!("{server} {finding}"));
         }
-        // "ClickHouse Keeper version: v23.3.1.2823-testing"
+        // Keeper's response begins like "ClickHouse Keeper version: v23.3.1.2823-testing".
         if status.contains("Keeper version") {
             return ServerKind::Keeper;
         }
@@ -64,10 +64,10 @@ pub(super) async fn find_kind(options: &ClientOptions, limit: Duration) -> Serve
     ServerKind::Unknown
 }
 
-/// The search for what is wrong with the servers, beside the attempts to connect.
+/// Finds out what is wrong with the servers while the attempts to connect go on.
 pub(crate) struct Diagnosis<'a> {
     connector: &'a Connector,
-    /// The last finding about each server, as a text that continues its name.
+    /// The latest finding about each server, worded to follow its name in a message.
     findings: Mutex<Vec<Option<String>>>,
 }
 
@@ -97,7 +97,7 @@ impl<'a> Diagnosis<'a> {
 
     fn summary(&self) -> String {
         let Connector { options, logins, addresses, .. } = self.connector;
-        // The servers cannot be blamed while the client waits for the KDC.
+        // Report a silent KDC first, because no server is tried until there is a ticket.
         if let Some(problem) = logins.kdc_problem() {
             return problem;
         }
@@ -141,7 +141,7 @@ impl<'a> Diagnosis<'a> {
     }
 }
 
-/// Returns what one connection shows about an address, as a text that continues its name.
+/// Asks one server for its status, and returns the finding, worded to follow the server's name in a message.
 async fn probe(server: &Server, options: &ClientOptions) -> String {
     status(server, options).await.map_or_else(
         |finding| finding,
@@ -149,7 +149,7 @@ async fn probe(server: &Server, options: &ClientOptions) -> String {
     )
 }
 
-/// Returns the answer of one server to `srvr`, or what is wrong with it, as a text that continues its name.
+/// Returns the response of one server to `srvr`. The error is worded to follow the server's name in a message.
 async fn status(server: &Server, options: &ClientOptions) -> Result<String, String> {
     let broke = |error| format!("broke the connection: {error}; {CLOSED_HINT}");
     let socket = open_socket((server.host.as_str(), server.port)).await.map_err(|error| {

@@ -20,13 +20,13 @@ use crate::runtime::compute;
 use crate::session::config::{ClientOptions, Mechanism, Sasl};
 use crate::session::wire::{self, ErrorKind, KerberosError, Login, Progress, Tickets};
 
-/// The time after which step 3 begins.
+/// How long a login waits for the KDC before it uses the cached ticket (step 3).
 const REFRESH_PATIENCE: Duration = Duration::from_millis(100);
 
 /// The logins of one client.
 #[derive(Debug, Default)]
 pub(super) struct Logins {
-    /// For each principal, the one permit to ask for its ticket.
+    /// One permit for each principal, so that only one thread at a time asks for its ticket.
     turns: Mutex<BTreeMap<(String, Tickets), Arc<Semaphore>>>,
     kdc_problem: Mutex<Option<String>>,
 }
@@ -47,7 +47,7 @@ impl Logins {
         };
         let no_ticket = format!("Kerberos has no ticket for {service}/{host}");
         let silent = format!("{no_ticket}: the KDC does not answer");
-        // Set first, because the connect timeout may end during the call.
+        // Record the KDC as silent in advance, because the connect timeout may cancel this call.
         self.kdc_problem.lock().get_or_insert_with(|| silent.clone());
         let cached = async {
             sleep(REFRESH_PATIENCE).await;

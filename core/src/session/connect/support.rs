@@ -1,18 +1,19 @@
 //! Finds out what the servers support, before a connection is used.
 //!
-//! ZooKeeper refuses an operation that it lacks as unknown. ClickHouse Keeper and similar servers close the connection, which looks like any
-//! lost connection, and costs the session there. So a connection begins with questions: requests for a node whose parent is missing.
-//! A server that has the operation refuses them for that reason, and nothing changes.
+//! ZooKeeper refuses an operation that it lacks as unknown. ClickHouse Keeper and similar servers close the connection instead,
+//! which looks like any lost connection and ends the session. So a connection begins with *test requests*, for a node whose
+//! parent is missing. A server that has the operation refuses them for that reason, and nothing changes.
 //!
 //! 1. ZooKeeper is asked for containers, once. If it does not know them, it is too old, and the client does not connect. Otherwise it has
 //!    all [operations](Operation) but perhaps the multi-read, which is tried when it is needed (`link/multi_read.rs`).
 //! 2. A server is *like Keeper* if its answer to the handshake does not say whether it is read-only, which our transport reports, if the
 //!    command `srvr` says so, or if it lacks an operation. Nothing follows from one operation for another there, nor from one server for
 //!    the next. So every connection asks for each operation that is not known to be lacking, one after the other.
-//! 3. An operation is lacking after [`MAX_CLOSED`] connections in succession have ended at its question. For a server like Keeper one is
-//!    enough, if the client loses little by an error. A lacking operation is never sent again: parents are persistent nodes, creates go
-//!    out with the probe that reports their `czxid` (`group_commit/write.rs`), reads go out one by one, and the transport replaces what
-//!    zookeeper-client sends by itself (`transport/async-net/src/dialect.rs`). Without our transport, the client does not connect.
+//! 3. An operation counts as lacking after [`MAX_CLOSED`] consecutive connections have ended at its test request. For a server
+//!    like Keeper one is enough, except for the multi-read. A lacking operation is never sent again: parents are persistent
+//!    nodes, creates go out with the probe that reports their `czxid` (`group_commit/write.rs`), reads go out one by one, and the
+//!    transport replaces what zookeeper-client sends by itself (`transport/async-net/src/dialect.rs`). Without our transport, the
+//!    client does not connect.
 //! 4. A server like Keeper is asked once to resume a session, by a second handshake. Keeper opens a new one (`KeeperTCPHandler`). Then a
 //!    session ends for the client with its connection (`leftovers.rs`).
 
@@ -31,7 +32,7 @@ use crate::session::protocol::limits::MISSING_PATH;
 use crate::session::protocol::{Fault, NodeMode, Operation, Operations, Read, Refusal};
 use crate::session::wire::{self, Client, ErrorKind};
 
-/// The number of connections in succession that have to end at a question before it counts as answered.
+/// How many consecutive connections must end at the test request for an operation before the operation counts as lacking.
 const MAX_CLOSED: u8 = 3;
 
 /// The knowledge of one client about its servers. The connections of the client share it.
@@ -47,12 +48,12 @@ struct Known {
     /// The operations that any server has answered.
     answered: Operations,
     lacking: Operations,
-    /// For each operation, the number of connections in succession that ended at its question.
+    /// For each operation, the number of consecutive connections that ended at its test request.
     closed: [u8; Operation::ALL.len()],
     resumes_sessions: Option<bool>,
 }
 
-/// A connection that is of no use any more, because of this error at the question for this operation.
+/// The error with which a connection ended at the test request for this operation.
 pub(super) struct Unanswered(pub(super) Operation, pub(super) wire::Error);
 
 impl Support {
@@ -60,7 +61,7 @@ impl Support {
         self.known.lock().lacking
     }
 
-    /// Returns whether step 4 is due.
+    /// Returns whether the client has yet to test if the servers resume sessions (step 4).
     pub(super) fn doubts_resumption(&self) -> bool {
         self.is_keeper() && self.known.lock().resumes_sessions.is_none()
     }
@@ -75,8 +76,8 @@ impl Support {
         self.known.lock().resumes_sessions = Some(resumes);
     }
 
-    /// Asks the server of a new connection what is not known. A server that does not answer within `limit`, although it opened a
-    /// session, is asked no more on this connection.
+    /// Sends the test requests that are due on a new connection. If the server does not answer one within `limit`, the rest are
+    /// skipped.
     pub(super) async fn ask(&self, client: &Client, limit: Duration) -> Result<Features, Unanswered> {
         let known = *self.known.lock();
         let mut features = Features {
@@ -104,7 +105,8 @@ impl Support {
         Ok(features)
     }
 
-    /// Draws the conclusion from a connection that ended at the question for `operation` (steps 1 to 3). The command `srvr` gets `limit`.
+    /// Decides what it means that a connection ended at the test request for `operation` (steps 1 to 3). `limit` bounds the
+    /// command `srvr`.
     pub(super) async fn conclude(
         &self,
         operation: Operation,
@@ -130,7 +132,7 @@ impl Support {
                 ServerKind::Unknown => {}
             }
         }
-        // Without multi-reads there are no sums of striped counters, and few Keepers lack them.
+        // Demand more evidence for the multi-read: few Keepers lack it, and striped counters cannot be summed without it.
         let is_likely =
             self.is_keeper() && operation != Operation::MultiRead && !known.answered.contains(operation);
         if !(is_unknown || is_likely || closed >= MAX_CLOSED) {
@@ -174,14 +176,14 @@ async fn question(client: &Client, operation: Operation) -> Result<(), wire::Err
         Operation::Create2 => client.create_open(MISSING_PATH, NodeMode::Persistent).await,
         Operation::MultiRead => client.multi_read(&[Read::Data(MISSING_PATH)]).await.map(drop),
         Operation::RemoveWatches => {
-            // zookeeper-client removes a watch that is dropped. The answer to the next request comes behind that.
+            // Dropping the watch makes zookeeper-client remove it. The next response shows that the server has survived that.
             drop(client.watch_existence(MISSING_PATH).await?);
             client.exists(MISSING_PATH).await.map(drop)
         }
     }
 }
 
-/// Returns the refusal in the answer to a question, if there is one. Fails if the connection has ended, or is about to.
+/// Returns the refusal in the response to a test request, if any. Fails if the connection has ended, or is about to.
 fn refusal(answer: Result<(), wire::Error>) -> Result<Option<Refusal>, wire::Error> {
     let Err(error) = answer else { return Ok(None) };
     match Fault::from(error.clone()) {

@@ -1,4 +1,4 @@
-//! A link together with its group commit: the connection that a session hands out.
+//! A link together with its group commit. This is what a session hands to the recipes.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::session::link::Link;
 use crate::session::protocol::{Entry, Fault, MultiFault, Names, Write, Written};
 use crate::util::time::Instant;
 
-/// Has all requests of a [`Link`], and those that go out together with the requests of other tasks.
+/// A [`Link`], to which it dereferences, with additional requests that are combined with those of other tasks.
 #[derive(Debug)]
 pub(crate) struct BatchedLink {
     link: Arc<Link>,
@@ -28,7 +28,8 @@ pub(crate) struct BatchedLink {
     callers: AtomicUsize,
 }
 
-/// A task that waits for a transaction or for reads. One that is alone sends its request itself, which saves a copy and two task switches.
+/// Counts a task that waits for a transaction or for reads. If it is the only one, it bypasses the group commit, which saves a
+/// copy and two task switches.
 pub(crate) struct Caller<'a> {
     callers: &'a AtomicUsize,
     pub(crate) is_alone: bool,
@@ -89,11 +90,11 @@ impl BatchedLink {
         }
         let (transaction, answer) = Transaction::new(writes);
         self.group_commit.add(|waiting| waiting.transactions.push(transaction));
-        // It may have been sent before the link ended, even if the session has ended too.
+        // Report an unknown outcome even if the session is gone, because the transaction may have been sent before that.
         answer.await.unwrap_or(Err(MultiFault::whole(Fault::Unknown)))
     }
 
-    /// Reads nodes, in one request with the reads of other tasks. If they are `quorum_synced`, they share the quorum sync too.
+    /// Reads nodes, in one request with the reads of other tasks. With `quorum_synced`, the request follows a shared quorum sync.
     pub(crate) async fn get_grouped(&self, paths: &[&str], quorum_synced: bool) -> Vec<Result<Entry, Fault>> {
         let caller = self.caller();
         if caller.is_alone {
@@ -130,7 +131,7 @@ impl BatchedLink {
         self.queue_delete(path).await.unwrap_or_else(|_| Err(self.unsent_fault()))
     }
 
-    /// Does the same as [`delete_grouped`](BatchedLink::delete_grouped), also if nobody waits for the response.
+    /// Queues a delete like [`delete_grouped`](BatchedLink::delete_grouped). It is sent even if the receiver is dropped.
     pub(crate) fn queue_delete(&self, path: Arc<str>) -> oneshot::Receiver<Result<(), Fault>> {
         let (reply, answer) = oneshot::channel();
         self.group_commit.write(Member::Delete { path, reply });

@@ -1,4 +1,4 @@
-//! Missing directories of the nodes that a [group commit](super) creates.
+//! Finds and creates the missing directories of the nodes that a [group commit](super) creates.
 //!
 //! A `multi` fails as a whole at the first create whose directory is missing, and tells nothing of the creates behind it. So
 //! new names, like those of a lock for each order, would cost a round trip each. Instead:
@@ -13,8 +13,8 @@
 //! 4. A create whose directory cannot be created in this way is answered with [`Refusal::NoNode`]. Its caller creates the
 //!    directory by itself, and learns the reason if the server refuses.
 //!
-//! The refusal of a single create is unambiguous, so it skips step 1. It is sent again with the directories of its recipe, and then with
-//! one level more or fewer, as each refusal indicates.
+//! A single create skips step 1, because its refusal is unambiguous. It is sent again together with the directories of its
+//! recipe, and then with one level more after `NoNode`, or one fewer after `NodeExists`.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
@@ -35,7 +35,7 @@ const MAX_GUESSES: u8 = 3;
 /// One create's search for its missing directories. Levels are counted upwards from the new node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Search {
-    /// The levels that belong to the recipe, which are usually missing together.
+    /// How many levels belong to the recipe. They are usually all missing or all present.
     own: u8,
     /// The levels that are assumed to be missing.
     pub(super) guess: u8,
@@ -48,12 +48,12 @@ impl Search {
         Search { own: own_levels, guess: 0, guesses: 0, lookups: 0 }
     }
 
-    /// Notes that the caller has just found the recipe's directories missing.
+    /// Makes the next create assume that the recipe's directories are missing, because the caller has just seen that.
     pub(crate) fn expect_missing(&mut self) {
         self.guess = self.own;
     }
 
-    /// Returns the search for the next create. An expectation applies only to that one.
+    /// Returns the search for the next create, and resets this one, so that a guess is used only once.
     pub(crate) fn take(&mut self) -> Search {
         std::mem::replace(self, Search::new(self.own))
     }
@@ -84,7 +84,7 @@ pub(super) fn guess_again(mut create: Member, refusal: &Refusal) -> FollowUp {
     FollowUp { parent_unknown: vec![create], ..FollowUp::default() }
 }
 
-/// Steps 1 and 2 for creates that were refused because the directory of one of them is missing.
+/// Looks up which directories of these refused creates are missing, and regroups the creates (steps 1 and 2).
 pub(super) async fn find_missing(link: Arc<BatchedLink>, parent_unknown: Vec<Member>) -> FollowUp {
     let parent_unknown: Vec<_> = parent_unknown.into_iter().filter_map(Member::count_lookup).collect();
     let paths: BTreeSet<_> = parent_unknown.iter().filter_map(Member::directory).flat_map(chain_to).collect();
@@ -112,12 +112,12 @@ pub(super) async fn without_container(
         Refusal::NodeExists => group.members,
         Refusal::NoNode => {
             if parent.is_empty() {
-                // If that fails, the callers try it again and report the reason.
+                // Ignore a failure. The callers create their directories themselves then, and report the reason.
                 let _created = make_chroot(link).await;
             }
             group.members
         }
-        // The others that are below the same parent would be refused in the same way.
+        // Fail all creates below the same parent, which would be refused in the same way. Retry the rest.
         _ => {
             let is_below = |member: &Member| {
                 let rest = member.directory().and_then(|path| path.strip_prefix(parent));
@@ -131,7 +131,8 @@ pub(super) async fn without_container(
     FollowUp { parent_unknown, ..FollowUp::default() }
 }
 
-/// Returns what remains of a refused group whose containers were a guess. The guess may be the cause, so no member fails yet.
+/// Regroups a refused group whose directories were only guessed to be missing. No member fails, because the guess may be the
+/// cause.
 pub(super) fn without_guesses(mut group: Group, index: Option<usize>, refusal: &Refusal) -> FollowUp {
     if group.members.len() == 1 {
         return guess_again(group.members.remove(0), refusal);
@@ -144,8 +145,8 @@ pub(super) fn without_guesses(mut group: Group, index: Option<usize>, refusal: &
 }
 
 impl Member {
-    /// Counts one more lookup for the directory. Answers the member if there were enough, if its missing directories would not
-    /// fit in a request, or if nobody waits for it.
+    /// Counts another lookup of the create's directory. Returns `None` if the create is dropped instead: nobody waits for it, it
+    /// has had too many lookups, or its directories would not fit in a request.
     fn count_lookup(mut self) -> Option<Member> {
         if self.is_unwanted() {
             return None;

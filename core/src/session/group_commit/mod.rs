@@ -56,11 +56,11 @@ pub(crate) use missing_directories::Search;
 pub(crate) use pending_create::PendingCreate;
 pub(crate) use write::Grouping;
 
-/// The longest time for which a create is deferred: some releases on a fast disk, and one on a slow one. With half of it, the
-/// threads of four processes got their common lock a tenth less often.
+/// The longest time for which a create is deferred. It spans several releases on a fast disk, and one on a slow disk. With half
+/// of it, a lock that four processes contend for was acquired a tenth less often.
 const MAX_DEFERRAL: Duration = Duration::from_millis(6);
 
-/// The largest number of requests for which there is room while none waits.
+/// The largest capacity that is allocated in advance for waiting requests.
 const MAX_ROOM: usize = 128;
 
 type Reply<T> = oneshot::Sender<Result<T, Fault>>;
@@ -82,7 +82,7 @@ struct PendingRead {
 struct GroupCommit {
     waiting: Mutex<Waiting>,
     arrived: Notify,
-    /// Set while writes that are combined already wait for `MAX_REQUESTS` others.
+    /// `true` while the sender has combined writes that it holds back, because `MAX_REQUESTS` are in flight.
     has_backlog: AtomicBool,
 }
 
@@ -91,7 +91,7 @@ struct Waiting {
     writes: Vec<Member>,
     /// The creates that are deferred, and since when.
     deferred: Vec<(Instant, Member)>,
-    /// Set while the sender waits for the end of a deferral. Later ones end later, so it need not be woken for them.
+    /// `true` while the sender has a timer for the oldest deferred create. Newer ones are due later, so they need not wake it.
     has_timer: bool,
     listings: Vec<PendingListing>,
     transactions: Vec<Transaction>,
@@ -105,13 +105,13 @@ impl Waiting {
         self.writes.len() + self.listings.len() + self.transactions.len() + self.reads.len()
     }
 
-    /// Returns since when the oldest create is deferred, for which the sender sets its timer.
+    /// Returns when the oldest waiting create was deferred, and records that the sender has a timer for it.
     fn set_timer(&mut self) -> Option<Instant> {
         self.has_timer = !self.deferred.is_empty();
         self.deferred.first().map(|(since, _)| *since)
     }
 
-    /// Ends the deferral of the creates in this directory, so that nobody overtakes them.
+    /// Moves the deferred creates of this directory to the writes that are sent next, so that later creates cannot overtake them.
     fn flush_deferred(&mut self, directory: &str) {
         let is_flushed = |(_, create): &mut (Instant, Member)| create.directory() == Some(directory);
         self.writes.extend(self.deferred.extract_if(.., is_flushed).map(|(_, create)| create));
@@ -127,7 +127,7 @@ impl GroupCommit {
         });
     }
 
-    /// Adds a create that goes out [`MAX_DEFERRAL`] after `now`, unless something takes it along earlier (step 7).
+    /// Defers a create until [`MAX_DEFERRAL`] after `now`, unless a release or another create sends it earlier (step 7).
     fn defer(&self, create: Member, now: Instant) {
         self.add(|waiting| waiting.deferred.push((now, create)));
     }
@@ -154,7 +154,7 @@ impl GroupCommit {
 
     fn add(&self, add: impl FnOnce(&mut Waiting)) {
         let mut waiting = self.waiting.lock();
-        // A request that is not added is dropped, and its caller sees that the reply channel is closed.
+        // After the close, drop the request. Its caller then sees a closed channel.
         if !waiting.closed {
             add(&mut waiting);
             if !waiting.has_timer || waiting.len() > 0 {
@@ -173,7 +173,7 @@ impl GroupCommit {
         let mut waiting = self.waiting.lock();
         let due = waiting.deferred.partition_point(|(since, _)| *since + MAX_DEFERRAL <= now);
         let deferred = waiting.deferred.split_off(due);
-        // As many tasks will often make their next requests together.
+        // Allocate as much room as the last batch needed, because the same tasks usually come back together.
         let writes = Vec::with_capacity(waiting.writes.len().min(MAX_ROOM));
         let listings = Vec::with_capacity(waiting.listings.len().min(MAX_ROOM));
         let mut taken =
@@ -182,7 +182,7 @@ impl GroupCommit {
         taken
     }
 
-    /// Takes a create in this directory that is deferred, unless it may overtake one that is not sent yet.
+    /// Removes and returns a deferred create in this directory, unless sending it would overtake an unsent one.
     fn take_deferred(&self, directory: &str) -> Option<Member> {
         let mut waiting = self.waiting.lock();
         let fits = |create: &Member| create.directory() == Some(directory) && !create.is_unwanted();

@@ -10,20 +10,21 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 /// The most levels that are predicted to be missing. `/orders/8231/lock` has two.
 const MAX_LEVELS: usize = 3;
 
-/// The score from which directories are expected to be new. A score rises to twice this.
+/// The score from which new directories are predicted. Scores are capped at twice this.
 const LIKELY: u8 = 4;
 
-/// The number of nodes that have a score. Beyond it, all are learned again.
+/// The maximum number of nodes with a score. When it is reached, all scores are dropped and learned again.
 const MAX_TRENDS: usize = 128;
 
 /// The number of directories whose use can be remembered.
 const MAX_USED: u16 = 1 << 14;
 
-/// What one connection knows about lock directories.
+/// Predicts which lock directories are missing, from the creates of one link.
 #[derive(Debug, Default)]
 pub(super) struct Directories {
     trends: Trends,
-    /// The exceptions to the trends, indexed by part of a path's hash and tagged with another. A collision costs a wrong guess.
+    /// The directories that were used before, and so exist whatever the trend says. Only parts of their hashes are kept, because
+    /// a collision merely causes a wrong guess.
     used: HashMap<u16, u16>,
 }
 
@@ -61,7 +62,7 @@ struct Trends(BTreeMap<Box<str>, Trend>);
 struct Trend {
     /// The depth of the directories below the node.
     levels: usize,
-    /// Rises with each directory that was new, and falls by two with each that was not: a wrong guess costs two round trips.
+    /// Rises by one for each new directory. Falls by two for each existing one, because a wrong guess costs two round trips.
     score: u8,
 }
 

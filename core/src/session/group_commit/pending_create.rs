@@ -9,7 +9,7 @@ use tokio::sync::{Notify, oneshot};
 use crate::session::link::Link;
 use crate::session::protocol::{Created, Fault};
 
-/// Notes that the caller of a create and the group commit leave for each other.
+/// The state of a create that its caller and the group commit share.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     given_up: AtomicBool,
@@ -24,7 +24,7 @@ impl Progress {
         self.given_up.load(Ordering::Relaxed)
     }
 
-    /// Notes that the create goes out. Must be called before.
+    /// Records that the create is being sent. Call it before sending.
     pub(super) fn note_sent(&self) {
         self.sent.store(true, Ordering::Release);
         self.on_sent.notify_one();
@@ -90,18 +90,17 @@ impl PendingCreate {
         self.progress.was_sent()
     }
 
-    /// Waits until the node is created or never will be, and returns it if it was. It is not created any more if the create
-    /// is not under way. Fails if only a look over the next connection can tell. The wait can be dropped and started again.
+    /// Cancels the create, and waits until its outcome is known. Returns the node if it was created all the same. Fails if the
+    /// connection was lost after the create was sent. The wait can be dropped and started again.
     ///
-    /// A look over the same connection would not tell: the create may go out behind it, because the server put it off, for
-    /// example.
+    /// A read on the same connection cannot replace this wait, because a throttled create may be sent again after the read.
     pub(crate) async fn give_up(&mut self) -> Result<Option<Created>, Fault> {
         self.progress.given_up.store(true, Ordering::Relaxed);
         match (&mut self.answer).await {
             Ok(Ok(created)) => Ok(Some(created)),
             Ok(Err(Fault::Refused(_))) => Ok(None),
             Ok(Err(fault)) => Err(fault),
-            // It was left out, or its link ended before it went out.
+            // The create was never applied: it was dropped from its group, or the link ended before it was sent.
             Err(_) if !self.was_sent() || !self.link.has_ended() => Ok(None),
             Err(_) => Err(self.link.unsent_fault()),
         }

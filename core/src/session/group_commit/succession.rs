@@ -1,22 +1,22 @@
 //! Releases a lock to the next attempt of the same client, and queues another attempt with the same request.
 //!
-//! While threads of one client take turns, each release is soon followed by the next acquire of the same thread, which has to wait
-//! anyway. So the create of that attempt is deferred ([`MAX_DEFERRAL`](super::MAX_DEFERRAL)), to go out with the next release: one
-//! transaction instead of two. The same is done if the lock will soon return to another thread of the client.
+//! When threads of one client take turns, each release is soon followed by a new acquire that has to wait anyway. The create of
+//! that acquire is deferred ([`MAX_DEFERRAL`](super::MAX_DEFERRAL)) and sent with the next release, which makes one transaction
+//! of two. It is also deferred if the lock will soon return to another thread of the client.
 
 use super::batched_link::BatchedLink;
 use crate::path::directory_of;
 use crate::session::protocol::{MultiFault, Write, Written};
 
 impl BatchedLink {
-    /// Deletes `node`, by which a lock was held until now, and checks that the `next` node exists and was not written to. The server does
-    /// both or neither.
+    /// Deletes the holder's `node`, in one transaction with a check that the `next` node exists and was never written to.
     pub(crate) async fn release_to_successor(&self, node: &str, next: &str) -> Result<(), MultiFault> {
         let delete = Write::Delete { path: node, version: None };
         let check = Write::CheckVersion { path: next, version: 0 };
         if let Some(create) = self.group_commit.take_deferred(directory_of(node)) {
             create.note_sent();
-            // Its `mzxid` is the number of the transaction, and so the token of the new node.
+            // Write the old node first, because the `mzxid` in that response is the transaction's zxid, and so the new node's
+            // token.
             let witness = Write::Set { path: node, data: b"", version: None };
             let writes = [witness, delete.clone(), check.clone(), create.write()];
             match self.multi(&writes).await {
@@ -31,7 +31,7 @@ impl BatchedLink {
                         Some(_) => self.group_commit.write(create),
                         None => create.fail(fault.fault.clone()),
                     }
-                    // Otherwise it was the witness that was refused, the create, or the request as a whole.
+                    // Retry without the create if the refusal concerned the extra set, the create, or the request as a whole.
                     if !matches!(refused, Some(0 | 3)) {
                         return Err(fault);
                     }
@@ -41,8 +41,8 @@ impl BatchedLink {
         self.multi(&[delete, check]).await.map(drop)
     }
 
-    /// Notes that `node` is about to be deleted, and that the lock does not pass to this client next, as far as it knows. Nothing that is
-    /// deferred may keep the lock idle.
+    /// Sends the deferred creates of `node`'s queue at once. Call it before deleting `node` without a successor, so that the lock
+    /// does not stay idle while they are deferred.
     pub(crate) fn note_free(&self, node: &str) {
         self.group_commit.flush_deferred(directory_of(node));
     }

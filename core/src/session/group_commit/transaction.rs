@@ -74,7 +74,7 @@ pub(super) async fn commit(link: Arc<BatchedLink>, mut batch: Vec<Transaction>) 
             before.extend(batch.drain(..index));
             batch.remove(0).answer(Err(MultiFault { fault, member: Some(member) }));
         }
-        // Halving finds the transaction that was refused.
+        // The server did not say which member it refused, so retry the batch in halves.
         (Fault::Refused(_), None) if batch.len() > 1 => {}
         _ => batch.drain(..).for_each(|it| it.answer(Err(MultiFault::whole(fault.clone())))),
     }

@@ -1,9 +1,10 @@
 //! One request of the [group commit](super) that writes.
 //!
-//! All members of a `multi` share one transaction, and with it the `czxid` that is the fencing token. A `multi` therefore has
-//! at most one create per directory, so that no two holders of a lock share a token, or those of several readers.
-//! Servers before 3.7.2 and 3.8.2 report that number in a `multi` only for containers and sets (ZOOKEEPER-4026). So a `multi` without a
-//! container also creates, writes and deletes a probe node, which is never visible.
+//! A `multi` has at most one create per directory, except for readers. All its members share one `czxid`, which is the fencing
+//! token, and two exclusive holders must not share a token.
+//!
+//! Servers before 3.7.2 and 3.8.2 report the zxid of a `multi` only for containers and sets (ZOOKEEPER-4026). So a `multi`
+//! without a container also creates, writes and deletes a probe node, which is never visible.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -21,14 +22,14 @@ use crate::util::uuids;
 /// The size of a create in a `multi` without its path and its data.
 const OVERHEAD: usize = 64;
 
-/// The company in which a create goes out.
+/// Whether a create may share a transaction with other creates in its directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Grouping {
-    /// In another transaction than all other creates in its directory.
+    /// Never, so that its node has a `czxid` of its own.
     Separate,
-    /// As `Separate`, and perhaps a little later.
+    /// Never, and it may be delayed by up to [`MAX_DEFERRAL`](super::MAX_DEFERRAL).
     Deferred,
-    /// Perhaps in one transaction with others of this kind in its directory. Their nodes have the same `czxid`.
+    /// Yes, with other `Shared` creates. Their nodes then have the same `czxid`.
     Shared,
 }
 
@@ -69,7 +70,7 @@ pub(super) struct FollowUp {
     pub(super) parent_unknown: Vec<Member>,
     /// The creates whose directories are missing, or assumed to be.
     pub(super) parent_missing: Vec<Member>,
-    /// The missing directories of these.
+    /// The missing directories of `parent_missing`.
     pub(super) missing: HashSet<String>,
 }
 
@@ -83,7 +84,7 @@ pub(super) fn groups(writes: Vec<Member>, mut missing: HashSet<String>) -> Vec<G
     let repeats = writes.iter().map(|member| {
         let Some(directory) = member.directory() else { return false };
         let (is_known, are_shared) = directories.entry(directory).or_insert((false, true));
-        // Once a create goes out behind the group, so do all later ones of its directory, in their order.
+        // Once a create is split off, split off all later ones of its directory too, to keep their order.
         *are_shared &= matches!(member, Member::Create { grouping: Grouping::Shared, .. });
         std::mem::replace(is_known, true) && !*are_shared
     });
@@ -141,7 +142,7 @@ pub(super) async fn write(link: Arc<BatchedLink>, mut group: Group) -> FollowUp 
                 Some(index) => without_member(group, probe.member_at(index), refusal),
                 None => Box::pin(without_container(&link, group, index, &refusal)).await,
             },
-            // It is not known which member was refused.
+            // The server did not say which member it refused, so retry the group in halves.
             (Fault::Refused(_), None) if group.members.len() > 1 => {
                 FollowUp { groups: halves(group.members), ..FollowUp::default() }
             }
@@ -172,7 +173,7 @@ fn without_member(group: Group, index: usize, refusal: Refusal) -> FollowUp {
     let (mut parent_unknown, mut repeated) = (Vec::new(), Vec::new());
     match (&refused, &refusal) {
         (Member::Create { .. }, Refusal::NoNode) => parent_unknown.push(refused),
-        // The node is missing only for members behind the other delete, which was not applied either.
+        // Retry this delete. The node was missing only because of an earlier delete in the same `multi`, which was not applied.
         (Member::Delete { path, .. }, Refusal::NoNode)
             if before.iter().any(|member| member.deletes(path)) =>
         {
@@ -181,12 +182,12 @@ fn without_member(group: Group, index: usize, refusal: Refusal) -> FollowUp {
         _ => refused.fail(Fault::Refused(refusal.clone())),
     }
     if !group.containers.is_empty() {
-        // The directories of the others are as missing as before.
+        // Look the directories up again, because the refused `multi` has created none of them.
         parent_unknown.extend(before.into_iter().chain(behind));
         return FollowUp { parent_unknown, ..FollowUp::default() };
     }
     if !parent_unknown.is_empty() {
-        // The directories of other creates are often as new.
+        // Look up the directories of the later creates too, because they are often missing as well.
         let (creates, deletes): (Vec<_>, _) =
             behind.into_iter().partition(|member| member.directory().is_some());
         parent_unknown.extend(creates);
@@ -216,12 +217,12 @@ impl ZxidProbe {
     const WRITES: usize = 3;
 
     fn for_group(link: &BatchedLink, group: &Group) -> ZxidProbe {
-        // Every server reports the `czxid` of a container.
+        // A group with a container needs no probe, because every server reports the `czxid` of a container.
         let has_witness = !group.containers.is_empty() && link.has_containers();
         let mut creates = group.members.iter().enumerate();
         let first = creates.find_map(|(index, member)| Some((index, member.directory()?)));
         match first.filter(|_| !has_witness) {
-            // It follows the first create, because a client that may create that node may create the probe beside it.
+            // Put the probe beside the first create, where this client is known to be allowed to create nodes.
             Some((index, directory)) => ZxidProbe {
                 path: format!("{directory}/_zkcoord-{}", uuids::random().simple()),
                 behind: Some(index),
@@ -285,7 +286,8 @@ impl Group {
         !self.containers.is_empty() && self.members.iter().any(is_first_try)
     }
 
-    /// Leaves out the creates that nobody waits for, and their directories: most servers never delete a container that has had no child.
+    /// Drops the creates that nobody waits for, and their directories. Most servers never delete a container that has had no
+    /// child.
     fn drop_unwanted(&mut self) {
         self.members.retain(|member| !member.is_unwanted());
         if !self.containers.is_empty() {
@@ -295,8 +297,8 @@ impl Group {
         }
     }
 
-    /// Takes out a create that was deferred, if it needs a probe in the group and none alone. A probe takes a sequence number, and then
-    /// two nodes of a client are not side by side in their queue.
+    /// Splits off a deferred create, to be sent alone. In a group it would need a probe, whose node uses up a sequence number,
+    /// and succession needs consecutive numbers.
     pub(super) fn take_deferred_create(&mut self, link: &BatchedLink) -> Option<Group> {
         let is_deferred =
             |member: &Member| matches!(member, Member::Create { grouping: Grouping::Deferred, .. });
@@ -328,7 +330,7 @@ impl Member {
         }
     }
 
-    /// Takes its directory and the ancestors out of the containers that were `created`, and returns their number.
+    /// Removes the member's directory and its ancestors from the containers that were `created`, and returns how many there were.
     fn take_levels(&self, created: &mut HashSet<&str>) -> usize {
         let directory = if created.is_empty() { None } else { self.directory() };
         directory
@@ -401,7 +403,7 @@ impl Member {
         None
     }
 
-    /// Answers a member of a `multi` that was applied. `witnessed` is the number of the transaction, if a write in it has reported that.
+    /// Answers a member of a `multi` that was applied. `zxid` is that of the transaction, if a write in it has reported it.
     /// `levels` is the number of directories that were created for the member.
     pub(super) fn answer(self, link: &BatchedLink, written: Written, witnessed: Option<i64>, levels: usize) {
         let created = match written {

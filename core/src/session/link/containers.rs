@@ -20,36 +20,36 @@ use crate::session::protocol::limits::MAX_MEMBERS;
 use crate::session::protocol::{Fault, NodeMode, Refusal, Stat, Write};
 use crate::util::time::BootInstant;
 
-/// The name of the child of step 1. It looks like a ledger's record, so that a counter deletes it with its node.
+/// The name of the marker (step 1). It looks like a ledger's record, so that a counter deletes it together with its node.
 pub(crate) const KEPT: &str = "_zkcoord-00000000000000000000000000000002-0";
 
 /// The name of a child that one transaction creates and deletes.
 pub(super) const TRANSIENT_CHILD: &str = "_zkcoord-child";
 
 impl Stat {
-    /// Returns whether the node is as the recipes of all libraries create their parents.
+    /// Returns whether the node is empty and was never written, like the parent nodes that recipes create.
     pub(crate) fn is_unwritten(&self) -> bool {
         self.version == 0 && self.data_length == 0
     }
 
-    /// See step 1.
+    /// Returns whether the node may be a container: it is unwritten, and has had children (step 1).
     pub(crate) fn is_directory(&self) -> bool {
         self.is_unwritten() && self.children.created() > 0
     }
 
-    /// See [`Placeholder`].
+    /// Returns whether the node is a [`Placeholder`].
     pub(crate) fn is_placeholder(&self) -> bool {
         let children = self.children;
         self.is_unwritten() && (children.count, children.deleted, children.pzxid) == (0, 1, self.czxid)
     }
 }
 
-/// An empty container whose only child came and went in the transaction that created it (step 3).
+/// An empty container whose only child was created and deleted in the transaction that created the container (step 3).
 #[derive(Debug)]
 pub(crate) struct Placeholder<'a> {
     path: &'a str,
     child: String,
-    /// The path that a placeholder gives to a sequential `child`.
+    /// The path that a sequential `child` gets if the node is a placeholder.
     second_child: String,
 }
 
@@ -59,7 +59,8 @@ impl<'a> Placeholder<'a> {
         Placeholder { path, second_child: format!("{child}0000000001"), child }
     }
 
-    /// Returns the writes that delete it. A new value in its place would have the same version, but not the same sequence number.
+    /// Returns a transaction that deletes the node only if it is still a placeholder. The version cannot show that, so it tests
+    /// the next sequence number.
     pub(crate) fn delete(&self) -> [Write<'_>; 3] {
         [
             Write::Create { path: &self.child, data: b"", mode: NodeMode::PersistentSequential },
@@ -70,8 +71,8 @@ impl<'a> Placeholder<'a> {
 }
 
 impl Link {
-    /// Returns whether any client can create containers. A few lost connections can convince this one that the servers lack them
-    /// (`connect/support.rs`), but the servers that really do also resume no sessions.
+    /// Returns whether any client may have created containers. `has_containers` is not enough, because a few lost connections can
+    /// make it wrongly false (`connect/support.rs`). Servers that really lack containers also resume no sessions.
     pub(crate) fn may_have_containers(&self) -> bool {
         self.has_containers() || self.resumes_sessions()
     }
@@ -88,7 +89,7 @@ impl Link {
         !data.is_empty() && self.deleted_paths.lock().contains(path, BootInstant::now())
     }
 
-    /// Clears the way for a delete of `parent` if all these children are placeholders. Returns whether they are gone.
+    /// Deletes these children of `parent` if all of them are placeholders. Returns whether they are gone.
     pub(crate) async fn delete_placeholders(&self, parent: &str, names: &[String]) -> Result<bool, Fault> {
         for names in names.chunks(MAX_MEMBERS) {
             let checks: Vec<_> =
@@ -109,7 +110,7 @@ impl Link {
         Ok(true)
     }
 
-    /// A listed node that is gone by now may have been one, so it counts too.
+    /// Returns whether the node is a placeholder, or is already gone.
     async fn is_placeholder(&self, path: String) -> Result<bool, Fault> {
         match self.acl(&path).await {
             Err(Fault::Refused(refusal)) => Ok(refusal == Refusal::NoNode),

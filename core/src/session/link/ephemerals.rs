@@ -1,4 +1,5 @@
-//! Counts the bytes of a session's ephemeral paths, and refuses the create with which they would harm the servers.
+//! Counts the bytes of a session's ephemeral paths, and refuses a create that would make the session too large for the servers to
+//! close.
 //!
 //! From 3.6 on, the transaction that ends a session lists all its ephemeral paths (`CloseSessionTxn`): 48 bytes, and for each path
 //! 4 bytes and its UTF-8. The leader writes it whatever its size. But followers cannot read it from the leader, and no server from
@@ -14,9 +15,12 @@
 //!    deleted it. Every recipe does so, because the node would block others.
 //! 4. A node counts until it is known to be gone: by the answer to a delete, or because a recipe [says so](Ephemerals::note_gone).
 //!
-//! Nodes are known by their paths, so what is learnt twice counts once. The name of every ephemeral node has a uuid. So an expected
-//! node, whose number is not known yet, is known by its path without that number. The paths themselves show whether the session
-//! lives (`connect/resumption.rs`), and let the next one delete the nodes if it cannot be resumed (`leftovers.rs`).
+//! Nodes are identified by path, so a node that is reported twice counts once. An expected sequential node has no number yet, and
+//! is identified by its path without the number. That is unique, because the names of our sequential nodes contain a uuid. Group
+//! members have neither a uuid nor a number, and `known` keeps their whole paths.
+//!
+//! The paths also serve to check whether the session lives (`connect/resumption.rs`), and to delete its nodes if it cannot be
+//! resumed (`orphans/leftovers.rs`).
 
 use parking_lot::Mutex;
 
@@ -35,7 +39,7 @@ const SEQUENCE: usize = 10;
 /// The number of nodes for which a table keeps its memory when they are gone.
 const MIN_CAPACITY: usize = 64;
 
-/// The hash of a path, which stands for it: a client may have many thousands.
+/// The hash of a path. Hashes save memory, because a client may have many thousands of nodes.
 type Key = u64;
 
 /// The ephemeral nodes of one session. Its links share it.
@@ -50,12 +54,12 @@ pub(crate) struct Ephemerals {
 
 #[derive(Debug, Default)]
 struct Nodes {
-    /// Of both kinds.
+    /// The total size of the existing and the expected nodes.
     bytes: usize,
     existing: FastSet<Key>,
-    /// By their paths without the number. The permits of a semaphore that are created together share an entry.
+    /// The expected nodes, by path without the number. Semaphore permits that are created together share an entry.
     expected: FastMap<Key, Expected>,
-    /// The nodes of both kinds whose creates were sent.
+    /// The paths of the existing nodes, and of the expected ones whose creates were sent.
     known: FastMap<Key, KnownNode>,
 }
 
@@ -70,7 +74,7 @@ pub(crate) struct KnownNode {
 #[derive(Debug)]
 struct Expected {
     bytes: usize,
-    /// The number of claims, and of creates that were not refused.
+    /// The number of claims and unrefused creates for this node. At zero, the node is no longer expected.
     reasons: usize,
 }
 
@@ -81,7 +85,7 @@ pub(super) struct Need {
     bytes: usize,
 }
 
-/// The room for a node whose create is about to be requested.
+/// A reservation of room for a node that is about to be created. Dropping it frees the room.
 #[derive(Debug)]
 pub(crate) struct Claim<'a>(&'a Ephemerals, Need);
 
@@ -134,7 +138,7 @@ impl Ephemerals {
         for (path, mode) in lasting_creates(writes) {
             let (directory, name) = split(path);
             let node = KnownNode { path: path.into(), lacks_number: mode.is_sequential() };
-            // Digits at the end of a member's name are no number, and tell it from other members.
+            // Key other nodes by their whole path, because trailing digits are part of a group member's name.
             let key = if node.lacks_number { key_without_number(directory, name) } else { hash_of(path) };
             nodes.known.insert(key, node);
         }
@@ -148,7 +152,7 @@ impl Ephemerals {
         known
     }
 
-    /// Learns from the outcome of a transaction, whose `needs` are expected (steps 2 and 4).
+    /// Updates the counts from the outcome of a transaction (steps 2 and 4). `needs` is what [`expect`](Self::expect) returned.
     pub(super) fn note_multi(
         &self,
         writes: &[Write<'_>],
@@ -161,7 +165,7 @@ impl Ephemerals {
                 self.note_failed(needs, fault);
                 if let (Fault::Refused(Refusal::NoNode), Some(member)) = (fault, *member)
                     && let Some(Write::Delete { path, .. }) = writes.get(member)
-                    // Otherwise the node was missing only within the transaction.
+                    // If an earlier member deleted the node, it still exists, because the transaction failed.
                     && !deletes(&writes[..member], path)
                 {
                     self.note_gone(path);
@@ -181,7 +185,8 @@ impl Ephemerals {
         }
     }
 
-    /// Learns from a request that failed, whose `needs` are expected (steps 2 and 3).
+    /// Stops expecting the nodes of a request if the server refused it (step 2). If its outcome is unknown, they stay expected
+    /// (step 3).
     pub(super) fn note_failed(&self, needs: &[Need], fault: &Fault) {
         if let Fault::Refused(_) = fault {
             let mut nodes = self.nodes.lock();
@@ -244,13 +249,13 @@ impl Ephemerals {
 }
 
 fn key_without_number(directory: &str, name: &str) -> Key {
-    // A number that has overflowed is negative.
+    // Strip a minus sign too, because a sequence number that has overflowed is negative.
     let number = name.bytes().rev().take_while(|byte| byte.is_ascii_digit() || *byte == b'-').count();
     hash_of((directory, &name[..name.len() - number]))
 }
 
 impl Nodes {
-    /// Adds a reason to expect each of these nodes, if there is room for those that are not expected yet.
+    /// Counts one more claim or create for each node. Fails if there is no room for those that are not expected yet.
     fn expect(&mut self, needs: &[Need], max_bytes: usize) -> Result<(), Refusal> {
         let new = needs.iter().filter(|need| !self.expected.contains_key(&need.key));
         let more: usize = new.map(|need| need.bytes).sum();
@@ -267,7 +272,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Takes back one reason to expect a node.
+    /// Withdraws one claim or create of a node, and stops expecting the node after the last.
     fn withdraw(&mut self, need: Need) {
         let Some(expected) = self.expected.get_mut(&need.key) else { return };
         expected.reasons -= 1;
@@ -283,7 +288,7 @@ impl Nodes {
         }
     }
 
-    /// Ends the expectation of a node whose fate is known.
+    /// Stops expecting a node, because it is now known whether it exists.
     fn settle(&mut self, key: Key) {
         let Some(expected) = self.expected.remove(&key) else { return };
         self.bytes -= expected.bytes;
@@ -300,7 +305,7 @@ fn smaller_capacity(len: usize, capacity: usize) -> Option<usize> {
     (capacity > 8 * wanted).then_some(wanted)
 }
 
-/// Returns the creates of ephemeral nodes in a transaction, without those of probes, which it deletes too.
+/// Returns the ephemeral nodes that a transaction creates, except those that it also deletes.
 fn lasting_creates<'a>(writes: &'a [Write<'a>]) -> impl Iterator<Item = (&'a str, NodeMode)> {
     writes.iter().filter_map(|write| {
         let Write::Create { path, mode, .. } = *write else { return None };

@@ -15,17 +15,17 @@ use crate::session::wire::Client;
 /// The kinds of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A quorum commits it, unless a server refuses it by itself.
+    /// A write, which a quorum commits unless the server refuses it by itself.
     Write,
-    /// A leader that was replaced may answer it alone.
+    /// A request that proves no commit, such as a `sync`, which a deposed leader may answer alone.
     Sync,
-    /// The server of this link answers it alone, and may have lost its leader. It changes nothing, and may be made again.
+    /// A read, which the server answers alone, even without a leader. It can safely be repeated.
     Read,
-    /// A read that is made while all other requests wait.
+    /// A link's first multi-read, which is sent while all other requests wait.
     Alone,
 }
 
-/// One request, with its repeats.
+/// One request, including its retries after throttling.
 pub(super) struct Exchange<'a> {
     link: &'a Link,
     kind: Kind,
@@ -38,7 +38,7 @@ struct InFlight<'a> {
     _permit: Option<RequestPermit<'a>>,
     pending: PendingRequest<'a>,
     sent: Sent,
-    /// The number of requests that the server had put off before.
+    /// The number of throttled responses on the link when this request was sent.
     throttled_before: u64,
 }
 
@@ -52,7 +52,7 @@ impl<'a> Exchange<'a> {
     pub(super) async fn begin(&mut self) -> Result<Arc<Client>, Fault> {
         let link = self.link;
         if self.kind == Kind::Read && self.repeat.is_none() && link.throttling.is_repeating() {
-            // The request may be a quorum sync that this read has to follow.
+            // Hold the read back, because the throttled request may be a quorum sync that it must follow.
             link.throttling.pause(false, &mut None).await;
         }
         let permit = match link.multi_read.try_permit() {
@@ -94,7 +94,7 @@ impl<'a> Exchange<'a> {
         }
         let is_outdated = self.kind == Kind::Read && throttling.answers() != throttled_before;
         if !throttled {
-            // Otherwise reads that were put off themselves would wait for each other.
+            // Stop counting as a retry, or throttled reads would wait for each other forever.
             self.repeat = None;
         }
         (throttled || is_outdated).then(|| throttling.pause(throttled, &mut self.repeat))

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use super::Link;
 use crate::session::protocol::{Fault, Write};
 
-/// Not the path of a quorum sync, so that a server's logs tell the two apart.
+/// The missing node that a heartbeat deletes. It differs from that of a quorum sync, so that a server's logs tell the two apart.
 const HEARTBEAT_PATH: &str = "/zkcoord-fence/none/heartbeat";
 
 impl Link {

@@ -19,7 +19,7 @@ use crate::session::protocol::{Entry, Write, Written};
 #[derive(Debug, Default)]
 pub(crate) struct HighWater {
     witness: Mutex<Witness>,
-    /// Raised by the transport of the current connection.
+    /// The highest zxid in any response header. The transport of the current connection updates it.
     last_zxid: Mutex<Arc<AtomicI64>>,
 }
 
@@ -39,7 +39,7 @@ impl HighWater {
         self.last_zxid.lock().load(Ordering::Relaxed)
     }
 
-    /// Follows the responses of a connection that has been accepted.
+    /// Takes the last zxid from this connection from now on. Call it once the connection's server has been accepted.
     pub(crate) fn follow(&self, last_zxid: Arc<AtomicI64>) {
         *self.last_zxid.lock() = last_zxid;
     }
@@ -50,14 +50,14 @@ impl HighWater {
         self.follow(Arc::default());
     }
 
-    /// Returns a lower bound for the zxid of a write that is sent now. Not every response has the exact one.
+    /// Returns a lower bound for the zxid of a write that is sent now. Writes whose responses have no zxid use it.
     pub(super) fn next_zxid(&self) -> i64 {
         self.witness.lock().zxid.saturating_add(1)
     }
 
     pub(crate) fn note(&self, path: &str, zxid: i64) {
         let mut witness = self.witness.lock();
-        // Each server rewrites its own nodes when it starts.
+        // Ignore `/zookeeper/`, whose nodes each server rewrites when it starts.
         if zxid > witness.zxid && !path.starts_with("/zookeeper/") {
             witness.zxid = zxid;
             path.clone_into(&mut witness.path);
@@ -68,7 +68,7 @@ impl HighWater {
         self.note(path, entry.mzxid.max(entry.children.pzxid));
     }
 
-    /// Notes the last change of a transaction, which is often to a node that no other client writes.
+    /// Makes the last change of a transaction the witness. That is often a node that no other client writes.
     pub(super) fn note_multi(&self, writes: &[Write<'_>], written: &[Written], lower_bound: i64) {
         let changes = writes.iter().zip(written).filter_map(|change| match change {
             (_, Written::Created { path, czxid }) => Some((path.as_str(), *czxid)),

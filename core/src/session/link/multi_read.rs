@@ -9,9 +9,9 @@
 //! 3. On a server like ClickHouse Keeper, that would cost the session. There the answer is known beforehand (`connect/support.rs`).
 //! 4. A refusal is remembered for the session, whose later links send no multi-read. The other answer is remembered for the
 //!    link only, because the next link may lead to an older server.
-//! 5. The first multi-read costs time, and on an older server the connection, with every try that is under way. So reads that work
-//!    [without it](MultiRead::is_worth) go out one by one until they add up to [`MAX_FORGONE`]. A program that takes one lock and ends
-//!    never asks.
+//! 5. The first multi-read costs time, and on an older server it ends the connection and every try in flight. So reads that [can
+//!    do without it](MultiRead::is_worth) are sent one by one until there have been [`MAX_FORGONE`]. A program that takes one
+//!    lock and exits never sends a multi-read.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -43,7 +43,7 @@ pub(super) struct MultiRead {
 /// A request's permit, held while the request is under way.
 pub(super) type RequestPermit<'a> = RwLockReadGuard<'a, ()>;
 
-/// The first multi-read of a link is under way.
+/// The error of [`MultiRead::try_permit`] while the first multi-read of the link is in flight.
 pub(super) struct Busy<'a>(&'a MultiRead);
 
 impl<'a> Busy<'a> {
@@ -67,7 +67,7 @@ impl MultiRead {
         self.works.get().copied()
     }
 
-    /// Returns whether to send so many reads as a multi-read, if they could also go out one by one (step 5).
+    /// Returns whether to send this many reads as one multi-read, although they could be sent one by one (step 5).
     pub(super) fn is_worth(&self, reads: usize) -> bool {
         self.works().unwrap_or_else(|| self.forgone.fetch_add(reads, Ordering::Relaxed) + reads > MAX_FORGONE)
     }
@@ -98,9 +98,10 @@ impl MultiRead {
         }
     }
 
-    /// Waits until no request is under way, and holds back all others until the result is dropped (step 2). Returns `None` at
-    /// once if the server's answer is known, and otherwise after `limit`: a request counts as being under way until its task
-    /// takes the answer.
+    /// Waits until no request is in flight, and holds back all others until the result is dropped (step 2).
+    ///
+    /// Returns `None` at once if it is known whether multi-reads work. It also gives up after `limit`, because a request keeps
+    /// its permit until its task takes the response.
     pub(super) async fn alone(&self, limit: Duration) -> Option<RwLockWriteGuard<'_, ()>> {
         if self.works().is_some() {
             return None;

@@ -10,8 +10,8 @@ use crate::path::ZnodePath;
 use crate::session::protocol::{Fault, NodeMode, Refusal, Write};
 use crate::session::wire::{self, Client, ErrorKind};
 
-/// The pause before a request is repeated that was refused for want of a chroot which then exists after all. Without it, a
-/// client and somebody that deletes the chroot again and again would keep each other busy.
+/// The pause before a retry if the chroot was reported missing but exists. It prevents a busy loop while somebody keeps deleting
+/// the chroot.
 const CHROOT_PAUSE: Duration = Duration::from_millis(20);
 
 /// The reason why the parent nodes could not be created.
@@ -48,9 +48,9 @@ pub(crate) async fn make_persistent_parents(link: &Link, path: &ZnodePath) -> Re
     }
 }
 
-/// Creates the missing ones of nodes of which each is the parent of the next.
+/// Creates the missing nodes of `chain`, in which each path is the parent of the next.
 async fn make_chain(link: &Link, chain: &[&str], mode: NodeMode) -> Result<(), ParentsError> {
-    // From the bottom up: an ACL further up may forbid this client to create a node that has existed for a long time.
+    // Start at the bottom, because an ACL further up may refuse the create of a node even though it exists.
     let mut depth = chain.len() - 1;
     while depth < chain.len() {
         let (path, data) = (chain[depth], &b""[..]);
@@ -99,7 +99,7 @@ pub(crate) async fn make_chroot(link: &Link) -> Result<(), ParentsError> {
 /// Creates the chroot of a new session if it is missing. ZooKeeper lets a client use a chroot that does not exist, and then
 /// refuses every request. Returns the zxid of its last change, or 0 if that is not known.
 ///
-/// It looks first, because a client may be allowed to use a node whose parent it may not change.
+/// It reads before it creates, because a client may be allowed to use the chroot but not to change its parent.
 pub(crate) async fn find_or_create_chroot(
     client: &Client,
     chroot: &str,
@@ -122,7 +122,7 @@ async fn create_chroot(client: &Client, chroot: &str) -> Result<bool, wire::Erro
     match error.kind() {
         ErrorKind::NodeExists => Ok(false),
         ErrorKind::NoNode => client.create_with_parents(chroot).await.map(|()| true),
-        // The server checks the permission before it looks whether the node exists.
+        // The chroot may exist all the same, because the server checks the permission first.
         ErrorKind::NoAuth => {
             client.sync(chroot).await?;
             if last_change(client, chroot).await?.is_some() { Ok(false) } else { Err(error) }

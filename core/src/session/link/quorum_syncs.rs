@@ -1,10 +1,10 @@
-//! QuorumSyncs that the reads of one moment share. See [`Link::quorum_sync`] for what a quorum sync proves.
+//! Lets concurrent reads share one quorum sync. See [`Link::quorum_sync`] for what that proves.
 //!
-//! 1. The first caller of a moment opens a group. The group waits while the tasks that are ready now have their turn, and while
-//!    [`MAX_IN_FLIGHT`] quorum syncs are unanswered: a quorum sync is a write, and many reads must not become as many writes.
+//! 1. The first caller opens a group. The group waits until the tasks that are ready have run, and until fewer than
+//!    [`MAX_IN_FLIGHT`] quorum syncs are in flight. A quorum sync is a write, so each read should not cost one.
 //! 2. Callers that come meanwhile join the group.
-//! 3. The group is closed, and its quorum sync is sent: after the call of every caller that shares it began.
-//! 4. Only then does each caller send its read, behind the quorum sync. So quorum sync and reads cost one round trip.
+//! 3. The group is closed, and its quorum sync is sent. It is thus later than the start of every call that shares it.
+//! 4. Each caller then sends its read, without waiting for the response. So the quorum sync and the reads cost one round trip.
 //!
 //! The callers drive the group together, and any of them may stop waiting.
 
@@ -22,7 +22,7 @@ use super::Link;
 use crate::session::protocol::{Entry, Fault};
 use crate::util::time::BootInstant;
 
-/// The number of unanswered quorum syncs above which further callers wait and share the next one.
+/// The maximum number of quorum syncs in flight. Further callers wait, and share the next one.
 const MAX_IN_FLIGHT: usize = 4;
 
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -50,9 +50,8 @@ impl Default for QuorumSyncs {
 }
 
 impl Link {
-    /// Sends a [quorum sync](Link::quorum_sync) together with the other callers of this moment. A read that is sent after this has
-    /// returned is behind the quorum sync, and counts if the answer is `Ok`. Use it as in
-    /// `join(link.send_quorum_sync().await.answer(), link.get(path))`.
+    /// Sends a [quorum sync](Link::quorum_sync), shared with concurrent callers. A read that is sent after this returns is up to
+    /// date if the quorum sync succeeds. Use it as in `join(link.send_quorum_sync().await.answer(), link.get(path))`.
     pub(crate) async fn send_quorum_sync(self: &Arc<Link>) -> QuorumSync {
         let group = {
             let mut open = self.quorum_syncs.open.lock();
@@ -74,7 +73,8 @@ impl Link {
         quorum_synced.and(entry)
     }
 
-    /// Returns whether the server has answered a quorum sync that was sent no longer than `age` ago. It belonged to a quorum then.
+    /// Returns whether a quorum sync that was sent within the last `age` has succeeded, so that the server belonged to a quorum
+    /// then.
     pub(crate) fn was_quorum_synced_within(&self, age: Duration) -> bool {
         let passed = *self.quorum_syncs.passed.lock();
         passed.is_some_and(|sent| sent.until(BootInstant::now()) < age)
@@ -88,7 +88,7 @@ impl QuorumSync {
     }
 }
 
-/// Does steps 1 and 3.
+/// Returns the future of a new group, which waits for more callers and then sends the quorum sync (steps 1 and 3).
 fn send(link: Arc<Link>) -> Boxed<QuorumSync> {
     Box::pin(async move {
         tokio::task::yield_now().await;
@@ -96,14 +96,14 @@ fn send(link: Arc<Link>) -> Boxed<QuorumSync> {
         *link.quorum_syncs.open.lock() = None;
         let sent = BootInstant::now();
         let quorum_sync: Boxed<_> = Box::pin(async move {
-            // Held until the answer.
+            // Keep the slot until the response arrives.
             let _slot = slot;
             link.quorum_sync().await?;
             *link.quorum_syncs.passed.lock() = Some(sent);
             Ok(())
         });
         let answer = quorum_sync.shared();
-        // The first poll sends it. If the answer is there already, because the link has ended, the callers find it too.
+        // Poll once to send the request. If that already completes it, `Shared` keeps the result for the callers.
         let _answer = poll!(answer.clone());
         QuorumSync(answer)
     })

@@ -26,7 +26,7 @@ fn check_size(bytes: impl Iterator<Item = usize>) -> Result<(), Fault> {
 }
 
 impl Link {
-    /// Makes several requests as one. Their outcome proves no commit, because `request` may have handled refusals.
+    /// Runs a sequence of requests as one exchange. It never extends the lease, because `request` may have hidden a refusal.
     pub(super) async fn compound<T, F, R>(&self, request: R) -> Result<T, Fault>
     where
         F: Future<Output = Result<T, wire::Error>>,
@@ -35,7 +35,7 @@ impl Link {
         self.request(Kind::Sync, request).await
     }
 
-    /// Makes a request, again if the server put it off; see `throttling.rs`.
+    /// Sends a request, and repeats it if the server throttles it (`throttling.rs`).
     async fn request<T, F, R>(&self, kind: Kind, request: R) -> Result<T, Fault>
     where
         F: Future<Output = Result<T, wire::Error>>,
@@ -115,7 +115,7 @@ impl Link {
     pub(crate) async fn children_of_all(&self, paths: &[&str]) -> Vec<Result<Vec<String>, Fault>> {
         let reads: Vec<_> = paths.iter().map(|path| Read::Children(path)).collect();
         let one_by_one = || join_all(paths.iter().map(|path| self.children(path)));
-        // One directory that cannot be listed would fail them all.
+        // List separately if one directory has failed before, because an unlistable one would fail the whole request.
         let has_failed = paths.iter().any(|path| self.failed_listings.failures(path) > 0);
         if has_failed || !self.multi_read.is_worth(paths.len()) {
             return one_by_one().await;
@@ -185,7 +185,7 @@ impl Link {
         drop(alone);
         match &results {
             Ok(_) => self.multi_read.set_present(),
-            // The server is about to close the connection.
+            // End the link now, because the server closes the connection after an unknown operation.
             Err(Fault::Refused(Refusal::Unimplemented)) if self.multi_read.set_missing() => self.cut(),
             Err(_) => {}
         }
@@ -245,8 +245,9 @@ impl Link {
         Ok((names, Watch::new(notification, self.end.subscribe())))
     }
 
-    /// Sends a quorum sync, which proves that the server of this link belongs to a quorum. Reads of this session behind it, in order,
-    /// are at least as new as everything that was acknowledged to anybody before the quorum sync was sent. Everything that this session
+    /// Sends a *quorum sync*, which proves that the server of this link belongs to a quorum.
+    ///
+    /// Reads that follow it see everything that was acknowledged to any client before it was sent. Everything that this session
     /// sent before, over any connection, has taken effect or never will.
     ///
     /// It deletes a node that does not exist. The server proposes, logs and commits the failing delete like any write, but
@@ -258,7 +259,7 @@ impl Link {
 
     pub(super) async fn delete_missing(&self, path: &str) -> Result<(), Fault> {
         match self.delete(path).await {
-            // Any other refusal may come from a follower alone.
+            // Only `NoNode` proves a commit. A follower can send any other refusal by itself.
             Err(Fault::Refused(Refusal::NoNode)) => Ok(()),
             outcome => outcome,
         }
@@ -269,7 +270,8 @@ impl Link {
         self.quorum_synced.get_or_try_init(|| self.quorum_sync()).await.copied()
     }
 
-    /// Waits until the leader has put through every request that was outstanding when the `sync` reached it, without a write.
+    /// Sends ZooKeeper's `sync`, which waits until the server has applied the writes that the leader had accepted. It is not a
+    /// write.
     ///
     /// A leader that was deposed while it was paused answers too, until it notices. So nothing about the fate of a write or the
     /// current content of a node follows from a `sync`, and it extends no lease. A [`quorum_sync`](Link::quorum_sync) proves all that.
@@ -281,7 +283,7 @@ impl Link {
     ///
     /// A request that is too large for a server, or for whose ephemeral nodes the session has no room, is refused without being sent.
     pub(crate) async fn multi(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
-        // zookeeper-client would answer by itself, which must not count as a commit.
+        // Return early, because zookeeper-client answers an empty multi by itself, and that must not extend the lease.
         if writes.is_empty() {
             return Ok(Vec::new());
         }
@@ -310,8 +312,8 @@ impl Link {
         }
     }
 
-    /// Returns the fault of a multi whose member was refused for want of a session. A follower with local sessions that are not upgraded
-    /// answers so to an ephemeral create, although the session lives. It names the cause only for a create of its own
+    /// Finds out why a member of a multi was refused with "session expired". A follower with local sessions that are not upgraded
+    /// says so of an ephemeral create, although the session lives. It names the real cause only for a single create
     /// (`QuorumZooKeeperServer.checkUpgradeSession`).
     async fn why_gone(&self) -> Fault {
         let create = async |client: Arc<Client>| client.create_open(MISSING_PATH, NodeMode::Ephemeral).await;

@@ -1,4 +1,4 @@
-//! The leader's time, as far as this client can know it. It does not compare the clocks of two writing clients.
+//! Estimates the leader's clock from the timestamps of this client's writes. The clocks of different clients are never compared.
 //!
 //! ZooKeeper stamps a write with its leader's time (`mtime`). A write of this client that was sent at local time *s*,
 //! answered at *r* and stamped *m* was stamped somewhere between *s* and *r*. So at any later local time *t* the leader's

@@ -25,7 +25,7 @@ pub(crate) struct ServerFacts {
 #[derive(Debug)]
 pub(crate) struct Features {
     pub(crate) lacking: Operations,
-    /// `None` if it is left to the first multi-read to find out.
+    /// Whether the server answers multi-reads. `None` if the first multi-read has to find that out.
     pub(crate) has_multi_read: Option<bool>,
     /// False if the session is of no use once this link has ended.
     pub(crate) resumes_sessions: bool,

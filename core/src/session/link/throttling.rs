@@ -1,9 +1,8 @@
-//! Requests that an overloaded server puts off.
+//! Retries the requests that an overloaded server throttles.
 //!
-//! A server with `throttled_op_wait_time` answers a request that waited for too long with "throttled" (-127), and does not
-//! apply it. Such a request is sent again after a pause. Requests that were sent behind it may be answered meanwhile, and a
-//! read among them may rest on its effect: a `sync` that goes before a read, for example. So such a read is made again, once
-//! no request is being repeated.
+//! A server with `throttled_op_wait_time` answers a request that has waited too long with "throttled" (-127), and does not apply
+//! it. That request is sent again after a pause. A later read may be answered meanwhile, although it depends on the request, such
+//! as a `sync`. So such a read is repeated too, once no retry is pending.
 
 use std::future::Future;
 use std::pin::Pin;

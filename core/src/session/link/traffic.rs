@@ -9,8 +9,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// The number of checks that a request may stay unanswered. A request that was sent before so many checks is overdue. Checks are
-/// counted instead of time, so that a process that was stopped first takes the answers that have arrived in the meantime.
+/// The number of checks after which an unanswered request is overdue. Counting checks instead of time lets a process that was
+/// paused first read the responses that have arrived meanwhile.
 const MAX_CHECKS: usize = 4;
 
 /// The number of checks in a session timeout: a request is overdue between 4/16 and 5/16 of it after it was sent.
@@ -39,7 +39,7 @@ pub(super) struct Checks([u64; MAX_CHECKS]);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flow {
     Normal,
-    /// No caller waits for the oldest request, so that only a probe can tell whether it was answered.
+    /// A request whose caller stopped waiting may be unanswered. Only a later request can tell.
     Unknown,
     /// A request is overdue.
     Stuck,
@@ -73,8 +73,8 @@ impl Traffic {
         checks.0.rotate_left(1);
         checks.0[MAX_CHECKS - 1] = sent;
         let answered = self.answered.load(Ordering::Acquire);
-        // Requests of several threads can leave in another order than they are numbered. The second condition notices one
-        // that left last and that a higher number hides.
+        // Also report a caller that still waits although nothing was sent since. Threads can send requests out of the order of
+        // their numbers, so `answered` can be ahead of an unanswered one.
         let is_stuck = answered < due || (sent == due && self.waiting.load(Ordering::Acquire) > 0);
         match is_stuck {
             true => Flow::Stuck,

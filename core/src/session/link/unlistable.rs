@@ -11,8 +11,7 @@ use parking_lot::Mutex;
 
 use crate::session::protocol::limits::MAX_NAMES;
 
-/// The number of children from which a listing may be longer than 16 MiB, and the number of failures after which that is taken
-/// for the reason.
+/// A directory with more than `MANY` children counts as too large to list after `MAX_FAILURES` consecutive failed listings.
 const MANY: usize = 10_000;
 const MAX_FAILURES: u32 = 3;
 

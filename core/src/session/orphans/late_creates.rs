@@ -13,8 +13,8 @@
 //! 3. The session can also return unnoticed: the paused server may find a handshake in its buffers that the client has given up. The leader
 //!    then refuses the next write of the client, but a client that waits makes none. So a quorum sync is sent in every session timeout
 //!    while creates are remembered. If it is refused, the client connects again, and step 2 follows.
-//! 4. A create is forgotten after [`MAX_CREATE_DELAY`](crate::session::MAX_CREATE_DELAY). The leader gives up a server that says nothing for `syncLimit` ticks, and such a
-//!    server closes all its connections.
+//! 4. A create is forgotten after [`MAX_CREATE_DELAY`](crate::session::MAX_CREATE_DELAY). By then the leader has dropped a server
+//!    that was silent for `syncLimit` ticks, and that server has closed its connections.
 
 use std::sync::Arc;
 
@@ -29,7 +29,8 @@ impl Session {
     /// node's name, which must not be used again.
     pub(crate) fn give_up_create(&self, directory: &ZnodePath, name_prefix: &str) {
         self.late_creates.add(directory, name_prefix);
-        // The few that come after all are deleted at once, and fit into the margin of the limit.
+        // Stop counting the node against `max_ephemeral_bytes`. Late nodes are rare and short-lived, so the limit's margin covers
+        // them.
         self.ephemerals.note_found(directory, name_prefix, &[]);
     }
 
@@ -39,7 +40,7 @@ impl Session {
         for directory in self.late_creates.directories() {
             let session = self.clone();
             spawn(async move {
-                // A directory that is missing has no late nodes either.
+                // Ignore a failed listing: a missing directory has no late nodes.
                 let Ok((names, _shared)) = session.list_shared(&directory).await else { return };
                 for name in session.late_creates.among(&directory, &names) {
                     tracing::warn!(name, "a server created a node late; deleting it");
@@ -49,7 +50,8 @@ impl Session {
         }
     }
 
-    /// Does step 3. Creates are given up some time after the connection was made.
+    /// Sends a quorum sync once per session timeout while any create is remembered (step 3). It sleeps before the first check,
+    /// because creates are given up only some time after a reconnect.
     async fn send_quorum_syncs(self: Arc<Session>, link: Arc<Link>) {
         while timeout(self.timeout(), link.ended()).await.is_err()
             && !self.late_creates.directories().is_empty()

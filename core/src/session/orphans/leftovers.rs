@@ -25,7 +25,7 @@ use crate::session::link::KnownNode;
 use crate::session::{Fault, Link, Session, TrackedNode};
 use crate::util::hash::FastMap;
 
-/// The time between two checks whether the nodes that stay may go.
+/// The pause between two passes over the nodes that may not be deleted yet.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The number of nodes that are deleted at the same time, so that heartbeats do not wait behind thousands.
@@ -35,7 +35,7 @@ const MAX_AT_ONCE: usize = 128;
 #[derive(Debug, Default)]
 pub(in crate::session) struct Leftovers {
     nodes: Mutex<Vec<Arc<Leftover>>>,
-    /// One pass at a time: the second delete of a path could hit a node that another session has created since.
+    /// Allows one pass at a time, because a second delete of a path could hit a node that another session has created since.
     pass: tokio::sync::Mutex<()>,
 }
 
@@ -43,13 +43,13 @@ pub(in crate::session) struct Leftovers {
 struct Leftover {
     session_id: i64,
     node: KnownNode,
-    /// Set if a lock was held by the node.
+    /// The held node, if the node belonged to a granted lock.
     held: Option<Arc<dyn TrackedNode>>,
     is_done: AtomicBool,
 }
 
 impl Leftover {
-    /// Step 2.
+    /// Returns whether the node may be deleted now (step 2).
     fn may_go(&self) -> bool {
         let Some(held) = &self.held else { return true };
         let lease = &held.session().lease;
@@ -59,7 +59,7 @@ impl Leftover {
 }
 
 impl Leftovers {
-    /// Notes the nodes of a session (step 1). To be called before its end is published, at which its locks are forgotten.
+    /// Records the nodes of a session (step 1). Call it before publishing the end of the session, which empties the lease keeper.
     pub(in crate::session) fn add(&self, session: &Session) {
         let nodes =
             session.lease_keeper.tracked_nodes().into_iter().chain(session.lost_nodes.tracked_nodes());
@@ -87,7 +87,7 @@ impl Leftovers {
         let _left_to_the_servers = self.delete(link, |_| true).await;
     }
 
-    /// Fails if the link has ended. The nodes that remain are left to the next one.
+    /// Deletes the nodes that `may_go` selects. Fails if the link ends, and leaves the remaining nodes to the next link.
     async fn delete(&self, link: &Link, may_go: fn(&Leftover) -> bool) -> Result<(), Fault> {
         let _pass = self.pass.lock().await;
         unless_refused(link.quorum_sync_once().await)?;

@@ -18,8 +18,8 @@ use crate::runtime::Runtime;
 use crate::session::{BatchedLink, Fault, Session, TrackedNode};
 
 impl Session {
-    /// Deletes the nodes of locks that this session has lost in a directory, as far as they may go and still exist (step 3). The
-    /// deletes go out ahead of all that is requested after this call, whether the caller waits for the answers or not.
+    /// Deletes the nodes of this session's lost locks in `directory`, except those that must still stay (step 3). The deletes are
+    /// sent before any later request, even if the caller drops the receivers.
     pub(crate) fn delete_lost_in(
         &self,
         link: &BatchedLink,
@@ -35,7 +35,7 @@ impl Session {
         lost: Arc<dyn TrackedNode>,
         deletable: impl Future<Output = ()> + Send + 'static,
     ) {
-        // Not on the current runtime, because losses are reported on threads of callers too.
+        // Use the private runtime explicitly, because a loss can also be reported on a caller's thread.
         let Some(runtime) = Runtime::get().ok().filter(|_| !self.is_gone()) else { return };
         self.lost_nodes.insert(lost.clone());
         runtime.spawn(async move {

@@ -53,13 +53,13 @@ impl Acl {
 #[derive(Debug)]
 pub(crate) struct NodeAcl {
     pub(crate) entries: Vec<AclEntry>,
-    /// It was set after the node was created, which zkcoord never does.
+    /// `true` if the ACL was set after the node was created, which zkcoord never does.
     pub(crate) was_changed: bool,
     pub(crate) stat: Stat,
 }
 
 impl NodeAcl {
-    /// Returns whether an entry repeats another one without permissions, as in the containers that 0.1.3 creates.
+    /// Returns whether an entry duplicates another one, but without permissions. Release 0.1.3 labelled its containers that way.
     pub(crate) fn is_label(&self, entry: &AclEntry) -> bool {
         let is_original =
             |it: &AclEntry| it.permissions != 0 && it.scheme == entry.scheme && it.id == entry.id;

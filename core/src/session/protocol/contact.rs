@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 use crate::util::time::Instant;
 
-/// As in ZooKeeper's own client, so that proxies do not take a connection with a long session timeout for idle.
+/// The longest time without a message. As in ZooKeeper's own client, it keeps proxies from closing the connection as idle.
 const LONGEST_PING_INTERVAL: Duration = Duration::from_secs(10);
 
 type PingListener = Box<dyn Fn(Duration) + Send + Sync>;
@@ -79,7 +79,8 @@ impl Contact {
         self.times.lock().heard
     }
 
-    /// Waits until the server ends a silence of over 3/16 of the session timeout. For one waiter, which may be woken early.
+    /// Waits until the server sends something after a silence of over 3/16 of the session timeout. It supports one waiter, and
+    /// may wake it spuriously.
     pub(crate) async fn silence_ended(&self) {
         self.silence_ended.notified().await;
     }

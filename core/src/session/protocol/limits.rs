@@ -9,13 +9,13 @@ pub(crate) const MAX_REQUEST: usize = (1 << 20) - 1;
 /// The largest number of members of a request that combines others.
 pub(crate) const MAX_MEMBERS: usize = 480;
 
-/// The largest size of such a request, well below [`MAX_REQUEST`].
+/// The maximum size of a combined request, well below [`MAX_REQUEST`].
 pub(crate) const MAX_BYTES: usize = 256 * 1024;
 
 /// The largest number of names in a response (`core/transport/async-net/src/answers.rs`).
 pub(crate) const MAX_NAMES: usize = 1 << 18;
 
-/// The path that a quorum sync deletes. Its parent does not exist either, so that no permission is checked.
+/// A path that never exists, for quorum syncs and test requests. Its parent is missing too, so no permission is checked.
 pub(crate) const MISSING_PATH: &str = "/zkcoord-fence/none";
 
 /// Checks that the caller's data for a node fits in a request. Otherwise the server would close the connection, which all users of the

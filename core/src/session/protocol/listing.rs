@@ -9,10 +9,10 @@ use tokio::sync::OnceCell;
 
 use super::fault::Fault;
 
-/// A listing that all its callers share. A thousand waiters would otherwise hold a million names.
+/// A listing, shared by all its callers. With a copy each, a thousand waiters would hold a million names.
 pub(crate) type Names = Arc<Listing>;
 
-/// A listing that is shared by all that list a directory again after a lost connection, for as long as any of them keeps it.
+/// The listing that the waiters of a directory share after a reconnect. It lives for as long as any of them keeps it.
 #[derive(Debug, Default)]
 pub(crate) struct SharedListing(pub(crate) OnceCell<Result<Names, Fault>>);
 
@@ -28,8 +28,8 @@ impl Listing {
         Listing { names, derived: OnceLock::new() }
     }
 
-    /// Returns what the first caller made of the names. All callers of one listing share it, so that a thousand waiters do not
-    /// each parse a thousand names.
+    /// Returns a value computed from the names by `make`, which runs only for the first caller. So a thousand waiters do not each
+    /// parse a thousand names.
     pub(crate) fn derived<T: Any + Send + Sync>(&self, make: impl FnOnce(&[String]) -> T) -> &T {
         let derived = self.derived.get_or_init(|| Box::new(make(&self.names)));
         derived.downcast_ref().expect("the callers of a listing make the same of it")

@@ -47,7 +47,7 @@ pub(crate) struct Entry {
     pub(crate) mtime: i64,
     /// The session that an ephemeral node belongs to, or 0 for other nodes.
     pub(crate) owner: i64,
-    /// Its ACL was set after its creation, which zkcoord never does.
+    /// `true` if its ACL was set after its creation, which zkcoord never does.
     pub(crate) acl_was_changed: bool,
     pub(crate) children: Children,
 }
@@ -76,9 +76,9 @@ pub(crate) struct Children {
     pub(crate) count: usize,
     /// The number of children that were deleted so far, in 31 bits. On ClickHouse Keeper, two writes to children count as one more.
     pub(crate) deleted: u32,
-    /// One was created or deleted after the last write of the node itself.
+    /// `true` if a child was created or deleted after the last write of the node itself.
     pub(crate) changed_last: bool,
-    /// The number of the transaction that created or deleted one last.
+    /// The zxid of the last creation or deletion of a child.
     pub(crate) pzxid: i64,
 }
 

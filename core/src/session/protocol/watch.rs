@@ -43,8 +43,8 @@ impl Watch {
 
     /// Polls for the event that [`wait`](Watch::wait) waits for, for callers that wait for several things.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<WatchEvent> {
-        // Checked first, because zookeeper-client panics in a wait on a client whose task was aborted. The link publishes its
-        // end before it aborts the task. The abort drops the other end of the watch, which wakes this task.
+        // Check the link first, because zookeeper-client panics when a watch is polled after its task was aborted. The link
+        // publishes its end before the abort, and the abort wakes this task.
         if self.link_end.borrow().is_some() {
             return Poll::Ready(WatchEvent::LinkEnded);
         }

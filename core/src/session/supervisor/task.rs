@@ -18,7 +18,7 @@ use crate::session::protocol::{LinkEnd, hexadecimal};
 use crate::session::{BatchedLink, Link, LinkState, Session, State};
 use crate::util::time::Instant;
 
-/// The time that a close waits for a connection, if there is none, and then until the close request is sent.
+/// How long a close waits for each of its steps: a connection, the deletion of leftovers, and the close request.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Supervisor {
@@ -53,8 +53,8 @@ impl Supervisor {
         spawn(restarted(Box::new(move || Box::pin(supervisor.clone().run(leftovers.clone(), first.take())))));
     }
 
-    /// Serves one session after another until the client is closed. Begins with a session that is open, or without one if
-    /// nobody waits for the first or this task panicked before.
+    /// Keeps one session after another connected, until the client is closed. `current` is `None` if the client did not wait for
+    /// its first session, or if this task is restarted after a panic.
     async fn run(
         self: Arc<Supervisor>,
         leftovers: Arc<Leftovers>,
@@ -149,7 +149,7 @@ impl Supervisor {
                 biased;
                 end = self.follow(session, &link) => match end {
                     LinkEnd::Disconnected if link.resumes_sessions() => {}
-                    // At once, because the servers may have given its locks away already: Keeper does when it is stopped.
+                    // End the session at once, because its locks may already be gone: Keeper frees them when it is stopped.
                     LinkEnd::Disconnected => {
                         leftovers.add(session);
                         return SessionEnd::Disconnected;
@@ -177,7 +177,8 @@ impl Supervisor {
                 link = &mut reconnecting => link,
                 () = self.close_requested() => {
                     session.set_closed();
-                    // Without a connection, the session's locks would stay until its timeout.
+                    // Wait briefly for a connection to send the close request. Otherwise the locks stay until the session
+                    // expires.
                     match tokio::time::timeout(CLOSE_TIMEOUT, reconnecting).await {
                         Ok(Some(link)) => close(&link).await,
                         Ok(None) => {}
@@ -196,7 +197,7 @@ impl Supervisor {
         }
     }
 
-    /// Waits until the link has ended. While it is silent, calls wait as they do without one.
+    /// Waits until the link has ended. While its server is silent, the client is `Suspended` and calls wait.
     async fn follow(&self, session: &Session, link: &Arc<BatchedLink>) -> LinkEnd {
         loop {
             link.wait_for(|health| *health == Health::Silent).await;
@@ -213,11 +214,11 @@ impl Supervisor {
         }
     }
 
-    /// Connects again for the session of `last`, once that has ended or a faster server is found. Returns `None` if the server says that
-    /// the session has ended.
+    /// Resumes the session of `last` on a new link, once `last` has ended or a faster server is found. Returns `None` if the
+    /// servers say that the session has expired.
     ///
-    /// zookeeper-client would declare the session expired on its own after 1.4 timeouts. The supervisor goes on asking:
-    /// after an outage of the whole ensemble the servers still know the session, and only they can say whether it lives.
+    /// It never gives up by its own clock, as zookeeper-client does after 1.4 session timeouts. After an outage of the whole
+    /// ensemble, the session is still alive.
     async fn reconnect(&self, last: &Link, backoff: &mut Backoff) -> Option<Arc<Link>> {
         let (mut linked_at, mut refused_since) = (Some(Instant::now()), None);
         loop {
@@ -245,7 +246,8 @@ impl Supervisor {
                         tracing::warn!(why, "could not reconnect; trying again");
                         Instant::now()
                     });
-                    // A handshake renews the session even if its login is refused. Locks that are lost by now would stay for ever.
+                    // Pause long enough for the session to expire. Each handshake renews it even if the login is refused, so its
+                    // nodes would block their locks forever.
                     if since.elapsed() > last.session_timeout() {
                         tokio::time::sleep(last.session_timeout() * 2).await;
                     }
@@ -306,7 +308,7 @@ async fn close(link: &Link) {
     if !matches!(end, Ok(LinkEnd::Closed | LinkEnd::Expired)) {
         log_unconfirmed_close(link.session_id());
     }
-    // Otherwise the connection would stay open for as long as the server answers pings.
+    // Cut the link in any case, or it would stay open for as long as the server answers pings.
     link.cut();
 }
 

@@ -1,4 +1,4 @@
-//! The requests of one connection, each as it is sent.
+//! The requests of one connection, as thin wrappers around zookeeper-client.
 
 use std::future::Future;
 use std::time::Duration;
@@ -61,7 +61,7 @@ impl Client {
         let mut states = self.zk.state_watcher();
         async move {
             let state = tokio::select! {
-                // States flap and coalesce, so any change means that the connection was lost for a while.
+                // Treat any change as the end, because the watcher can miss a disconnect that is followed by a reconnect.
                 state = states.changed() => state,
                 () = task.finished() => states.peek_state(),
             };

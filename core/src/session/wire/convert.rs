@@ -42,7 +42,7 @@ pub(super) fn found(result: zk::MultiReadResult) -> Result<Found, Fault> {
 }
 
 pub(super) fn notification(watcher: zk::OneshotWatcher) -> Notification {
-    // It may panic if zookeeper-client ends in a way that is not foreseen here.
+    // Treat a panic as the end of the link. The watcher may panic if zookeeper-client ends unexpectedly.
     let event = AssertUnwindSafe(watcher.changed()).catch_unwind();
     Box::pin(event.map(|event| match event.map(|event| event.event_type) {
         Ok(zk::EventType::NodeDeleted) => WatchEvent::Deleted,

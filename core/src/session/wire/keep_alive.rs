@@ -8,7 +8,8 @@ use super::transport::Original;
 use crate::session::protocol::Contact;
 use crate::util::time::{Instant, sleep_until};
 
-/// Runs work of zookeeper-client without its timers. Pings when that is due and `may_ping`, and calls `on_response` when bytes arrive.
+/// Polls `work` with zookeeper-client's timers disabled. Sends a ping when one is due and `may_ping` allows it, and calls
+/// `on_response` when bytes arrive.
 pub(super) async fn keep_alive<F: Future + ?Sized>(
     mut work: Pin<&mut F>,
     contact: &Contact,
@@ -17,7 +18,7 @@ pub(super) async fn keep_alive<F: Future + ?Sized>(
 ) -> F::Output {
     let mut timer = pin!(sleep_until(contact.next_ping()));
     poll_fn(|cx| {
-        // The timer is not moved for each message, so it may fire early.
+        // Check that the ping is still due, because the timer is not reset for each message.
         let has_fired = timer.as_mut().poll(cx).is_ready();
         let is_due = has_fired && contact.next_ping() <= Instant::now() && may_ping();
         let step = || async_io::Timer::without_timeouts(|| work.as_mut().poll(cx));

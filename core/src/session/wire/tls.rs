@@ -49,12 +49,13 @@ impl TlsOptions {
 #[cfg(feature = "tls")]
 impl fmt::Debug for TlsOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // A library might show the key.
+        // Omit the fields, because their `Debug` output might include the private key.
         f.debug_struct("TlsOptions").finish_non_exhaustive()
     }
 }
 
-/// The connector of our transport has an inherent function of this name, which takes precedence.
+/// A no-op fallback for the original futures-rustls. Our transport's connector has an inherent `with_config`, which takes
+/// precedence.
 #[cfg(feature = "tls")]
 #[allow(dead_code, reason = "unused if the crate is ours")]
 trait Original {
@@ -66,7 +67,7 @@ trait Original {
 #[cfg(feature = "tls")]
 impl Original for futures_rustls::TlsConnector {}
 
-/// Has no value in a build without TLS.
+/// An uninhabited stand-in for builds without TLS.
 #[cfg(not(feature = "tls"))]
 #[derive(Debug)]
 pub(crate) enum TlsOptions {}

@@ -23,7 +23,7 @@ pub(super) const HAS_OUR_TLS: bool = futures_rustls::TlsConnector::IS_ZKCOORD;
 #[cfg(not(feature = "tls"))]
 const HAS_OUR_TLS: bool = false;
 
-/// The types of our transport have inherent items of these names, which take precedence.
+/// No-op fallbacks for the original crates. Our transport's types have inherent items of these names, which take precedence.
 #[allow(dead_code, reason = "unused if all three crates are ours")]
 pub(super) trait Original {
     const IS_ZKCOORD: bool = false;
@@ -52,7 +52,8 @@ impl<T> Original for T {}
 
 /// Checks that the transport can make a connection in this process. The error says why not, and what to do.
 pub(crate) fn check_transport(uses_tls: bool) -> Result<(), String> {
-    // The original takes a flush that yields during the handshake for done.
+    // Refuse this mix, because the original futures-rustls treats a pending flush of our sockets as finished during the
+    // handshake.
     if uses_tls && HAS_OUR_SOCKETS && !HAS_OUR_TLS {
         return Err("TLS cannot connect if async-net is patched and futures-rustls is not; \
                     add futures-rustls to the [patch.crates-io] of your Cargo.toml, as zkcoord's README shows"

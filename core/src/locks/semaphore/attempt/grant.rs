@@ -44,11 +44,11 @@ impl From<Error> for Failure {
 }
 
 impl PermitAttempt {
-    /// Steps 2 and 3, and 5 if the connection is lost.
+    /// Counts the free permits, and takes them if there are enough (steps 2 and 3, and 5 if the connection is lost).
     pub(super) async fn take_permits(&mut self) -> Result<Round> {
         let held_node = self.gate.as_ref().and_then(|gate| gate.holds().first());
         let Some(gate) = held_node.map(|hold| hold.held_node().clone()) else { return Ok(Round::GateLost) };
-        // The gate has outlasted any pause of this process, and the permits need a lease that can be kept.
+        // Confirm the session first. The gate is provisional and needs no lease, but the permits do.
         let Ok(()) = gate.session().confirm().await else { return Ok(Round::GateLost) };
         let Ok(link) = gate.session().settled_link().await else { return Ok(Round::GateLost) };
         match self.count_and_take(&gate, &link).await {
@@ -63,7 +63,7 @@ impl PermitAttempt {
         gate: &Arc<HeldNode>,
         link: &Arc<BatchedLink>,
     ) -> Result<Round, Failure> {
-        // Permits that this client has lost may still have nodes.
+        // Delete the nodes of this client's lost permits first, so that they are not counted as held.
         for answer in gate.session().delete_lost_in(link, &self.leases) {
             drop(answer.await);
         }
@@ -99,7 +99,8 @@ impl PermitAttempt {
         }
     }
 
-    /// Returns what step 1 has shown, once: the stored number, and the permits that are held if their directory exists.
+    /// Returns the stored total and the number of held permits, if acquiring the gate has already shown them. It does so only
+    /// once. The number is `None` if the directory of leases is missing.
     fn counted_on_entry(&mut self, gate: &HeldNode) -> Option<(Stored, Option<usize>)> {
         if std::mem::take(&mut self.gate_attempt.made_levels) >= GATE_LEVELS.into() {
             return Some((Stored::Nothing { version: 0 }, None));
@@ -125,7 +126,7 @@ impl PermitAttempt {
         Ok(())
     }
 
-    /// Step 3. `left` permits remain for others.
+    /// Creates the permits' nodes (step 3). `left` permits remain for other callers.
     async fn take(
         &mut self,
         gate: &Arc<HeldNode>,
@@ -136,7 +137,7 @@ impl PermitAttempt {
     ) -> Result<Round, Failure> {
         let transaction =
             Transaction::new(&self.context, self.leases.clone(), gate.clone(), &self.wish, left);
-        // Kept from now on, because the attempt may be dropped before the answer.
+        // Store the transaction before sending it, so that a dropped attempt can still find and delete its nodes.
         let transaction = self.transaction.insert(transaction);
         let (prefix, total) = (transaction.prefix(), count::bytes(self.wish.total));
         let create = |data| Write::Create { path: &prefix, data, mode: NodeMode::EphemeralSequential };
@@ -172,7 +173,8 @@ impl PermitAttempt {
             Some((Refusal::NoNode, 0)) => Ok(Round::GateLost),
             Some((Refusal::NodeExists, 1)) if makes_directory => Ok(Round::Again),
             Some((refusal, member)) if member == others => {
-                // Otherwise another client has stored a number.
+                // `BadVersion` only means that another client stored the total first. After any other refusal, stop trying to
+                // store it.
                 if *refusal != Refusal::BadVersion {
                     let path = self.path.as_str();
                     tracing::warn!(path, ?refusal, "cannot store a semaphore's number of permits");
@@ -180,13 +182,13 @@ impl PermitAttempt {
                 }
                 Ok(Round::Again)
             }
-            // It may be the permits of the others that were refused.
+            // Retry, because the refusal may concern another caller's permits.
             Some(_) if !is_alone => Ok(Round::Again),
             _ => Err(fault.fault.into()),
         }
     }
 
-    /// Step 5.
+    /// Handles a failed request. After a lost connection, finds out whether the permits were created (step 5).
     async fn recover(&mut self, gate: &HeldNode, link: &Arc<BatchedLink>, fault: Fault) -> Result<Round> {
         let session = gate.session();
         match fault {

@@ -56,12 +56,12 @@ pub(super) struct PermitAttempt {
     options: CallOptions,
     gate_path: ZnodePath,
     gate_attempt: LockAttempt,
-    /// Notified when others are ahead at the gate.
+    /// Notified when other callers are ahead at the gate.
     others: Arc<Notify>,
     /// The place of a try among those of this client.
     place: Option<Box<Place>>,
     gate: Option<Guard>,
-    /// `true` if the gate's node is marked.
+    /// `true` once the attempt has rewritten its gate node, to show that it waits for permits (`behind.rs`).
     is_marked: bool,
     /// `true` once the attempt has waited for permits.
     was_full: bool,
@@ -97,7 +97,7 @@ impl Attempt for PermitAttempt {
                     self.options.iter().for_each(|options| options.report(1));
                     self.await_change(watch).await;
                 }
-                // Nothing is left of the transaction, and the next attempts list the queue.
+                // Drop the transaction, which makes the attempts that it has claimed list the queue.
                 Round::Again => self.transaction = None,
                 Round::GateLost => self.leave_in_background(),
             }
@@ -110,7 +110,7 @@ impl Attempt for PermitAttempt {
             tracing::warn!(path = self.leases.as_str(), ?fault, "could not release permits");
         });
         self.gate_attempt.leave().await;
-        // Another attempt may just have got the permits of this one.
+        // Release the permits that the gate's holder may just have granted to this attempt.
         let served = self.wish.granted.lock().take();
         for guard in [permits.ok().flatten(), served, self.gate.take()].into_iter().flatten() {
             if let Err(error) = guard.release().await {
@@ -136,7 +136,7 @@ impl Attempt for PermitAttempt {
     }
 
     fn explanation(&self) -> Option<Explanation> {
-        // Nothing is better if the server does not answer.
+        // Explain only if the server has responded. Otherwise its silence is the reason.
         let is_known = self.counted.is_some() || self.gate_attempt.blocker().is_known();
         let queued =
             (self.counted.is_none()).then(|| self.gate_attempt.blocker().queue_reason(&self.context));
@@ -166,7 +166,7 @@ impl PermitAttempt {
     ) -> PermitAttempt {
         let (gate_path, leases, others) = (path.join("locks"), path.join("leases"), Arc::new(Notify::new()));
         let wish = Arc::new(Wish { total, wanted, identity, granted: Mutex::default() });
-        // Even a try waits at the gate for a moment.
+        // Let even a try wait at the gate, because the callers ahead may leave it at once (`behind.rs`).
         let mut gate_attempt =
             LockAttempt::new(context.clone(), gate_path.clone(), Scheme::Curator, Kind::Mutex);
         gate_attempt.identity = wish.identity.clone();
@@ -176,7 +176,7 @@ impl PermitAttempt {
             true => {
                 let (others, options) = (others.clone(), options.clone());
                 gate_attempt.on_behind(move |waiters| {
-                    // The caller that holds the gate waits for permits too.
+                    // Count the holder of the gate as a waiter, because it waits for permits too.
                     let ahead = waiters + 1;
                     options.iter().for_each(|options| options.report(ahead + 1));
                     if options.as_ref().is_none_or(|options| !options.accepts(ahead)) {
@@ -208,8 +208,8 @@ impl PermitAttempt {
         }
     }
 
-    /// Step 1, unless the gate is held already. Returns `false` if the attempt tries only once and must wait for others, or if it got
-    /// its permits from the caller that held the gate before.
+    /// Acquires the gate, unless it is held already (step 1). Returns `false` if a try would have to wait, or if the previous
+    /// holder of the gate has granted this attempt's permits.
     async fn enter_gate(&mut self) -> Result<bool> {
         if self.gate.as_ref().is_some_and(Guard::keeps_place) {
             return Ok(true);
@@ -226,7 +226,7 @@ impl PermitAttempt {
             },
             Retry::Never => Box::pin(self.try_gate()).await?,
         };
-        // Step 3 checks the gate at the server, so nothing rests on its lease.
+        // The gate needs no lease, because the transaction of step 3 checks its node at the server.
         self.gate.iter().for_each(|gate| gate.set_provisional(true));
         Ok(self.gate.is_some())
     }
@@ -275,7 +275,7 @@ impl PermitAttempt {
         self.place.iter_mut().for_each(|place| place.end_full(self.wish.wanted, held));
     }
 
-    /// Step 4. Returns also if the gate is lost.
+    /// Waits until the held permits or their total change, or the gate is lost (step 4).
     async fn await_change(&mut self, mut watch: Watch) {
         let Some(Ok(gate)) = self.gate.as_ref().map(Guard::hold) else { return };
         gate.held_node().session().note_waiter_in(&self.leases, None);

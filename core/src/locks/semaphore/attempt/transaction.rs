@@ -12,7 +12,7 @@ use crate::locks::succession::{Claimed, DelegatedWork, Waiter};
 use crate::path::ZnodePath;
 use crate::session::{Fault, TrackedNode};
 
-/// The permits that an attempt wants, for the attempt of the same client that holds the gate.
+/// The permits that an attempt wants. The gate's holder can grant them if it is of the same client.
 #[derive(Debug)]
 pub(super) struct Wish {
     pub(super) total: usize,
@@ -26,7 +26,7 @@ pub(super) struct Wish {
 /// A transaction that creates permits, until its outcome is known. If it is dropped, the other attempts list the queue.
 #[derive(Debug)]
 pub(super) struct Transaction {
-    /// Weak, because its outcome may be unknown for long after the client was dropped.
+    /// Weak, so that a transaction with an unknown outcome does not keep a dropped client open.
     context: Weak<Context>,
     leases: ZnodePath,
     gate: Arc<HeldNode>,
@@ -39,7 +39,7 @@ pub(super) struct Transaction {
 }
 
 impl Transaction {
-    /// Begins one for the holder of the gate, and for the next attempts as long as there are permits. `left` remain behind the holder's.
+    /// Begins a transaction for the gate's holder, and adds the next attempts of its client while their permits fit into `left`.
     pub(super) fn new(
         context: &Arc<Context>,
         leases: ZnodePath,
@@ -106,7 +106,7 @@ pub(super) async fn settle(transaction: &mut Option<Transaction>) -> Result<Opti
     let names = gate.session().find(leases, name_prefix).await?;
     let nodes: Vec<_> = names.iter().map(|name| leases.child(name)).collect();
     if nodes.is_empty() {
-        // A server that creates them later deletes them too (`session/orphans/late_creates.rs`).
+        // If a server creates them late after all, the session deletes them (`session/orphans/late_creates.rs`).
         *transaction = None;
         return Ok(None);
     }
@@ -117,7 +117,7 @@ pub(super) async fn settle(transaction: &mut Option<Transaction>) -> Result<Opti
     if let Some(transaction) = transaction.take_if(is_complete) {
         return Ok(transaction.grant(nodes));
     }
-    // Another program has deleted some of them since.
+    // Another program has deleted some of the nodes, so delete the rest and start over.
     if let Some(Transaction { leases, gate, name_prefix, .. }) = transaction {
         drop(gate.session().delete_by_prefix(leases, name_prefix).await);
     }
