@@ -15,7 +15,7 @@ use crate::limits::on_unreachable::{OnUnreachable, then, unreachable};
 use crate::locks::acquire::{try_once, try_while_connected};
 use crate::op::{Answer, Deadline, answered, spawned};
 
-/// A request that has been pending this long explains a timeout of any length.
+/// A timeout is blamed on the server if a request has been pending for this long, or for half of the call's budget.
 const OVERDUE: Duration = Duration::from_secs(1);
 
 pub(super) fn peek(
@@ -34,7 +34,7 @@ pub(super) fn peek(
     let seen = tried(context.clone(), deadline, choice, driver.read(context, limit)?);
     let given = context.clone();
     Ok(then(context, seen, move |seen| match seen {
-        // The caller need not know whether the offer was renewed.
+        // Report an unknown outcome as "no server". The only write of a peek renews the offer, which does not concern the caller.
         Err(error) if error.code() == ErrorCode::Indeterminate => given.check_open().and(Err(no_server())),
         seen => Ok(driver.peek_at(&given, permits, seen?)),
     }))
@@ -99,12 +99,13 @@ pub(super) fn at_deadline(
             "timed out acquiring permits: not connected to a server at the deadline, and none were acquired";
         return if choice == OnUnreachable::Raise { Error::unanswered(message) } else { no_server() };
     };
-    // A busy limiter often has a young request pending, and a contended one an old request that is backing off.
+    // Blame the server only if the request is old and a response is outstanding. A busy limiter usually has a young request
+    // pending, and a contended one an old request that is backing off.
     let is_silent = driver.has_asked_for((budget / 2).min(OVERDUE)) && link.awaits_response();
     match choice {
         _ if !is_silent => timed_out(),
         OnUnreachable::Deny => no_server(),
-        // The server may only be slow, which must not lift the limit.
+        // Fail even with `Allow`, because a server that is merely slow must not lift the limit.
         OnUnreachable::Raise | OnUnreachable::Allow => no_response(),
     }
 }

@@ -105,7 +105,7 @@ pub struct RateLimiter {
     parts: Result<(ZnodePath, Limit)>,
     on_unreachable: OnUnreachable,
     prefers_stored: bool,
-    /// Set by the first call. It keeps what this client knows of the limiter.
+    /// Set by the first call. It keeps this client's state of the limiter alive.
     driver: OnceLock<Arc<Driver>>,
     /// Set by the first call for permits, which makes the limit of this handle that of the client.
     offered: OnceLock<()>,

@@ -13,7 +13,7 @@ use crate::util::time::Instant;
 #[derive(Debug)]
 pub(crate) enum Caller {
     Trying(oneshot::Sender<Result<bool>>),
-    /// `budget` is the time that it may wait.
+    /// A caller of `acquire`. `budget` is how long it may wait.
     Waiting {
         answer: oneshot::Sender<Result<()>>,
         since: Instant,
@@ -45,13 +45,14 @@ impl Caller {
             Verdict::Refused => Ok(false),
             Verdict::Failed(error) => Err(error),
         };
-        // Permits of a caller that goes away at this very moment count as used.
+        // If the caller has just gone, its permits still count as used.
         match self {
             Caller::Trying(answer) => drop(answer.send(outcome)),
             Caller::Waiting { answer, since, budget, waits } => {
                 match outcome {
                     Ok(true) => waits.success(since.elapsed()),
-                    // It may be refused at once, because no permits become free in time.
+                    // Record the whole budget as the wait, because the call may be refused early when no permits become free in
+                    // time.
                     Ok(false) => waits.timeout(budget),
                     Err(_) => {}
                 }

@@ -10,7 +10,8 @@ use crate::path::ZnodePath;
 
 const MAX_REMEMBERED: usize = 1000;
 
-/// The permits, period and burst of the limits that have collided. Paths are not remembered, because there may be one for each user.
+/// The limits for which the warning was given, as permits, period and burst. Paths are not kept, because there may be one per
+/// user.
 #[derive(Debug, Default)]
 pub(super) struct Collisions(Mutex<BTreeSet<(u64, i64, u64)>>);
 

@@ -24,7 +24,7 @@ use crate::runtime::guarded;
 use crate::util::random;
 use crate::util::time::{BootInstant, Instant};
 
-/// The longest time after which the driver notices that all waiters have gone, and the client with them.
+/// The driver wakes up at least this often, to notice that its waiters have gone and stop keeping the client alive.
 const MAX_SLEEP: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub(crate) struct Driver {
     scheduler: Mutex<Scheduler>,
     /// Notified when there may be something to do.
     wake: Notify,
-    /// Dropped when the task ends, while the client is being closed.
+    /// Set while the client is closing. Dropping it tells the close that the task has ended.
     stopped: Mutex<Option<oneshot::Sender<()>>>,
 }
 
@@ -59,7 +59,7 @@ impl Driver {
         self.scheduler.lock().idle_state(Instant::now())
     }
 
-    /// Makes the limit of a handle that of this client, or only its fallback.
+    /// Makes a handle's limit the one that this client offers, or with `is_fallback` the one that it uses if the node has none.
     pub(crate) fn offer(&self, context: &Context, limit: Limit, is_fallback: bool) {
         if is_fallback {
             return self.scheduler.lock().set_fallback(limit);
@@ -82,7 +82,7 @@ impl Driver {
         Some(stopped)
     }
 
-    /// Takes in a call for permits. Returns whether the caller has to wait for its answer.
+    /// Answers a call for permits at once, or queues it. Returns whether the caller has to wait for its answer.
     pub(crate) fn enter(
         self: &Arc<Self>,
         context: &Arc<Context>,
@@ -177,11 +177,12 @@ impl Driver {
         Ok(allowed.map(|allowed| scheduler.decision(permits, allowed, now)))
     }
 
-    /// Takes in the answer to a [`read`](Driver::read), and returns whether `permits` would be granted now.
+    /// Applies the result of a [`read`](Driver::read), and returns whether `permits` would be granted now.
     pub(crate) fn peek_at(&self, context: &Context, permits: u64, seen: Reservation) -> Decision {
         let now = now(context);
         if let Some(limit) = seen.reservations.limit().filter(|_| seen.is_assumed) {
-            // The limit of this handle is not in force before it acquires permits, so the client learns nothing for other callers.
+            // Decide on a temporary scheduler. The node has no limit yet, and other callers must not see the one that this peek
+            // assumed.
             let mut other = Scheduler::new(Offer { limit, made: context.created() });
             other.learn(seen.reservations, seen.decided, &mut Vec::new());
             let allowed = other.peek(permits, now, true).unwrap_or(false);
@@ -201,7 +202,8 @@ impl Driver {
 
     /// Requests the state of the node. `limit` is assumed if it has none.
     pub(crate) fn read(&self, context: &Arc<Context>, limit: Limit) -> Result<Answer<Reservation>> {
-        // A program that peeks before each acquire would otherwise never get past a lapsed limit.
+        // Send this client's offer with the read. Otherwise a program that peeks before each acquire would never replace a lapsed
+        // limit.
         let own = self.scheduler.lock().offer().filter(|own| own.limit == limit);
         let offer = own.unwrap_or(Offer { limit, made: context.created() });
         let request = Request { is_offered: own.is_some(), ..Request::new(Command::Report, offer) };
@@ -235,13 +237,14 @@ impl Driver {
         let usages = request.usages.clone();
         let refunded = self.change(context, deadline, request).await;
         if refunded.as_ref().is_err_and(|error| error.code() != ErrorCode::Indeterminate) {
-            // Nothing was written, so the caller may try again.
+            // Undo the refund locally, so that the caller can retry it. Nothing was written.
             self.scheduler.lock().take_back_refund(usages);
         }
         refunded
     }
 
-    /// Makes a change that may help the waiters. At the deadline it is withdrawn, unless it was sent.
+    /// Sends an update, a reset or a refund, and lets the waiters profit from it. A request that is unsent at the deadline is
+    /// withdrawn.
     async fn change(&self, context: &Arc<Context>, deadline: Deadline, request: Request) -> Result<()> {
         let answer = self.ledger.request(context, deadline, request, |caller| caller)?;
         let seen = answer.await.unwrap_or_else(|_| Err(Error::internal("a call was dropped unanswered")))?;
@@ -290,7 +293,7 @@ impl Driver {
     }
 }
 
-/// Answers the callers. Not under the lock, because it runs code of the callers.
+/// Answers the callers. Call it without the scheduler's lock, because an answer can run the caller's code.
 fn answer(verdicts: impl IntoIterator<Item = (Caller, Verdict)>) {
     for (caller, verdict) in verdicts {
         caller.answer(verdict);

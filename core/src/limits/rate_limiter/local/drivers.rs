@@ -14,7 +14,7 @@ use crate::limits::rate_limiter::shared::{Limit, LimiterNode, Offer};
 use crate::path::ZnodePath;
 use crate::util::time::{BootInstant, Instant};
 
-/// Fewer limiters than this are only tidied from time to time.
+/// Creating a limiter drops the idle ones only if the client has at least this many.
 const MIN_TIDIED: usize = 1024;
 
 /// The limiters of one client.
@@ -64,7 +64,7 @@ impl PerClient for Drivers {
             let is_connected = supervisor.session_now().is_some_and(|session| session.linked_now().is_some());
             let drivers: Vec<_> = closed.lock().drivers.values().filter(|_| is_connected).cloned().collect();
             let stopped = join_all(drivers.iter().filter_map(|driver| driver.begin_close()));
-            // Permits that cannot be returned are lost, like those of a client that dies.
+            // Bound the wait. Permits that are not returned in time are lost, like those of a client that dies.
             let _bounded = tokio::time::timeout(patience, stopped).await;
         });
         Drivers { ledgers, made: context.created(), known }
@@ -78,7 +78,7 @@ impl Drivers {
         if let Some(driver) = known.drivers.get(path) {
             return driver.clone();
         }
-        // `when_idle` calls only while the client writes, and one that peeks or is refused does not.
+        // Tidy here too, because `when_idle` runs only while the client writes, and peeks and refusals write nothing.
         if known.len() >= MIN_TIDIED.max(2 * known.tidied) {
             known.tidy();
         }

@@ -1,4 +1,4 @@
-//! The permits that this client has reserved and not used yet, and the use of the others until it is reported.
+//! The permits that this client has reserved but not used yet, and a record of the used ones for reports and refunds.
 
 use std::collections::VecDeque;
 
@@ -7,15 +7,15 @@ use crate::session::Moment;
 
 #[derive(Debug, Default)]
 pub(super) struct PermitCache {
-    /// In the order in which they begin. Places in the queue are among them.
+    /// The reserved slots and the places in the queue, ordered by their start.
     slots: VecDeque<Slot>,
-    /// The use of permits that was not reported to the node yet. `until` is the moment of use here.
+    /// The permits that were used or dropped, and not yet reported to the node. Here `until` is the moment of use.
     unreported: Vec<Usage>,
-    /// The used permits that may be refunded, as the node counts them: `until` is the moment until which it does.
+    /// The used permits that were reported and may be refunded. Here `until` is the moment until which the node counts them.
     reported: VecDeque<Slot>,
 }
 
-/// The number of slots of used permits that are remembered. Those of a window fit, because the earlier ones are merged.
+/// The maximum number of reported slots that are kept for refunds. A whole window fits, because older slots are merged.
 const MAX_REPORTED: usize = 256;
 
 /// The number of the latest slots of used permits that are not merged.
@@ -49,7 +49,7 @@ impl PermitCache {
         self.slots.front().map(|slot| slot.from)
     }
 
-    /// Returns the time until a place is due, or more permits may be used, or fewer, in microseconds.
+    /// Returns the microseconds until a slot begins or ends, or a place must be claimed.
     pub(super) fn next_change(&self, now: Moment) -> Option<i64> {
         let change = |slot: &Slot| match slot.from.saturating_sub(now.earliest) {
             wait @ 1.. => wait,
@@ -78,7 +78,7 @@ impl PermitCache {
             missing -= taken;
             slot.permits -= taken;
             let is_empty = slot.permits == 0;
-            // No change of the limit makes a used permit void.
+            // Record used permits as certain, so that a change of the limit cannot void them.
             let slot = Slot { permits: taken, standing: Standing::Certain, ..*slot };
             self.note_use(slot, Some(now.latest));
             if is_empty {
@@ -90,7 +90,7 @@ impl PermitCache {
 
     /// Removes the permits whose slots may be over, and returns their number.
     pub(super) fn expire(&mut self, now: Moment) -> u64 {
-        // The common case.
+        // Avoid rebuilding the queue in the common case that nothing has expired.
         if self.slots.iter().all(|slot| slot.until >= now.latest) {
             return 0;
         }
@@ -109,7 +109,7 @@ impl PermitCache {
         }
     }
 
-    /// Removes the last slots that begin after `moment`, as far as the others suffice for the demands, to be reported as unused.
+    /// Drops the last slots that begin after `moment`, as long as the others cover the demands. They are reported as unused.
     pub(super) fn discard_surplus(&mut self, demands: impl Iterator<Item = u64> + Clone, moment: i64) {
         while let Some(last) = self.slots.pop_back() {
             if last.from <= moment || self.covered(demands.clone()) != usize::MAX {
@@ -119,8 +119,8 @@ impl PermitCache {
         }
     }
 
-    /// Forgets the slots that the node does not know any more. Removes the places behind the end of its queue, to be reported as unused:
-    /// callers ahead of them have given up, so asking again gives earlier ones.
+    /// Drops the slots that a change of the limit has voided. Also gives up the places beyond the end of the node's queue,
+    /// because callers ahead have left, and asking again gives earlier ones.
     pub(super) fn compare_with(&mut self, node: &Reservations) {
         self.slots.retain(|slot| slot.is_valid_in(node.epoch()));
         let is_behind = |slot: &Slot| slot.due().is_some() && Some(slot.from) > node.paced_from;
@@ -147,8 +147,8 @@ impl PermitCache {
         self.unreported.iter().any(|usage| usage.until.is_none() && usage.slot.from > moment)
     }
 
-    /// Takes out what is to be reported to the node: permits that were not used, and those used so early that they need not be
-    /// counted until the end of their slot, but only for a slot of the usual length after their use.
+    /// Returns and clears what the node should be told: the unused permits, and those used so early that the node can stop
+    /// counting them before their slot ends. A used permit counts for one usual slot length after its use.
     pub(super) fn take_report(&mut self, limit: &Limit) -> Vec<Usage> {
         let counted = |used: i64| used.saturating_add(micros(limit.slot_length()));
         let usages = std::mem::take(&mut self.unreported).into_iter();
@@ -161,7 +161,7 @@ impl PermitCache {
         usages.into_iter().filter(|usage| usage.until.is_none_or(|until| until < usage.slot.until)).collect()
     }
 
-    /// Notes used permits for a refund, and forgets those that count no more.
+    /// Records used permits for a refund, and forgets those that have left the window.
     fn remember(&mut self, slot: Slot, limit: &Limit) {
         let is_over = |first: &Slot| limit.rounded(first.until).saturating_add(limit.length()) < slot.from;
         while self.reported.len() >= MAX_REPORTED || self.reported.front().is_some_and(is_over) {
@@ -171,7 +171,7 @@ impl PermitCache {
         let Some(index) = self.reported.len().checked_sub(UNMERGED + 2) else { return };
         let [first, next] = [index, index + 1].map(|index| self.reported[index]);
         if (first.epoch, limit.rounded(first.until)) == (next.epoch, limit.rounded(next.until)) {
-            // The window of a small burst counts them at different moments. Without a start it ignores their refund.
+            // Merge them without a start, so that the burst window, which counts them at different moments, ignores their refund.
             self.reported[index] = Slot { permits: first.permits + next.permits, start: 0, ..first };
             self.reported.remove(index + 1);
         }
@@ -182,7 +182,7 @@ impl PermitCache {
         self.slots.iter().map(|slot| Usage { slot: *slot, until: None }).collect()
     }
 
-    /// Notes that permits were granted without a server, so that a refund of them returns no others.
+    /// Records permits that were granted without a server, so that refunding them does not free permits that the node did count.
     pub(super) fn note_without_server(&mut self, permits: u64) {
         let slot = Slot::without_server(permits);
         self.note_use(slot, Some(slot.until));
@@ -210,7 +210,7 @@ impl PermitCache {
 
     /// Puts back what [`take_used`](PermitCache::take_used) returned, because it was not reported.
     pub(super) fn put_back_used(&mut self, usages: Vec<Usage>) {
-        // The latest came first. They count until the end of their slots.
+        // Restore the original order. The moments of use are gone, so count the permits until the end of their slots.
         let used = usages.into_iter().rev().map(|usage| Usage { until: Some(usage.slot.until), ..usage });
         self.unreported.extend(used);
     }
@@ -232,7 +232,7 @@ impl PermitCache {
         }
     }
 
-    /// Returns how many of the demands, served one after another, the permits here suffice for: `usize::MAX` for all of them.
+    /// Returns how many of the demands, in order, the cached permits cover, or `usize::MAX` if they cover all.
     pub(super) fn covered(&self, demands: impl Iterator<Item = u64>) -> usize {
         let mut slots = self.slots.iter();
         // The slots that may be used at the moment at which the current demand is served.

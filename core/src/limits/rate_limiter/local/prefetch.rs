@@ -6,16 +6,15 @@
 //!
 //! 1. A prefetched permit that was used raises it by one; a permit that a caller had to wait for, by a quarter.
 //! 2. A permit that was lost lowers it by two.
-//! 3. It is bounded by a fixed number: a client that uses many permits prefetches no more than one that uses few. Otherwise its
-//!    use would grow and grow.
+//! 3. It has a fixed upper bound. Otherwise a client that prefetches more would get more, and its share would keep growing.
 //! 4. Permits that are free now can be used only within their slots. Of those prefetch at most half as many as callers asked
 //!    for within that time.
 //! 5. A caller that asks many times within the length of a slot is in a loop, and will take the next permits that become free:
 //!    prefetch one for every eight that were asked for.
 //! 6. All of this decays with time.
 //!
-//! Where many clients compete, each writes too rarely for an estimate. So a caller that comes back as soon as permits were granted is
-//! taken to be in a loop, unless permits were lost lately. `reservations.rs` reserves the client's share for it.
+//! When many clients compete, each writes too rarely for an estimate. A caller that asks again right after a grant then counts as
+//! being in a loop, unless permits were lost recently. `reservations.rs` reserves the client's share for it.
 
 use std::time::Duration;
 
@@ -31,7 +30,7 @@ pub(super) struct Prefetch {
     max: f64,
     /// The time at which permits were granted last.
     granted: Option<Instant>,
-    /// The last call came so soon after that that it would have used a prefetched permit.
+    /// `true` if the last call came within one slot of the last grant, so that it would have used a prefetched permit.
     is_back: bool,
 }
 

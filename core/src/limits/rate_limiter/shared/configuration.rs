@@ -25,7 +25,7 @@ pub(crate) const KNOWN_FOR: Duration = Duration::from_secs(3);
 /// The length of the longest slot that a client may ask for.
 pub(crate) const LONGEST_SLOT: Duration = Duration::from_secs(4);
 
-/// The time after a change within which the slots of all permits end that clients use before they learn of it.
+/// The time after a change of the limit in which clients may still use permits that they reserved under the old one.
 pub(crate) const GRACE: Duration = KNOWN_FOR.saturating_add(LONGEST_SLOT);
 
 /// The limit that a client brings.
@@ -36,8 +36,8 @@ pub(crate) struct Offer {
     pub(crate) made: BootInstant,
 }
 
-/// The time between two changes of the limit or resets. The number is the millisecond of the last change, in microseconds since 1970,
-/// plus the number of resets modulo 1000.
+/// Identifies the period since the last change of the limit or reset. It is the time of the last change in microseconds since
+/// 1970, with the last three digits replaced by the number of resets modulo 1000.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Epoch(pub(super) i64);
 
@@ -69,9 +69,10 @@ pub(crate) struct Configuration {
     pub(crate) in_force: Limit,
     /// The limit in force was set by an update.
     pub(crate) is_updated: bool,
-    /// The parts that updates have named, while there is no offer. The other parts of both limits are placeholders then.
+    /// The parts of the limit that updates have set, as long as no client has made an offer. The other parts are placeholders
+    /// then.
     pub(crate) named: Option<Parts>,
-    /// The offer that counts.
+    /// The limit of the newest offer, which is in force unless an update overrides it.
     pub(crate) offered: Limit,
     /// The time at which the client with that offer was made.
     pub(crate) made: i64,
@@ -89,7 +90,7 @@ impl Configuration {
         let before = before.unwrap_or_else(|| Configuration::new(limit, now));
         let offered = if made > before.made || before.named.is_some() { limit } else { before.offered };
         let in_force = match before.named {
-            // This fails only for a fraction of permits that makes the period too long.
+            // Fall back to the slowest limit. This fails only if a fraction of permits makes the period too long.
             Some(parts) => before.in_force.only(parts).apply(limit).unwrap_or(Limit::SLOWEST),
             None if before.is_updated => before.in_force,
             None => offered,

@@ -15,14 +15,14 @@ pub(crate) const SLOTS_PER_WINDOW: i64 = 50;
 /// The usual length of a slot of a limiter with a long window.
 const MAX_SLOT_LENGTH: Duration = Duration::from_secs(1);
 
-/// The time for which permits are reserved ahead however short the window is, in microseconds. Busy clients stay within it, so they
+/// Permits are reserved at least this many microseconds ahead, however short the window is. Busy clients stay within it, so they
 /// need no second write to claim a place.
 const MIN_REACH: i64 = 3_000_000;
 
-/// The longest time that permits which are spread may share, in microseconds. A timer is not more precise.
+/// Spread permits that are at most this many microseconds apart share one slot, because timers are not more precise.
 const MAX_GRAIN: i64 = 5000;
 
-/// The largest period that is looked for when a fraction of permits is made a whole number, in given periods.
+/// The largest factor by which the period is stretched to turn a fractional number of permits into a whole one.
 const MAX_FACTOR: u32 = 1000;
 
 /// A limit, as a client gives it and as it is stored in the node.
@@ -34,7 +34,7 @@ pub(crate) struct Limit {
     pub(crate) burst: u64,
     /// The period that was given, in microseconds. `per` is longer if the number of permits was a fraction.
     given_per: i64,
-    /// The burst was given, so it stays when `permits` change. Otherwise it is as large as they are.
+    /// `true` if the caller set the burst, so that it stays when `permits` change. Otherwise it follows `permits`.
     is_burst_given: bool,
 }
 
@@ -81,7 +81,8 @@ impl Limit {
             return Err(ranges::LIMITER_PERMITS.error(value));
         }
         let invalid = |why| Err(Error::invalid_argument("permits", value, why));
-        // The fraction may be that of a rate, like 1 / 7, or that of a number of permits, like 2.5.
+        // Below 1, stretch the period to one permit, as for 1/7. Otherwise find the smallest factor that gives a whole number, as
+        // for 2.5.
         let factor = match permits < 1.0 {
             true => 1.0 / permits,
             false => match (1..=MAX_FACTOR).map(f64::from).find(|factor| is_whole(permits * factor)) {
@@ -160,14 +161,13 @@ impl Limit {
     }
 
     /// Returns how many permits a client may reserve in advance: an eighth of a window's, and at most those that become free in
-    /// an eighth of a second. A slower limiter costs the servers little without that, and its permits are worth little if they
-    /// come late.
+    /// an eighth of a second. So slow limiters prefetch nothing, which costs the servers little.
     pub(crate) fn max_prefetch(&self) -> u64 {
         let soon = self.permits as u128 * 125_000 / self.per as u128;
         (self.max_permits() / 8).min(soon as u64)
     }
 
-    /// Returns the time that permits which were waited for stay apart, for `permits` of them, in microseconds.
+    /// Returns the microseconds that `permits` take up in the queue, when permits are spread evenly.
     pub(crate) fn pace(&self, permits: u64) -> i64 {
         // Rounded down: the windows keep the limit, and rounding up would slow down a limiter of very many permits.
         (self.per as u128 * permits as u128 / self.permits as u128) as i64
@@ -245,7 +245,7 @@ impl LimitChange {
         burst: Option<u64>,
     ) -> Result<LimitChange> {
         let change = LimitChange { permits, per, burst };
-        // The shortest period goes with the most values.
+        // Without a new period, validate against the shortest one, which accepts the most values.
         change.apply(Limit::new(1, per.unwrap_or(ranges::PER.min))?).map(|_| change)
     }
 

@@ -57,7 +57,7 @@ impl Model for LimiterNode {
     const NOUN: &'static str = "rate limiter";
     const TIMED: bool = true;
     const BACKS_OFF: bool = true;
-    // A reservation with an unknown outcome is simply made again.
+    // A stale read is safe here, because a reservation with an unknown outcome is simply made again.
     const STARTS_STALE: bool = true;
 
     fn absent(&self) -> Reservations {
@@ -163,7 +163,8 @@ fn listed(window: &Window, soon: i64) -> Vec<Run> {
     }
     if let Some(Run { moment, permits }) = earlier {
         let counted = moment - permits as i64;
-        // A distant run may hold used permits, so no change of the limit may make it void. It stays first if it fills the window.
+        // Encode the number only for a near run. A distant one may include used permits, so it is written as filling the window,
+        // which keeps it first and stops a change of the limit from voiding it.
         let is_near = moment <= window.round_up(soon);
         let is_known = is_near && permits < MANY / 2 && counted > 0 && window.round_up(counted) == moment;
         listed.push(Run { moment: if is_known { counted } else { moment }, permits: 0 });
@@ -211,7 +212,7 @@ fn parse(text: &str) -> Option<Reservations> {
         paced_from: moment(paced_from).map(|from| (from > 0).then_some(from))?,
         written: moment(written)?,
     };
-    // Bytes that this client would write in another way were written by another program.
+    // Accept only text that this client would write in the same way. Anything else comes from another program.
     let mut rest = text.strip_prefix(&head(&reservations)?)?;
     for window in &mut reservations.windows {
         let runs = read_runs(lines.next()?)?;
@@ -231,7 +232,7 @@ fn read_runs(line: &str) -> Option<Vec<Run>> {
     line.split_once(':')?.1.split_ascii_whitespace().map(read).collect()
 }
 
-/// Counts the runs in the window, if [`listed`] can have returned them.
+/// Adds the parsed runs to the window. Returns `None` if [`listed`] cannot have produced them.
 fn fill(window: &mut Window, mut runs: &[Run]) -> Option<()> {
     if let [Run { moment, permits: 0 }, later @ ..] = runs {
         let number = u64::try_from(window.round_up(*moment) - moment).ok().filter(|number| *number > 0);

@@ -4,7 +4,8 @@
 //! of the last write: [`MARK`] plus the age in seconds. Any other digits mean that the write itself renewed the offer. That suits the
 //! earlier releases, whose writes do not show which limit they want: no offer lapses while they use the limiter.
 //!
-//! One in 10,000 of their writes looks like a lapsed offer by chance. The offer then returns with its client's next request.
+//! By chance, one in 10,000 writes of an earlier release looks like a lapsed offer. The offer's client restores it with its next
+//! request.
 
 const SECOND: i64 = 1_000_000;
 

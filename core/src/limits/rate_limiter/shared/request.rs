@@ -62,7 +62,7 @@ pub(crate) enum Command {
 pub(crate) struct Request {
     pub(crate) command: Command,
     pub(crate) offer: Offer,
-    /// The client wants the limit in `offer`. Otherwise that is only a fallback for a node without a limit.
+    /// `true` if the client wants the limit in `offer`. Otherwise that is only a fallback for a node without a limit.
     pub(crate) is_offered: bool,
     pub(crate) usages: Vec<Usage>,
     /// The places in the queue that are to become slots.
@@ -73,15 +73,15 @@ pub(crate) struct Request {
     pub(crate) quota: u64,
     /// The number of permits to reserve for callers still to come, if they are free now.
     pub(crate) prefetch_now: u64,
-    /// The same, if they become free within `horizon`.
+    /// The number of permits to reserve for callers still to come, if they become free within `horizon`.
     pub(crate) prefetch_later: u64,
-    /// In microseconds.
+    /// How far ahead `prefetch_later` reaches, in microseconds.
     pub(crate) horizon: i64,
     /// Set if the callers are in a loop: the time at which permits were reserved for them last.
     pub(crate) in_loop_since: Option<Instant>,
     /// The number of permits that the client has in advance.
     pub(crate) spare: u64,
-    /// In microseconds.
+    /// The length of the slots to reserve, in microseconds.
     pub(crate) slot_length: i64,
     /// The number of clients that have written the node lately.
     pub(crate) clients: u32,
@@ -117,7 +117,7 @@ pub(crate) struct Reservation {
     pub(crate) refused: Vec<u64>,
     /// The state of the node after this.
     pub(crate) reservations: Reservations,
-    /// The node has no offer, and `reservations` shows it as it would be with that of the request.
+    /// `true` if the node has no offer, so that `reservations` assumes the limit of the request.
     pub(crate) is_assumed: bool,
     pub(crate) decided: Instant,
 }

@@ -16,8 +16,7 @@ use crate::util::time::{BootInstant, Instant};
 /// about 50 times a second, which leaves clients that are further away time for their writes.
 const SHORTEST_TURN: i64 = 20_000;
 
-/// The time for which permits are reserved before they become free when all clients are in a loop, in microseconds: about this long,
-/// but no longer than a window.
+/// Roughly how many microseconds ahead permits are reserved when all clients are in a loop. A shorter window replaces it.
 const AHEAD: i64 = 1_000_000;
 
 /// The state of the node. Moments are in microseconds since 1970 on the leader's clock.
@@ -27,8 +26,8 @@ pub(crate) struct Reservations {
     pub(crate) configuration: Option<Configuration>,
     /// The first is the limit itself. A second one spreads the permits.
     pub(crate) windows: Vec<Window>,
-    /// The moment from which the next permit may be used while permits are spread: from the first one on that a caller had to wait
-    /// for, until a window passes without such callers. It is the end of the queue, and all that the node knows of the places in it.
+    /// The end of the queue: the earliest moment for the next permit while permits are spread. It is set when a caller first has
+    /// to wait, and cleared after a window without waiters. The node stores nothing else about the places in the queue.
     pub(crate) paced_from: Option<i64>,
     /// The time of the last write, which also tells the age of the offer (`renewal.rs`).
     pub(crate) written: i64,
@@ -111,7 +110,7 @@ impl Reservations {
             Command::Reset => next.reset(),
         };
         let renews = request.is_offered && next.has_offer(&request.offer);
-        // A client that is only refused, or only waits, must keep its offer too.
+        // Write a renewal even without a reservation, so that a client that only waits or is refused keeps its offer.
         changed |= renews && age >= RENEW_AFTER;
         next.prune(now.earliest);
         changed |= next.apply_usages(&request.usages, now);
@@ -130,8 +129,8 @@ impl Reservations {
         Ok((Reservation { slots, refused, reservations: next, is_assumed, decided: instant }, changed))
     }
 
-    /// Moves everything back if the time has gone back, because another server leads whose clock is behind. Otherwise all would
-    /// wait for the difference. Returns whether that was necessary.
+    /// Shifts all moments back if the leader's clock has gone back, as after an election. Otherwise every caller would wait for
+    /// the difference. Returns whether it did.
     fn follow_clock(&mut self, now: Moment) -> bool {
         let back = self.written.saturating_sub(now.latest);
         if back <= 0 {
@@ -142,7 +141,7 @@ impl Reservations {
         self.written = renewal::stamp(self.written - back, renewal::age(self.written, self.written));
         if let Some(configuration) = &mut self.configuration {
             configuration.made = (configuration.made - back).max(0);
-            // The clients' slots have the old moments.
+            // Begin a new epoch, which voids the clients' slots, because they still have the old moments.
             configuration.epoch = configuration.epoch.after_reset(back);
         }
         true
@@ -152,7 +151,7 @@ impl Reservations {
         self.configuration.is_some_and(|configuration| configuration.offered.is_same(&offer.limit))
     }
 
-    /// Lets the stored offer yield to `offer`. Returns whether they differ.
+    /// Marks the stored offer as lapsed, so that any offer replaces it. Returns whether it differs from `offer`.
     fn lapse_for(&mut self, offer: &Offer) -> bool {
         let differs = !self.has_offer(offer);
         if let Some(configuration) = &mut self.configuration {
@@ -229,11 +228,11 @@ impl Reservations {
             }
         }
         if let Some((end, limit)) = self.paced_from.zip(self.limit()).filter(|_| unused > 0) {
-            // Returned permits that nobody waits for can be used at once. Otherwise the next ones come earlier, in their place.
+            // Move the end of the queue forward by the returned permits. If nobody waits, make them usable at once.
             let earlier = end.saturating_sub(limit.pace(unused));
             let has_places = earlier > room_from.max(now.latest.saturating_add(limit.reach()));
             let is_awaited = has_places || self.reserved_for_later(now) > 0;
-            // This may lie in the past: stopping at the present would let only one caller use all that was returned.
+            // Allow a moment in the past. Clamping it to the present would let only one caller use the returned permits.
             self.paced_from = Some(if is_awaited { earlier } else { earlier.min(now.earliest) }.max(1));
         }
         changed || unused > 0
@@ -250,8 +249,8 @@ impl Reservations {
     ) -> (Vec<Slot>, Vec<u64>) {
         let (mut slots, mut refused) = (Vec::new(), Vec::new());
         let mut quota = request.quota;
-        // A client that has had no answer from this limiter asks for the usual length, which may be too short for it. The leader's time
-        // is uncertain by at least a round trip, so that tells its distance.
+        // Make the slot long enough for this client's round trip, estimated from the uncertainty of the leader's time. A new
+        // client asks for the usual length, which may be too short for it.
         let uncertainty = Duration::from_micros(now.latest.abs_diff(now.earliest));
         let length = request.slot_length.max(micros(Slot::shortest(uncertainty)));
         let epoch = self.epoch();
@@ -260,7 +259,7 @@ impl Reservations {
             push(&mut slots, self.reserve_slot(limit, place.permits, from, now, length));
         }
         for demand in &request.demands {
-            // After a change of the limit a demand may be too large for ever.
+            // Refuse a demand above the burst, which a change of the limit can cause. It could never be met.
             let from = if demand.permits > limit.burst { i64::MAX } else { self.free_from(demand.permits) };
             if from == i64::MAX || demand.wait_limit.is_over_at(from, now, instant) {
                 refused.push(demand.ticket);
@@ -312,7 +311,7 @@ impl Reservations {
 
     fn reserve_slot(&mut self, limit: &Limit, permits: u64, mut from: i64, now: Moment, length: i64) -> Slot {
         if from > now.latest && limit.group() > 1 {
-            // Those of a few milliseconds share a slot.
+            // Round the start up, so that permits that are a few milliseconds apart share a slot.
             let grain = limit.pace(limit.group()).max(1);
             from = from.saturating_add(grain - 1) / grain * grain;
         }
@@ -332,8 +331,8 @@ impl Reservations {
 /// Returns how many permits to reserve for callers in a loop: the client's share of those that became free since it reserved some last.
 /// So a client that rarely succeeds in writing, because it is far away, gets as many as the others.
 ///
-/// The further `ahead` the next permit is, in microseconds, the fewer they are. Otherwise other callers would wait longer and longer. A
-/// fixed bound would leave nothing to the same clients again and again, because their turns follow each other in the same order.
+/// The number shrinks as the next free permit gets further `ahead`, in microseconds, so that other callers' waits stay bounded. A
+/// fixed cutoff would starve the same clients each time, because their turns come in a fixed order.
 fn turn(limit: &Limit, request: &Request, ahead: i64, instant: Instant) -> u64 {
     let Some(since) = request.in_loop_since else { return 0 };
     let share =
@@ -347,10 +346,10 @@ fn turn(limit: &Limit, request: &Request, ahead: i64, instant: Instant) -> u64 {
 /// Returns the moment until which the window with this index counts the permits of a slot.
 fn counted_until(slot: Slot, index: usize, window: &Window) -> i64 {
     match index {
-        // The limit itself is kept in any case.
+        // The window of the limit itself always counts the whole slot.
         0 => slot.until,
-        // A window that only spreads the permits may be as short as a round trip. A long slot would take up most of it, so this
-        // window assumes that permits are used within a slot of its own usual length.
+        // The burst window counts only a slot of its own usual length. It may be as short as a round trip, so a long slot would
+        // fill it.
         _ => slot.until.min(slot.start.saturating_add(window.length() / SLOTS_PER_WINDOW)),
     }
 }

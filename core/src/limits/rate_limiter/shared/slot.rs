@@ -15,8 +15,8 @@ const TIMER_SLACK: Duration = Duration::from_millis(4);
 pub(crate) struct Slot {
     /// The first moment at which they may be used.
     pub(crate) from: i64,
-    /// The moment at which the length of the slot begins: `from`, or later if the permits were free at once and the time was
-    /// not known exactly.
+    /// The moment from which the slot's length is measured: `from`, or later if the permits were free at once and the time was
+    /// uncertain.
     pub(crate) start: i64,
     /// The last moment at which they may be used.
     pub(crate) until: i64,
@@ -44,7 +44,7 @@ impl Slot {
         round_trip.min(MAX_DELAY) * 2 + TIMER_SLACK
     }
 
-    /// Returns a slot for permits that were granted without a server: the node has none of that time.
+    /// Returns a slot for permits that were granted without a server. Its moments are 0, so the node ignores its refund.
     pub(crate) fn without_server(permits: u64) -> Slot {
         Slot { permits, ..Slot::default() }
     }

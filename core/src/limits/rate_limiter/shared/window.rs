@@ -35,10 +35,10 @@ impl Window {
         Window { max, length, runs: VecDeque::new(), permits: 0 }
     }
 
-    /// Returns a window of another size with the permits that count until `end` at most, all of them `back` earlier.
+    /// Returns a copy with another size. Permits after `end` are dropped, and the rest are moved `back` microseconds earlier.
     pub(crate) fn resized(&self, max: u64, length: i64, end: i64, back: i64) -> Window {
         let mut resized = Window::new(max, length);
-        // The first run may stand for earlier permits too (`node.rs`), so it stays even if it is later.
+        // Always keep the first run, because it may include earlier permits that were used (`node.rs`).
         let kept = self.runs.partition_point(|run| run.moment <= self.round_up(end)).max(1);
         for run in self.runs.iter().take(kept) {
             resized.add(run.permits, run.moment.min(end).saturating_sub(back).max(0));
@@ -68,7 +68,7 @@ impl Window {
             }
             excess -= run.permits;
         }
-        // Only more than `max` permits at once come here. They never fit.
+        // The request is for more than `max` permits, which never fit.
         Some(i64::MAX)
     }
 

@@ -10,18 +10,18 @@ use crate::util::time::Instant;
 /// The number of demands that go into one write at most.
 const MAX_DEMANDS: usize = 4096;
 
-/// The number of requests that are made for a caller that does not wait. On a busy machine the permits of the first may come too
-/// late to be used; each time their slots are longer.
+/// The maximum number of requests for one `try_acquire`. On a busy machine, its permits may expire before it uses them; each
+/// retry asks for a longer slot.
 const MAX_TRIES: u32 = 4;
 
 /// The time after which a client whose callers wait reads the node again, to learn of another limit.
 const READ_AGAIN: Duration = Duration::from_secs(10);
 
-/// The time before the use of permits at which the client reads the node. The driver takes a step each second, so this and
-/// [`KNOWN_STATE_VALIDITY`] are together less than the time for which it may use them.
+/// How long before a slot begins the client reads the node again. Together with [`KNOWN_STATE_VALIDITY`], this must stay below
+/// `KNOWN_FOR`, or the permits could not be used on time.
 const READ_AHEAD: Duration = Duration::from_millis(1500);
 
-/// The time for which permits that no caller waits for are kept for the next callers. Later ones are returned at once.
+/// Permits that no caller waits for are kept if their slot begins within this time. Later ones are returned at once.
 const KEPT_AHEAD: Duration = Duration::from_secs(2);
 
 impl Scheduler {
@@ -39,13 +39,13 @@ impl Scheduler {
             false => Vec::new(),
         };
         if covered == 0 && !demands.is_empty() {
-            // The permits here are too few for the first waiter. Returned, they may be part of what it gets.
+            // Return the cached permits, which are too few for the first waiter, so that the node can include them in its slot.
             self.permit_cache.discard_all();
         }
         let held = self.permit_cache.permits();
         let spare =
             held - self.waiters.iter().take(covered).map(|waiter| waiter.permits).sum::<u64>().min(held);
-        // Without the leader's time no waiter can be served. The answer to any request tells it.
+        // Send a request just to learn the leader's time if that is unknown, because no waiter can be served without it.
         let needs_time = now.leader.is_none() && !self.waiters.is_empty();
         let prefetches = !demands.is_empty() || self.needs_prefetch(now, spare);
         let claims = now.leader.map(|leader| self.permit_cache.take_claims(leader, &self.limit));
@@ -59,7 +59,7 @@ impl Scheduler {
             true => (self.prefetch_now(now.instant), self.prefetch.amount_later(now.instant)),
             false => (0, 0),
         };
-        // A caller that only tries may miss a permit that becomes free later.
+        // Only waiting callers count as a loop, because a try would miss a permit that becomes free later.
         let is_in_loop = demands.iter().any(|demand| demand.wait_limit != WaitLimit::None)
             && self.prefetch.is_in_loop(now.instant);
         Some(Request {
@@ -82,7 +82,7 @@ impl Scheduler {
 
     /// Gives up the permits of callers that have gone. Returns whether unused permits are worth a request of their own.
     fn return_surplus(&mut self, now: Now) -> bool {
-        // Callers also give up during an outage, when only an earlier time is known.
+        // Fall back to the last known time of the leader, so that callers that give up during an outage are handled too.
         let leader = now.leader.or(self.clock.map(|(leader, _)| leader));
         let far = leader.map_or(i64::MAX, |leader| leader.latest.saturating_add(micros(KEPT_AHEAD)));
         match self.is_closing {
@@ -92,8 +92,8 @@ impl Scheduler {
         self.permit_cache.has_unused_after(if self.waiters.is_empty() { i64::MIN } else { far })
     }
 
-    /// Returns whether a request would give something now to the first waiter that is not covered, unless other clients take it.
-    /// Asking without that would go on and on.
+    /// Returns whether a request could get permits for the first waiter that has none reserved. Without this check, the client
+    /// would send useless requests in a loop.
     fn may_demand(&self, covered: usize, now: Now) -> bool {
         let Some(first) = self.waiters.get(covered).map(|first| first.permits) else { return false };
         let known = now.leader.zip(self.known_state(now.instant));
@@ -104,8 +104,7 @@ impl Scheduler {
         covered == 0 || is_free || fits
     }
 
-    /// Returns the demands of the waiters that are not covered. Refuses those that do not wait and were not served by a few
-    /// requests.
+    /// Returns the demands of the waiters that have no permits reserved. Refuses the tries that have had [`MAX_TRIES`] requests.
     fn demands(&mut self, covered: usize, verdicts: &mut Vec<(Caller, Verdict)>) -> Vec<Demand> {
         let first = self.waiters.get(covered).map_or(u64::MAX, |first| first.ticket);
         let is_tried = |waiter: &Waiter| waiter.wait_limit == WaitLimit::None && waiter.tries >= MAX_TRIES;
@@ -130,7 +129,7 @@ impl Scheduler {
             return is_short_of(self.prefetch_now(now.instant));
         }
         let amount = self.prefetch.amount_later(now.instant);
-        // All of them must become free soon, so that a client does not ask for each one separately.
+        // Wait until the whole amount becomes free soon, so that the client does not send a request for each permit.
         is_short_of(amount)
             && reservations.all_free_from(amount - spare) <= leader.latest.saturating_add(self.lookahead)
     }
@@ -139,7 +138,8 @@ impl Scheduler {
         self.prefetch.amount_now(instant, self.slot_length)
     }
 
-    /// Returns whether to read the node because waiters have had permits for a while: before they use them, and now and then.
+    /// Returns whether to read the node again for waiters with reserved permits: shortly before their slot, and every
+    /// [`READ_AGAIN`].
     fn must_read(&self, now: Now) -> bool {
         let Some((leader, next)) = now.leader.zip(self.permit_cache.next()) else { return false };
         let age = self.known_age(now.instant).unwrap_or(Duration::MAX);

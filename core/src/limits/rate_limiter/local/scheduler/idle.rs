@@ -1,4 +1,4 @@
-//! The little that a client keeps of an idle limiter while its permits count.
+//! The state that a client keeps of an idle limiter, for as long as its permits count.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::util::time::Instant;
 /// The part of a scheduler that the outcome of later calls depends on.
 #[derive(Debug)]
 pub(in crate::limits::rate_limiter) struct IdleState {
-    /// Another limit takes the place of this one.
+    /// The client's offer, kept so that a handle with another limit is recognized as replacing it.
     offer: Offer,
     has_offered: bool,
     /// The permits that may be refunded.

@@ -1,4 +1,4 @@
-//! The knowledge that a client has of the node, with its consequences for permits and callers.
+//! What a scheduler does with the last known state of the node.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -19,7 +19,7 @@ impl Scheduler {
         decided: Instant,
         verdicts: &mut Vec<(Caller, Verdict)>,
     ) {
-        // The answers to the driver and to other calls may be taken in in any order.
+        // Keep the newer state, because the responses to the driver and to other calls can be applied in any order.
         let newer = self.last_known.take().filter(|(_, since)| *since > decided);
         let (reservations, decided) = newer.unwrap_or((reservations, decided));
         self.set_limit(reservations.limit().unwrap_or(self.limit));
@@ -49,7 +49,7 @@ impl Scheduler {
         }
     }
 
-    /// Returns whether the permits here may be used. After a change of the limit they may be void, so the node must have been seen.
+    /// Returns whether the node was read recently enough to use the cached permits. A change of the limit may have voided them.
     pub(super) fn may_grant(&self, instant: Instant) -> bool {
         self.known_age(instant).is_some_and(|age| age < KNOWN_FOR)
     }
@@ -58,12 +58,12 @@ impl Scheduler {
         self.last_known.as_ref().map(|(_, since)| instant.saturating_duration_since(*since))
     }
 
-    /// Forgets all that depends on the leader's clock if that has gone back, because another server leads. The permits here would
-    /// become usable too late by the difference, so they are lost.
+    /// Drops the cached permits and the node's state if the leader's clock has gone back, as after an election. The permits would
+    /// otherwise become usable too late.
     pub(super) fn follow_clock(&mut self, leader: Moment, instant: Instant) {
         if let Some((before, at)) = self.clock {
             let passed = instant.saturating_duration_since(at);
-            // Clocks may drift apart a little.
+            // Allow for a drift of 0.1 % between the two clocks.
             let expected = before.earliest.saturating_add(micros(passed - passed / 1000));
             if leader.latest.saturating_add(micros(self.limit.slot_length())) < expected {
                 self.permit_cache = PermitCache::default();
@@ -73,7 +73,8 @@ impl Scheduler {
         self.clock = Some((leader, instant));
     }
 
-    /// Takes back permits of callers that do not need them. Returns the request that reports them, if it is of use.
+    /// Takes back up to `permits` used permits. Returns the request that reports them, or `None` if the node has counted none of
+    /// them.
     pub(in crate::limits::rate_limiter) fn refund(&mut self, permits: u64) -> Option<Request> {
         let usages = self.permit_cache.take_used(permits);
         let is_known = usages.iter().any(|usage| !usage.slot.is_without_server());
@@ -85,7 +86,7 @@ impl Scheduler {
         self.permit_cache.note_without_server(permits);
     }
 
-    /// Takes back the report of [`refund`](Scheduler::refund), which the node did not get.
+    /// Undoes a [`refund`](Scheduler::refund) whose request was not applied.
     pub(in crate::limits::rate_limiter) fn take_back_refund(&mut self, usages: Vec<Usage>) {
         self.permit_cache.put_back_used(usages);
     }
@@ -119,7 +120,8 @@ impl Scheduler {
         let known = self.known_state(now.instant)?;
         let is_first = self.waiters.iter().all(|waiter| waiter.caller.has_gone());
         let is_free = is_first && known.free_from(permits - held) <= leader.latest;
-        // Other clients only make it later.
+        // A "no" holds even if the state is old, because other clients' reservations only delay the permits. A "yes" needs a
+        // fresh read.
         (is_current || !is_free).then_some(is_free)
     }
 
@@ -140,7 +142,7 @@ impl Scheduler {
         let free = if self.waiters.is_empty() { known.free_at(leader.earliest) } else { 0 };
         let (most, retry_after) = match allowed {
             true => (self.limit.burst, Duration::ZERO),
-            // Permits may have become free since the refusal.
+            // Keep the numbers consistent with the refusal, although permits may have become free since.
             false => (
                 self.limit.burst.min(permits - 1),
                 after(known.free_from(permits.saturating_sub(held))).max(MIN_RETRY),
@@ -152,13 +154,13 @@ impl Scheduler {
             per: self.limit.per(),
             remaining: (held + free).min(most),
             retry_after,
-            // The windows do not count the far end of the queue.
+            // Report at least `retry_after`, because the windows do not include the places at the end of the queue.
             reset_after: known.idle_from().map_or(Duration::ZERO, after).max(retry_after),
             degraded: false,
         }
     }
 
-    /// Returns how many permits here a new caller would get.
+    /// Returns how many cached permits a new caller could use now.
     fn held(&self, now: Now) -> u64 {
         let leader = now.leader.filter(|_| self.waiters.is_empty() && self.may_grant(now.instant));
         leader.map_or(0, |leader| self.permit_cache.usable(leader))
@@ -170,7 +172,8 @@ impl Scheduler {
         (instant.saturating_duration_since(*since) < KNOWN_STATE_VALIDITY).then_some(reservations)
     }
 
-    /// Returns whether the next permits here are for later. Then nothing is free now: slots are assigned in the order of time.
+    /// Returns whether the next cached slot lies in the future. Then no permit is free now, because slots are assigned in time
+    /// order.
     pub(super) fn is_next_far(&self, now: Moment) -> bool {
         let soon = now.latest.saturating_add(micros(self.limit.slot_length()));
         self.permit_cache.next().is_some_and(|next| next > soon)

@@ -27,8 +27,8 @@ use crate::util::time::{BootInstant, Instant};
 
 pub(super) use idle::IdleState;
 
-/// The time for which the last known state of the node is taken to show that nothing is free. It does so until another client
-/// returns permits or changes the limit, or the node is deleted.
+/// How long the last known state of the node is trusted to refuse callers. It can become wrong if another client returns permits
+/// or changes the limit, or the node is deleted.
 const KNOWN_STATE_VALIDITY: Duration = Duration::from_secs(1);
 
 /// The longest time for which permits are reserved before a caller asks for them.
@@ -75,7 +75,7 @@ pub(super) enum Wake {
 pub(super) struct Scheduler {
     /// The limit of this client, which need not be in force.
     offer: Offer,
-    /// A handle with a limit of its own has asked for permits. Until then the limit in `offer` is a fallback.
+    /// `true` once a handle with a limit of its own has asked for permits. Until then, `offer` is only a fallback.
     has_offered: bool,
     /// The limit in force, as far as it is known.
     limit: Limit,
@@ -99,7 +99,7 @@ pub(super) struct Scheduler {
     is_closing: bool,
     /// The leader's time when it was read last.
     clock: Option<(Moment, Instant)>,
-    /// How often the servers had gone back in time at the last call.
+    /// The client's count of server rollbacks at the last call.
     rollbacks: Option<u64>,
 }
 
@@ -146,12 +146,13 @@ impl Scheduler {
         if self.is_closing {
             return Err(Error::closed());
         }
-        // An update may have made it larger, so the node decides unless it was seen just now.
+        // Enforce the burst only if the node was read just now, because an update may have raised it.
         let max = if self.known_state(instant).is_some() { self.limit.burst } else { MAX_PERMITS };
         if permits > max { Err(self.too_many(permits, max)) } else { Ok(()) }
     }
 
-    /// Offers this limit from now on. If the client has offered another one, it returns that, and this one counts as made `now`.
+    /// Offers this limit from now on. If that replaces a different offer of this client, returns the old limit, and dates the
+    /// offer `now`.
     pub(super) fn set_offer(&mut self, limit: Limit, now: BootInstant) -> Option<Limit> {
         let before = self.offer().map(|offer| offer.limit);
         if before == Some(limit) {
@@ -163,7 +164,7 @@ impl Scheduler {
         let replaced = before.filter(|before| !before.is_same(&limit));
         self.offer = Offer { limit, made: if replaced.is_some() { now } else { self.offer.made } };
         self.has_offered = true;
-        // Only the node tells whether it is in force.
+        // Forget the node's state, because only the next response shows whether the new offer is in force.
         self.last_known = None;
         replaced
     }
@@ -282,7 +283,7 @@ impl Scheduler {
                 let needed = Slot::shortest(instant.saturating_duration_since(decided));
                 self.slot_length = (self.slot_length * 31 / 32).max(self.limit.slot_length()).max(needed);
             }
-            // The permits are lost, if any were reserved.
+            // Just ask again. Any permits that the request has reserved are lost.
             Err(error) if error.code() == ErrorCode::Indeterminate => {}
             Err(error) => {
                 self.last_known = None;
@@ -310,7 +311,8 @@ impl Scheduler {
     fn expire(&mut self, now: Moment, instant: Instant) {
         let lost = self.permit_cache.expire(now);
         if lost > 0 {
-            // This machine may be too slow. A longer slot costs little if its permits are used early, because that is reported.
+            // Ask for longer slots, since this machine may be too slow for these. That costs little, because early use is
+            // reported.
             let longest = Duration::from_micros(self.limit.length() as u64 / 8).min(LONGEST_SLOT);
             self.slot_length = (self.slot_length * 2).min(longest).max(self.slot_length);
             self.prefetch.note_lost(lost, instant);
@@ -352,8 +354,7 @@ impl Scheduler {
         Error::invalid_argument("permits", permits, problem)
     }
 
-    /// Returns how many permits the waiters of this client may have reserved for later than now. The other waiters have to wait,
-    /// so that other clients get their turn in between.
+    /// Returns how many future permits this client may reserve for its waiters. The cap lets other clients get their turn.
     fn quota(&self) -> u64 {
         (self.limit.max_permits() / 4).max(2)
     }
