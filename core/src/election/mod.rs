@@ -187,7 +187,7 @@ impl Election {
         let Some(hold) = self.leading() else { return false };
         let leads = hold.held_node().is_certain();
         if !leads {
-            hold.note_look(&current_owners());
+            hold.note_failed_check(&current_owners());
         }
         leads
     }

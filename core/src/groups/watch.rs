@@ -176,7 +176,7 @@ impl Cache {
             (self.unread, self.directory) = (names, Some(watch));
         }
         let read = |name: String| async move {
-            let _turn = session.turn_to_watch().await;
+            let _turn = session.watch_permit().await;
             (link.watch_entry(&path.child(&name)).await, name)
         };
         let mut reads = stream::iter(self.unread.clone()).map(read).buffer_unordered(MAX_READS);

@@ -68,7 +68,7 @@ pub(crate) struct OwnPositions {
     last: Mutex<Weak<OwnPosition>>,
     /// The last node with which this client held the lock, once it is released. No contender is left ahead of it. None can take
     /// its position either: only a write lock can be downgraded, and write locks are not registered here.
-    passed: Mutex<Option<Arc<str>>>,
+    last_released: Mutex<Option<Arc<str>>>,
     /// The number of the node by which this client held the lock last.
     held: AtomicI32,
     /// `true` if another attempt of this client got the lock at the last release, or will soon.
@@ -157,8 +157,8 @@ impl OwnPositions {
     }
 
     /// Returns whether `node` is the one by which this client held the lock last, and is released.
-    pub(crate) fn has_passed(&self, node: &str) -> bool {
-        self.passed.lock().as_deref() == Some(node)
+    pub(crate) fn was_released(&self, node: &str) -> bool {
+        self.last_released.lock().as_deref() == Some(node)
     }
 
     /// Registers `node`, which has this sequence number (step 1). Also returns a receiver if the node is a successor.
@@ -282,7 +282,7 @@ impl OwnPosition {
     /// Does steps 2, 3 and 5 for `node`, the node of this position, which held the lock until now. Returns whether it is deleted.
     pub(crate) async fn pass_on(&self, session: &Session, node: &Arc<str>) -> bool {
         // Record the release before sending the delete, whose watch event may arrive before its response.
-        *self.positions.passed.lock() = Some(node.clone());
+        *self.positions.last_released.lock() = Some(node.clone());
         let mut returns_soon = false;
         // Unless the lock is passed on here, the successor is dropped and lists the queue at once, without waiting for the
         // delete.
@@ -294,7 +294,7 @@ impl OwnPosition {
                 let is_notified = sender.send(Notice::Granted).is_ok();
                 self.positions.returns_soon.store(is_notified, Ordering::Relaxed);
                 if !is_notified {
-                    link.note_free(node);
+                    link.flush_deferred_creates(node);
                 }
                 return true;
             }
@@ -308,7 +308,7 @@ impl OwnPosition {
             {
                 returns_soon = true;
             }
-            (_, Some(link)) => link.note_free(node),
+            (_, Some(link)) => link.flush_deferred_creates(node),
             (_, None) => {}
         }
         self.positions.returns_soon.store(returns_soon, Ordering::Relaxed);

@@ -20,7 +20,7 @@ struct Record {
     /// The nodes that were held during a lapse, by their paths.
     nodes: BTreeMap<Arc<str>, Weak<dyn TrackedNode>>,
     /// The threads and tasks that acquired those nodes, each with the time at which it last saw a loss.
-    askers: BTreeMap<u64, Option<Instant>>,
+    requesters: BTreeMap<u64, Option<Instant>>,
     /// The last time at which any code saw a loss.
     seen: Option<Instant>,
 }
@@ -34,13 +34,13 @@ impl Session {
         if self.is_gone() || !self.lease_keeper.has_leased_nodes() || !self.lease.begin_lapse() {
             return;
         }
-        let (before, leased) = (std::mem::take(&mut record.askers), self.lease_keeper.leased());
+        let (before, leased) = (std::mem::take(&mut record.requesters), self.lease_keeper.leased());
         record.nodes.retain(|_, tracked| tracked.strong_count() > 0);
         for tracked in &leased {
             record.nodes.insert(tracked.node().clone(), Arc::downgrade(tracked));
-            record
-                .askers
-                .extend(tracked.note_lapse().map(|asker| (asker, before.get(&asker).copied().flatten())));
+            record.requesters.extend(
+                tracked.note_lapse().map(|requester| (requester, before.get(&requester).copied().flatten())),
+            );
         }
         drop(record);
         tracing::warn!(
@@ -55,23 +55,24 @@ impl Session {
         let (mut record, now) = (self.lapses.0.lock(), Some(Instant::now()));
         record.seen = now;
         for owner in owners {
-            record.askers.entry(*owner).and_modify(|seen| *seen = now);
+            record.requesters.entry(*owner).and_modify(|seen| *seen = now);
         }
     }
 
     /// Returns whether `requester` has seen a loss caused by a lapse since `time`. `None` stands for any code.
-    pub(crate) fn is_loss_seen_since(&self, asker: Option<u64>, time: Instant) -> bool {
+    pub(crate) fn is_loss_seen_since(&self, requester: Option<u64>, time: Instant) -> bool {
         let record = self.lapses.0.lock();
-        asker.map_or(record.seen, |asker| record.askers.get(&asker).copied().flatten()) >= Some(time)
+        requester.map_or(record.seen, |requester| record.requesters.get(&requester).copied().flatten())
+            >= Some(time)
     }
 
     /// Tells the nodes in `directory` that were held during a lapse that a call of this client is about to wait there.
-    pub(crate) fn note_waiter_in(&self, directory: &ZnodePath, asker: Option<u64>) {
+    pub(crate) fn note_waiter_in(&self, directory: &ZnodePath, requester: Option<u64>) {
         let record = self.lapses.0.lock();
         let nodes: Vec<_> = children_in(&record.nodes, directory.as_str())
             .filter_map(|(_, tracked)| tracked.upgrade())
             .collect();
         drop(record);
-        nodes.into_iter().for_each(|tracked| tracked.note_own_waiter(asker));
+        nodes.into_iter().for_each(|tracked| tracked.note_own_waiter(requester));
     }
 }

@@ -81,7 +81,7 @@ pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
     fn note_lapse(&self) -> Option<u64>;
 
     /// Tells a node that was held during a lapse that `requester`, a thread or task of the same client, is about to wait for it.
-    fn note_own_waiter(self: Arc<Self>, asker: Option<u64>);
+    fn note_own_waiter(self: Arc<Self>, requester: Option<u64>);
 
     /// Notes that another client asks for the lock.
     fn request_revoke(&self);
@@ -121,7 +121,7 @@ fn in_order(nodes: impl Iterator<Item = Numbered>) -> Vec<Arc<dyn TrackedNode>> 
 
 impl LeaseKeeper {
     /// Tracks a held node until it is lost or [removed](LeaseKeeper::remove).
-    pub(crate) fn hold(&self, tracked: Arc<dyn TrackedNode>) {
+    pub(crate) fn track(&self, tracked: Arc<dyn TrackedNode>) {
         let first = {
             let mut held = self.held.lock();
             held.last_number += 1;
@@ -286,7 +286,7 @@ async fn report_losses(session: Arc<Session>) {
 }
 
 /// Renews the lease of one session, until the session has ended.
-pub(super) async fn keep(session: Arc<Session>) {
+pub(super) async fn renew_lease(session: Arc<Session>) {
     let lease_keeper = &session.lease_keeper;
     let gone = session.gone();
     tokio::pin!(gone);
@@ -325,7 +325,7 @@ pub(super) async fn keep(session: Arc<Session>) {
             }
         }
         for tracked in lease_keeper.begin_watches() {
-            spawn(restarted(Box::new(move || Box::pin(watch_over(tracked.clone(), None)))));
+            spawn(restarted(Box::new(move || Box::pin(watch_held_node(tracked.clone(), None)))));
         }
     }
 }
@@ -341,7 +341,7 @@ async fn send_heartbeat(link: Arc<BatchedLink>) {
 /// the time when the node waited in its queue.
 ///
 /// Setting the watch is boxed to keep this future small, because thousands of nodes may be held.
-pub(crate) async fn watch_over(tracked: Arc<dyn TrackedNode>, mut watch: Option<Watch>) {
+pub(crate) async fn watch_held_node(tracked: Arc<dyn TrackedNode>, mut watch: Option<Watch>) {
     loop {
         let event = match &mut watch {
             // Keep waiting after a release too. The delete fires the watch, whereas removing the watch would cost a request.
@@ -367,7 +367,7 @@ pub(crate) async fn watch_over(tracked: Arc<dyn TrackedNode>, mut watch: Option<
 /// cannot be watched.
 async fn set_watch(tracked: &dyn TrackedNode) -> Option<Result<Watch, WatchEvent>> {
     let session = tracked.session();
-    let turn = session.turn_to_watch().await;
+    let turn = session.watch_permit().await;
     // Wait until the server has caught up, because a server that does not know the node yet would report it as deleted.
     let link = session.settled_link().await.ok()?;
     let watched = link.watch(tracked.node()).await;
@@ -413,7 +413,7 @@ impl Session {
             lost_nodes: Default::default(),
             grace_period: None,
             late_creates: Default::default(),
-            slow_spell: Default::default(),
+            slow_period: Default::default(),
             first_link: 0,
             confirming: Default::default(),
             listings: Default::default(),

@@ -89,7 +89,7 @@ impl LateCreates {
     }
 
     /// Returns those of `names` that belong to creates that were given up.
-    pub(super) fn among(&self, directory: &ZnodePath, names: &[String]) -> Vec<String> {
+    pub(super) fn filter_late(&self, directory: &ZnodePath, names: &[String]) -> Vec<String> {
         let directories = self.0.lock();
         let Some(creates) = directories.get(directory) else { return Vec::new() };
         // Use a set, because both lists may have thousands of entries, and a slow search would delay the heartbeats.
@@ -121,9 +121,12 @@ mod tests {
             late.add(&path(directory), &name(number, "")[number as usize % 2]);
         }
         let names: Vec<_> = (0..5).flat_map(|number| name(number, "0000000007")).collect();
-        assert_eq!(late.among(&path("/a"), &names), [name(1, "0000000007"), name(3, "0000000007")].concat());
-        assert_eq!(late.among(&path("/b"), &names), name(2, "0000000007"));
-        assert!(late.among(&path("/c"), &names).is_empty());
+        assert_eq!(
+            late.filter_late(&path("/a"), &names),
+            [name(1, "0000000007"), name(3, "0000000007")].concat()
+        );
+        assert_eq!(late.filter_late(&path("/b"), &names), name(2, "0000000007"));
+        assert!(late.filter_late(&path("/c"), &names).is_empty());
         assert_eq!(late.directories().len(), 2);
         late.0.lock().values_mut().flatten().for_each(|create| create.given_up -= MAX_CREATE_DELAY);
         assert!(late.directories().is_empty());

@@ -17,7 +17,7 @@ const LONGEST_GAP: u32 = 2;
 
 /// The current period in which heartbeats are committed too late to confirm the session.
 #[derive(Debug, Default)]
-pub(super) struct SlowSpell {
+pub(super) struct SlowPeriod {
     time: Mutex<Option<Range<Instant>>>,
     is_long: Notify,
 }
@@ -25,20 +25,20 @@ pub(super) struct SlowSpell {
 impl Session {
     /// Notes a heartbeat that was committed too late to confirm the session.
     pub(super) fn note_slow_heartbeat(&self, sent: Instant) {
-        let (mut spell, now) = (self.slow_spell.time.lock(), Instant::now());
-        spell.take_if(|spell| sent.saturating_duration_since(spell.end) > self.timeout() * LONGEST_GAP);
-        let start = spell.as_ref().map_or(now, |spell| spell.start);
-        *spell = Some(start..now);
-        drop(spell);
+        let (mut period, now) = (self.slow_period.time.lock(), Instant::now());
+        period.take_if(|period| sent.saturating_duration_since(period.end) > self.timeout() * LONGEST_GAP);
+        let start = period.as_ref().map_or(now, |period| period.start);
+        *period = Some(start..now);
+        drop(period);
         if now - start >= self.timeout() {
             self.lease_keeper.give_up_provisional();
-            self.slow_spell.is_long.notify_waiters();
+            self.slow_period.is_long.notify_waiters();
         }
     }
 
     /// Waits until heartbeats have been too slow for a whole session timeout, so that the caller must step aside. Only a
     /// concurrent [`confirm`](Session::confirm) sends those heartbeats.
     pub(crate) async fn too_slow(&self) {
-        self.slow_spell.is_long.notified().await;
+        self.slow_period.is_long.notified().await;
     }
 }

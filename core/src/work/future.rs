@@ -69,7 +69,7 @@ impl<F: Future> Called<F> {
         let output = self.output().await;
         match output {
             Some(_) => self.lent.has_returned = true,
-            None => self.lent.hold.held_node().note_heard(&[]),
+            None => self.lent.hold.held_node().note_listener_notified(&[]),
         }
         output
     }

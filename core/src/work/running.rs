@@ -300,7 +300,7 @@ impl Running {
             self.entries.borrow().iter().find_map(|(key, it)| it.as_ref().is_some_and(is_it).then_some(*key));
         if key.is_some() && self.is_work_interrupted() {
             node.resign();
-            node.note_seen(&[]);
+            node.note_loss_seen(&[]);
         }
         drop(key.map(|key| self.remove(key)));
     }

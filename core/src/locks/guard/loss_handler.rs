@@ -101,8 +101,8 @@ impl Guard {
     }
 
     /// Makes the loss final, because the calling code has found that the lock is not certainly held.
-    pub(super) fn note_look(&self) {
-        note_look(self.holds(), &current_owners());
+    pub(super) fn note_failed_check(&self) {
+        note_failed_check(self.holds(), &current_owners());
     }
 
     fn keep_nodes(&self, listener: Option<Listener>) -> Result<LossHandler> {
@@ -117,10 +117,10 @@ impl Guard {
 }
 
 /// Makes the loss of these holds final, because code with these owner ids has found that the lock is not certainly held.
-pub(super) fn note_look(holds: &[Arc<Hold>], owners: &[u64]) {
+pub(super) fn note_failed_check(holds: &[Arc<Hold>], owners: &[u64]) {
     // Declare nothing lost if any hold is released. Another thread may be releasing the guard, one hold after another.
     if holds.iter().all(|hold| hold.state() != HoldState::Released) {
-        holds.iter().for_each(|hold| hold.note_look(owners));
+        holds.iter().for_each(|hold| hold.note_failed_check(owners));
     }
 }
 

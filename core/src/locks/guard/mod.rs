@@ -250,7 +250,7 @@ impl Guard {
         if self.peek_held() {
             return Ok(());
         }
-        self.note_look();
+        self.note_failed_check();
         holds.iter().try_for_each(|hold| hold.check_state())
     }
 
@@ -278,7 +278,7 @@ impl Guard {
         let remaining = self.state.get()?.holds.iter().map(|hold| hold.lease_remaining());
         let remaining = remaining.min().unwrap_or_default();
         if remaining.is_zero() {
-            self.note_look();
+            self.note_failed_check();
         }
         Ok(remaining)
     }
@@ -358,7 +358,7 @@ impl Guard {
                 let lost = deadline.once_within(Duration::ZERO).run(any).await;
                 let (loss, ..) = lost.ok_or_else(timed_out)?;
                 // Mark the loss as seen here, because the caller may continue before the report reaches the holds.
-                holds.iter().for_each(|hold| hold.held_node().note_heard(&listener));
+                holds.iter().for_each(|hold| hold.held_node().note_listener_notified(&listener));
                 Ok(loss)
             }))
         })

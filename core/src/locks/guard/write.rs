@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Guard;
-use super::loss_handler::note_look;
+use super::loss_handler::note_failed_check;
 use crate::error::{Error, ErrorCode};
 use crate::locks::held::guarded_write::{self, GuardedWrite};
 use crate::locks::scope::current_owners;
@@ -84,7 +84,7 @@ impl Guard {
             write.check()?;
             let path = ZnodePath::parse("path", path)?;
             if !self.peek_held() && self.peek_loss()? != Some(Loss::Resigned) {
-                self.note_look();
+                self.note_failed_check();
             }
             // Refuse here, because after a release the lock's node may exist for a moment, and the server would accept the write.
             state.holds.iter().try_for_each(|hold| hold.check_writable())?;
@@ -102,7 +102,7 @@ impl Guard {
                 async move {
                     let written = guarded_write::run(&session, &holds, &path, write, ticket, deadline).await;
                     if written.as_ref().is_err_and(|error| error.code() == ErrorCode::LockLost) {
-                        note_look(&holds, &owners);
+                        note_failed_check(&holds, &owners);
                     }
                     written
                 }

@@ -69,8 +69,8 @@ impl LocalQueue {
             let client = Arc::downgrade(context);
             let (failing, given, lost) = (self.clone(), client.clone(), held_node.clone());
             let on_panic = move || failing.end_linger(&given, &lost);
-            let look_out = self.clone().look_out(client, held_node.clone());
-            context.spawn(guarded(Box::pin(look_out), Box::new(on_panic)));
+            let watch_for_contenders = self.clone().watch_for_contenders(client, held_node.clone());
+            context.spawn(guarded(Box::pin(watch_for_contenders), Box::new(on_panic)));
         }
         true
     }
@@ -83,10 +83,10 @@ impl LocalQueue {
     }
 
     /// Ends the linger when another client wants the lock, or it has been idle for too long (step 3).
-    async fn look_out(self: Arc<LocalQueue>, client: Weak<Context>, held_node: Arc<HeldNode>) {
+    async fn watch_for_contenders(self: Arc<LocalQueue>, client: Weak<Context>, held_node: Arc<HeldNode>) {
         tokio::select! {
             _ = held_node.ended() => return,
-            () = self.wanted(&held_node) => {}
+            () = self.until_contended(&held_node) => {}
             () = self.idle_for_too_long() => {}
         }
         self.end_linger(&client, &held_node);
@@ -110,7 +110,7 @@ impl LocalQueue {
     }
 
     /// Waits until another client wants the lock, or until that can no longer be observed, as after a lost connection.
-    async fn wanted(&self, held_node: &Arc<HeldNode>) {
+    async fn until_contended(&self, held_node: &Arc<HeldNode>) {
         let Some(link) = held_node.session().linked_now() else { return };
         let (own, others) = join(link.watch(held_node.node()), link.watch_children(self.path.as_str())).await;
         let (Ok((data, mut own)), Ok((names, mut others))) = (own, others) else { return };

@@ -174,7 +174,7 @@ impl LocalQueue {
             let failing = self.clone();
             let on_panic = move || {
                 failing.fail_all(&Error::internal("the task that queues for the lock panicked"));
-                drop(failing.needed_by());
+                drop(failing.client_if_waiters());
             };
             context.spawn(guarded(Box::pin(self.clone().run()), Box::new(on_panic)));
         }
@@ -227,7 +227,7 @@ impl LocalQueue {
 
     /// Queues at the server and serves the local waiters, for as long as there are any (steps 2 to 5).
     async fn run(self: Arc<LocalQueue>) {
-        while let Some(context) = self.needed_by() {
+        while let Some(context) = self.client_if_waiters() {
             match self.queue(&context).await {
                 Ok(Some(guard)) => self.serve(context, guard).await,
                 Ok(None) => {}
@@ -239,7 +239,7 @@ impl LocalQueue {
     }
 
     /// Resets the state for the next node, and returns the client if there are waiters. Otherwise the background task must end.
-    fn needed_by(&self) -> Option<Arc<Context>> {
+    fn client_if_waiters(&self) -> Option<Arc<Context>> {
         let mut state = self.state.lock();
         (state.held_node, state.ahead, state.linger) = (None, None, Linger::default());
         self.left_server.notify_waiters();
@@ -259,7 +259,7 @@ impl LocalQueue {
     async fn queue(self: &Arc<LocalQueue>, context: &Arc<Context>) -> Result<Option<Guard>> {
         let local_queue = self.clone();
         let attempt = LockAttempt::new(context.clone(), self.path.clone(), self.scheme, Kind::Mutex);
-        let mut attempt = attempt.on_behind(move |ahead| local_queue.stay_behind(ahead));
+        let mut attempt = attempt.on_behind(move |ahead| local_queue.check_position(ahead));
         attempt.identity = self.identity.clone();
         self.state.lock().blocker = attempt.blocker().clone();
         {
@@ -311,7 +311,7 @@ impl LocalQueue {
     ///
     /// # Errors
     /// `TIMEOUT` if no waiter is left.
-    fn stay_behind(&self, ahead: usize) -> Result<()> {
+    fn check_position(&self, ahead: usize) -> Result<()> {
         let mut state = self.state.lock();
         state.linger.is_over = true;
         let refused = self.set_ahead(&mut state, ahead);

@@ -48,7 +48,7 @@ impl HeldNode {
 
     /// Returns the length of the grace period that applies now.
     pub(crate) fn grace(&self) -> Duration {
-        if self.is_resigning() { self.session.grace() } else { self.session.reserve() }
+        if self.is_resigning() { self.session.grace() } else { self.session.lease_margin() }
     }
 
     /// Waits until the lost node may be deleted.
@@ -66,7 +66,7 @@ impl HeldNode {
         self.ended().await;
         match self.phase() {
             Phase::Resigning { .. } => Box::pin(self.resignation_ended()).await,
-            Phase::Retained | Phase::Lost(_) | Phase::Forfeited => sleep(self.session.reserve()).await,
+            Phase::Retained | Phase::Lost(_) | Phase::Forfeited => sleep(self.session.lease_margin()).await,
             Phase::Held | Phase::Released => pending().await,
         }
     }
@@ -82,7 +82,8 @@ impl HeldNode {
                 () = self.session.lease_ended() => {}
             }
         };
-        let _elapsed = timeout(self.session.grace(), join(sleep(self.session.reserve()), cut_short)).await;
+        let _elapsed =
+            timeout(self.session.grace(), join(sleep(self.session.lease_margin()), cut_short)).await;
     }
 
     /// Notes that `max_hold` has passed.

@@ -206,7 +206,7 @@ impl Hold {
 
     /// Records that a check by code with these owner ids has found the lock not certainly held. That makes the loss final, even
     /// if the lease has been renewed since. A released hold stays released.
-    pub(crate) fn note_look(&self, owners: &[u64]) {
+    pub(crate) fn note_failed_check(&self, owners: &[u64]) {
         self.held_node.session().note_lapse();
         // Keep the lock that `end` takes, so that the node cannot be handed to another guard between the check and the loss.
         let callbacks = self.callbacks.lock();
@@ -215,7 +215,7 @@ impl Hold {
             true => drop(callbacks),
         }
         if self.state() != HoldState::Released {
-            self.held_node.note_seen(owners);
+            self.held_node.note_loss_seen(owners);
         }
     }
 
@@ -226,7 +226,7 @@ impl Hold {
         listeners.push(Arc::downgrade(listener));
         drop(listeners);
         if self.peek_loss().is_some() {
-            self.held_node.note_heard(listener);
+            self.held_node.note_listener_notified(listener);
         }
     }
 
@@ -302,7 +302,7 @@ impl Hold {
         self.held_node.log_loss(loss);
         // Mark the loss as seen before any callback runs, so that a job which a callback stops is not recorded as done.
         let listeners: Vec<_> = self.listeners.lock().iter().filter_map(Weak::upgrade).collect();
-        listeners.iter().for_each(|listener| self.held_node.note_heard(listener));
+        listeners.iter().for_each(|listener| self.held_node.note_listener_notified(listener));
         let mut callbacks = self.callbacks.lock();
         // Count the loss under the lock, so that the metrics include it by the time a later release returns.
         callbacks.measured.take().into_iter().for_each(|held| held.lose(self.held_node.reason_of(loss)));

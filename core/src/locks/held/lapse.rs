@@ -36,9 +36,9 @@ impl Drop for Block {
 /// Turning a lapse into a loss (step 1).
 impl HeldNode {
     /// Resets the node for a new guard. `requester` is the id of the thread or task that acquires it, if that is known.
-    pub(crate) fn grant_to(&self, asker: Option<u64>) {
+    pub(crate) fn grant_to(&self, requester: Option<u64>) {
         let mut state = self.state.lock();
-        (state.asker, state.has_lapsed) = (asker, false);
+        (state.requester, state.has_lapsed) = (requester, false);
     }
 
     /// Sets whether the guard is in the program's hands. Otherwise a recipe holds the node for its own use.
@@ -74,7 +74,7 @@ impl HeldNode {
     }
 
     /// Records that code with these owner ids has seen the loss. Its blocks no longer retain the node.
-    pub(crate) fn note_seen(&self, owners: &[u64]) {
+    pub(crate) fn note_loss_seen(&self, owners: &[u64]) {
         let mut state = self.state.lock();
         state.is_loss_seen = true;
         let may_stop_others =
@@ -88,8 +88,8 @@ impl HeldNode {
 
     /// Records that a listener with these owner ids was told of the loss. No block retains the node then, because a listener can
     /// stop them all.
-    pub(crate) fn note_heard(&self, owners: &[u64]) {
-        self.note_seen(owners);
+    pub(crate) fn note_listener_notified(&self, owners: &[u64]) {
+        self.note_loss_seen(owners);
         self.end_blocks(|_| true);
     }
 
@@ -105,7 +105,7 @@ impl HeldNode {
     pub(crate) fn open_block(self: &Arc<HeldNode>, owner: u64, runners: &[u64]) -> Block {
         let mut state = self.state.lock();
         // Forget the requester if it has passed the guard on, so that its next acquire does not give up another task's lock.
-        state.asker.take_if(|asker| !runners.contains(asker));
+        state.requester.take_if(|requester| !runners.contains(requester));
         state.blocks.push(owner);
         Block { node: self.clone(), owner }
     }
@@ -160,8 +160,8 @@ impl HeldNode {
     }
 
     /// Declares the node lost if it was held during a lapse, and `requester` has seen a loss since. `None` stands for any code.
-    fn lose_if_loss_seen(self: &Arc<HeldNode>, asker: Option<u64>) {
-        if self.has_lapsed() && self.session.is_loss_seen_since(asker, self.since) {
+    fn lose_if_loss_seen(self: &Arc<HeldNode>, requester: Option<u64>) {
+        if self.has_lapsed() && self.session.is_loss_seen_since(requester, self.since) {
             self.give_up(self.likely_loss());
         }
     }
@@ -190,17 +190,18 @@ impl HeldNode {
 
     /// Gives the node up or warns, because a call of the same client is about to wait for it (step 4). `requester` identifies the
     /// caller when the call starts, and is `None` once the call has found that it must wait.
-    pub(super) fn yield_or_warn(self: &Arc<HeldNode>, asker: Option<u64>) {
+    pub(super) fn yield_or_warn(self: &Arc<HeldNode>, requester: Option<u64>) {
         let state = self.state.lock();
-        let (is_asker, is_in_block) = (asker.is_some() && asker == state.asker, !state.blocks.is_empty());
+        let (is_requester, is_in_block) =
+            (requester.is_some() && requester == state.requester, !state.blocks.is_empty());
         drop(state);
-        if is_asker && is_in_block {
+        if is_requester && is_in_block {
             self.forfeit();
-        } else if is_asker {
-            self.lose_if_loss_seen(asker);
+        } else if is_requester {
+            self.lose_if_loss_seen(requester);
         }
         // Don't warn about waiting for another thread's block, which normally ends by itself.
-        let may_wait_forever = is_asker || (asker.is_none() && !is_in_block);
+        let may_wait_forever = is_requester || (requester.is_none() && !is_in_block);
         if self.is_retained() || (may_wait_forever && self.has_lapsed() && self.is_current()) {
             self.warn_of_own_waiter();
         }

@@ -87,7 +87,7 @@ impl HeldNode {
             position: OnceLock::new(),
         });
         let hold = held_node.add_hold(&mut held_node.holds.lock());
-        session.lease_keeper().hold(held_node);
+        session.lease_keeper().track(held_node);
         hold
     }
 
@@ -346,11 +346,11 @@ impl TrackedNode for HeldNode {
     fn note_lapse(&self) -> Option<u64> {
         let mut state = self.state.lock();
         state.has_lapsed = true;
-        state.asker
+        state.requester
     }
 
-    fn note_own_waiter(self: Arc<HeldNode>, asker: Option<u64>) {
-        self.yield_or_warn(asker);
+    fn note_own_waiter(self: Arc<HeldNode>, requester: Option<u64>) {
+        self.yield_or_warn(requester);
     }
 
     fn request_revoke(&self) {

@@ -12,7 +12,7 @@ pub(super) struct State {
     pub(super) blocks: Few<u64>,
     /// The thread or task that acquired the current guard. `None` if that is unknown, or another one runs a block under the
     /// guard.
-    pub(super) asker: Option<u64>,
+    pub(super) requester: Option<u64>,
     /// `true` if the lease has lapsed since the current guard was granted.
     pub(super) has_lapsed: bool,
     pub(super) is_loss_seen: bool,

@@ -57,7 +57,7 @@ impl Owners {
 
 /// Notes the requester of a mutex that it has just been granted.
 pub(crate) fn record_mutex(context: &Context, path: &ZnodePath, requester: Requester, holds: &[Arc<Hold>]) {
-    holds.iter().for_each(|hold| hold.held_node().grant_to(requester.asker()));
+    holds.iter().for_each(|hold| hold.held_node().grant_to(requester.asking_owner()));
     if let Requester::Owning(owner) = requester {
         context.shared::<Owners>().entry(path, owner).record(Role::Mutex, holds);
     }

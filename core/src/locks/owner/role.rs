@@ -15,7 +15,7 @@ pub(crate) enum Requester {
 
 impl Requester {
     /// Returns the owner that asks, if the guard may be passed on.
-    pub(crate) fn asker(self) -> Option<u64> {
+    pub(crate) fn asking_owner(self) -> Option<u64> {
         match self {
             Requester::Asking(owner) => Some(owner),
             Requester::Unknown | Requester::Owning(_) => None,

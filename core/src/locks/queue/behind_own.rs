@@ -83,7 +83,7 @@ impl Queued<'_> {
 
     /// Watches the own node, over as many connections as it takes.
     async fn watch_own(&mut self) -> Result<(), Interruption> {
-        let permit = self.session.turn_to_watch().await;
+        let permit = self.session.watch_permit().await;
         loop {
             let link = self.session.settled_link().await.map_err(|_| Interruption::Requeue)?;
             match self.watches.watch_own(&link, &self.own.path).await {

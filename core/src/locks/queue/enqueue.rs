@@ -187,7 +187,7 @@ impl LockAttempt {
         };
         let Some(name) = names.iter().find(|name| name.starts_with(name_prefix)) else { return Ok(None) };
         let path = self.directory.child(name);
-        let _permit = session.turn_to_watch().await;
+        let _permit = session.watch_permit().await;
         loop {
             let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
             match link.get(&path).await {

@@ -57,8 +57,8 @@ impl Gap {
 
     /// Returns what is known of the gap after this event of its last contender. `was_released` tells whether this client has held
     /// and released the lock with the node of a given name.
-    pub(super) fn status(&self, event: WatchEvent, has_passed: impl FnOnce(&str) -> bool) -> GapStatus<'_> {
-        if !self.own.as_deref().is_none_or(has_passed) {
+    pub(super) fn status(&self, event: WatchEvent, was_released: impl FnOnce(&str) -> bool) -> GapStatus<'_> {
+        if !self.own.as_deref().is_none_or(was_released) {
             return GapStatus::Unknown;
         }
         match (&*self.others, event == WatchEvent::Deleted) {

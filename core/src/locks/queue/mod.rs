@@ -128,7 +128,7 @@ enum State {
 }
 
 /// Returns the error of a queue whose numbers do not order its contenders.
-fn without_order(directory: &ZnodePath, why: &str) -> Error {
+fn sequence_exhausted(directory: &ZnodePath, why: &str) -> Error {
     Error::new(ErrorCode::SequenceExhausted, format!("{}: {why}", directory.as_str()))
 }
 
@@ -140,8 +140,8 @@ pub(crate) fn only_holder(directory: &ZnodePath, queue: Queue) -> Result<Option<
     let is_holder = |contender: &Contender| contender.is_holder;
     if !queue.iter().any(is_holder) {
         let names: Vec<_> = queue.iter().map(|contender| name_of(&contender.node).to_owned()).collect();
-        if let Some(why) = order::disorder(&names) {
-            return Err(without_order(directory, &why));
+        if let Some(why) = order::why_unordered(&names) {
+            return Err(sequence_exhausted(directory, &why));
         }
     }
     Ok(queue.contenders.into_iter().find(is_holder))
@@ -240,7 +240,7 @@ impl LockAttempt {
                 State::Listing => Box::pin(queued.list()).await?,
                 State::Reconnected => Box::pin(queued.list_shared()).await?,
                 State::Confirming(receiver) => Box::pin(queued.confirm(receiver)).await?,
-                State::Listed(view, receiver) if order::has_doubtful(&view.names) => {
+                State::Listed(view, receiver) if order::has_unknown_names(&view.names) => {
                     Box::pin(queued.find_position_among_lookalikes(view, receiver)).await?
                 }
                 State::Listed(view, receiver) => queued.find_position(view, receiver)?,

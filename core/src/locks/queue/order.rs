@@ -9,16 +9,16 @@ use crate::session::Names;
 /// The contenders of a listing in the order of their numbers. Finding a position in it takes a binary search.
 #[derive(Debug)]
 pub(crate) struct Order {
-    places: Vec<Place>,
+    entries: Vec<OrderEntry>,
     /// The index of a name whose number shows that the numbers are used up.
     exhausted: Option<u32>,
     /// Some names are not those of a known recipe.
-    has_doubtful: bool,
+    has_unknown_names: bool,
 }
 
 /// One contender in the order. It refers to its name by index, to stay small in a long queue.
 #[derive(Debug)]
-struct Place {
+struct OrderEntry {
     sequence: i32,
     /// The index of its name in the listing.
     name: u32,
@@ -37,19 +37,19 @@ pub(super) fn contains(names: &Names, name: &str) -> bool {
 }
 
 /// Returns whether the listing has names of no known recipe, which may only look like contenders.
-pub(super) fn has_doubtful(names: &Names) -> bool {
-    names.len() > 1 && names.derived(Order::new).has_doubtful
+pub(super) fn has_unknown_names(names: &Names) -> bool {
+    names.len() > 1 && names.derived(Order::new).has_unknown_names
 }
 
 /// Returns the name of the first contender.
 pub(crate) fn first_contender(names: &Names) -> Option<&str> {
-    names.derived(Order::new).places.first().map(|first| first.name(names))
+    names.derived(Order::new).entries.first().map(|first| first.name(names))
 }
 
 /// Returns why the holder cannot be determined, if the sequence numbers of these contenders give no order.
-pub(crate) fn disorder(names: &[String]) -> Option<String> {
+pub(crate) fn why_unordered(names: &[String]) -> Option<String> {
     let order = Order::new(names);
-    let first = order.places.first()?.contender(names)?;
+    let first = order.entries.first()?.contender(names)?;
     match order.position(names, first.name, first.kind()) {
         Position::Ambiguous(why) => Some(why),
         _ => None,
@@ -71,22 +71,22 @@ impl Order {
     pub(crate) fn new(names: &[String]) -> Order {
         let parsed = names.iter().zip(0_u32..);
         let parsed = parsed.filter_map(|(name, index)| Some((ContenderName::parse(name)?, index)));
-        let mut has_doubtful = false;
-        let parsed = parsed.inspect(|(name, _)| has_doubtful |= !name.is_known());
+        let mut has_unknown_names = false;
+        let parsed = parsed.inspect(|(name, _)| has_unknown_names |= !name.is_known());
         // Equal numbers stay in the order of the listing.
         let mut keys: Vec<_> =
             parsed.map(|(name, index)| (name.sequence, index, name.excludes(Kind::Read))).collect();
         keys.sort_unstable();
-        let mut order = Order { places: Vec::with_capacity(keys.len()), exhausted: None, has_doubtful };
+        let mut order = Order { entries: Vec::with_capacity(keys.len()), exhausted: None, has_unknown_names };
         let (mut writers, mut last_writer) = (0, 0);
         for (sequence, name, excludes_readers) in keys {
             if is_used_up(sequence) {
                 order.exhausted.get_or_insert(name);
             }
             if excludes_readers {
-                (writers, last_writer) = (writers + 1, order.places.len() as u32);
+                (writers, last_writer) = (writers + 1, order.entries.len() as u32);
             }
-            order.places.push(Place { sequence, name, writers, last_writer });
+            order.entries.push(OrderEntry { sequence, name, writers, last_writer });
         }
         order
     }
@@ -101,16 +101,16 @@ impl Order {
         if let Some(last) = self.exhausted {
             return used_up(&names[last as usize]);
         }
-        let excluding = |place: &&Place| {
-            place.name(names) != own && place.contender(names).is_some_and(|it| it.excludes(kind))
+        let excluding = |entry: &&OrderEntry| {
+            entry.name(names) != own && entry.contender(names).is_some_and(|it| it.excludes(kind))
         };
-        if let Some(other) = self.places[equals.clone()].iter().find(excluding) {
+        if let Some(other) = self.entries[equals.clone()].iter().find(excluding) {
             return Position::Ambiguous(format!("{:?} and {own:?} have the same number", other.name(names)));
         }
         let Some((nearest, ahead)) = self.ahead(equals.start, kind) else { return Position::First };
         let may_be_downgraded =
             kind != Kind::Read && nearest.contender(names).is_some_and(|it| it.may_be_downgraded());
-        let second = match &self.places[..equals.start] {
+        let second = match &self.entries[..equals.start] {
             [.., second, _] if kind != Kind::Read && !may_be_downgraded => {
                 Some(second.name(names).to_owned())
             }
@@ -126,8 +126,8 @@ impl Order {
         names: &'a [String],
         own: &str,
     ) -> impl Iterator<Item = ContenderName<'a>> + use<'a> {
-        let ahead = &self.places[..self.equals_of(own).start];
-        ahead.iter().rev().filter_map(|place| place.contender(names))
+        let ahead = &self.entries[..self.equals_of(own).start];
+        ahead.iter().rev().filter_map(|entry| entry.contender(names))
     }
 
     /// Returns whether the contender with this name holds the lock, as far as the names tell: no other contender ahead excludes
@@ -135,9 +135,9 @@ impl Order {
     pub(crate) fn is_holder(&self, names: &[String], name: &str) -> bool {
         let Some(this) = ContenderName::parse(name) else { return false };
         let equals = self.equals_of(name);
-        let mut others = self.places[equals.clone()].iter().filter(|place| place.name(names) != name);
-        let is_tied = others.any(|place| {
-            let other = place.contender(names);
+        let mut others = self.entries[equals.clone()].iter().filter(|entry| entry.name(names) != name);
+        let is_tied = others.any(|entry| {
+            let other = entry.contender(names);
             other.is_some_and(|other| other.excludes(this.kind()) && !other.shares_position_with(&this))
         });
         self.exhausted.is_none() && !is_tied && self.ahead(equals.start, this.kind()).is_none()
@@ -145,33 +145,33 @@ impl Order {
 
     /// Returns how many contenders hold the lock and exclude one of this kind.
     pub(crate) fn holders(&self, names: &[String], kind: Kind) -> usize {
-        let holders = self.places.iter().take_while(|place| self.is_holder(names, place.name(names)));
-        holders.filter(|place| place.contender(names).is_some_and(|it| it.excludes(kind))).count()
+        let holders = self.entries.iter().take_while(|entry| self.is_holder(names, entry.name(names)));
+        holders.filter(|entry| entry.contender(names).is_some_and(|it| it.excludes(kind))).count()
     }
 
     fn contains(&self, names: &[String], name: &str) -> bool {
-        self.places[self.equals_of(name)].iter().any(|place| place.name(names) == name)
+        self.entries[self.equals_of(name)].iter().any(|entry| entry.name(names) == name)
     }
 
     /// Returns the range of the places whose number is that of `name`. It is empty if that is not the name of a contender.
     fn equals_of(&self, name: &str) -> Range<usize> {
         let Some(sequence) = ContenderName::parse(name).map(|name| name.sequence) else { return 0..0 };
-        let start = self.places.partition_point(|place| place.sequence < sequence);
-        start..start + self.places[start..].partition_point(|place| place.sequence == sequence)
+        let start = self.entries.partition_point(|entry| entry.sequence < sequence);
+        start..start + self.entries[start..].partition_point(|entry| entry.sequence == sequence)
     }
 
     /// Returns the nearest of the first `count` contenders that exclude one of this kind, and their number.
-    fn ahead(&self, count: usize, kind: Kind) -> Option<(&Place, usize)> {
-        let last = self.places[..count].last()?;
+    fn ahead(&self, count: usize, kind: Kind) -> Option<(&OrderEntry, usize)> {
+        let last = self.entries[..count].last()?;
         match kind {
             Kind::Read if last.writers == 0 => None,
-            Kind::Read => Some((&self.places[last.last_writer as usize], last.writers as usize)),
+            Kind::Read => Some((&self.entries[last.last_writer as usize], last.writers as usize)),
             _ => Some((last, count)),
         }
     }
 }
 
-impl Place {
+impl OrderEntry {
     fn name<'a>(&self, names: &'a [String]) -> &'a str {
         &names[self.name as usize]
     }

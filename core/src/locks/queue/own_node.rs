@@ -60,7 +60,7 @@ impl OwnNode {
             NodeState::Created(node) => {
                 // Send the creates that were deferred until this attempt's turn, which will not come now (`locks/succession.rs`).
                 if let Some(link) = self.session.linked_now() {
-                    link.note_free(&node.path);
+                    link.flush_deferred_creates(&node.path);
                 }
                 self.session.delete(node.path.clone()).await
             }

@@ -28,7 +28,7 @@ pub(super) struct Taken {
 }
 
 /// Observes the gate for a try, or for a call with `max_waiters`, while others are ahead of it.
-pub(super) struct Behind {
+pub(super) struct GateObserver {
     pub(super) context: Arc<Context>,
     pub(super) path: ZnodePath,
     pub(super) leases: ZnodePath,
@@ -39,7 +39,7 @@ pub(super) struct Behind {
     pub(super) others: Arc<Notify>,
 }
 
-impl Behind {
+impl GateObserver {
     /// Returns when the try must wait for others, with the number of permits that are held. Does not return as long as that is not
     /// certain.
     ///

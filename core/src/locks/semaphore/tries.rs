@@ -48,7 +48,7 @@ struct Full {
 
 /// The place of one try among those of its client.
 #[derive(Debug)]
-pub(super) struct Place {
+pub(super) struct TryTicket {
     tries: Arc<Tries>,
     /// The number of tries that came before.
     number: u64,
@@ -58,12 +58,12 @@ pub(super) struct Place {
     turn: Option<(OwnedMutexGuard<()>, u64)>,
 }
 
-impl Place {
-    pub(super) fn new(context: &Context, path: &ZnodePath, total: usize) -> Place {
+impl TryTicket {
+    pub(super) fn new(context: &Context, path: &ZnodePath, total: usize) -> TryTicket {
         let tries = context.shared::<AllTries>().0.get((path.clone(), total), |_| Tries::default());
         let (number, granted) =
             (tries.arrived.fetch_add(1, Ordering::AcqRel), tries.granted.load(Ordering::Acquire));
-        Place { tries, number, granted, turn: None }
+        TryTicket { tries, number, granted, turn: None }
     }
 
     /// Waits for this try's turn at the gate. `blocker` is shared with the tries behind it.

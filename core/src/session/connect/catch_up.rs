@@ -24,22 +24,22 @@ const MEMBERS: &str = "/zookeeper/config";
 
 /// The zxids of `zkcoord dev` and the in-memory server, which start at the time in microseconds. An ensemble would need 400,000
 /// elections to get there.
-const THROWAWAY_ZXIDS: Range<i64> = 1_700_000_000_000_000..4_000_000_000_000_000;
+const DEV_SERVER_ZXIDS: Range<i64> = 1_700_000_000_000_000..4_000_000_000_000_000;
 
 /// The likely reason why a server is behind.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::session) enum Behind {
     /// The server is standalone, but the client's history comes from an ensemble.
-    Stray,
+    Standalone,
     /// A server for development was restarted, and keeps no data.
-    Throwaway,
+    DevServer,
     /// The server or its ensemble was restored or emptied.
     Restored,
 }
 
 /// The comparison of a new connection's server with what the client has seen.
 pub(super) struct CatchUp<'a> {
-    pub(super) seen: &'a HighWater,
+    pub(super) high_water: &'a HighWater,
     /// The connection, without its chroot.
     pub(super) client: &'a Client,
     pub(super) last_zxid: &'a AtomicI64,
@@ -53,12 +53,12 @@ impl CatchUp<'_> {
     /// Returns whether the server has the client's history.
     pub(super) async fn wait(&self) -> Result<bool, Error> {
         let last_zxid = || self.last_zxid.load(Ordering::Relaxed);
-        if self.has_witness().await? && last_zxid() >= self.seen.last_zxid() {
+        if self.has_witness().await? && last_zxid() >= self.high_water.last_zxid() {
             return Ok(true);
         }
         match join(self.client.delete(MISSING_PATH), self.has_witness()).await {
             (Err(error), _) if error.kind() != ErrorKind::NoNode => Err(error),
-            (_, has_witness) => Ok(has_witness? && last_zxid() >= self.seen.last_zxid()),
+            (_, has_witness) => Ok(has_witness? && last_zxid() >= self.high_water.last_zxid()),
         }
     }
 
@@ -73,19 +73,19 @@ impl CatchUp<'_> {
 
     /// Returns why a server lacks the client's history.
     pub(super) fn explain(&self, is_alone: bool) -> Behind {
-        let seen = self.seen.last_zxid().max(self.seen.witness().zxid);
+        let high_water = self.high_water.last_zxid().max(self.high_water.witness().zxid);
         // Exclude 0, which means that the server's zxid is unknown, as it always is without our transport.
-        let is_older = (1..seen).contains(&self.last_zxid.load(Ordering::Relaxed));
+        let is_older = (1..high_water).contains(&self.last_zxid.load(Ordering::Relaxed));
         // The upper half of a zxid is the epoch, so a nonzero one suggests that the history comes from an ensemble.
-        match is_alone && seen >> 32 > 0 {
-            true if THROWAWAY_ZXIDS.contains(&seen) && !is_older => Behind::Throwaway,
-            true => Behind::Stray,
+        match is_alone && high_water >> 32 > 0 {
+            true if DEV_SERVER_ZXIDS.contains(&high_water) && !is_older => Behind::DevServer,
+            true => Behind::Standalone,
             false => Behind::Restored,
         }
     }
 
     async fn has_witness(&self) -> Result<bool, Error> {
-        let witness = self.seen.witness();
+        let witness = self.high_water.witness();
         if witness.zxid == 0 || self.is_keeper {
             return Ok(true);
         }

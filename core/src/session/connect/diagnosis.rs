@@ -23,7 +23,7 @@ use crate::session::wire::{Socket, open_socket};
 
 /// The connect timeout divided by this is how long the diagnosis waits for a failed attempt before it asks a server anyway.
 /// Waiting for an attempt at a slow server would leave too little time.
-const PATIENCE: u32 = 4;
+const DIAGNOSIS_DELAY_DIVISOR: u32 = 4;
 
 /// The command that is sent. It ends with a line break, because a server that expects TLS needs five bytes to decide.
 const COMMAND: &[u8] = b"srvr\n";
@@ -53,7 +53,7 @@ pub(super) async fn find_kind(options: &ClientOptions, limit: Duration) -> Serve
     let statuses = servers.iter().map(|server| timeout(limit, status(server, options)));
     for (server, status) in servers.iter().zip(join_all(statuses).await) {
         let Ok(Ok(status)) = status else { continue };
-        if let Some(finding) = explain_age(&status) {
+        if let Some(finding) = explain_old_version(&status) {
             return ServerKind::TooOld(format!("{server} {finding}"));
         }
         // Keeper's response begins like "ClickHouse Keeper version: v23.3.1.2823-testing".
@@ -77,9 +77,10 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Runs `connecting` within the connect timeout. Returns its output, or what is wrong with the servers as one text.
-    pub(crate) async fn beside<T>(&self, connecting: impl Future<Output = T>) -> Result<T, String> {
+    pub(crate) async fn diagnose_during<T>(&self, connecting: impl Future<Output = T>) -> Result<T, String> {
         let options = &self.connector.options;
-        let asking = join_all((0..options.hosts.servers.len()).map(|index| self.ask_repeatedly(index)));
+        let asking =
+            join_all((0..options.hosts.servers.len()).map(|index| self.ask_after_each_failure(index)));
         tokio::select! {
             biased;
             _never = asking => Err(self.summary()),
@@ -123,7 +124,7 @@ impl<'a> Diagnosis<'a> {
         self.findings.lock()[index] = Some(finding);
     }
 
-    async fn ask_repeatedly(&self, index: usize) {
+    async fn ask_after_each_failure(&self, index: usize) {
         let Connector { options, addresses, failures, .. } = self.connector;
         let mut failures = failures.subscribe();
         let has_error = || addresses.lock().has_error(index);
@@ -132,7 +133,7 @@ impl<'a> Diagnosis<'a> {
                 let _never_closed = failures.changed().await;
             }
         };
-        let _failed_or_slow = timeout(options.connect_timeout / PATIENCE, failed).await;
+        let _failed_or_slow = timeout(options.connect_timeout / DIAGNOSIS_DELAY_DIVISOR, failed).await;
         loop {
             self.ask(index).await;
             failures.mark_unchanged();
@@ -179,7 +180,7 @@ fn explain_status(status: &str) -> String {
         return "is running, but serves no requests at the moment; check that its ensemble has a quorum"
             .into();
     }
-    if let Some(finding) = explain_age(status) {
+    if let Some(finding) = explain_old_version(status) {
         return finding;
     }
     if status.lines().any(|line| line == "Mode: read-only") {
@@ -190,7 +191,7 @@ fn explain_status(status: &str) -> String {
 }
 
 /// Returns what to do about a server that answers `srvr` like this, if it is too old.
-fn explain_age(status: &str) -> Option<String> {
+fn explain_old_version(status: &str) -> Option<String> {
     /// The oldest version that has what locks and counters need: containers, and creates that return a stat.
     const OLDEST: (u32, u32) = (3, 5);
     let version = version(status)?;

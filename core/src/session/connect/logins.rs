@@ -21,7 +21,7 @@ use crate::session::config::{ClientOptions, Mechanism, Sasl};
 use crate::session::wire::{self, ErrorKind, KerberosError, Login, Progress, Tickets};
 
 /// How long a login waits for the KDC before it uses the cached ticket (step 3).
-const REFRESH_PATIENCE: Duration = Duration::from_millis(100);
+const TICKET_REFRESH_WAIT: Duration = Duration::from_millis(100);
 
 /// The logins of one client.
 #[derive(Debug, Default)]
@@ -50,7 +50,7 @@ impl Logins {
         // Record the KDC as silent in advance, because the connect timeout may cancel this call.
         self.kdc_problem.lock().get_or_insert_with(|| silent.clone());
         let cached = async {
-            sleep(REFRESH_PATIENCE).await;
+            sleep(TICKET_REFRESH_WAIT).await;
             self.kerberos(&service, &host, Tickets::Cached).await
         };
         let asking = async {

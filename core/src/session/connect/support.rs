@@ -62,7 +62,7 @@ impl Support {
     }
 
     /// Returns whether the client has yet to test if the servers resume sessions (step 4).
-    pub(super) fn doubts_resumption(&self) -> bool {
+    pub(super) fn must_test_resumption(&self) -> bool {
         self.is_keeper() && self.known.lock().resumes_sessions.is_none()
     }
 
@@ -91,7 +91,9 @@ impl Support {
             false => *operation == Operation::CreateContainer && !known.answered.contains(*operation),
         };
         for operation in Operation::ALL.into_iter().filter(is_due) {
-            let Ok(answer) = timeout(limit, question(client, operation)).await else { return Ok(features) };
+            let Ok(answer) = timeout(limit, send_test_request(client, operation)).await else {
+                return Ok(features);
+            };
             if refusal(answer).map_err(|error| Unanswered(operation, error))? == Some(Refusal::Throttled) {
                 continue;
             }
@@ -107,7 +109,7 @@ impl Support {
 
     /// Decides what it means that a connection ended at the test request for `operation` (steps 1 to 3). `limit` bounds the
     /// command `srvr`.
-    pub(super) async fn conclude(
+    pub(super) async fn classify_unanswered(
         &self,
         operation: Operation,
         error: &wire::Error,
@@ -170,7 +172,7 @@ impl Support {
 }
 
 /// Sends `operation` in a form that changes nothing.
-async fn question(client: &Client, operation: Operation) -> Result<(), wire::Error> {
+async fn send_test_request(client: &Client, operation: Operation) -> Result<(), wire::Error> {
     match operation {
         Operation::CreateContainer => client.create_open(MISSING_PATH, NodeMode::Container).await,
         Operation::Create2 => client.create_open(MISSING_PATH, NodeMode::Persistent).await,

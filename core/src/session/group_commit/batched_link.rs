@@ -8,7 +8,7 @@ use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::new_directories::Directories;
+use super::new_directories::DirectoryPredictor;
 use super::pending_create::{PendingCreate, Progress};
 use super::transaction::Transaction;
 use super::write::{Grouping, Member};
@@ -23,7 +23,7 @@ use crate::util::time::Instant;
 pub(crate) struct BatchedLink {
     link: Arc<Link>,
     pub(super) group_commit: GroupCommit,
-    pub(super) directories: Mutex<Directories>,
+    pub(super) directories: Mutex<DirectoryPredictor>,
     /// The number of [`Caller`]s.
     callers: AtomicUsize,
 }

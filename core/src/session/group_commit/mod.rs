@@ -61,7 +61,7 @@ pub(crate) use write::Grouping;
 const MAX_DEFERRAL: Duration = Duration::from_millis(6);
 
 /// The largest capacity that is allocated in advance for waiting requests.
-const MAX_ROOM: usize = 128;
+const MAX_PREALLOCATED: usize = 128;
 
 type Reply<T> = oneshot::Sender<Result<T, Fault>>;
 
@@ -174,8 +174,8 @@ impl GroupCommit {
         let due = waiting.deferred.partition_point(|(since, _)| *since + MAX_DEFERRAL <= now);
         let deferred = waiting.deferred.split_off(due);
         // Allocate as much room as the last batch needed, because the same tasks usually come back together.
-        let writes = Vec::with_capacity(waiting.writes.len().min(MAX_ROOM));
-        let listings = Vec::with_capacity(waiting.listings.len().min(MAX_ROOM));
+        let writes = Vec::with_capacity(waiting.writes.len().min(MAX_PREALLOCATED));
+        let listings = Vec::with_capacity(waiting.listings.len().min(MAX_PREALLOCATED));
         let mut taken =
             std::mem::replace(&mut *waiting, Waiting { writes, deferred, listings, ..Waiting::default() });
         taken.writes.extend(taken.deferred.drain(..).map(|(_, create)| create));

@@ -11,7 +11,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 const MAX_LEVELS: usize = 3;
 
 /// The score from which new directories are predicted. Scores are capped at twice this.
-const LIKELY: u8 = 4;
+const PREDICTION_SCORE: u8 = 4;
 
 /// The maximum number of nodes with a score. When it is reached, all scores are dropped and learned again.
 const MAX_TRENDS: usize = 128;
@@ -21,14 +21,14 @@ const MAX_USED: u16 = 1 << 14;
 
 /// Predicts which lock directories are missing, from the creates of one link.
 #[derive(Debug, Default)]
-pub(super) struct Directories {
+pub(super) struct DirectoryPredictor {
     trends: Trends,
     /// The directories that were used before, and so exist whatever the trend says. Only parts of their hashes are kept, because
     /// a collision merely causes a wrong guess.
     used: HashMap<u16, u16>,
 }
 
-impl Directories {
+impl DirectoryPredictor {
     /// Returns how many levels at the end of `directory` are probably missing.
     pub(super) fn predict(&self, directory: &str) -> usize {
         let levels = self.trends.predict(directory);
@@ -70,7 +70,7 @@ impl Trends {
     /// Returns how many levels at the end of `directory` are probably missing.
     fn predict(&self, directory: &str) -> usize {
         let is_likely = |(levels, base): &(usize, &str)| {
-            self.0.get(*base).is_some_and(|trend| trend.levels == *levels && trend.score >= LIKELY)
+            self.0.get(*base).is_some_and(|trend| trend.levels == *levels && trend.score >= PREDICTION_SCORE)
         };
         bases(directory).find(is_likely).map_or(0, |(levels, _)| levels)
     }
@@ -79,7 +79,7 @@ impl Trends {
     fn learn(&mut self, directory: &str, missing: usize) {
         for (levels, base) in bases(directory) {
             match (self.0.get_mut(base).filter(|trend| trend.levels == levels), levels == missing) {
-                (Some(trend), true) => trend.score = (trend.score + 1).min(2 * LIKELY),
+                (Some(trend), true) => trend.score = (trend.score + 1).min(2 * PREDICTION_SCORE),
                 (Some(trend), false) => trend.score = trend.score.saturating_sub(2),
                 (None, true) => {
                     if self.0.len() == MAX_TRENDS {
@@ -108,7 +108,7 @@ mod tests {
         (0..100).for_each(|order| trends.learn(&format!("/orders/{order}/lock"), 2));
         let paths = ["/orders/x/lock", "/orders/x", "/users/x/lock"];
         assert_eq!(paths.map(|path| trends.predict(path)), [2, 0, 0]);
-        (0..=LIKELY).for_each(|order| trends.learn(&format!("/orders/{order}/lock"), 0));
+        (0..=PREDICTION_SCORE).for_each(|order| trends.learn(&format!("/orders/{order}/lock"), 0));
         assert_eq!(trends.predict("/orders/x/lock"), 0);
     }
 }

@@ -17,12 +17,12 @@ impl BatchedLink {
             create.note_sent();
             // Write the old node first, because the `mzxid` in that response is the transaction's zxid, and so the new node's
             // token.
-            let witness = Write::Set { path: node, data: b"", version: None };
-            let writes = [witness, delete.clone(), check.clone(), create.write()];
+            let set_for_zxid = Write::Set { path: node, data: b"", version: None };
+            let writes = [set_for_zxid, delete.clone(), check.clone(), create.write()];
             match self.multi(&writes).await {
                 Ok(mut written) => {
-                    let witnessed = written.first().and_then(Written::mzxid);
-                    create.answer(self, written.pop().unwrap_or(Written::Other), witnessed, 0);
+                    let zxid = written.first().and_then(Written::mzxid);
+                    create.answer(self, written.pop().unwrap_or(Written::Other), zxid, 0);
                     return Ok(());
                 }
                 Err(fault) => {
@@ -43,7 +43,7 @@ impl BatchedLink {
 
     /// Sends the deferred creates of `node`'s queue at once. Call it before deleting `node` without a successor, so that the lock
     /// does not stay idle while they are deferred.
-    pub(crate) fn note_free(&self, node: &str) {
+    pub(crate) fn flush_deferred_creates(&self, node: &str) {
         self.group_commit.flush_deferred(directory_of(node));
     }
 }

@@ -218,10 +218,10 @@ impl ZxidProbe {
 
     fn for_group(link: &BatchedLink, group: &Group) -> ZxidProbe {
         // A group with a container needs no probe, because every server reports the `czxid` of a container.
-        let has_witness = !group.containers.is_empty() && link.has_containers();
+        let has_container = !group.containers.is_empty() && link.has_containers();
         let mut creates = group.members.iter().enumerate();
         let first = creates.find_map(|(index, member)| Some((index, member.directory()?)));
-        match first.filter(|_| !has_witness) {
+        match first.filter(|_| !has_container) {
             // Put the probe beside the first create, where this client is known to be allowed to create nodes.
             Some((index, directory)) => ZxidProbe {
                 path: format!("{directory}/_zkcoord-{}", uuids::random().simple()),
@@ -405,9 +405,9 @@ impl Member {
 
     /// Answers a member of a `multi` that was applied. `zxid` is that of the transaction, if a write in it has reported it.
     /// `levels` is the number of directories that were created for the member.
-    pub(super) fn answer(self, link: &BatchedLink, written: Written, witnessed: Option<i64>, levels: usize) {
+    pub(super) fn answer(self, link: &BatchedLink, written: Written, zxid: Option<i64>, levels: usize) {
         let created = match written {
-            Written::Created { path, .. } => witnessed.map(|czxid| Created { path: path.into(), czxid }),
+            Written::Created { path, .. } => zxid.map(|czxid| Created { path: path.into(), czxid }),
             _ => None,
         };
         self.note_directory(link, levels);

@@ -10,7 +10,7 @@
 //! 4. A refusal is remembered for the session, whose later links send no multi-read. The other answer is remembered for the
 //!    link only, because the next link may lead to an older server.
 //! 5. The first multi-read costs time, and on an older server it ends the connection and every try in flight. So reads that [can
-//!    do without it](MultiRead::is_worth) are sent one by one until there have been [`MAX_FORGONE`]. A program that takes one
+//!    do without it](MultiRead::should_batch) are sent one by one until there have been [`MAX_UNBATCHED_READS`]. A program that takes one
 //!    lock and exits never sends a multi-read.
 
 use std::future::Future;
@@ -22,7 +22,7 @@ use std::time::Duration;
 use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 /// The number of reads that go out one by one, although they could share a request, before a link tries a multi-read.
-const MAX_FORGONE: usize = 12;
+const MAX_UNBATCHED_READS: usize = 12;
 
 /// The session whose servers refused a multi-read, if any did. The links of a client share it.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,7 @@ pub(super) struct MultiRead {
     session_id: i64,
     refused_in: RefusedIn,
     /// The number of reads that could have shared a request while the answer was not known.
-    forgone: AtomicUsize,
+    unbatched_reads: AtomicUsize,
 }
 
 /// A request's permit, held while the request is under way.
@@ -59,7 +59,13 @@ impl MultiRead {
     pub(super) fn new(session_id: i64, known: Option<bool>, refused_in: RefusedIn) -> MultiRead {
         let known = known.or((refused_in.0.load(Ordering::Relaxed) == session_id).then_some(false));
         let works = known.map_or_else(OnceLock::new, OnceLock::from);
-        MultiRead { works, permits: RwLock::new(()), session_id, refused_in, forgone: AtomicUsize::new(0) }
+        MultiRead {
+            works,
+            permits: RwLock::new(()),
+            session_id,
+            refused_in,
+            unbatched_reads: AtomicUsize::new(0),
+        }
     }
 
     /// Returns whether the server answers multi-reads, or `None` if that is not known yet.
@@ -68,8 +74,10 @@ impl MultiRead {
     }
 
     /// Returns whether to send this many reads as one multi-read, although they could be sent one by one (step 5).
-    pub(super) fn is_worth(&self, reads: usize) -> bool {
-        self.works().unwrap_or_else(|| self.forgone.fetch_add(reads, Ordering::Relaxed) + reads > MAX_FORGONE)
+    pub(super) fn should_batch(&self, reads: usize) -> bool {
+        self.works().unwrap_or_else(|| {
+            self.unbatched_reads.fetch_add(reads, Ordering::Relaxed) + reads > MAX_UNBATCHED_READS
+        })
     }
 
     /// Stores that the server answered a multi-read.

@@ -39,13 +39,13 @@ pub(super) struct QuorumSyncs {
     /// The group whose quorum sync has not been sent yet. It is dropped with its last caller.
     open: Mutex<Option<WeakShared<Boxed<QuorumSync>>>>,
     /// When the latest quorum sync that the server has answered was sent.
-    passed: Mutex<Option<BootInstant>>,
+    last_success: Mutex<Option<BootInstant>>,
 }
 
 impl Default for QuorumSyncs {
     fn default() -> QuorumSyncs {
         let slots = Arc::new(Semaphore::new(MAX_IN_FLIGHT));
-        QuorumSyncs { slots, open: Mutex::default(), passed: Mutex::default() }
+        QuorumSyncs { slots, open: Mutex::default(), last_success: Mutex::default() }
     }
 }
 
@@ -76,8 +76,8 @@ impl Link {
     /// Returns whether a quorum sync that was sent within the last `age` has succeeded, so that the server belonged to a quorum
     /// then.
     pub(crate) fn was_quorum_synced_within(&self, age: Duration) -> bool {
-        let passed = *self.quorum_syncs.passed.lock();
-        passed.is_some_and(|sent| sent.until(BootInstant::now()) < age)
+        let last_success = *self.quorum_syncs.last_success.lock();
+        last_success.is_some_and(|sent| sent.until(BootInstant::now()) < age)
     }
 }
 
@@ -99,7 +99,7 @@ fn send(link: Arc<Link>) -> Boxed<QuorumSync> {
             // Keep the slot until the response arrives.
             let _slot = slot;
             link.quorum_sync().await?;
-            *link.quorum_syncs.passed.lock() = Some(sent);
+            *link.quorum_syncs.last_success.lock() = Some(sent);
             Ok(())
         });
         let answer = quorum_sync.shared();

@@ -45,7 +45,8 @@ impl Link {
         loop {
             let client = exchange.begin().await?;
             let outcome = AssertUnwindSafe(request(client)).catch_unwind().await;
-            let outcome = outcome.map_or_else(|_| Err(self.distrust()), |answer| answer.map_err(Fault::from));
+            let outcome = outcome
+                .map_or_else(|_| Err(self.cut_after_bad_response()), |answer| answer.map_err(Fault::from));
             match exchange.finish(outcome.as_ref().err()) {
                 None => return outcome,
                 Some(pause) => pause.await,
@@ -60,7 +61,7 @@ impl Link {
         let request =
             self.request(Kind::Write, async |client: Arc<Client>| client.create(path, data, mode).await);
         let created = request.await.inspect_err(|fault| self.ephemerals.note_failed(&needs, fault))?;
-        self.seen.note(&created.path, created.czxid);
+        self.high_water.note(&created.path, created.czxid);
         if mode.is_ephemeral() {
             self.ephemerals.note_created(&created.path);
         }
@@ -68,12 +69,12 @@ impl Link {
     }
 
     pub(crate) async fn delete(&self, path: &str) -> Result<(), Fault> {
-        let zxid = self.seen.next_zxid();
+        let zxid = self.high_water.next_zxid();
         let outcome = self.request(Kind::Write, async |client: Arc<Client>| client.delete(path).await).await;
         if let Ok(()) | Err(Fault::Refused(Refusal::NoNode)) = outcome {
             self.ephemerals.note_gone(path);
         }
-        outcome.inspect(|()| self.seen.note(path, zxid))
+        outcome.inspect(|()| self.high_water.note(path, zxid))
     }
 
     pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Fault> {
@@ -117,7 +118,7 @@ impl Link {
         let one_by_one = || join_all(paths.iter().map(|path| self.children(path)));
         // List separately if one directory has failed before, because an unlistable one would fail the whole request.
         let has_failed = paths.iter().any(|path| self.failed_listings.failures(path) > 0);
-        if has_failed || !self.multi_read.is_worth(paths.len()) {
+        if has_failed || !self.multi_read.should_batch(paths.len()) {
             return one_by_one().await;
         }
         match self.read_all(&reads).await {
@@ -141,7 +142,7 @@ impl Link {
             [path] => return Ok(vec![self.get(path).await]),
             _ => {}
         }
-        if self.multi_read.is_worth(paths.len()) {
+        if self.multi_read.should_batch(paths.len()) {
             let reads: Vec<_> = paths.iter().map(|path| Read::Data(path)).collect();
             match self.read_all(&reads).await {
                 Ok(found) => return Ok(found.into_iter().map(|found| found?.entry()).collect()),
@@ -194,12 +195,12 @@ impl Link {
 
     pub(crate) async fn get(&self, path: &str) -> Result<Entry, Fault> {
         let entry = self.request(Kind::Read, async |client: Arc<Client>| client.get(path).await).await;
-        entry.inspect(|entry| self.seen.note_entry(path, entry))
+        entry.inspect(|entry| self.high_water.note_entry(path, entry))
     }
 
     pub(crate) async fn acl(&self, path: &str) -> Result<NodeAcl, Fault> {
         let acl = self.request(Kind::Read, async |client: Arc<Client>| client.acl(path).await).await;
-        acl.inspect(|NodeAcl { stat, .. }| self.seen.note(path, stat.mzxid.max(stat.children.pzxid)))
+        acl.inspect(|NodeAcl { stat, .. }| self.high_water.note(path, stat.mzxid.max(stat.children.pzxid)))
     }
 
     /// Returns the number that the next sequential child of a node gets, which is the number of children created so far.
@@ -223,7 +224,7 @@ impl Link {
     pub(crate) async fn watch_entry(&self, path: &str) -> Result<(Entry, Watch), Fault> {
         let (entry, notification) =
             self.request(Kind::Read, async |client: Arc<Client>| client.watch_entry(path).await).await?;
-        self.seen.note_entry(path, &entry);
+        self.high_water.note_entry(path, &entry);
         Ok((entry, Watch::new(notification, self.end.subscribe())))
     }
 
@@ -288,10 +289,10 @@ impl Link {
             return Ok(Vec::new());
         }
         let needs = self.ephemerals.expect(writes).map_err(MultiFault::whole)?;
-        let zxid = self.seen.next_zxid();
+        let zxid = self.high_water.next_zxid();
         let outcome = self.uncounted_multi(writes).await;
         self.ephemerals.note_multi(writes, &needs, &outcome);
-        outcome.inspect(|written| self.seen.note_multi(writes, written, zxid))
+        outcome.inspect(|written| self.high_water.note_multi(writes, written, zxid))
     }
 
     /// Does the same as [`multi`](Link::multi) without counting ephemeral nodes, for a transaction that is certain to create none.
@@ -301,10 +302,10 @@ impl Link {
         loop {
             let client = exchange.begin().await.map_err(MultiFault::whole)?;
             let outcome = AssertUnwindSafe(client.multi(writes)).catch_unwind().await;
-            let outcome = outcome.unwrap_or_else(|_| Err(MultiFault::whole(self.distrust())));
+            let outcome = outcome.unwrap_or_else(|_| Err(MultiFault::whole(self.cut_after_bad_response())));
             match (exchange.finish(outcome.as_ref().err().map(|fault| &fault.fault)), outcome) {
                 (None, Err(MultiFault { fault: Fault::Gone, member: Some(_) })) => {
-                    return Err(MultiFault::whole(Box::pin(self.why_gone()).await));
+                    return Err(MultiFault::whole(Box::pin(self.explain_session_refusal()).await));
                 }
                 (None, outcome) => return outcome,
                 (Some(pause), _) => pause.await,
@@ -315,7 +316,7 @@ impl Link {
     /// Finds out why a member of a multi was refused with "session expired". A follower with local sessions that are not upgraded
     /// says so of an ephemeral create, although the session lives. It names the real cause only for a single create
     /// (`QuorumZooKeeperServer.checkUpgradeSession`).
-    async fn why_gone(&self) -> Fault {
+    async fn explain_session_refusal(&self) -> Fault {
         let create = async |client: Arc<Client>| client.create_open(MISSING_PATH, NodeMode::Ephemeral).await;
         match self.compound(create).await {
             Err(fault @ Fault::Refused(Refusal::Other(_))) => fault,

@@ -18,7 +18,7 @@ pub(crate) struct ServerFacts {
     pub(super) failed_listings: FailedListings,
     pub(super) deleted_paths: Arc<Mutex<DeletedPaths>>,
     pub(crate) durations: Arc<RequestDurations>,
-    pub(crate) seen: Arc<HighWater>,
+    pub(crate) high_water: Arc<HighWater>,
 }
 
 /// The facts that are known before a link is made (`connect/support.rs`).

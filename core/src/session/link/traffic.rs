@@ -117,12 +117,12 @@ mod tests {
         let (traffic, mut checks) = (Traffic::default(), Checks::default());
         assert_eq!(traffic.check(&mut checks), Flow::Normal);
         let first = traffic.begin();
-        let mut seen = Vec::new();
+        let mut high_water = Vec::new();
         for _ in 0..5 {
             drop(traffic.begin());
-            seen.push(traffic.check(&mut checks));
+            high_water.push(traffic.check(&mut checks));
         }
-        assert_eq!(seen, [Flow::Unknown, Flow::Unknown, Flow::Unknown, Flow::Unknown, Flow::Stuck]);
+        assert_eq!(high_water, [Flow::Unknown, Flow::Unknown, Flow::Unknown, Flow::Unknown, Flow::Stuck]);
         drop(first);
     }
 

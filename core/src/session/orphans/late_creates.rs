@@ -35,14 +35,14 @@ impl Session {
     }
 
     /// Deletes late nodes over a new connection, in the background (steps 2 and 3).
-    pub(in crate::session) fn delete_late(self: &Arc<Session>, link: Arc<Link>) {
+    pub(in crate::session) fn delete_late_nodes(self: &Arc<Session>, link: Arc<Link>) {
         spawn(self.clone().send_quorum_syncs(link));
         for directory in self.late_creates.directories() {
             let session = self.clone();
             spawn(async move {
                 // Ignore a failed listing: a missing directory has no late nodes.
                 let Ok((names, _shared)) = session.list_shared(&directory).await else { return };
-                for name in session.late_creates.among(&directory, &names) {
+                for name in session.late_creates.filter_late(&directory, &names) {
                     tracing::warn!(name, "a server created a node late; deleting it");
                     let _logged = session.delete(directory.child(&name).into()).await;
                 }

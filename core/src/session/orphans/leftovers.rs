@@ -50,7 +50,7 @@ struct Leftover {
 
 impl Leftover {
     /// Returns whether the node may be deleted now (step 2).
-    fn may_go(&self) -> bool {
+    fn may_be_deleted(&self) -> bool {
         let Some(held) = &self.held else { return true };
         let lease = &held.session().lease;
         let is_over = !held.has_guards() || !lease.is_valid();
@@ -76,8 +76,11 @@ impl Leftovers {
     }
 
     /// Deletes each node when it may go (step 3), until none is left or the link has ended.
-    pub(in crate::session) async fn delete_in_time(self: Arc<Leftovers>, link: Arc<Link>) {
-        while !self.is_empty() && !link.has_ended() && self.delete(&link, Leftover::may_go).await.is_ok() {
+    pub(in crate::session) async fn delete_when_due(self: Arc<Leftovers>, link: Arc<Link>) {
+        while !self.is_empty()
+            && !link.has_ended()
+            && self.delete(&link, Leftover::may_be_deleted).await.is_ok()
+        {
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
@@ -87,11 +90,12 @@ impl Leftovers {
         let _left_to_the_servers = self.delete(link, |_| true).await;
     }
 
-    /// Deletes the nodes that `may_go` selects. Fails if the link ends, and leaves the remaining nodes to the next link.
-    async fn delete(&self, link: &Link, may_go: fn(&Leftover) -> bool) -> Result<(), Fault> {
+    /// Deletes the nodes that `may_be_deleted` selects. Fails if the link ends, and leaves the remaining nodes to the next link.
+    async fn delete(&self, link: &Link, may_be_deleted: fn(&Leftover) -> bool) -> Result<(), Fault> {
         let _pass = self.pass.lock().await;
         unless_refused(link.quorum_sync_once().await)?;
-        let due: Vec<_> = self.nodes.lock().iter().filter(|leftover| may_go(leftover)).cloned().collect();
+        let due: Vec<_> =
+            self.nodes.lock().iter().filter(|leftover| may_be_deleted(leftover)).cloned().collect();
         let mut listings = BTreeMap::new();
         for leftovers in due.chunks(MAX_AT_ONCE) {
             let mut nodes = Vec::new();

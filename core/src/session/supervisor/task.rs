@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::{FutureExt, OptionFuture, maybe_done, pending};
 
-use super::{Slot, Supervisor};
+use super::{CurrentSession, Supervisor};
 use crate::error::{Error, ErrorCode, Result, shown};
 use crate::runtime::{restarted, spawn};
 use crate::session::connect::{Backoff, ConnectFault, Diagnosis};
@@ -34,7 +34,7 @@ impl Supervisor {
             }
             if wait { self.open().await.map(Some) } else { Ok(None) }
         };
-        diagnosis.beside(opening).await.unwrap_or_else(|why| {
+        diagnosis.diagnose_during(opening).await.unwrap_or_else(|why| {
             let message =
                 format!("could not connect within {}: {why}", shown(self.options().connect_timeout));
             Err(Error::new(ErrorCode::ConnectionLost, message))
@@ -70,7 +70,7 @@ impl Supervisor {
             let mut pause = None;
             if let Some((session, link)) = current {
                 let opened = Instant::now();
-                let end = self.serve(&session, link, &leftovers).await;
+                let end = self.keep_connected(&session, link, &leftovers).await;
                 session.set_link_state(LinkState::Gone);
                 let session = hexadecimal(session.id());
                 match end {
@@ -83,7 +83,7 @@ impl Supervisor {
                     }
                 }
             }
-            if matches!(self.slot.send_replace(Slot::Opening), Slot::Open(_)) {
+            if matches!(self.current.send_replace(CurrentSession::Opening), CurrentSession::Open(_)) {
                 self.expirations.fetch_add(1, Ordering::Relaxed);
                 self.set_state(State::Expired);
             }
@@ -103,11 +103,11 @@ impl Supervisor {
                 link = &mut opening => link,
             };
             if !leftovers.is_empty() {
-                spawn(leftovers.clone().delete_in_time(link.clone()));
+                spawn(leftovers.clone().delete_when_due(link.clone()));
             }
             current = Some(self.publish_session(link));
         }
-        self.slot.send_replace(Slot::Closed);
+        self.current.send_replace(CurrentSession::Closed);
         self.set_state(State::Closed);
     }
 
@@ -117,7 +117,7 @@ impl Supervisor {
         let session = Session::new(&link, self.options().grace_period);
         tracing::info!(session = %hexadecimal(session.id()), "connected, with a new session");
         self.generation.store(self.expirations.load(Ordering::Relaxed), Ordering::Release);
-        self.slot.send_replace(Slot::Open(session.clone()));
+        self.current.send_replace(CurrentSession::Open(session.clone()));
         self.set_state(State::Connected);
         self.is_starting.store(false, Ordering::Release);
         (session, link)
@@ -135,7 +135,7 @@ impl Supervisor {
     }
 
     /// Keeps one session connected until it has ended.
-    async fn serve(
+    async fn keep_connected(
         &self,
         session: &Arc<Session>,
         mut link: Arc<BatchedLink>,
@@ -147,7 +147,7 @@ impl Supervisor {
             let searching = reconnecting.as_mut().then(|()| pending());
             tokio::select! {
                 biased;
-                end = self.follow(session, &link) => match end {
+                end = self.follow_health(session, &link) => match end {
                     LinkEnd::Disconnected if link.resumes_sessions() => {}
                     // End the session at once, because its locks may already be gone: Keeper frees them when it is stopped.
                     LinkEnd::Disconnected => {
@@ -193,12 +193,12 @@ impl Supervisor {
             session.set_link_state(LinkState::Linked(link.clone()));
             tracing::info!(session = %hexadecimal(session.id()), "connected again, with the same session");
             self.set_state(State::Connected);
-            session.delete_late(next);
+            session.delete_late_nodes(next);
         }
     }
 
     /// Waits until the link has ended. While its server is silent, the client is `Suspended` and calls wait.
-    async fn follow(&self, session: &Session, link: &Arc<BatchedLink>) -> LinkEnd {
+    async fn follow_health(&self, session: &Session, link: &Arc<BatchedLink>) -> LinkEnd {
         loop {
             link.wait_for(|health| *health == Health::Silent).await;
             if link.has_ended() {
@@ -225,7 +225,7 @@ impl Supervisor {
             last.wait_for(|health| *health != Health::Prompt).await;
             if !last.resumes_sessions() {
                 last.cut();
-            } else if !last.has_ended() && !self.connector.gives_up_on(last).await {
+            } else if !last.has_ended() && !self.connector.should_replace(last).await {
                 let _until_the_next_check =
                     tokio::time::timeout(last.session_timeout() / 16, last.ended()).await;
                 continue;

@@ -68,31 +68,31 @@ impl PermitAttempt {
             drop(answer.await);
         }
         if let Some((stored, held)) = self.counted_on_entry(gate)
-            && let Some(left) = self.wish.total.checked_sub(held.unwrap_or(0) + self.wish.wanted)
+            && let Some(left) = self.request.total.checked_sub(held.unwrap_or(0) + self.request.wanted)
         {
-            stored.check(&self.path, self.wish.total)?;
+            stored.check(&self.path, self.request.total)?;
             return self.take(gate, link, stored, left, held.is_none()).await;
         }
         let (stored, listed) =
             join(Stored::read(link, &self.path), link.watch_children(self.leases.as_str())).await;
         let stored = stored?;
-        stored.check(&self.path, self.wish.total)?;
+        stored.check(&self.path, self.request.total)?;
         let (held, watch) = match listed {
             Ok((names, watch)) => (count_held(&names), watch),
             Err(Fault::Refused(Refusal::NoNode)) => {
-                let left = self.wish.total.saturating_sub(self.wish.wanted);
+                let left = self.request.total.saturating_sub(self.request.wanted);
                 return self.take(gate, link, stored, left, true).await;
             }
             Err(fault) => return Err(fault.into()),
         };
-        match self.wish.total.saturating_sub(held).checked_sub(self.wish.wanted) {
+        match self.request.total.saturating_sub(held).checked_sub(self.request.wanted) {
             Some(left) => self.take(gate, link, stored, left, false).await,
             None => {
                 self.counted = Some(held);
                 self.watch_number(link, stored).await?;
-                if held < self.wish.total && !self.is_marked && !self.retry.is_never() {
+                if held < self.request.total && !self.is_marked && !self.retry.is_never() {
                     self.is_marked = true;
-                    behind::mark(link, gate.node(), &self.wish.identity).await;
+                    behind::mark(link, gate.node(), &self.request.identity).await;
                 }
                 Ok(Round::Full(watch))
             }
@@ -120,7 +120,7 @@ impl PermitAttempt {
         }
         if self.number.as_ref().is_none_or(Watch::has_ended) {
             let (stored, watch) = Stored::watch(link, &self.path).await?;
-            stored.check(&self.path, self.wish.total)?;
+            stored.check(&self.path, self.request.total)?;
             self.number = watch;
         }
         Ok(())
@@ -136,20 +136,20 @@ impl PermitAttempt {
         makes_directory: bool,
     ) -> Result<Round, Failure> {
         let transaction =
-            Transaction::new(&self.context, self.leases.clone(), gate.clone(), &self.wish, left);
+            Transaction::new(&self.context, self.leases.clone(), gate.clone(), &self.request, left);
         // Store the transaction before sending it, so that a dropped attempt can still find and delete its nodes.
         let transaction = self.transaction.insert(transaction);
-        let (prefix, total) = (transaction.prefix(), count::bytes(self.wish.total));
+        let (prefix, total) = (transaction.prefix(), count::bytes(self.request.total));
         let create = |data| Write::Create { path: &prefix, data, mode: NodeMode::EphemeralSequential };
         let mut writes = vec![Write::Check { path: gate.node() }];
         if makes_directory {
             writes.push(Write::Create { path: self.leases.as_str(), data: b"", mode: NodeMode::Container });
         }
         let first_permit = writes.len();
-        writes.resize(first_permit + self.wish.wanted, create(self.wish.identity.as_bytes()));
-        for (waiter, wish) in transaction.others() {
+        writes.resize(first_permit + self.request.wanted, create(self.request.identity.as_bytes()));
+        for (waiter, request) in transaction.others() {
             writes.push(Write::Delete { path: &waiter.node.path, version: None });
-            writes.resize(writes.len() + wish.wanted, create(wish.identity.as_bytes()));
+            writes.resize(writes.len() + request.wanted, create(request.identity.as_bytes()));
         }
         let (is_alone, others) = (transaction.others().next().is_none(), writes.len());
         if let Stored::Nothing { version } = stored

@@ -27,9 +27,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::behind::Behind;
+use super::behind::GateObserver;
 use super::count;
-use super::tries::Place;
+use super::tries::TryTicket;
 use crate::context::Context;
 use crate::error::Result;
 use crate::locks::acquire::{Attempt, Explanation};
@@ -41,7 +41,7 @@ use crate::op::{CallOptions, OneAcquire, Retry};
 use crate::path::ZnodePath;
 use crate::session::{Search, TrackedNode, Watch};
 use grant::Round;
-use transaction::{Transaction, Wish, settle};
+use transaction::{PermitRequest, Transaction, settle};
 
 /// The directories above a node at the gate that belong to the semaphore: `<path>/locks` and `<path>`.
 const GATE_LEVELS: u8 = 2;
@@ -51,7 +51,7 @@ pub(super) struct PermitAttempt {
     context: Arc<Context>,
     path: ZnodePath,
     leases: ZnodePath,
-    wish: Arc<Wish>,
+    request: Arc<PermitRequest>,
     retry: Retry,
     options: CallOptions,
     gate_path: ZnodePath,
@@ -59,7 +59,7 @@ pub(super) struct PermitAttempt {
     /// Notified when other callers are ahead at the gate.
     others: Arc<Notify>,
     /// The place of a try among those of this client.
-    place: Option<Box<Place>>,
+    ticket: Option<Box<TryTicket>>,
     gate: Option<Guard>,
     /// `true` once the attempt has rewritten its gate node, to show that it waits for permits (`behind.rs`).
     is_marked: bool,
@@ -79,13 +79,13 @@ impl Attempt for PermitAttempt {
     async fn acquire(&mut self) -> Result<Option<Guard>> {
         loop {
             if !self.enter_gate().await? {
-                return Ok(self.wish.granted.lock().take());
+                return Ok(self.request.granted.lock().take());
             }
             match Box::pin(self.take_permits()).await? {
                 Round::Granted(guard) => {
                     self.gate = None;
                     self.number = None;
-                    self.place.iter_mut().for_each(|place| place.end_granted());
+                    self.ticket.iter_mut().for_each(|ticket| ticket.end_granted());
                     return Ok(Some(guard));
                 }
                 Round::Full(_) if self.retry.is_never() => {
@@ -111,7 +111,7 @@ impl Attempt for PermitAttempt {
         });
         self.gate_attempt.leave().await;
         // Release the permits that the gate's holder may just have granted to this attempt.
-        let served = self.wish.granted.lock().take();
+        let served = self.request.granted.lock().take();
         for guard in [permits.ok().flatten(), served, self.gate.take()].into_iter().flatten() {
             if let Err(error) = guard.release().await {
                 tracing::warn!(%error, "the gate or permits of a semaphore were not released");
@@ -120,13 +120,13 @@ impl Attempt for PermitAttempt {
     }
 
     fn subject(&self) -> String {
-        count::subject(&self.path, self.wish.total, self.wish.wanted)
+        count::subject(&self.path, self.request.total, self.request.wanted)
     }
 
     fn wait_reason(&self) -> WaitReason {
         match self.counted {
             Some(_) if !is_connected(&self.context) => WaitReason::NOT_CONNECTED,
-            Some(counted) => WaitReason::contended(count::held(counted, self.wish.total)),
+            Some(counted) => WaitReason::contended(count::held(counted, self.request.total)),
             None => self.gate_attempt.blocker().queue_reason(&self.context),
         }
     }
@@ -140,7 +140,7 @@ impl Attempt for PermitAttempt {
         let is_known = self.counted.is_some() || self.gate_attempt.blocker().is_known();
         let queued =
             (self.counted.is_none()).then(|| self.gate_attempt.blocker().queue_reason(&self.context));
-        let holders = count::describe_holders(self.context.clone(), self.leases.clone(), self.wish.total);
+        let holders = count::describe_holders(self.context.clone(), self.leases.clone(), self.request.total);
         let explanation = async move {
             let holders = holders.await?;
             Some(queued.map_or(holders.clone(), |queued| format!("{holders}; {queued}")))
@@ -150,7 +150,7 @@ impl Attempt for PermitAttempt {
 
     fn is_behind(&self) -> bool {
         let is_known = self.gate_attempt.blocker().is_known();
-        self.gate.is_none() && (is_known || self.place.iter().any(|place| place.is_behind()))
+        self.gate.is_none() && (is_known || self.ticket.iter().any(|ticket| ticket.is_behind()))
     }
 }
 
@@ -165,11 +165,11 @@ impl PermitAttempt {
         options: CallOptions,
     ) -> PermitAttempt {
         let (gate_path, leases, others) = (path.join("locks"), path.join("leases"), Arc::new(Notify::new()));
-        let wish = Arc::new(Wish { total, wanted, identity, granted: Mutex::default() });
+        let request = Arc::new(PermitRequest { total, wanted, identity, granted: Mutex::default() });
         // Let even a try wait at the gate, because the callers ahead may leave it at once (`behind.rs`).
         let mut gate_attempt =
             LockAttempt::new(context.clone(), gate_path.clone(), Scheme::Curator, Kind::Mutex);
-        gate_attempt.identity = wish.identity.clone();
+        gate_attempt.identity = request.identity.clone();
         gate_attempt.search = Search::new(GATE_LEVELS);
         gate_attempt.read_ahead = Some(Box::new(ReadAhead::new(path.clone(), leases.clone())));
         let gate_attempt = match retry.is_never() || options.is_some() {
@@ -185,19 +185,19 @@ impl PermitAttempt {
                     Ok(())
                 })
             }
-            false => gate_attempt.delegate(wish.clone()),
+            false => gate_attempt.delegate(request.clone()),
         };
         PermitAttempt {
             context,
             path,
             leases,
-            wish,
+            request,
             retry,
             options,
             gate_path,
             gate_attempt,
             others,
-            place: None,
+            ticket: None,
             gate: None,
             is_marked: false,
             was_full: false,
@@ -232,9 +232,9 @@ impl PermitAttempt {
     }
 
     async fn try_gate(&mut self) -> Result<Option<Guard>> {
-        let place = || Box::new(Place::new(&self.context, &self.path, self.wish.total));
-        let place = self.place.get_or_insert_with(place);
-        if let Err(held) = place.wait_for_turn(self.wish.wanted, self.gate_attempt.blocker()).await {
+        let ticket = || Box::new(TryTicket::new(&self.context, &self.path, self.request.total));
+        let ticket = self.ticket.get_or_insert_with(ticket);
+        if let Err(held) = ticket.wait_for_turn(self.request.wanted, self.gate_attempt.blocker()).await {
             self.counted = Some(held);
             return Ok(None);
         }
@@ -258,21 +258,21 @@ impl PermitAttempt {
         }
     }
 
-    fn behind(&self) -> Behind {
-        Behind {
+    fn behind(&self) -> GateObserver {
+        GateObserver {
             context: self.context.clone(),
             path: self.path.clone(),
             leases: self.leases.clone(),
             gate: self.gate_path.clone(),
-            total: self.wish.total,
-            wanted: self.wish.wanted,
+            total: self.request.total,
+            wanted: self.request.wanted,
             others: self.others.clone(),
         }
     }
 
     /// Tells the other tries of this client that too few permits are free, because so many are held.
     fn report_full(&mut self, held: usize) {
-        self.place.iter_mut().for_each(|place| place.end_full(self.wish.wanted, held));
+        self.ticket.iter_mut().for_each(|ticket| ticket.end_full(self.request.wanted, held));
     }
 
     /// Waits until the held permits or their total change, or the gate is lost (step 4).

@@ -14,7 +14,7 @@ use crate::session::{Fault, TrackedNode};
 
 /// The permits that an attempt wants. The gate's holder can grant them if it is of the same client.
 #[derive(Debug)]
-pub(super) struct Wish {
+pub(super) struct PermitRequest {
     pub(super) total: usize,
     pub(super) wanted: usize,
     /// The data of their nodes.
@@ -44,14 +44,14 @@ impl Transaction {
         context: &Arc<Context>,
         leases: ZnodePath,
         gate: Arc<HeldNode>,
-        own: &Wish,
+        own: &PermitRequest,
         left: usize,
     ) -> Transaction {
         let name_prefix = format!("_c_{}-lease-", context.uuids().next().hyphenated());
         let mut left = left.min(MAX_AT_ONCE - own.wanted);
         let fits = |work: &DelegatedWork| {
-            let wish = work.downcast_ref::<Wish>().filter(|wish| wish.total == own.total);
-            let rest = wish.and_then(|wish| left.checked_sub(wish.wanted));
+            let request = work.downcast_ref::<PermitRequest>().filter(|request| request.total == own.total);
+            let rest = request.and_then(|request| left.checked_sub(request.wanted));
             rest.inspect(|rest| left = *rest).is_some()
         };
         let claimed = gate.position().map(|position| position.claim(fits));
@@ -72,7 +72,7 @@ impl Transaction {
     }
 
     /// Returns the attempts that get permits beside the holder of the gate.
-    pub(super) fn others(&self) -> impl Iterator<Item = (&Waiter, &Wish)> {
+    pub(super) fn others(&self) -> impl Iterator<Item = (&Waiter, &PermitRequest)> {
         let waiters = self.claimed.iter().flat_map(|claimed| &claimed.waiters);
         waiters.filter_map(|waiter| Some((waiter, waiter.work.as_ref()?.downcast_ref()?)))
     }
@@ -89,8 +89,9 @@ impl Transaction {
             Guard::of_holds(context.clone(), holds.collect())
         };
         let own = guard(self.wanted, &self.identity, self.gate.token());
-        for (waiter, wish) in self.others() {
-            *wish.granted.lock() = Some(guard(wish.wanted, &wish.identity, waiter.node.czxid as u64));
+        for (waiter, request) in self.others() {
+            *request.granted.lock() =
+                Some(guard(request.wanted, &request.identity, waiter.node.czxid as u64));
         }
         if let Some((position, claimed)) = self.gate.position().zip(self.claimed) {
             position.complete(claimed);
@@ -112,7 +113,7 @@ pub(super) async fn settle(transaction: &mut Option<Transaction>) -> Result<Opti
     }
     let wanted = *wanted;
     let is_complete = |transaction: &mut Transaction| {
-        nodes.len() == wanted + transaction.others().map(|(_, wish)| wish.wanted).sum::<usize>()
+        nodes.len() == wanted + transaction.others().map(|(_, request)| request.wanted).sum::<usize>()
     };
     if let Some(transaction) = transaction.take_if(is_complete) {
         return Ok(transaction.grant(nodes));

@@ -18,7 +18,7 @@ const HEALTH_CHECK: u64 = 2;
 fn look(hold: &Hold, owner: u64) -> bool {
     let is_held = hold.is_certain();
     if !is_held {
-        hold.note_look(&[owner]);
+        hold.note_failed_check(&[owner]);
     }
     is_held
 }
