@@ -67,7 +67,8 @@ impl Window {
         }
         let (noun, theirs, ours) = (Window::NOUN, other.describe(), self.describe());
         let problem = format!(
-            "{noun} {path} was created with {theirs}, not with {ours}; wait until its events have expired, or reset it"
+            "{noun} {path} was created with {theirs}, not with {ours}; put the window into the path, reset it, or \
+             wait until its events have expired"
         );
         Err(match other.micros == self.micros {
             true => Error::invalid_argument("buckets", self.buckets, problem),
