@@ -362,7 +362,7 @@ public:
     }
 #endif
 
-    /** Forgets the misses of a key because it exists now: the next caller loads it again. */
+    /** Forgets the misses of a key. Call it after any change of the key: the next caller then loads it again. */
     void forget(const std::string &key, Timeout timeout = {}) {
         call(zkcoord_miss_guard_forget, detail::bytes(key), key.size(), timeout);
     }

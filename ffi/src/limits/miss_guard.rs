@@ -112,7 +112,7 @@ exported! {
 }
 
 exported! {
-    /// Forgets the misses of a key, because it exists now, and blocks until the server has confirmed it. Every caller
+    /// Forgets the misses of a key, after any change of it, and blocks until the server has confirmed it. Every caller
     /// that asks for the key after this, with any client, loads it again. A load in progress will not count as a miss.
     /// Takes two round trips.
     ///

@@ -401,7 +401,7 @@ impl MissGuard {
         Ok(value)
     }
 
-    /// Forgets the misses of a key, to be called when the key has been created. Every lookup that begins after this, by any
+    /// Forgets the misses of a key. Call it after every change of the key. Every lookup that begins after this, by any
     /// client, loads the key again, or is answered by a load that began after this. A load under way does not count as a miss.
     /// Two round trips.
     ///
