@@ -136,7 +136,7 @@ impl Client {
         Op::attempt(|| {
             let context = self.context.get()?;
             let (adders, limit) = (context.shared::<Adders>(), context.options().session_timeout);
-            // Whatever is left stays pending.
+            // Ignore a timeout. What was not flushed stays pending for the close.
             let flush = async move { tokio::time::timeout(limit, adders.flush()).await.unwrap_or(Ok(())) };
             Ok(Op::new(context.runtime(), |_| flush))
         })
@@ -181,7 +181,7 @@ pub(super) fn closing(
 async fn flush_early(context: &Context, deadline: Deadline) -> Result<()> {
     let adders = context.shared::<Adders>();
     let flush = tokio::time::timeout(grace(context) / 3, adders.flush());
-    // The close itself writes whatever is left.
+    // Ignore a failure, because the close itself writes whatever is left.
     deadline.once_within(ONE_ANSWER).run(flush).await.and_then(Result::ok).unwrap_or(Ok(()))
 }
 
@@ -192,7 +192,7 @@ fn finishing(context: Arc<Context>, deadline: Deadline) -> impl Future<Output = 
     let begun = (!context.supervisor().is_closing()).then(|| BeginOnDrop(context.clone()));
     async move {
         let deadline = deadline.once_within(ONE_ANSWER);
-        // The rest of the time is for the flush and for the end of the session.
+        // Give the drain three quarters of the time, and leave the rest for the flush and the end of the session.
         let time = deadline.remaining().map_or(Duration::MAX, |remaining| remaining * 3 / 4);
         drain(&context, grace(&context).min(time)).await;
         let flushed = if begun.is_some() {
@@ -237,7 +237,8 @@ async fn closed(supervisor: &Supervisor, deadline: Deadline) -> Result<()> {
     deadline.run(supervisor.closed()).await.ok_or_else(unconfirmed)
 }
 
-/// Begins the close when it is dropped, so that the close also begins if its caller stops waiting. Functions keep their grace.
+/// Begins the close when it is dropped, so that the client closes even if the caller stops waiting. Running functions still get
+/// their grace period.
 struct BeginOnDrop(Arc<Context>);
 
 impl Drop for BeginOnDrop {

@@ -6,7 +6,7 @@ use super::shutdown::CLIENTS;
 use crate::op::Op;
 use crate::session::State;
 
-/// A client reconnects within a second, unless the test has cut it off, for example with a proxy.
+/// How long to wait for the new session. A client reconnects within a second, unless the test has cut it off.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Finds the client of a session that is about to expire. Returns a function that blocks until that client has a new session.

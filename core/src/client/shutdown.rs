@@ -44,7 +44,7 @@ struct Exit {
     until: Instant,
 }
 
-/// Has the client closed at the end of the process.
+/// Registers the client to be closed at the end of the process.
 pub(super) fn register(client: WeakClient) {
     CLIENTS.rcu(|clients| {
         let clients = clients.iter().flat_map(|clients| clients.iter());
@@ -96,7 +96,7 @@ pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
         let _bounded = draining.wait_anywhere(grace + EXIT_TIMEOUT);
     }
     let half = EXIT_TIMEOUT / 2;
-    // The second call waits for what the first has begun.
+    // Call it twice: if the first call times out, the second waits for the close that the first has begun.
     for _ in 0..2 {
         if clients.is_empty()
             || close_all(clients.clone())
@@ -125,7 +125,7 @@ pub fn drain_at_exit(owners: &[u64]) -> Option<Op<()>> {
 /// Begins step 3. Returns the wait and its longest time, unless there is nothing to wait for.
 fn draining(clients: &[WeakClient], is_blocked: impl Fn(&Function) -> bool) -> Option<(Op<()>, Duration)> {
     let mut busy: Vec<_> = clients.iter().filter_map(WeakClient::context).collect();
-    // A bare guard that an earlier close has granted may belong to the exiting thread.
+    // Don't wait for a bare guard that an earlier close has granted, because it may belong to the exiting thread.
     let is_exempt = |it: &Function| is_blocked(it) || it.has_lost_its_lock() || it.kind == Kind::Bare;
     busy.retain(|context| context.shared::<Running>().begin_drain(context, is_exempt));
     let slowest = busy.iter().max_by_key(|context| grace(context))?.clone();

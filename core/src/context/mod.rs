@@ -25,7 +25,7 @@ use crate::util::time::{BootInstant, Instant};
 use crate::util::uuids::Uuids;
 pub(crate) use retry::Attempt;
 
-/// A context as handles keep it: out of reach in a child of fork().
+/// A shared reference to the context, as handles keep it. In a child of fork() it cannot be used.
 pub(crate) type SharedContext = Arc<ProcessBound<Arc<Context>>>;
 
 impl ProcessBound<Arc<Context>> {
@@ -49,7 +49,7 @@ pub(crate) trait PerClient: Send + Sync + 'static {
     fn for_client(context: &Context) -> Self;
 }
 
-/// State of one kind.
+/// The state of one [`PerClient`] type.
 type Slot = Arc<dyn Any + Send + Sync>;
 
 /// Work to be done before the session of a client is closed.
@@ -70,7 +70,7 @@ pub(crate) struct Context {
     handles: Mutex<(Weak<ProcessBound<Arc<Context>>>, u64)>,
     /// One slot for each kind of state. There are few, so a linear search is fast, and reads take no lock.
     slots: ArcSwap<Vec<(TypeId, Slot)>>,
-    /// Taken when the close begins.
+    /// The writes that must precede the close. `None` once the close has begun.
     flush_hooks: Mutex<Option<Vec<CloseHook<Result<()>>>>>,
     first_hooks: Mutex<Vec<CloseHook<()>>>,
     cleanup_hooks: Mutex<Vec<CleanupHook>>,
@@ -101,8 +101,8 @@ impl Context {
         shared
     }
 
-    /// Returns `None` while the program has a handle of the client, and otherwise a number that stays the same until it has had one again.
-    /// Guards and tasks in the background are no handles.
+    /// Returns `None` while the program has a handle of the client; guards and background tasks do not count. Otherwise returns a
+    /// number that changes whenever a handle is made, so that a caller can tell whether the client was used in between.
     pub(crate) fn disuse(&self) -> Option<u64> {
         let handles = self.handles.lock();
         (handles.0.strong_count() == 0).then_some(handles.1)
@@ -128,20 +128,19 @@ impl Context {
         self.slot(key).unwrap_or(made)
     }
 
-    /// Registers writes that must be made before the session is closed. Returns whether there is still time for them: after the close
-    /// has begun there is none.
+    /// Registers writes that must be made before the session is closed. Returns `false` if the close has already begun.
     pub(crate) fn flush_at_close(&self, hook: impl Future<Output = Result<()>> + Send + 'static) -> bool {
         self.flush_hooks.lock().as_mut().map(|hooks| hooks.push(Box::pin(hook))).is_some()
     }
 
-    /// Registers the end of tasks that keep the context in use. A close waits for it before it does the work of
-    /// [`clean_up_at_close`](Context::clean_up_at_close), which deletes the dedupe records that their last writes need.
+    /// Registers a future that a close awaits before its [cleanups](Context::clean_up_at_close). Tasks use it to finish their
+    /// last writes, which need the dedupe records that the cleanups delete.
     pub(crate) fn first_at_close(&self, hook: impl Future<Output = ()> + Send + 'static) {
         self.first_hooks.lock().push(Box::pin(hook));
     }
 
-    /// Registers deletions that other clients can make up for, so that a close does not report whether they were made. They follow the
-    /// flush, and get the time from which on they should begin no more work.
+    /// Registers a best-effort cleanup that runs after the flush. Its failure is not reported, because other clients can do it
+    /// later. The hook gets the time after which it should start no more work.
     pub(crate) fn clean_up_at_close<F>(&self, hook: impl FnOnce(Instant) -> F + Send + 'static)
     where
         F: Future<Output = ()> + Send + 'static,
@@ -170,8 +169,7 @@ impl Context {
         &self.supervisor
     }
 
-    /// Returns the deadline for the responses to a call. One that tries once gets the session timeout: an overloaded server can put its
-    /// requests off again and again.
+    /// Bounds a timeout of 0 by the session timeout, because an overloaded server can throttle a request indefinitely.
     pub(crate) fn bounded(&self, deadline: Deadline) -> Deadline {
         deadline.once_within(self.options().session_timeout)
     }
@@ -267,7 +265,7 @@ impl Drop for Context {
                 let closing = closing;
                 let work = async {
                     if let Ok(session) = closing.0.session().await {
-                        // The work needs a connection, and nobody waits for it.
+                        // Wait for a connection first. The work needs one, and this wait delays no caller.
                         let _linked = session.link().await;
                         join_all(flushes).await;
                         clean_up(cleanups, closing.0.options(), Deadline::Never).await;
@@ -280,14 +278,15 @@ impl Drop for Context {
     }
 }
 
-/// Runs the cleanups of a close. The client keeps its locks meanwhile, and the end of its session needs time too.
+/// Runs the cleanups of a close, within a short limit: the client keeps its locks meanwhile, and ending the session takes time
+/// too.
 async fn clean_up(hooks: Vec<CleanupHook>, options: &ClientOptions, deadline: Deadline) {
     let time = (options.session_timeout / 4).min(deadline.remaining().unwrap_or(Duration::MAX) / 2);
     let end = Instant::now() + time;
     join_all(hooks.into_iter().map(|hook| hook(end))).await;
 }
 
-/// Closes the session when it is dropped, also with a task that cannot run.
+/// Closes the session when it is dropped, which also happens if its task never runs.
 struct Closing(Arc<Supervisor>);
 
 impl Drop for Closing {

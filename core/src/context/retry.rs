@@ -41,7 +41,7 @@ impl Context {
                 Ok(response) => return Ok(response),
                 Err(Fault::Refused(refusal)) => return Err(refusal.into_error(&action())),
                 Err(Fault::Unknown) if retry.is_never() => {
-                    // A client that is being closed still needs its link.
+                    // Check before cutting the link, because a client that is being closed still needs it.
                     self.check_open()?;
                     link.cut();
                     let message = format!("{}: the connection was lost before the server answered", action());

@@ -162,7 +162,7 @@ impl Election {
     /// ```
     pub fn campaign(&self) -> Op<Guard> {
         Op::attempt(|| {
-            // Made here, where the parent of its span is known.
+            // Create the acquire outside the task, so that its span has the caller's span as its parent.
             let (acquire, led_by) = (self.mutex.acquire(), self.led_by.clone());
             Ok(Op::with_options(self.context.get()?.runtime(), |deadline, options| async move {
                 let guard = acquire.given(options).until(deadline).await?;
@@ -210,7 +210,7 @@ impl Election {
     /// # Ok(()) }
     /// ```
     pub fn resign(&self) -> bool {
-        // Not only if it certainly leads: if the lease has just ended, an answer that is under way may renew it.
+        // Resign even if the lease has just ended, because a response in flight may still renew it.
         let leading = self.leading().map(|hold| (hold.held_node().is_current(), hold));
         if let Ok(loops) = self.loops.get() {
             loops.end_current();

@@ -35,7 +35,7 @@ pub struct LeaderWatch {
     followed: ProcessBound<Arc<Followed<Option<Leader>>>>,
 }
 
-/// A leader. It is the same for as long as its node is.
+/// A leader, compared by its node.
 #[derive(Clone, Debug)]
 struct Leader(Contender);
 

@@ -16,7 +16,7 @@ use crate::session::{Entry, Fault, Link, Refusal};
 /// The beginning of the names of zkcoord's own nodes, which are no members.
 pub(super) const RESERVED: &str = "_zkcoord";
 
-/// The last time that all languages have, in milliseconds since 1970. C++ has none after 2262.
+/// The latest time that every binding can represent, in milliseconds since 1970. C++ clocks end in 2262.
 const LAST_MILLIS: i64 = i64::MAX / 1_000_000 - 1;
 
 /// A live member of a [`Group`](crate::Group).

@@ -27,7 +27,8 @@ use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
 use crate::session::{Fault, Link, Refusal, Session, Watch};
 
-/// The number of children that are read at the same time. It is half of the turns of a session, so that locks can set watches too.
+/// The maximum number of children that are read at once. It is half of a session's watch permits, so that locks can set watches
+/// too.
 const MAX_READS: usize = 64;
 
 /// Follows the members of a group. Returned by [`Group::watch`](crate::Group::watch).
@@ -62,7 +63,7 @@ struct Cache {
     link: Option<u64>,
     /// The watch of the directory, until it has fired.
     directory: Option<Watch>,
-    /// The last listing had no response.
+    /// `true` if the last listing got no response.
     is_unanswered: bool,
     /// The children whose watches are set, by name. `None` stands for a child that is no member.
     read: BTreeMap<String, Option<Member>>,
@@ -127,7 +128,7 @@ impl GroupWatch {
 }
 
 impl Followed {
-    /// Does all steps. Returns `None` instead of waiting for a change with [`Retry::Never`].
+    /// Waits until the members differ from those delivered last. Returns `None` instead of waiting with [`Retry::Never`].
     async fn next(&self, context: &Context, path: &ZnodePath, retry: Retry) -> Result<Option<Vec<Member>>> {
         let mut cache = self.cache.lock().await;
         loop {
@@ -153,7 +154,7 @@ impl Followed {
 }
 
 impl Cache {
-    /// Does steps 1 to 3.
+    /// Brings the cache up to date, and sets the missing watches (steps 1 to 3).
     async fn refresh(&mut self, session: &Session, link: &Arc<Link>, path: &ZnodePath) -> Result<(), Fault> {
         if self.link != Some(link.number()) {
             link.send_quorum_sync().await.answer().await?;
@@ -162,7 +163,8 @@ impl Cache {
         }
         let _has_changed = self.changed().now_or_never();
         if self.directory.is_none() {
-            // A response with too many names ends every connection. Only a listing without a watch finds that out.
+            // After an unanswered listing, list without a watch first. Only that request detects a directory that is too large to
+            // list.
             if std::mem::replace(&mut self.is_unanswered, true) {
                 match link.children(path.as_str()).await {
                     Ok(_) | Err(Fault::Refused(Refusal::NoNode)) => {}
@@ -181,7 +183,7 @@ impl Cache {
         };
         let mut reads = stream::iter(self.unread.clone()).map(read).buffer_unordered(MAX_READS);
         while let Some((outcome, name)) = reads.next().await {
-            // If the child is created again, the watch of the directory fires.
+            // Skip a child that is gone. If it is created again, the watch of the directory fires.
             if !matches!(outcome, Err(Fault::Refused(Refusal::NoNode))) {
                 let (entry, mut watch) = outcome?;
                 self.read.insert(name.clone(), Member::of(&name, entry));
@@ -198,7 +200,7 @@ impl Cache {
         poll_fn(|cx| {
             self.directory.take_if(|watch| watch.poll(cx).is_ready());
             while let Poll::Ready(Some(name)) = self.watches.poll_next_unpin(cx) {
-                // Also after a deletion: the last listing may have shown a new child of that name.
+                // Read the child again even after a deletion, because a new one of that name may already exist.
                 self.unread.extend(self.read.remove(&name).map(|_| name));
             }
             if self.directory.is_some() && self.unread.is_empty() { Poll::Pending } else { Poll::Ready(()) }

@@ -21,7 +21,8 @@ use crate::work::{Backoff, Dispatcher};
 /// The least time between two grants of one shard, so that work that ends at once does not keep the servers busy.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// A local mutex for each shard, held until the shard's function has ended. No token protects what two calls share in one process.
+/// A local mutex for each shard, held until the shard's function has ended. It keeps two calls from overlapping in one process,
+/// where no fencing token protects their shared state.
 #[derive(Default)]
 struct Turns(WeakMap<ZnodePath, Mutex<()>>);
 
@@ -70,7 +71,7 @@ impl Claims {
         }
     }
 
-    /// Step 5 for one shard. Dropping it is step 6.
+    /// Acquires one shard and offers it to the caller, again and again (step 5). Dropping the future gives the shard up (step 6).
     async fn hold(&self, session: &Session, worker: &str, shard: u32) -> Result<Infallible> {
         let path = self.shards.path.clone()?.join(&format!("{LOCKS}/{shard}"));
         let turn = self.shards.context.get()?.shared::<Turns>().0.get(path.clone(), |_| Mutex::new(()));
@@ -82,7 +83,7 @@ impl Claims {
                 never = self.stall_after(sleep(session.grace()), worker, shard) => match never {},
             };
             let guard = mutex.acquire().await?;
-            // After any loss, the next owner waits for the end of the work.
+            // Keep the node after any loss, so that the next owner waits for the work to end.
             guard.hold()?.keep_after_loss();
             guard.hold()?.attach(Box::new(self.in_use.subscribe()));
             let (kept, again) = (Box::new((turn, self.in_use.subscribe())), Instant::now() + PAUSE);
@@ -100,7 +101,7 @@ impl Claims {
         }
     }
 
-    /// Step 8, from the end of `grace` until this is dropped.
+    /// After `grace`, asks the other workers to serve the shard, until this future is dropped (step 8).
     async fn stall_after(&self, grace: impl Future<Output = ()>, worker: &str, shard: u32) -> Infallible {
         grace.await;
         let notice = Box::pin(self.shards.join(WORKERS, &stalled::notice(worker, shard))).await;

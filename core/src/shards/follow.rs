@@ -16,13 +16,13 @@ use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::{Fault, Link, Refusal, Session, Write};
 
-/// The time for which a worker leaves the write of the plan to each worker before it, which may be paused or dead.
+/// How long a worker waits for each worker before it to write the plan. It then writes the plan itself, since they may be dead.
 const TURN: Duration = Duration::from_millis(50);
 
 /// The most turns that a worker waits for.
 const MAX_TURNS: usize = 10;
 
-/// The time between two looks in the rare states that no watch covers.
+/// The pause between two reads in the rare states that no watch covers.
 const POLL: Duration = Duration::from_millis(200);
 
 /// One worker in one session.
@@ -33,7 +33,7 @@ pub(super) struct Follower<'a> {
     /// The name of the worker in the group. It begins with the count, so that no plan has a worker with another count. It is new in each
     /// session, so that a worker gets shards only by a write of the plan, which excludes the write of step 4.
     pub(super) name: String,
-    /// The worker has answered a roll call, by which the others know that it answers them.
+    /// `true` once this worker has answered a roll call, which shows the others that it takes part in them.
     has_answered: bool,
     has_logged_wait: bool,
 }
@@ -87,7 +87,7 @@ impl<'a> Follower<'a> {
     async fn round(&mut self, link: &Link, own: &watch::Sender<BTreeSet<u32>>) -> Result<(), Failure> {
         let path = self.path.as_str();
         let (entry, mut plan_changed) = link.watch_entry(path).await?;
-        // Not the watch of the group, whose list may be older than the plan.
+        // List the workers after reading the plan, because the group's own watch may have an older list.
         let (members, mut workers_changed) = link.watch_children(&self.path.child(WORKERS)).await?;
         let plan = match Plan::decode(path, &entry.data)? {
             Some(plan) if plan.count == self.count => plan,
@@ -144,7 +144,7 @@ impl<'a> Follower<'a> {
         uuid.is_some_and(|uuid| uuid.bytes().all(|byte| byte.is_ascii_hexdigit()))
     }
 
-    /// Step 4. Workers that have left may still be at work, and their shards divide the work in another way.
+    /// Returns whether a plan with another count may be replaced (step 4). Its workers may have left but still be working.
     async fn may_replace(&self, link: &Link, other: &Plan, members: &[String]) -> Result<bool, Failure> {
         if members.iter().any(|name| other.workers.contains_key(name)) {
             let (path, count) = (self.path.as_str(), other.count);

@@ -81,7 +81,7 @@ pub struct Shards {
     context: SharedContext,
     path: Result<ZnodePath>,
     count: u32,
-    /// The model of the mutexes of all shards. It has the options, and the error of an invalid one.
+    /// The template for the shards' mutexes. It has the options, or the error of an invalid one.
     mutex: Mutex,
     loops: Arc<ProcessBound<Loops>>,
 }
@@ -182,7 +182,7 @@ impl Shards {
         F: Future<Output = Result<(), E>>,
         E: From<Error>,
     {
-        // `E` need not be printable, so the log can only name its type, and any error after a loss may be the loss itself.
+        // Classify no error: `E` need not be printable, so any error after a loss may be the loss itself.
         future::run(self.run_loop(OnError::Stop)?, work, |_, _| None, |_, _| ()).await.map(drop)
     }
 

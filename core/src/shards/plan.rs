@@ -53,7 +53,7 @@ impl Plan {
         let idle: BTreeSet<_> = silent.iter().filter(has_none).cloned().collect();
         let active = workers - &idle;
         let mut next = if idle == *silent { self.next(&active) } else { self.assign_free(&active) };
-        // A worker of 0.1.0 replaces any plan that does not list all workers.
+        // List the idle workers too, because a worker of 0.1.0 replaces any plan that omits one.
         next.workers.extend(idle.into_iter().map(|name| (name, BTreeSet::new())));
         next
     }

@@ -1,6 +1,7 @@
 //! Shards whose worker cannot run them, because its last call hangs: step 8 of the [recipe](super).
 //!
-//! The notice is a member of the group of workers, which all of them watch already. No release takes its name for that of a worker.
+//! The worker announces that by adding a member to the group of workers, which all of them watch already. No release mistakes its
+//! name for a worker's.
 
 use super::plan::Plan;
 

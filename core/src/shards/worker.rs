@@ -126,7 +126,7 @@ async fn work_in(
     }
 }
 
-/// Does step 7. Drops `left` when the worker is out of the group of workers.
+/// Leaves the group of workers, and stays in the draining group while functions run (step 7). Drops `left` once it has left.
 async fn leave(shards: Shards, membership: Membership, in_use: watch::Sender<()>, left: oneshot::Sender<()>) {
     let _draining = tokio::select! {
         biased;

@@ -34,7 +34,7 @@ impl Call {
         deadline: Deadline,
         work: impl FnOnce(Arc<Call>) -> F,
     ) -> Result<T> {
-        // An overloaded server can put a request off again and again, also that of a call which tries once.
+        // Bound even a call that tries only once, because an overloaded server can throttle its request indefinitely.
         let end = deadline.once_within(context.options().session_timeout / 4);
         let call =
             Arc::new(Call { context, path, retry: deadline.retry(), is_in_doubt: AtomicBool::new(false) });
@@ -55,7 +55,7 @@ impl Call {
         self.read(|link| async move { link.get(self.path.as_str()).await }).await
     }
 
-    /// Returns the sorted names of the children as they are now, without the one that keeps a container.
+    /// Returns the sorted names of the children as they are now, without the marker.
     pub(super) async fn children(&self) -> Result<Vec<String>> {
         let list = |link: Arc<BatchedLink>| async move {
             let quorum_sync = link.send_quorum_sync().await;
@@ -91,7 +91,7 @@ impl Call {
         self.context.request(self.retry, || self.action("reading"), |attempt| read(attempt.link)).await
     }
 
-    /// Does [`Node::apply`].
+    /// Applies a write with [`Node::apply`], and keeps the call in doubt until the server has responded.
     pub(super) async fn write(
         &self,
         link: &Link,
@@ -101,7 +101,7 @@ impl Call {
         let was_in_doubt = self.is_in_doubt.swap(true, Ordering::Relaxed);
         let outcome = node.apply(link, &[], write).await.map_err(|refused| refused.fault);
         match &outcome {
-            // The next request then waits for the next link.
+            // End the link, so that the next request waits for a new one.
             Err(Fault::Unknown) => link.cut(),
             _ => self.is_in_doubt.store(was_in_doubt, Ordering::Relaxed),
         }
@@ -119,7 +119,7 @@ impl Call {
 
     /// Gives up a link over which a request got no answer. Fails if the call tries only once.
     pub(super) fn leave(&self, link: &Link, fault: &Fault) -> Result<()> {
-        // A client that is being closed still needs its link.
+        // Check before cutting the link, because a client that is being closed still needs it.
         self.context.check_open()?;
         if matches!(fault, Fault::Unknown) {
             link.cut();

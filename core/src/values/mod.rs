@@ -198,9 +198,6 @@ impl Value {
     /// Deletes the node, and returns whether it did: `false` if the node is missing or not at `version`. `None` and -1 stand for any
     /// version. Two round trips.
     ///
-    /// If zkcoord created the node as the directory of another object, an empty node stays until the servers remove it. It reads as
-    /// missing, but [`children`](Value::children) lists it, and other libraries see it.
-    ///
     /// # Errors
     /// `INVALID_ARGUMENT` if the node has children, `INDETERMINATE` if the response is lost; otherwise those of [`set`](Value::set).
     ///

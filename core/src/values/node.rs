@@ -7,7 +7,7 @@ use futures_util::future::{OptionFuture, join};
 use crate::session::containers::{KEPT, Placeholder};
 use crate::session::{Fault, Link, MultiFault, NodeMode, Refusal, Stat, Write, Written};
 
-/// Explains [`Attempt::Unmarked`].
+/// The reason that an error gives for [`Attempt::Unmarked`].
 pub(crate) const UNMARKED: &str =
     "it may be a container, and it or the session ended before its data was protected";
 
@@ -100,7 +100,7 @@ impl<'a> Node<'a> {
     /// Predicts the node after pending sets and deletes, which may empty it. Returns `None` if it might then need more than a plain delete.
     pub(crate) fn after(mut self, is_written: bool, writes_to_children: usize) -> Option<Node<'a>> {
         let children = &mut self.found.as_mut()?.children;
-        // The read may fall between a pending set and its marker, when a directory no longer looks like one.
+        // Assume that a pending set adds a marker, because the read may have fallen between the two.
         let may_get_marker = is_written && children.created() > 0 && self.kind != Kind::Kept;
         children.count = children.count.saturating_sub(writes_to_children);
         (self.is_plain() && !may_get_marker).then_some(self)
@@ -158,7 +158,7 @@ impl<'a> Node<'a> {
             (Refusal::NoNode | Refusal::NodeExists | Refusal::BadVersion | Refusal::NotEmpty, _) => {
                 Ok(Attempt::ReadAgain(refusal.clone()))
             }
-            // The ACL forbids children.
+            // If the ACL forbids children, write the data without the marker.
             (Refusal::NotAuthorized, Write::Set { .. }) => {
                 link.multi(&writes[..=own]).await.map(|_| Attempt::Applied)
             }
@@ -176,7 +176,7 @@ impl<'a> Node<'a> {
         if children.created() == 0 || matches!(read, Some(Err(Fault::Refused(Refusal::NotAuthorized)))) {
             return Ok(Attempt::Applied);
         }
-        // A read that lagged, or was repeated or throttled, cannot show whether the node was empty.
+        // Use the read only if it preceded this write. One that lagged or was repeated cannot show whether the node was empty.
         let was_unwritten = match read.and_then(Result::ok).map(|read| read.stat).or(self.found) {
             Some(before) if before.czxid == czxid && before.version < version => before.is_unwritten(),
             _ => version == 1,
@@ -185,7 +185,8 @@ impl<'a> Node<'a> {
             return Ok(Attempt::Applied);
         }
         match self.mark(link, czxid, version).await {
-            // The node may be persistent, so it must stay writable where it can get no child.
+            // Accept the write without a marker if an ACL or a quota forbids one, because the node may be persistent and must
+            // stay writable.
             Ok(()) | Err(Fault::Refused(Refusal::NotAuthorized | Refusal::Quota)) => Ok(Attempt::Applied),
             Err(Fault::Refused(_) | Fault::Gone) => Ok(Attempt::Unmarked),
             Err(Fault::Unknown) => Err(MultiFault::whole(Fault::Unknown)),
@@ -195,7 +196,7 @@ impl<'a> Node<'a> {
     /// Adds the marker to the node that was just written.
     async fn mark(&self, link: &Link, czxid: i64, version: i32) -> Result<(), Fault> {
         let kept = format!("{}/{KEPT}", self.path);
-        // Without the check, the marker could keep a directory that has replaced the node.
+        // Check the version too, or the marker could be added to a directory that has replaced the node.
         let mut writes = vec![
             Write::Create { path: &kept, data: b"", mode: NodeMode::Persistent },
             Write::CheckVersion { path: self.path, version },
@@ -207,7 +208,7 @@ impl<'a> Node<'a> {
             }
             match marked.map_err(|refused| refused.fault) {
                 Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => return Ok(()),
-                // A stream of writes would fail every check.
+                // Drop the check, which a stream of other writes would fail every time.
                 Err(Fault::Refused(Refusal::BadVersion)) if writes.len() > 1 => writes.truncate(1),
                 Err(fault) => return Err(fault),
             }

@@ -32,7 +32,7 @@ struct Seen<T>(Result<T>);
 
 impl<T: PartialEq> PartialEq for Seen<T> {
     fn eq(&self, other: &Seen<T>) -> bool {
-        // The message contains the bytes, so it differs if they do.
+        // Compare errors by their messages, which contain the bytes.
         self.0.as_ref().map_err(Error::message) == other.0.as_ref().map_err(Error::message)
     }
 }
@@ -96,7 +96,7 @@ impl<T: Clone + PartialEq + Send + Sync + 'static> Watcher<T> {
         context.request(Retry::UntilDone, action, |attempt| self.read_and_watch(attempt.link, path)).await
     }
 
-    /// Does that over one link.
+    /// Reads the node and sets a watch on it, over one link.
     async fn read_and_watch(
         &self,
         link: Arc<BatchedLink>,

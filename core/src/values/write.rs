@@ -1,4 +1,4 @@
-//! Sets a value. There is no dedupe record, as counters have it: other clients would find it among the node's children.
+//! Sets a value. Unlike a counter, it uses no dedupe record, which other clients would find among the node's children.
 //!
 //! 1. Read the node behind a quorum sync. A compare-and-set returns `false` if the version is not the expected one.
 //! 2. Create the node if it is missing. Otherwise write it, on condition of the version that was read.
@@ -40,7 +40,7 @@ pub(super) async fn run(call: &Call, condition: Condition, data: &[u8]) -> Resul
         let link = call.link().await?;
         let write = match version {
             None => Write::Create { path, data, mode: NodeMode::Persistent },
-            // After 2^32 - 1 writes the version is -1, which is no condition.
+            // Omit a version of -1, which a node reaches after 2^32 - 1 writes, and which the server reads as "any".
             Some(_) => Write::Set { path, data, version: version.filter(|it| !is_contended && *it != -1) },
         };
         let fault = match call.write(&link, &before, &write).await {

@@ -97,7 +97,7 @@ impl Call {
         Circumstances {
             was_stopped: self.is_stopped(),
             was_overdue: loss == Some(Loss::HeldTooLong),
-            // The outage may have hit the function's other connections too, even if its lock has survived.
+            // Count a lapse too, because the outage may have hit the function's other connections even if its lock has survived.
             was_cut_off: matches!(loss, Some(Loss::LeaseEnded | Loss::SessionGone))
                 || self.hold.held_node().has_lapsed()
                 || is_caused_by_outage,
@@ -173,7 +173,7 @@ impl Work {
     pub fn start(&self, owner: u64) -> bool {
         let Ok(slot) = self.call.get() else { return false };
         let Some(mut call) = slot.lock().take() else { return false };
-        // Taken before the check, so that a loop that ends either waits for the function or refuses it.
+        // Subscribe before the check, so that a loop that is ending either waits for this function or refuses it.
         let active = call.control.active.subscribe();
         match Function::new(Kind::Work, &call.hold, owner, true).register(&call.context) {
             Ok(registration)
@@ -221,7 +221,7 @@ impl Work {
         }
         call.end_turn(&outcome);
         let (_registration, active) = call.started.take().unzip();
-        // Before the loop leaves, which would report the lock as lost.
+        // Release before the loop leaves, which would report the lock as lost.
         call.release(active);
         if matches!(verdict, Verdict::Return | Verdict::Raise) {
             call.control.leave();

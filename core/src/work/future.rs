@@ -45,7 +45,8 @@ impl Drop for Lent {
     }
 }
 
-/// Attached to the guard that a function was given. Without that guard the function cannot look, so a lapse must cancel it.
+/// Attached to the guard that a function was given. Once the function drops that guard, it cannot check the lock, so a lapse
+/// cancels it.
 struct CancelAtLapse(Arc<HeldNode>);
 
 impl Drop for CancelAtLapse {

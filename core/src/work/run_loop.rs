@@ -128,7 +128,7 @@ impl State {
         }
         self.control.active.closed().await;
         let panicked = || Err(Error::internal("the task of a run loop panicked"));
-        // A job has no result that a close could deprive its caller of, and neither has a loop that was told to leave.
+        // A close is a normal end for a job's loop, which has no result, and for a loop that was told to leave.
         let expects_end = self.control.recipe == Recipe::Job || *self.control.is_leaving.borrow();
         match self.end.get().cloned().unwrap_or_else(panicked) {
             Err(error) if error.code() == ErrorCode::Closed && expects_end => Ok(None),
@@ -182,7 +182,7 @@ impl Loops {
             // Closes the channel, now that the caller can find the end.
             drop(dispatcher);
         };
-        // A panic drops the locks and the channel, which tells everybody.
+        // A panic needs no handler: it drops the locks and the channel, which wakes the caller.
         context.spawn(guarded(Box::pin(task), Box::new(|| ())));
         RunLoop { runtime: context.runtime().clone(), state: ProcessBound::new(state) }
     }
@@ -227,7 +227,7 @@ impl Dispatcher {
             () = running.draining() => Err(Error::closed()),
             Err(error) = recipe => Err(error),
         };
-        // Locks that the caller has not taken need no grace. A caller that is waiting drops them itself.
+        // Drop the offers that the caller has not taken. No function runs under them, so they need no grace period.
         while let Some((_, guard)) = self.state.try_next() {
             guard.set_in_use(false);
         }
@@ -298,11 +298,11 @@ struct Owned(Arc<Hold>);
 
 impl Drop for Owned {
     fn drop(&mut self) {
-        // The holder gets time to stop even during a lapse, of which it knows nothing yet.
+        // Keep the node even during a lapse that the holder has not seen, so that it gets time to stop.
         if self.0.peek_loss().is_none() {
             self.0.keep_after_loss();
         }
-        // If the session is over, that is the reason for the loss.
+        // Check the session first, so that its end is reported as the reason instead of a resignation.
         self.0.held_node().lose_if_uncertain();
         self.0.resign();
     }

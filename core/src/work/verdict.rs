@@ -81,7 +81,8 @@ impl Ruling {
             (Returned, ..) => (Verdict::Continue, was_overdue),
             _ if was_overdue && on_error == OnError::Retry => (Verdict::Report, true),
             (Interrupted(_), _, true) => (Verdict::Continue, was_overdue),
-            // Shards move in every deploy, and libraries replace a cancellation in too many ways to recognize it.
+            // Only print the error of a shard that was told to stop. Libraries wrap a cancellation in too many ways to recognize
+            // it.
             (Failed(_), Recipe::Shards, true) => (Verdict::Continue, true),
             _ if on_error == OnError::Retry => (Verdict::Report, true),
             _ if was_cut_off => (Verdict::Continue, true),

@@ -81,7 +81,7 @@ async fn pin_and_delete(
             found.and_then(|found| (found == (czxid, version)).then_some(()).ok_or(Refusal::BadVersion));
     }
 
-    // A job that is forgotten and runs again has another record with the same version.
+    // Compare a job's record by its creation too, because a job that is forgotten and runs again can reach the same version.
     let records =
         pinned.iter().flat_map(|index| garbage[*index].parts.iter().map(move |part| (*index, part)));
     let records: Vec<_> = records.filter(|(_, (path, ..))| name_of(path) == once::RECORD).collect();
@@ -121,7 +121,7 @@ fn unpin(path: &str) -> Write<'_> {
     Write::Delete { path, version: None }
 }
 
-/// Does the second half of step 4.
+/// Deletes the pins that belong to this session, after a lost connection (step 4).
 async fn delete_own_pins(session: &Session, link: &Link, pins: &[&str]) -> Result<(), Fault> {
     let mut own = Vec::new();
     for (pin, owner) in pins.iter().zip(requests::read(link, pins, GROUP, |_, entry| entry.owner).await?) {

@@ -1,4 +1,4 @@
-//! Deletes what counts no more at and below a path, while clients go on using it.
+//! Deletes the expired nodes at and below a path, while clients go on using it.
 //!
 //! 1. `sync`, and read the node at the path.
 //! 2. List the children of the nodes that were read, and read them in pages of [`PAGE`] nodes, depth first. So the memory holds one page
@@ -163,7 +163,7 @@ impl Sweep<'_> {
         let paths = Vec::from_iter(names.iter().map(|(parent, name)| page.nodes[*parent].1.child(name)));
         let paths = &Vec::from_iter(paths.iter().map(String::as_str));
         let read = |_, link: Arc<BatchedLink>, is_repeated| async move {
-            // The response to a group may have been too long.
+            // On a retry, read the nodes one by one, in case the response to a group was too long.
             let group = if is_repeated { 1 } else { GROUP };
             requests::read(&link, paths, group, |path, entry| Node::new(path.to_owned(), entry)).await
         };
@@ -243,7 +243,7 @@ impl Sweep<'_> {
         self.request(|session, link, is_repeated| async move {
             let mut outcomes = delete::delete(context, session, link, garbage.clone()).await?;
             if is_repeated {
-                // The request whose response was lost has deleted them.
+                // Count missing nodes as deleted, since the request whose response was lost has probably deleted them.
                 outcomes.iter_mut().filter(|it| **it == Err(Refusal::NoNode)).for_each(|it| *it = Ok(()));
             }
             Ok(outcomes)

@@ -39,7 +39,7 @@ pub(super) async fn check_acl(
     options: &ClientOptions,
     node: &Garbage,
 ) -> Result<Result<(), Refusal>, Fault> {
-    // The name of a record is never used again, and the servers delete the key of a miss guard anyway.
+    // Skip the check for records, whose names are never reused, and for miss guard keys, which the servers delete anyway.
     if matches!(node.kind, Kind::Record | Kind::MissKey) {
         return Ok(Ok(()));
     }

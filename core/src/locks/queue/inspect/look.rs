@@ -1,4 +1,4 @@
-//! A queue while its nodes are read. Contenders may leave it in the meantime, and others hold the lock then.
+//! Tracks a queue while its nodes are read, during which contenders may leave and others become holders.
 
 use super::{Contender, Queue};
 use crate::locks::queue::node_name::ContenderName;
@@ -10,7 +10,7 @@ pub(super) struct Look {
     /// `false` if the listing does not tell the holders, because the numbers are used up.
     is_ordered: bool,
     has_left: bool,
-    /// `true` if a contender that may have been the holder has left, and another node may have taken its position.
+    /// `true` if a holder has left that may have been downgraded, so that an unlisted read lock may have its position.
     may_have_downgraded: bool,
 }
 

@@ -102,10 +102,10 @@ pub(crate) const MAX_IN_FLIGHT: usize = 512;
 /// answer that our transport takes (16 MiB).
 pub(crate) const GROUP: usize = 15;
 
-/// The number of names from which a list is read on another thread.
+/// A listing with this many names is parsed on another thread, so that it does not delay heartbeats.
 const LONG: usize = 1_000;
 
-/// The number of looks at a queue after which it is returned without a holder, if one holder after the other leaves meanwhile.
+/// How often a queue is listed while its holders keep leaving. After that, it is returned without a holder.
 const MAX_LOOKS: usize = 8;
 
 /// Reads the queue in `directory`. A missing directory is an empty queue.
@@ -125,7 +125,7 @@ pub(crate) async fn inspect_queues(
     Ok(queues)
 }
 
-/// The place of the queues.
+/// Where the queues are, relative to the given path.
 #[derive(Clone, Copy, Debug)]
 enum Depth {
     /// One queue, in the directory itself.
@@ -142,7 +142,7 @@ async fn read_all(
     depth: Depth,
 ) -> Result<Vec<(String, Queue)>> {
     let send = |Attempt { link, is_repeated, .. }| async move {
-        // The response to a group may have been too long.
+        // On a retry, read the nodes one by one, in case the response to a group was too long.
         let group = if is_repeated { 1 } else { GROUP };
         let read = async {
             let mut names = match depth {
@@ -284,7 +284,7 @@ fn no_queue(directory: &str, children: usize) -> String {
 }
 
 impl Contender {
-    /// Adds what its node tells.
+    /// Fills in the identity, the session and the time from the contender's node.
     fn describe(&mut self, entry: Entry) {
         self.identity = String::from_utf8_lossy(&entry.data).into_owned();
         self.session_id = entry.owner;
@@ -326,7 +326,7 @@ fn holders(contenders: &[ContenderName<'_>]) -> Vec<bool> {
 
 /// Returns whether `this` is the first of those with its number that exclude it.
 fn is_first<'a>(this: &ContenderName<'_>, excluding: impl Iterator<Item = &'a ContenderName<'a>>) -> bool {
-    // A write lock has several twins while the node of a cancelled downgrade is being deleted.
+    // Allow several read locks with the write lock's number, because the node of a cancelled downgrade may still exist.
     excluding.filter(|other| other.name != this.name).all(|twin| twin.shares_position_with(this))
 }
 

@@ -17,7 +17,7 @@ use spelling::misspelling;
 
 pub(crate) use secrets::without_credentials;
 
-/// The end of `hosts` that says that the chroot before it is meant as it is written. No path may end so.
+/// The suffix with which a user confirms an odd-looking chroot. It is unambiguous, because no valid path ends with it.
 const LITERAL: &str = "/.";
 
 /// The longest `hosts`: room for the longest chroot and hundreds of servers.
@@ -64,7 +64,7 @@ impl ConnectString {
         let refuse = |problem: &str| Error::invalid_argument("hosts", without_credentials(hosts), problem);
         let literal = hosts.strip_suffix(LITERAL);
         let (listed, chroot) = split_chroot(literal.unwrap_or(hosts));
-        // The searches for secrets and misspellings take quadratic time.
+        // Limit the length first, because the searches for secrets and misspellings take quadratic time.
         if chroot.is_some_and(|chroot| chroot.trim_end_matches('/').len() > path::MAX_BYTES) {
             let problem = format!("must be at most {} bytes long", path::MAX_BYTES);
             return Err(Error::invalid_argument("hosts (chroot)", "...", problem));
@@ -74,7 +74,7 @@ impl ConnectString {
         if (parsed.is_err() && hosts.contains('@')) || doubtful.is_some_and(names_server) {
             return Err(refuse("must not contain credentials like user:password@; pass them as auth"));
         }
-        // An error in the servers comes first, because the advice repeats them.
+        // Report an error in the servers first, because the advice about the chroot repeats them.
         let are_valid = || ConnectString::parse_parts(listed, None, tls, &refuse).is_ok();
         match doubtful.and_then(|chroot| misspelling(listed, chroot)) {
             Some(advice) if are_valid() => Err(refuse(&advice)),
@@ -154,9 +154,9 @@ impl Scheme {
         let prefixes = [
             (Scheme::Plain.prefix(), Some(Scheme::Plain)),
             (Scheme::Tls.prefix(), Some(Scheme::Tls)),
-            // As ClickHouse writes it.
+            // The scheme that ClickHouse uses.
             ("secure://", Some(Scheme::Tls)),
-            // As Mesos and Dubbo write it. It says nothing about TLS.
+            // The schemes that Mesos and Dubbo use. They say nothing about TLS.
             ("zk://", None),
             ("zookeeper://", None),
         ];

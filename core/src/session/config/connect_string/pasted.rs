@@ -24,7 +24,7 @@ pub(super) fn tidy(hosts: &str) -> String {
     listed.split(',').flat_map(servers_in).collect::<Vec<_>>().join(",") + chroot
 }
 
-/// Returns what a server has that no server can have, as a text that continues its name.
+/// Returns why this cannot be a server, worded to follow its name in a message.
 pub(super) fn stray_in_server(server: &str) -> Option<&'static str> {
     if server.starts_with("server.") && server.contains('=') {
         Some("is a line of zoo.cfg; write the host with its clientPort, as in \"zk1:2181\"")

@@ -1,4 +1,4 @@
-//! Finds chroots that their writers did not mean.
+//! Detects chroots that are probably typing mistakes.
 //!
 //! The chroot is all behind the first slash, and ZooKeeper allows nearly every character in a path. So `zk1/app,zk2/app` is one server
 //! with the root `/app,zk2/app`, whose clients do not see the locks of those with the root `/app`.
@@ -51,7 +51,7 @@ pub(super) fn misspelling(listed: &str, chroot: &str) -> Option<String> {
         let stray = stray(&chroot[..at], c, &chroot[at + c.len_utf8()..], has_port)?;
         Some((at, stray))
     })?;
-    // All before an "@" may be a user and a password with a slash. A long text would bury the advice.
+    // Don't quote text that may be a password, as before an "@", or that is long enough to bury the advice.
     let (right, root) = match chroot.contains('@') || listed.len() + chroot.len() > 500 {
         true => ("zk1:2181,zk2:2181/app".to_owned(), "/...".to_owned()),
         false => (right_spelling(listed, &chroot[..at], &chroot[at..], stray), without_credentials(chroot)),

@@ -48,8 +48,9 @@ impl TlsCredentials {
                 return Err(Error::new(ErrorCode::InvalidArgument, message));
             }
         }
-        // The files are read again for each connection, perhaps after a change of directory. Symbolic links stay unresolved, because
-        // Kubernetes rotates a secret by replacing one. What names no file may be a secret, and must not look like a path to `shown`.
+        // Make the paths absolute, because the files are read again for each connection, perhaps after a change of directory.
+        // Don't resolve symbolic links, which Kubernetes replaces to rotate a secret. Leave a value that names no file as it is:
+        // it may be a secret, and must not look like a path to `shown`.
         for file in [&mut tls.ca, &mut tls.cert, &mut tls.key].into_iter().flatten() {
             if let Some(absolute) = std::path::absolute(&*file).ok().filter(|absolute| absolute.exists()) {
                 *file = absolute;
@@ -75,7 +76,7 @@ impl TlsCredentials {
         self: &Arc<TlsCredentials>,
     ) -> Result<Arc<LoadedCredentials>> {
         let credentials = self.clone();
-        // Reading may be slow, and the runtime has only one thread, which must renew the leases.
+        // Read on another thread, because the runtime's only thread must keep renewing the leases.
         let reading = try_compute(move || credentials.load());
         reading.await.map_err(|error| Error::internal(format!("reading the TLS files failed: {error}")))?
     }
@@ -187,7 +188,7 @@ pub(in crate::session) fn is_host_name(host: &str) -> bool {
 /// zookeeper-client uses the installed provider without naming one.
 fn provider() -> Arc<CryptoProvider> {
     if CryptoProvider::get_default().is_none() {
-        // It fails if another thread has just installed one.
+        // Ignore the error, which only means that another thread has just installed a provider.
         drop(aws_lc_rs::default_provider().install_default());
     }
     CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(aws_lc_rs::default_provider()))
@@ -209,7 +210,7 @@ fn client_config(
         }
         None => builder.with_no_client_auth(),
     };
-    // A resumed connection would not notice that the certificate of its server has expired.
+    // Disable TLS resumption, which would not notice that the server's certificate has expired.
     config.resumption = Resumption::disabled();
     Ok(config)
 }

@@ -1,4 +1,4 @@
-//! A TLS handshake that finds out why those of zookeeper-client fail, which it does not report.
+//! A TLS handshake of our own, which finds out why zookeeper-client's fail. The crate does not report that.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -45,7 +45,7 @@ impl From<io::Error> for HandshakeError {
 }
 
 impl HandshakeError {
-    /// Returns a text that continues the server's name.
+    /// Describes the failure, worded to follow the server's name in a message.
     fn describe(self, credentials: &LoadedCredentials) -> String {
         use CertificateError::{NotValidForNameContext, UnknownIssuer};
         const REISSUE: &str = "reissue it with subjectAltName=DNS:HOST and basicConstraints=CA:FALSE";

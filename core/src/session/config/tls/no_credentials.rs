@@ -4,7 +4,7 @@ use super::Tls;
 use crate::error::{Error, ErrorCode, Result};
 use crate::session::wire::{Socket, TlsOptions};
 
-/// Has no value, because a build without TLS has no credentials.
+/// An uninhabited stand-in, because a build without TLS has no credentials.
 #[derive(Debug)]
 pub(crate) enum TlsCredentials {}
 

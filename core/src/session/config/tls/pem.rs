@@ -1,7 +1,7 @@
 //! Splits a file into its certificates, keys and revocation lists, however it was saved: with a byte order mark, in UTF-16, indented,
 //! on one line, or as DER.
 //!
-//! No text of this file shows a byte of the contents, which may be a key. The parser of rustls does, and skips what it does not know.
+//! No error message here shows the contents, which may be a key. The parser of rustls would, and it skips what it does not know.
 
 use base64ct::{Base64, Base64Unpadded, Encoding};
 

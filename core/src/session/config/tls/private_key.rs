@@ -1,4 +1,5 @@
-//! Reads a private key, and decrypts it. No text of a library is passed on, because it may show a part of the key.
+//! Reads a private key, and decrypts it. The libraries' error messages are never passed on, because they may show part of the
+//! key.
 
 use cbc::cipher::block_padding::Pkcs7;
 use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyInit, KeyIvInit};
@@ -27,7 +28,7 @@ pub(super) fn read(block: &Block, password: Option<&[u8]>) -> Result<PrivateKeyD
     let mut bytes = block.der()?.to_vec();
     if block.label == pem::ENCRYPTED_KEY || block.encryption.is_some() {
         let password = password.ok_or(NO_PASSWORD)?;
-        // A password that was read from a file has the end of its line, which OpenSSL did not take for a part of it.
+        // Also try the password without its line break, which OpenSSL strips when it reads one from a file.
         let line = password.split(|byte| b"\r\n".contains(byte)).next().unwrap_or_default();
         bytes = decrypt(block, &bytes, password).or_else(|_| decrypt(block, &bytes, line))?;
     }
@@ -61,7 +62,7 @@ fn decrypt(block: &Block, bytes: &[u8], password: &[u8]) -> Result<Vec<u8>, &'st
             }
         }
     };
-    // One wrong password in 256 leaves valid padding.
+    // Blame the password if the key does not parse, because one wrong password in 256 leaves valid padding.
     decrypted.filter(|key| der::members(key).is_some()).ok_or(WRONG_PASSWORD)
 }
 
