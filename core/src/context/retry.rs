@@ -8,12 +8,12 @@ use std::sync::Arc;
 use super::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Retry;
-use crate::session::{Connection, Fault, Session};
+use crate::session::{BatchedLink, Fault, Session};
 
 /// One attempt of [`Context::request`].
 pub(crate) struct Attempt {
     pub(crate) session: Arc<Session>,
-    pub(crate) link: Arc<Connection>,
+    pub(crate) link: Arc<BatchedLink>,
     /// True if an earlier attempt may have taken effect.
     pub(crate) is_repeated: bool,
 }
@@ -41,7 +41,7 @@ impl Context {
                 Ok(response) => return Ok(response),
                 Err(Fault::Refused(refusal)) => return Err(refusal.into_error(&action())),
                 Err(Fault::Unknown) if retry.is_never() => {
-                    // A client that is being closed still needs its link.
+                    // Check before cutting the link, because a client that is being closed still needs it.
                     self.check_open()?;
                     link.cut();
                     let message = format!("{}: the connection was lost before the server answered", action());

@@ -16,7 +16,7 @@ use crate::session::{Entry, Fault, Link, Refusal};
 /// The beginning of the names of zkcoord's own nodes, which are no members.
 pub(super) const RESERVED: &str = "_zkcoord";
 
-/// The last time that all languages have, in milliseconds since 1970. C++ has none after 2262.
+/// The latest time that every binding can represent, in milliseconds since 1970. C++ clocks end in 2262.
 const LAST_MILLIS: i64 = i64::MAX / 1_000_000 - 1;
 
 /// A live member of a [`Group`](crate::Group).
@@ -85,8 +85,9 @@ pub(super) async fn list(context: &Context, path: &ZnodePath, retry: Retry) -> R
 }
 
 async fn read(link: &Arc<Link>, path: &ZnodePath) -> Result<Vec<Member>, Fault> {
-    let (fenced, names) = join(link.send_fence().await.answer(), link.children(path.as_str())).await;
-    fenced?;
+    let (quorum_synced, names) =
+        join(link.send_quorum_sync().await.answer(), link.children(path.as_str())).await;
+    quorum_synced?;
     let mut names = match names {
         Err(Fault::Refused(Refusal::NoNode)) => Vec::new(),
         names => names?,

@@ -5,7 +5,7 @@
 //! 1. Normally the node is read first, because it may belong to another program and must then get no child. The write is the third
 //!    round trip.
 //! 2. In a directory where ledgers' nodes were found lately (`known_directories.rs`), the record goes out with that first read, and the
-//!    write is the second round trip. The create replaces the fence: the ensemble commits it even if it is refused for a missing node.
+//!    write is the second round trip. The create replaces the quorum sync: the ensemble commits it even if it is refused for a missing node.
 //! 3. If that read shows foreign data, the record is deleted before any caller is answered, and the directory is no longer known.
 
 use std::sync::Arc;
@@ -20,16 +20,16 @@ use super::record::Records;
 use super::{Ledger, Model};
 use crate::context::Context;
 use crate::error::Result;
-use crate::session::{Connection, Entry, Fault, Refusal, Session};
+use crate::session::{BatchedLink, Entry, Fault, Refusal, Session};
 use crate::util::time::BootInstant;
 
-/// A link with a fence this recent is busy, and its server lags by no more than this.
-const RECENT_FENCE: Duration = Duration::from_secs(1);
+/// A link with a quorum sync this recent is busy, and its server lags by no more than this.
+const RECENT_QUORUM_SYNC: Duration = Duration::from_secs(1);
 
 /// How the node was read for a first write.
 #[derive(Clone, Copy)]
 pub(super) struct FirstRead {
-    /// Whether the read went without a fence.
+    /// Whether the read went without a quorum sync.
     pub(super) is_stale: bool,
     pub(super) deletions: Option<Deletions>,
 }
@@ -55,7 +55,8 @@ impl<M: Model> Ledger<M> {
             (self.read_behind_record(context, &link, paths, lacks_time, memory).await, false)
         } else {
             // `learn_time` must not start from a stale read.
-            let is_stale = M::STARTS_STALE && !lacks_time && link.was_fenced_within(RECENT_FENCE);
+            let is_stale =
+                M::STARTS_STALE && !lacks_time && link.was_quorum_synced_within(RECENT_QUORUM_SYNC);
             (link.get_grouped(paths, !is_stale).await, is_stale)
         };
         let mut entries = entries.into_iter();
@@ -97,7 +98,7 @@ impl<M: Model> Ledger<M> {
     async fn read_behind_record(
         &self,
         context: &Context,
-        link: &Connection,
+        link: &BatchedLink,
         paths: &[&str],
         learns_time: bool,
         memory: &mut Memory<M>,

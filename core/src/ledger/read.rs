@@ -10,7 +10,7 @@ use crate::op::Retry;
 use crate::session::{Entry, Fault, Link, Refusal};
 
 impl<M: Model> Ledger<M> {
-    /// Returns the current state. Sends a fence, shared by all callers of this moment, and a read behind it: one round trip.
+    /// Returns the current state. Sends a quorum sync, shared by all callers of this moment, and a read behind it: one round trip.
     pub(crate) async fn read(&self, context: &Context, retry: Retry) -> Result<M::State> {
         Ok(self.read_versioned(context, retry).await?.0)
     }
@@ -39,7 +39,7 @@ impl<M: Model> Ledger<M> {
 
     /// Reads the node as it is now. The inner result is an error if its bytes are not those of the model.
     pub(super) async fn read_latest_node(&self, link: &Arc<Link>) -> Result<Result<Node<M>>, Fault> {
-        self.node(link.get_fenced(self.path.as_str()).await)
+        self.node(link.get_quorum_synced(self.path.as_str()).await)
     }
 
     /// Reads the node as the connected server has it. The results are those of `read_latest_node`.

@@ -7,8 +7,8 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-use super::lost_nodes::children_in;
-use super::{Session, Tenant, hexadecimal};
+use super::orphan_lists::children_in;
+use super::{Session, TrackedNode, hexadecimal};
 use crate::path::ZnodePath;
 use crate::util::time::Instant;
 
@@ -18,28 +18,29 @@ pub(super) struct Lapses(Mutex<Record>);
 #[derive(Debug, Default)]
 struct Record {
     /// The nodes that were held during a lapse, by their paths.
-    nodes: BTreeMap<Arc<str>, Weak<dyn Tenant>>,
-    /// The threads and tasks that have asked for those nodes, each with the time at which it last saw a loss.
-    askers: BTreeMap<u64, Option<Instant>>,
+    nodes: BTreeMap<Arc<str>, Weak<dyn TrackedNode>>,
+    /// The threads and tasks that acquired those nodes, each with the time at which it last saw a loss.
+    requesters: BTreeMap<u64, Option<Instant>>,
     /// The last time at which any code saw a loss.
     seen: Option<Instant>,
 }
 
 impl Session {
-    /// Records a lapse, if the lease is over while nodes are held. Whoever finds the lease over calls this before it reports a loss.
+    /// Records a lapse, if the lease is over while nodes are held. Call it before reporting a loss that the end of the lease has
+    /// caused.
     pub(crate) fn note_lapse(&self) {
-        // Taken first, so that no caller returns before the record is complete.
+        // Lock before the checks, so that a concurrent caller does not return while the record is incomplete.
         let mut record = self.lapses.0.lock();
         if self.is_gone() || !self.lease_keeper.has_leased_nodes() || !self.lease.begin_lapse() {
             return;
         }
-        let (before, leased) = (std::mem::take(&mut record.askers), self.lease_keeper.leased());
-        record.nodes.retain(|_, tenant| tenant.strong_count() > 0);
-        for tenant in &leased {
-            record.nodes.insert(tenant.node().clone(), Arc::downgrade(tenant));
-            record
-                .askers
-                .extend(tenant.note_lapse().map(|asker| (asker, before.get(&asker).copied().flatten())));
+        let (before, leased) = (std::mem::take(&mut record.requesters), self.lease_keeper.leased());
+        record.nodes.retain(|_, tracked| tracked.strong_count() > 0);
+        for tracked in &leased {
+            record.nodes.insert(tracked.node().clone(), Arc::downgrade(tracked));
+            record.requesters.extend(
+                tracked.note_lapse().map(|requester| (requester, before.get(&requester).copied().flatten())),
+            );
         }
         drop(record);
         tracing::warn!(
@@ -49,28 +50,29 @@ impl Session {
         );
     }
 
-    /// Notes that code with these owners has seen a loss that a lapse has caused.
+    /// Records that code with these owner ids has seen a loss that a lapse has caused.
     pub(crate) fn note_loss_seen(&self, owners: &[u64]) {
         let (mut record, now) = (self.lapses.0.lock(), Some(Instant::now()));
         record.seen = now;
         for owner in owners {
-            record.askers.entry(*owner).and_modify(|seen| *seen = now);
+            record.requesters.entry(*owner).and_modify(|seen| *seen = now);
         }
     }
 
-    /// Returns whether `asker` has seen such a loss since `time`. `None` stands for any code.
-    pub(crate) fn is_loss_seen_since(&self, asker: Option<u64>, time: Instant) -> bool {
+    /// Returns whether `requester` has seen a loss caused by a lapse since `time`. `None` stands for any code.
+    pub(crate) fn is_loss_seen_since(&self, requester: Option<u64>, time: Instant) -> bool {
         let record = self.lapses.0.lock();
-        asker.map_or(record.seen, |asker| record.askers.get(&asker).copied().flatten()) >= Some(time)
+        requester.map_or(record.seen, |requester| record.requesters.get(&requester).copied().flatten())
+            >= Some(time)
     }
 
     /// Tells the nodes in `directory` that were held during a lapse that a call of this client is about to wait there.
-    pub(crate) fn note_waiter_in(&self, directory: &ZnodePath, asker: Option<u64>) {
+    pub(crate) fn note_waiter_in(&self, directory: &ZnodePath, requester: Option<u64>) {
         let record = self.lapses.0.lock();
-        let tenants: Vec<_> = children_in(&record.nodes, directory.as_str())
-            .filter_map(|(_, tenant)| tenant.upgrade())
+        let nodes: Vec<_> = children_in(&record.nodes, directory.as_str())
+            .filter_map(|(_, tracked)| tracked.upgrade())
             .collect();
         drop(record);
-        tenants.into_iter().for_each(|tenant| tenant.note_own_waiter(asker));
+        nodes.into_iter().for_each(|tracked| tracked.note_own_waiter(requester));
     }
 }

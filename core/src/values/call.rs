@@ -1,7 +1,7 @@
 //! One call on a value: its reads, its writes, and its error.
 //!
 //! A call is *in doubt* from the moment at which it sends a write until the server has answered. After a lost response it stays in doubt,
-//! because no read shows that the write cannot come any more (`session/late_creates.rs`). Whatever ends a call in doubt, its error is
+//! because no read shows that the write cannot come any more (`session/orphans/late_creates.rs`). Whatever ends a call in doubt, its error is
 //! `INDETERMINATE`.
 
 use std::future::Future;
@@ -16,7 +16,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::op::{Deadline, Retry};
 use crate::path::ZnodePath;
 use crate::session::containers::KEPT;
-use crate::session::{Connection, Entry, Fault, Link, Refusal, Write};
+use crate::session::{BatchedLink, Entry, Fault, Link, Refusal, Write};
 
 /// One call on the value at a path.
 pub(super) struct Call {
@@ -34,7 +34,7 @@ impl Call {
         deadline: Deadline,
         work: impl FnOnce(Arc<Call>) -> F,
     ) -> Result<T> {
-        // An overloaded server can put a request off again and again, also that of a call which tries once.
+        // Bound even a call that tries only once, because an overloaded server can throttle its request indefinitely.
         let end = deadline.once_within(context.options().session_timeout / 4);
         let call =
             Arc::new(Call { context, path, retry: deadline.retry(), is_in_doubt: AtomicBool::new(false) });
@@ -47,7 +47,7 @@ impl Call {
 
     /// Returns the node as it is now, or `None` if it is missing.
     pub(super) async fn get(&self) -> Result<Option<Entry>> {
-        self.read(|link| async move { link.get_fenced(self.path.as_str()).await }).await
+        self.read(|link| async move { link.get_quorum_synced(self.path.as_str()).await }).await
     }
 
     /// Returns the node as the connected server has it.
@@ -55,12 +55,12 @@ impl Call {
         self.read(|link| async move { link.get(self.path.as_str()).await }).await
     }
 
-    /// Returns the sorted names of the children as they are now, without the one that keeps a container.
+    /// Returns the sorted names of the children as they are now, without the marker.
     pub(super) async fn children(&self) -> Result<Vec<String>> {
-        let list = |link: Arc<Connection>| async move {
-            let fence = link.send_fence().await;
-            let (fenced, names) = join(fence.answer(), link.children(self.path.as_str())).await;
-            fenced.and(names)
+        let list = |link: Arc<BatchedLink>| async move {
+            let quorum_sync = link.send_quorum_sync().await;
+            let (quorum_synced, names) = join(quorum_sync.answer(), link.children(self.path.as_str())).await;
+            quorum_synced.and(names)
         };
         let mut names = self.read(list).await?.unwrap_or_default();
         names.retain(|name| name != KEPT);
@@ -69,7 +69,7 @@ impl Call {
     }
 
     /// Makes a read until a server answers it. Returns `None` if the node is missing.
-    async fn read<T, F>(&self, request: impl Fn(Arc<Connection>) -> F) -> Result<Option<T>>
+    async fn read<T, F>(&self, request: impl Fn(Arc<BatchedLink>) -> F) -> Result<Option<T>>
     where
         F: Future<Output = Result<T, Fault>>,
     {
@@ -84,14 +84,14 @@ impl Call {
     }
 
     /// Reads the node for a write, until a server answers.
-    pub(super) async fn node<'a, F>(&self, read: impl Fn(Arc<Connection>) -> F) -> Result<Node<'a>>
+    pub(super) async fn node<'a, F>(&self, read: impl Fn(Arc<BatchedLink>) -> F) -> Result<Node<'a>>
     where
         F: Future<Output = Result<Node<'a>, Fault>>,
     {
         self.context.request(self.retry, || self.action("reading"), |attempt| read(attempt.link)).await
     }
 
-    /// Does [`Node::apply`].
+    /// Applies a write with [`Node::apply`], and keeps the call in doubt until the server has responded.
     pub(super) async fn write(
         &self,
         link: &Link,
@@ -101,7 +101,7 @@ impl Call {
         let was_in_doubt = self.is_in_doubt.swap(true, Ordering::Relaxed);
         let outcome = node.apply(link, &[], write).await.map_err(|refused| refused.fault);
         match &outcome {
-            // The next request then waits for the next link.
+            // End the link, so that the next request waits for a new one.
             Err(Fault::Unknown) => link.cut(),
             _ => self.is_in_doubt.store(was_in_doubt, Ordering::Relaxed),
         }
@@ -109,7 +109,7 @@ impl Call {
     }
 
     /// Waits for a connection, of whichever session. A call that tries once fails instead.
-    pub(super) async fn link(&self) -> Result<Arc<Connection>> {
+    pub(super) async fn link(&self) -> Result<Arc<BatchedLink>> {
         loop {
             if let Ok(link) = self.context.session(self.retry).await?.link().await {
                 return Ok(link);
@@ -119,7 +119,7 @@ impl Call {
 
     /// Gives up a link over which a request got no answer. Fails if the call tries only once.
     pub(super) fn leave(&self, link: &Link, fault: &Fault) -> Result<()> {
-        // A client that is being closed still needs its link.
+        // Check before cutting the link, because a client that is being closed still needs it.
         self.context.check_open()?;
         if matches!(fault, Fault::Unknown) {
             link.cut();

@@ -31,7 +31,7 @@ use crate::locks::held::hold::Hold;
 use crate::locks::held::{HeldNode, HoldState};
 use crate::locks::{Guard, current_owners, thread_owner, unique_owner};
 use crate::runtime::callback;
-use crate::session::Tenant;
+use crate::session::TrackedNode;
 use crate::util::stderr;
 
 /// How long the errors that an exit causes are held back. The process has ended by then, unless it waits for the failing thread.
@@ -300,7 +300,7 @@ impl Running {
             self.entries.borrow().iter().find_map(|(key, it)| it.as_ref().is_some_and(is_it).then_some(*key));
         if key.is_some() && self.is_work_interrupted() {
             node.resign();
-            node.note_seen(&[]);
+            node.note_loss_seen(&[]);
         }
         drop(key.map(|key| self.remove(key)));
     }

@@ -30,21 +30,21 @@ use crate::error::{Error, Result};
 use crate::locks::acquire::{self, Attempt, limit_hold, lock_name};
 use crate::locks::guard::{self, Guard};
 use crate::locks::held::HeldNode;
-use crate::locks::held::hold::{HandoffOptions, Successor};
+use crate::locks::held::hold::{HandoffOptions, HandoffTarget};
 use crate::locks::owner;
 use crate::locks::queue::node_name::{Kind, Scheme};
 use crate::locks::queue::{Blocker, LockAttempt};
 use crate::op::Deadline;
 use crate::path::ZnodePath;
 use crate::runtime::guarded;
-use crate::session::Tenant;
+use crate::session::TrackedNode;
 use crate::util::weak_map::WeakMap;
 
 use linger::Linger;
 pub(crate) use waiters::Waiter;
 use waiters::Waiters;
 
-/// The reason of a timeout while the lock is with this client's local queue.
+/// The reason that a timeout gives if another task of this client holds the lock.
 pub(crate) const HELD_IN_PROCESS: &str = "held by another task of this client";
 
 /// The path, the scheme and the identity that the waiters of a local queue have in common, because one node stands for all of them.
@@ -89,7 +89,7 @@ impl LocalQueues {
             local_queue.grant_or_release(context, &held_node);
             return None;
         };
-        hold.set_successor(local_queue, handoff);
+        hold.set_handoff_target(local_queue, handoff);
         Some(Guard::new(context.clone(), hold))
     }
 
@@ -109,7 +109,7 @@ pub(crate) struct LocalQueue {
     waiter_left: Notify,
     /// Notified when this client's node has left the server's queue.
     left_server: Notify,
-    /// Notified when the lock becomes idle and its linger must be looked at sooner than planned.
+    /// Notified when the lock becomes idle, and its linger ends before the task's next check.
     became_idle: Notify,
     /// The number of hand-overs since the server granted the lock.
     handovers: AtomicU32,
@@ -118,7 +118,8 @@ pub(crate) struct LocalQueue {
 
 #[derive(Default)]
 struct State {
-    /// Keeps the client for the waiters. `None` at the latest when the lock is idle, see [linger].
+    /// Keeps the client alive while there are waiters. It is `None` while the lock is idle, so that lingering does not prevent a
+    /// close.
     client: Option<Arc<Context>>,
     waiters: Waiters,
     /// `true` while the background task runs.
@@ -130,7 +131,7 @@ struct State {
     /// The contender that this client's node waits for.
     blocker: Arc<Blocker>,
     linger: Linger,
-    /// The last waiters, if all had too many before them. They hear of that once this client's node is gone.
+    /// The last waiters, if all exceeded their `max_waiters`. They get their errors once this client's node is deleted.
     refused: Vec<(Waiter, Error)>,
 }
 
@@ -141,7 +142,7 @@ impl State {
 }
 
 impl LocalQueue {
-    /// Step 1.
+    /// Adds a waiter, and starts the background task if none runs (step 1).
     pub(crate) fn join(
         self: &Arc<LocalQueue>,
         context: &Arc<Context>,
@@ -151,7 +152,7 @@ impl LocalQueue {
         let timer;
         (timer, waiter.timer) = (deadline != Deadline::Never).then(oneshot::channel).unzip();
         let mut state = self.state.lock();
-        // A lock that is idle is taken without a wait.
+        // Skip the check of the queue's length if the lock is idle, because the waiter gets it at once.
         let ahead = state.ahead.filter(|_| !state.linger.is_idle());
         let checked = ahead.map(|ahead| state.waiters.check(&waiter, ahead, &lock_name(&self.path)));
         if let Some(Err(error)) = checked {
@@ -173,7 +174,7 @@ impl LocalQueue {
             let failing = self.clone();
             let on_panic = move || {
                 failing.fail_all(&Error::internal("the task that queues for the lock panicked"));
-                drop(failing.needed_by());
+                drop(failing.client_if_waiters());
             };
             context.spawn(guarded(Box::pin(self.clone().run()), Box::new(on_panic)));
         }
@@ -191,7 +192,7 @@ impl LocalQueue {
                 hold.end();
                 return false;
             };
-            hold.set_successor(self.clone(), waiter.handoff);
+            hold.set_handoff_target(self.clone(), waiter.handoff);
             let guard = Guard::new(context.clone(), hold);
             if let Err(closed) = self.admission.get_or_init(|| context.shared()).check(&guard) {
                 drop(guard.into_held_node());
@@ -203,11 +204,12 @@ impl LocalQueue {
             if !waiter.is_cancelled() {
                 guard.measure(waiter.wait.succeed(guard.token()));
             }
-            // It can fail only in a child of fork().
+            // Ignore the error, which occurs only in a child of fork().
             let _forked = limit_hold(&guard, &waiter.options);
             match waiter.answer.send(Ok(guard)) {
                 Ok(()) => return true,
-                // The waiter was cancelled. To drop its guard would hand the lock over, and call this function again.
+                // The waiter was cancelled. Take its guard apart instead of dropping it, which would call this function
+                // recursively.
                 Err(returned) => drop(returned.map(Guard::into_held_node)),
             }
         }
@@ -223,21 +225,21 @@ impl LocalQueue {
         granted
     }
 
-    /// Steps 2 to 5, as long as there are waiters.
+    /// Queues at the server and serves the local waiters, for as long as there are any (steps 2 to 5).
     async fn run(self: Arc<LocalQueue>) {
-        while let Some(context) = self.needed_by() {
+        while let Some(context) = self.client_if_waiters() {
             match self.queue(&context).await {
                 Ok(Some(guard)) => self.serve(context, guard).await,
                 Ok(None) => {}
                 Err(error) => self.fail_all(&error),
             }
-            // The delete of the released node is then sent before the next create.
+            // Yield, so that the delete of the released node is sent before the next create.
             tokio::task::yield_now().await;
         }
     }
 
-    /// Returns the client if there are waiters. If not, the next one starts a new background task.
-    fn needed_by(&self) -> Option<Arc<Context>> {
+    /// Resets the state for the next node, and returns the client if there are waiters. Otherwise the background task must end.
+    fn client_if_waiters(&self) -> Option<Arc<Context>> {
         let mut state = self.state.lock();
         (state.held_node, state.ahead, state.linger) = (None, None, Linger::default());
         self.left_server.notify_waiters();
@@ -247,17 +249,17 @@ impl LocalQueue {
             return state.client.clone();
         }
         let unused = state.client.take();
-        // The end of a client does much, so it does not happen below the lock.
+        // Drop the client outside the lock, because the last reference closes it.
         drop(state);
         drop(unused);
         None
     }
 
-    /// Step 2. Returns `None` if all waiters gave up.
+    /// Queues at the server for all local waiters (step 2). Returns `None` if they all gave up.
     async fn queue(self: &Arc<LocalQueue>, context: &Arc<Context>) -> Result<Option<Guard>> {
         let local_queue = self.clone();
         let attempt = LockAttempt::new(context.clone(), self.path.clone(), self.scheme, Kind::Mutex);
-        let mut attempt = attempt.on_behind(move |ahead| local_queue.stay_behind(ahead));
+        let mut attempt = attempt.on_behind(move |ahead| local_queue.check_position(ahead));
         attempt.identity = self.identity.clone();
         self.state.lock().blocker = attempt.blocker().clone();
         {
@@ -281,7 +283,7 @@ impl LocalQueue {
         Ok(None)
     }
 
-    /// Steps 3 to 5. Returns when the lock is not held any more.
+    /// Grants the lock to the first waiter, and waits until the node is released or lost (steps 3 to 5).
     async fn serve(self: &Arc<LocalQueue>, context: Arc<Context>, guard: Guard) {
         let Some(held_node) = guard.into_held_node() else { return };
         self.state.lock().held_node = Some(held_node.clone());
@@ -289,7 +291,7 @@ impl LocalQueue {
         if !self.grant_or_release(&context, &held_node) {
             return;
         }
-        // From here on, guards and waiters keep the client.
+        // Let go of the client, so that only guards and waiters keep it alive.
         drop(context);
         // The first waiter has the lock now, so the others have moved up.
         let refused = self.set_ahead(&mut self.state.lock(), 0);
@@ -305,11 +307,11 @@ impl LocalQueue {
         state.waiters.check_all(ahead, &lock_name(&self.path))
     }
 
-    /// Fails the waiters that have too many before them.
+    /// Fails the waiters that exceed their `max_waiters`, now that `ahead` contenders wait at the server before this client.
     ///
     /// # Errors
     /// `TIMEOUT` if no waiter is left.
-    fn stay_behind(&self, ahead: usize) -> Result<()> {
+    fn check_position(&self, ahead: usize) -> Result<()> {
         let mut state = self.state.lock();
         state.linger.is_over = true;
         let refused = self.set_ahead(&mut state, ahead);
@@ -335,8 +337,8 @@ fn fail_refused(refused: Vec<(Waiter, Error)>) {
     refused.into_iter().for_each(|(waiter, error)| waiter.fail(error));
 }
 
-impl Successor for LocalQueue {
-    /// Step 4.
+impl HandoffTarget for LocalQueue {
+    /// Gives the lock to the next local waiter (step 4), or else lets it linger.
     fn hand_over(
         self: Arc<LocalQueue>,
         context: &Arc<Context>,

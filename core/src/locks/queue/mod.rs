@@ -3,11 +3,11 @@
 //! 1. Send `create(EPHEMERAL_SEQUENTIAL)` of `<directory>/<prefix with a uuid>` and `getChildren(<directory>)` back to back.
 //!    The server answers a session's requests in order, so the list contains the new node: a free lock costs one round
 //!    trip. The uuid identifies the attempt even if the replies are lost. If this client has lost the lock before, and its node
-//!    may be deleted by now, send the delete of that node ahead (`session/lost_nodes.rs`). If another attempt of this client waits, so
+//!    may be deleted by now, send the delete of that node ahead (`session/orphans/lost_nodes.rs`). If another attempt of this client waits, so
 //!    will this one, and there will be time for the list later.
 //! 2. If the directory is missing, group commit creates it in one transaction with the node, which is then first without a list. If
 //!    that fails with `NoNode`, create the directory and its parents, then repeat step 1.
-//! 3. If the connection is lost, send a fence over the new one (`Link::fence`), then look for the uuid. If it is found, go on
+//! 3. If the connection is lost, send a quorum sync over the new one (`Link::quorum_sync`), then look for the uuid. If it is found, go on
 //!    with that node. If not, the node was never created and never will be: repeat step 1. If the session is lost, its nodes are
 //!    deleted by the server: repeat step 1 with a new session.
 //! 4. If no contender in the list has a smaller number, the lock is acquired. The token is the `czxid` of the own node.
@@ -23,7 +23,7 @@
 //!    - The predecessor is deleted. If it was the only contender ahead, or this client held the mutex by it, the lock
 //!      is acquired without another request. Otherwise list the directory and go on at step 4.
 //!    - The own node is deleted, by another program. Repeat step 1.
-//!    - The connection is lost. Send a fence, list the directory and go on at step 4. All attempts of a client share one fence
+//!    - The connection is lost. Send a quorum sync, list the directory and go on at step 4. All attempts of a client share one quorum sync
 //!      and one list, and set their watches again a few at a time: there may be thousands, and the lease must be renewed
 //!      meanwhile.
 //! 7. An attempt that ends at any point without the lock leaves the queue: its node is deleted, through lost connections and in
@@ -32,6 +32,7 @@
 //! A thousand attempts may wait at once, and a future has room for the largest state that it is ever in. So the steps before
 //! and after the wait, and those that are rare, are boxed while they run.
 
+mod behind_own;
 mod blocker;
 mod enqueue;
 mod gap;
@@ -44,7 +45,6 @@ pub(crate) mod position;
 pub(crate) mod property;
 mod queued;
 mod read_ahead;
-mod successor;
 mod watches;
 
 use std::sync::Arc;
@@ -113,13 +113,13 @@ enum State {
     Listing,
     /// The connection was lost. All attempts of the client share the next listing.
     Reconnected,
-    /// The attempt is first in a listing that is not enough for a grant.
+    /// The attempt is first, but must renew the lease and list again: the listing is shared, or the lease has run out.
     Confirming(Option<GrantReceiver>),
-    /// Step 4.
+    /// The directory was listed, and the attempt must find its position (step 4).
     Listed(View, Option<GrantReceiver>),
-    /// Step 5, behind the node with the number before, which is this client's.
+    /// The attempt waits behind the adjacent node, which is this client's (step 5).
     BehindOwn(GrantReceiver),
-    /// Steps 5 and 6, behind any other node. A shared listing is kept until the watches are set.
+    /// The attempt waits behind any other node (steps 5 and 6). It keeps a shared listing until its watches are set.
     BehindOther(Box<Ahead>, Option<Arc<SharedListing>>),
     /// No contender is ahead, and the lease is valid.
     Granted,
@@ -128,7 +128,7 @@ enum State {
 }
 
 /// Returns the error of a queue whose numbers do not order its contenders.
-fn without_order(directory: &ZnodePath, why: &str) -> Error {
+fn sequence_exhausted(directory: &ZnodePath, why: &str) -> Error {
     Error::new(ErrorCode::SequenceExhausted, format!("{}: {why}", directory.as_str()))
 }
 
@@ -140,8 +140,8 @@ pub(crate) fn only_holder(directory: &ZnodePath, queue: Queue) -> Result<Option<
     let is_holder = |contender: &Contender| contender.is_holder;
     if !queue.iter().any(is_holder) {
         let names: Vec<_> = queue.iter().map(|contender| name_of(&contender.node).to_owned()).collect();
-        if let Some(why) = order::disorder(&names) {
-            return Err(without_order(directory, &why));
+        if let Some(why) = order::why_unordered(&names) {
+            return Err(sequence_exhausted(directory, &why));
         }
     }
     Ok(queue.contenders.into_iter().find(is_holder))
@@ -193,8 +193,8 @@ impl LockAttempt {
         self
     }
 
-    /// Lets the holder before do the `work` of this attempt ([`OwnPosition::claim`]), if it is of the same client. Then the attempt ends
-    /// without the lock.
+    /// Lets the preceding holder do the `work` of this attempt if it is of the same client ([`OwnPosition::claim`]). The attempt
+    /// then ends without the lock.
     pub(crate) fn delegate(mut self, work: DelegatedWork) -> LockAttempt {
         self.work = Some(work);
         self
@@ -225,7 +225,7 @@ impl LockAttempt {
         self.context.spawn(async move { node.delete(&directory).await });
     }
 
-    /// Steps 1 to 6 within one session.
+    /// Queues and waits for the lock within one session (steps 1 to 6).
     async fn contend(&mut self, session: &Arc<Session>) -> Result<Option<Guard>, Interruption> {
         let (own, mut state) = Box::pin(self.enqueue(session)).await?;
         let mut queued = Queued {
@@ -240,7 +240,7 @@ impl LockAttempt {
                 State::Listing => Box::pin(queued.list()).await?,
                 State::Reconnected => Box::pin(queued.list_shared()).await?,
                 State::Confirming(receiver) => Box::pin(queued.confirm(receiver)).await?,
-                State::Listed(view, receiver) if order::has_doubtful(&view.names) => {
+                State::Listed(view, receiver) if order::has_unknown_names(&view.names) => {
                     Box::pin(queued.find_position_among_lookalikes(view, receiver)).await?
                 }
                 State::Listed(view, receiver) => queued.find_position(view, receiver)?,

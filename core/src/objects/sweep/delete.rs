@@ -21,7 +21,7 @@ use crate::context::{Context, PerClient};
 use crate::locks::queue::inspect::GROUP;
 use crate::once;
 use crate::path::{SWEEP_PIN, name_of};
-use crate::session::{Connection, Fault, Link, NodeMode, Refusal, Session, Write};
+use crate::session::{BatchedLink, Fault, Link, NodeMode, Refusal, Session, Write};
 
 /// Locked while a client may have pins. Two sweeps of one session could not tell theirs apart.
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl PerClient for Pinning {
 pub(super) async fn delete(
     context: &Context,
     session: Arc<Session>,
-    link: Arc<Connection>,
+    link: Arc<BatchedLink>,
     garbage: Arc<[Garbage]>,
 ) -> Result<Vec<Result<(), Refusal>>, Fault> {
     let pinning = context.shared::<Pinning>().0.clone().lock_owned().await;
@@ -51,7 +51,7 @@ pub(super) async fn delete(
         drop(reply.send(outcomes));
         if is_lost {
             let pins: Vec<_> = pins.iter().filter_map(Option::as_deref).collect();
-            while let Ok(link) = session.fenced_link().await
+            while let Ok(link) = session.quorum_synced_link().await
                 && let Err(Fault::Unknown) = delete_own_pins(&session, &link, &pins).await
             {
                 session.wait_reconnect(&link).await;
@@ -81,7 +81,7 @@ async fn pin_and_delete(
             found.and_then(|found| (found == (czxid, version)).then_some(()).ok_or(Refusal::BadVersion));
     }
 
-    // A job that is forgotten and runs again has another record with the same version.
+    // Compare a job's record by its creation too, because a job that is forgotten and runs again can reach the same version.
     let records =
         pinned.iter().flat_map(|index| garbage[*index].parts.iter().map(move |part| (*index, part)));
     let records: Vec<_> = records.filter(|(_, (path, ..))| name_of(path) == once::RECORD).collect();
@@ -121,7 +121,7 @@ fn unpin(path: &str) -> Write<'_> {
     Write::Delete { path, version: None }
 }
 
-/// Does the second half of step 4.
+/// Deletes the pins that belong to this session, after a lost connection (step 4).
 async fn delete_own_pins(session: &Session, link: &Link, pins: &[&str]) -> Result<(), Fault> {
     let mut own = Vec::new();
     for (pin, owner) in pins.iter().zip(requests::read(link, pins, GROUP, |_, entry| entry.owner).await?) {

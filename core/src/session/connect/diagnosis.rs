@@ -6,8 +6,8 @@
 //! operations (`support.rs`). A client that reconnects asks only now and then, to spare servers that are coming back.
 //! A server that is merely slow is asked once, and only by a first connect, because the command costs it as much as a handshake.
 //!
-//! A busy server may take seconds for a handshake of TLS. So a command has no time limit of its own, and a finding stays until the
-//! same server has led to another one.
+//! A command has no time limit of its own, because a busy server may take seconds for a TLS handshake. A server's finding is kept
+//! until a newer one replaces it.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -21,9 +21,9 @@ use super::Connector;
 use crate::session::config::{ClientOptions, Server};
 use crate::session::wire::{Socket, open_socket};
 
-/// The servers are asked when the connect timeout divided by this has passed, unless an attempt has failed before. The first attempt
-/// at a slow server would leave too little time.
-const PATIENCE: u32 = 4;
+/// The connect timeout divided by this is how long the diagnosis waits for a failed attempt before it asks a server anyway.
+/// Waiting for an attempt at a slow server would leave too little time.
+const DIAGNOSIS_DELAY_DIVISOR: u32 = 4;
 
 /// The command that is sent. It ends with a line break, because a server that expects TLS needs five bytes to decide.
 const COMMAND: &[u8] = b"srvr\n";
@@ -53,10 +53,10 @@ pub(super) async fn find_kind(options: &ClientOptions, limit: Duration) -> Serve
     let statuses = servers.iter().map(|server| timeout(limit, status(server, options)));
     for (server, status) in servers.iter().zip(join_all(statuses).await) {
         let Ok(Ok(status)) = status else { continue };
-        if let Some(finding) = explain_age(&status) {
+        if let Some(finding) = explain_old_version(&status) {
             return ServerKind::TooOld(format!("{server} {finding}"));
         }
-        // "ClickHouse Keeper version: v23.3.1.2823-testing"
+        // Keeper's response begins like "ClickHouse Keeper version: v23.3.1.2823-testing".
         if status.contains("Keeper version") {
             return ServerKind::Keeper;
         }
@@ -64,10 +64,10 @@ pub(super) async fn find_kind(options: &ClientOptions, limit: Duration) -> Serve
     ServerKind::Unknown
 }
 
-/// The search for what is wrong with the servers, beside the attempts to connect.
+/// Finds out what is wrong with the servers while the attempts to connect go on.
 pub(crate) struct Diagnosis<'a> {
     connector: &'a Connector,
-    /// The last finding about each server, as a text that continues its name.
+    /// The latest finding about each server, worded to follow its name in a message.
     findings: Mutex<Vec<Option<String>>>,
 }
 
@@ -77,9 +77,10 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Runs `connecting` within the connect timeout. Returns its output, or what is wrong with the servers as one text.
-    pub(crate) async fn beside<T>(&self, connecting: impl Future<Output = T>) -> Result<T, String> {
+    pub(crate) async fn diagnose_during<T>(&self, connecting: impl Future<Output = T>) -> Result<T, String> {
         let options = &self.connector.options;
-        let asking = join_all((0..options.hosts.servers.len()).map(|index| self.ask_repeatedly(index)));
+        let asking =
+            join_all((0..options.hosts.servers.len()).map(|index| self.ask_after_each_failure(index)));
         tokio::select! {
             biased;
             _never = asking => Err(self.summary()),
@@ -97,7 +98,7 @@ impl<'a> Diagnosis<'a> {
 
     fn summary(&self) -> String {
         let Connector { options, logins, addresses, .. } = self.connector;
-        // The servers cannot be blamed while the client waits for the KDC.
+        // Report a silent KDC first, because no server is tried until there is a ticket.
         if let Some(problem) = logins.kdc_problem() {
             return problem;
         }
@@ -123,7 +124,7 @@ impl<'a> Diagnosis<'a> {
         self.findings.lock()[index] = Some(finding);
     }
 
-    async fn ask_repeatedly(&self, index: usize) {
+    async fn ask_after_each_failure(&self, index: usize) {
         let Connector { options, addresses, failures, .. } = self.connector;
         let mut failures = failures.subscribe();
         let has_error = || addresses.lock().has_error(index);
@@ -132,7 +133,7 @@ impl<'a> Diagnosis<'a> {
                 let _never_closed = failures.changed().await;
             }
         };
-        let _failed_or_slow = timeout(options.connect_timeout / PATIENCE, failed).await;
+        let _failed_or_slow = timeout(options.connect_timeout / DIAGNOSIS_DELAY_DIVISOR, failed).await;
         loop {
             self.ask(index).await;
             failures.mark_unchanged();
@@ -141,7 +142,7 @@ impl<'a> Diagnosis<'a> {
     }
 }
 
-/// Returns what one connection shows about an address, as a text that continues its name.
+/// Asks one server for its status, and returns the finding, worded to follow the server's name in a message.
 async fn probe(server: &Server, options: &ClientOptions) -> String {
     status(server, options).await.map_or_else(
         |finding| finding,
@@ -149,7 +150,7 @@ async fn probe(server: &Server, options: &ClientOptions) -> String {
     )
 }
 
-/// Returns the answer of one server to `srvr`, or what is wrong with it, as a text that continues its name.
+/// Returns the response of one server to `srvr`. The error is worded to follow the server's name in a message.
 async fn status(server: &Server, options: &ClientOptions) -> Result<String, String> {
     let broke = |error| format!("broke the connection: {error}; {CLOSED_HINT}");
     let socket = open_socket((server.host.as_str(), server.port)).await.map_err(|error| {
@@ -179,7 +180,7 @@ fn explain_status(status: &str) -> String {
         return "is running, but serves no requests at the moment; check that its ensemble has a quorum"
             .into();
     }
-    if let Some(finding) = explain_age(status) {
+    if let Some(finding) = explain_old_version(status) {
         return finding;
     }
     if status.lines().any(|line| line == "Mode: read-only") {
@@ -190,7 +191,7 @@ fn explain_status(status: &str) -> String {
 }
 
 /// Returns what to do about a server that answers `srvr` like this, if it is too old.
-fn explain_age(status: &str) -> Option<String> {
+fn explain_old_version(status: &str) -> Option<String> {
     /// The oldest version that has what locks and counters need: containers, and creates that return a stat.
     const OLDEST: (u32, u32) = (3, 5);
     let version = version(status)?;

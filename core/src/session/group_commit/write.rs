@@ -1,15 +1,16 @@
 //! One request of the [group commit](super) that writes.
 //!
-//! All members of a `multi` share one transaction, and with it the `czxid` that is the fencing token. A `multi` therefore has
-//! at most one create per directory, so that no two holders of a lock share a token, or those of several readers.
-//! Servers before 3.7.2 and 3.8.2 report that number in a `multi` only for containers and sets (ZOOKEEPER-4026). So a `multi` without a
-//! container also creates, writes and deletes a probe node, which is never visible.
+//! A `multi` has at most one create per directory, except for readers. All its members share one `czxid`, which is the fencing
+//! token, and two exclusive holders must not share a token.
+//!
+//! Servers before 3.7.2 and 3.8.2 report the zxid of a `multi` only for containers and sets (ZOOKEEPER-4026). So a `multi`
+//! without a container also creates, writes and deletes a probe node, which is never visible.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use super::Reply;
-use super::connection::Connection;
+use super::batched_link::BatchedLink;
 use super::missing_directories::{Search, guess_again, without_container, without_guesses};
 use super::pending_create::Progress;
 use super::transaction::Transaction;
@@ -21,14 +22,14 @@ use crate::util::uuids;
 /// The size of a create in a `multi` without its path and its data.
 const OVERHEAD: usize = 64;
 
-/// The company in which a create goes out.
+/// Whether a create may share a transaction with other creates in its directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Grouping {
-    /// In another transaction than all other creates in its directory.
+    /// Never, so that its node has a `czxid` of its own.
     Separate,
-    /// As `Separate`, and perhaps a little later.
+    /// Never, and it may be delayed by up to [`MAX_DEFERRAL`](super::MAX_DEFERRAL).
     Deferred,
-    /// Perhaps in one transaction with others of this kind in its directory. Their nodes have the same `czxid`.
+    /// Yes, with other `Shared` creates. Their nodes then have the same `czxid`.
     Shared,
 }
 
@@ -69,7 +70,7 @@ pub(super) struct FollowUp {
     pub(super) parent_unknown: Vec<Member>,
     /// The creates whose directories are missing, or assumed to be.
     pub(super) parent_missing: Vec<Member>,
-    /// The missing directories of these.
+    /// The missing directories of `parent_missing`.
     pub(super) missing: HashSet<String>,
 }
 
@@ -83,7 +84,7 @@ pub(super) fn groups(writes: Vec<Member>, mut missing: HashSet<String>) -> Vec<G
     let repeats = writes.iter().map(|member| {
         let Some(directory) = member.directory() else { return false };
         let (is_known, are_shared) = directories.entry(directory).or_insert((false, true));
-        // Once a create goes out behind the group, so do all later ones of its directory, in their order.
+        // Once a create is split off, split off all later ones of its directory too, to keep their order.
         *are_shared &= matches!(member, Member::Create { grouping: Grouping::Shared, .. });
         std::mem::replace(is_known, true) && !*are_shared
     });
@@ -118,30 +119,30 @@ pub(super) fn groups(writes: Vec<Member>, mut missing: HashSet<String>) -> Vec<G
 }
 
 /// Sends one group of writes.
-pub(super) async fn write(connection: Arc<Connection>, mut group: Group) -> FollowUp {
+pub(super) async fn write(link: Arc<BatchedLink>, mut group: Group) -> FollowUp {
     group.drop_unwanted();
     if group.members.is_empty() {
         return FollowUp::default();
     }
     group.members.iter().for_each(Member::note_sent);
     let is_guess = group.is_guess();
-    if group.len() == 1 && !group.members[0].needs_probe(&connection) {
-        return write_alone(&connection, group.members.remove(0)).await;
+    if group.len() == 1 && !group.members[0].needs_probe(&link) {
+        return write_alone(&link, group.members.remove(0)).await;
     }
-    let probe = ZxidProbe::for_group(&connection, &group);
-    let outcome = connection.multi(&probe.writes(&group)).await;
+    let probe = ZxidProbe::for_group(&link, &group);
+    let outcome = link.multi(&probe.writes(&group)).await;
     match outcome {
         Ok(written) => {
-            probe.answer(&connection, group, written);
+            probe.answer(&link, group, written);
             FollowUp::default()
         }
         Err(fault) => match (fault.fault, fault.member) {
             (Fault::Refused(refusal), index) if is_guess => without_guesses(group, index, &refusal),
             (Fault::Refused(refusal), Some(index)) => match index.checked_sub(group.containers.len()) {
                 Some(index) => without_member(group, probe.member_at(index), refusal),
-                None => Box::pin(without_container(&connection, group, index, &refusal)).await,
+                None => Box::pin(without_container(&link, group, index, &refusal)).await,
             },
-            // It is not known which member was refused.
+            // The server did not say which member it refused, so retry the group in halves.
             (Fault::Refused(_), None) if group.members.len() > 1 => {
                 FollowUp { groups: halves(group.members), ..FollowUp::default() }
             }
@@ -154,10 +155,10 @@ pub(super) async fn write(connection: Arc<Connection>, mut group: Group) -> Foll
 }
 
 /// Sends a member in a request of its own.
-async fn write_alone(connection: &Connection, member: Member) -> FollowUp {
-    let written = member.send_alone(connection).await;
+async fn write_alone(link: &BatchedLink, member: Member) -> FollowUp {
+    let written = member.send_alone(link).await;
     if written.is_ok() {
-        member.note_directory(connection, 0);
+        member.note_directory(link, 0);
     }
     member
         .answer_alone(written)
@@ -172,7 +173,7 @@ fn without_member(group: Group, index: usize, refusal: Refusal) -> FollowUp {
     let (mut parent_unknown, mut repeated) = (Vec::new(), Vec::new());
     match (&refused, &refusal) {
         (Member::Create { .. }, Refusal::NoNode) => parent_unknown.push(refused),
-        // The node is missing only for members behind the other delete, which was not applied either.
+        // Retry this delete. The node was missing only because of an earlier delete in the same `multi`, which was not applied.
         (Member::Delete { path, .. }, Refusal::NoNode)
             if before.iter().any(|member| member.deletes(path)) =>
         {
@@ -181,12 +182,12 @@ fn without_member(group: Group, index: usize, refusal: Refusal) -> FollowUp {
         _ => refused.fail(Fault::Refused(refusal.clone())),
     }
     if !group.containers.is_empty() {
-        // The directories of the others are as missing as before.
+        // Look the directories up again, because the refused `multi` has created none of them.
         parent_unknown.extend(before.into_iter().chain(behind));
         return FollowUp { parent_unknown, ..FollowUp::default() };
     }
     if !parent_unknown.is_empty() {
-        // The directories of other creates are often as new.
+        // Look up the directories of the later creates too, because they are often missing as well.
         let (creates, deletes): (Vec<_>, _) =
             behind.into_iter().partition(|member| member.directory().is_some());
         parent_unknown.extend(creates);
@@ -215,13 +216,13 @@ impl ZxidProbe {
     /// The number of the probe's own writes.
     const WRITES: usize = 3;
 
-    fn for_group(connection: &Connection, group: &Group) -> ZxidProbe {
-        // Every server reports the `czxid` of a container.
-        let has_witness = !group.containers.is_empty() && connection.has_containers();
+    fn for_group(link: &BatchedLink, group: &Group) -> ZxidProbe {
+        // A group with a container needs no probe, because every server reports the `czxid` of a container.
+        let has_container = !group.containers.is_empty() && link.has_containers();
         let mut creates = group.members.iter().enumerate();
         let first = creates.find_map(|(index, member)| Some((index, member.directory()?)));
-        match first.filter(|_| !has_witness) {
-            // It follows the first create, because a client that may create that node may create the probe beside it.
+        match first.filter(|_| !has_container) {
+            // Put the probe beside the first create, where this client is known to be allowed to create nodes.
             Some((index, directory)) => ZxidProbe {
                 path: format!("{directory}/_zkcoord-{}", uuids::random().simple()),
                 behind: Some(index),
@@ -254,7 +255,7 @@ impl ZxidProbe {
     }
 
     /// Answers the members of a group that was applied.
-    fn answer(&self, connection: &Connection, group: Group, mut written: Vec<Written>) {
+    fn answer(&self, link: &BatchedLink, group: Group, mut written: Vec<Written>) {
         let of_container = match written.drain(..group.containers.len().min(written.len())).next() {
             Some(Written::Created { czxid: czxid @ 1.., .. }) => Some(czxid),
             _ => None,
@@ -264,7 +265,7 @@ impl ZxidProbe {
         let mut containers = set_of(&group.containers);
         for (member, written) in group.members.into_iter().zip(written) {
             let levels = member.take_levels(&mut containers);
-            member.answer(connection, written, zxid, levels);
+            member.answer(link, written, zxid, levels);
         }
     }
 }
@@ -285,7 +286,8 @@ impl Group {
         !self.containers.is_empty() && self.members.iter().any(is_first_try)
     }
 
-    /// Leaves out the creates that nobody waits for, and their directories: most servers never delete a container that has had no child.
+    /// Drops the creates that nobody waits for, and their directories. Most servers never delete a container that has had no
+    /// child.
     fn drop_unwanted(&mut self) {
         self.members.retain(|member| !member.is_unwanted());
         if !self.containers.is_empty() {
@@ -295,12 +297,12 @@ impl Group {
         }
     }
 
-    /// Takes out a create that was deferred, if it needs a probe in the group and none alone. A probe takes a sequence number, and then
-    /// two nodes of a client are not side by side in their queue.
-    pub(super) fn take_deferred_create(&mut self, connection: &Connection) -> Option<Group> {
+    /// Splits off a deferred create, to be sent alone. In a group it would need a probe, whose node uses up a sequence number,
+    /// and succession needs consecutive numbers.
+    pub(super) fn take_deferred_create(&mut self, link: &BatchedLink) -> Option<Group> {
         let is_deferred =
             |member: &Member| matches!(member, Member::Create { grouping: Grouping::Deferred, .. });
-        let index = self.members.iter().position(is_deferred).filter(|_| connection.has_create2())?;
+        let index = self.members.iter().position(is_deferred).filter(|_| link.has_create2())?;
         Some(Group::of(vec![self.members.remove(index)]))
     }
 
@@ -328,16 +330,16 @@ impl Member {
         }
     }
 
-    /// Takes its directory and the ancestors out of the containers that were `created`, and returns their number.
+    /// Removes the member's directory and its ancestors from the containers that were `created`, and returns how many there were.
     fn take_levels(&self, created: &mut HashSet<&str>) -> usize {
         let directory = if created.is_empty() { None } else { self.directory() };
         directory
             .map_or(0, |directory| upwards_from(directory).take_while(|path| created.remove(*path)).count())
     }
 
-    fn note_directory(&self, connection: &Connection, missing: usize) {
+    fn note_directory(&self, link: &BatchedLink, missing: usize) {
         if let Some(directory) = self.directory() {
-            connection.directories.lock().note(directory, missing);
+            link.directories.lock().note(directory, missing);
         }
     }
 
@@ -376,17 +378,17 @@ impl Member {
     }
 
     /// Returns whether only the probe can tell the `czxid` of this create.
-    fn needs_probe(&self, connection: &Connection) -> bool {
-        matches!(self, Member::Create { .. }) && !connection.has_create2()
+    fn needs_probe(&self, link: &BatchedLink) -> bool {
+        matches!(self, Member::Create { .. }) && !link.has_create2()
     }
 
     /// Sends the member in a request of its own. Returns the node that it created.
-    async fn send_alone(&self, connection: &Connection) -> Result<Option<Created>, Fault> {
+    async fn send_alone(&self, link: &BatchedLink) -> Result<Option<Created>, Fault> {
         match self {
             Member::Create { prefix, data, .. } => {
-                connection.create(prefix, data.as_bytes(), NodeMode::EphemeralSequential).await.map(Some)
+                link.create(prefix, data.as_bytes(), NodeMode::EphemeralSequential).await.map(Some)
             }
-            Member::Delete { path, .. } => connection.delete(path).await.map(|()| None),
+            Member::Delete { path, .. } => link.delete(path).await.map(|()| None),
         }
     }
 
@@ -401,20 +403,14 @@ impl Member {
         None
     }
 
-    /// Answers a member of a `multi` that was applied. `witnessed` is the number of the transaction, if a write in it has reported that.
+    /// Answers a member of a `multi` that was applied. `zxid` is that of the transaction, if a write in it has reported it.
     /// `levels` is the number of directories that were created for the member.
-    pub(super) fn answer(
-        self,
-        connection: &Connection,
-        written: Written,
-        witnessed: Option<i64>,
-        levels: usize,
-    ) {
+    pub(super) fn answer(self, link: &BatchedLink, written: Written, zxid: Option<i64>, levels: usize) {
         let created = match written {
-            Written::Created { path, .. } => witnessed.map(|czxid| Created { path: path.into(), czxid }),
+            Written::Created { path, .. } => zxid.map(|czxid| Created { path: path.into(), czxid }),
             _ => None,
         };
-        self.note_directory(connection, levels);
+        self.note_directory(link, levels);
         match (self, created) {
             (Member::Create { progress, reply, .. }, Some(created)) => {
                 progress.note_made_levels(levels);

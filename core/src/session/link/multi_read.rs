@@ -9,9 +9,9 @@
 //! 3. On a server like ClickHouse Keeper, that would cost the session. There the answer is known beforehand (`connect/support.rs`).
 //! 4. A refusal is remembered for the session, whose later links send no multi-read. The other answer is remembered for the
 //!    link only, because the next link may lead to an older server.
-//! 5. The first multi-read costs time, and on an older server the connection, with every try that is under way. So reads that work
-//!    [without it](MultiRead::is_worth) go out one by one until they add up to [`MAX_FORGONE`]. A program that takes one lock and ends
-//!    never asks.
+//! 5. The first multi-read costs time, and on an older server it ends the connection and every try in flight. So reads that [can
+//!    do without it](MultiRead::should_batch) are sent one by one until there have been [`MAX_UNBATCHED_READS`]. A program that takes one
+//!    lock and exits never sends a multi-read.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -22,7 +22,7 @@ use std::time::Duration;
 use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 /// The number of reads that go out one by one, although they could share a request, before a link tries a multi-read.
-const MAX_FORGONE: usize = 12;
+const MAX_UNBATCHED_READS: usize = 12;
 
 /// The session whose servers refused a multi-read, if any did. The links of a client share it.
 #[derive(Clone, Debug, Default)]
@@ -37,13 +37,13 @@ pub(super) struct MultiRead {
     session_id: i64,
     refused_in: RefusedIn,
     /// The number of reads that could have shared a request while the answer was not known.
-    forgone: AtomicUsize,
+    unbatched_reads: AtomicUsize,
 }
 
 /// A request's permit, held while the request is under way.
 pub(super) type RequestPermit<'a> = RwLockReadGuard<'a, ()>;
 
-/// The first multi-read of a link is under way.
+/// The error of [`MultiRead::try_permit`] while the first multi-read of the link is in flight.
 pub(super) struct Busy<'a>(&'a MultiRead);
 
 impl<'a> Busy<'a> {
@@ -59,7 +59,13 @@ impl MultiRead {
     pub(super) fn new(session_id: i64, known: Option<bool>, refused_in: RefusedIn) -> MultiRead {
         let known = known.or((refused_in.0.load(Ordering::Relaxed) == session_id).then_some(false));
         let works = known.map_or_else(OnceLock::new, OnceLock::from);
-        MultiRead { works, permits: RwLock::new(()), session_id, refused_in, forgone: AtomicUsize::new(0) }
+        MultiRead {
+            works,
+            permits: RwLock::new(()),
+            session_id,
+            refused_in,
+            unbatched_reads: AtomicUsize::new(0),
+        }
     }
 
     /// Returns whether the server answers multi-reads, or `None` if that is not known yet.
@@ -67,9 +73,11 @@ impl MultiRead {
         self.works.get().copied()
     }
 
-    /// Returns whether to send so many reads as a multi-read, if they could also go out one by one (step 5).
-    pub(super) fn is_worth(&self, reads: usize) -> bool {
-        self.works().unwrap_or_else(|| self.forgone.fetch_add(reads, Ordering::Relaxed) + reads > MAX_FORGONE)
+    /// Returns whether to send this many reads as one multi-read, although they could be sent one by one (step 5).
+    pub(super) fn should_batch(&self, reads: usize) -> bool {
+        self.works().unwrap_or_else(|| {
+            self.unbatched_reads.fetch_add(reads, Ordering::Relaxed) + reads > MAX_UNBATCHED_READS
+        })
     }
 
     /// Stores that the server answered a multi-read.
@@ -98,9 +106,10 @@ impl MultiRead {
         }
     }
 
-    /// Waits until no request is under way, and holds back all others until the result is dropped (step 2). Returns `None` at
-    /// once if the server's answer is known, and otherwise after `limit`: a request counts as being under way until its task
-    /// takes the answer.
+    /// Waits until no request is in flight, and holds back all others until the result is dropped (step 2).
+    ///
+    /// Returns `None` at once if it is known whether multi-reads work. It also gives up after `limit`, because a request keeps
+    /// its permit until its task takes the response.
     pub(super) async fn alone(&self, limit: Duration) -> Option<RwLockWriteGuard<'_, ()>> {
         if self.works().is_some() {
             return None;

@@ -14,7 +14,7 @@ use futures_util::future::{join, join_all};
 use super::Link;
 use super::exchange::{Exchange, Kind};
 use super::unlistable::is_unlistable;
-use crate::session::protocol::limits::{FENCE_PATH, MAX_BYTES, MAX_MEMBERS, MAX_REQUEST};
+use crate::session::protocol::limits::{MAX_BYTES, MAX_MEMBERS, MAX_REQUEST, MISSING_PATH};
 use crate::session::protocol::{
     Created, Entry, Fault, Found, MultiFault, NodeAcl, NodeMode, Read, Refusal, Watch, Write, Written,
 };
@@ -26,7 +26,7 @@ fn check_size(bytes: impl Iterator<Item = usize>) -> Result<(), Fault> {
 }
 
 impl Link {
-    /// Makes several requests as one. Their outcome proves no commit, because `request` may have handled refusals.
+    /// Runs a sequence of requests as one exchange. It never extends the lease, because `request` may have hidden a refusal.
     pub(super) async fn compound<T, F, R>(&self, request: R) -> Result<T, Fault>
     where
         F: Future<Output = Result<T, wire::Error>>,
@@ -35,7 +35,7 @@ impl Link {
         self.request(Kind::Sync, request).await
     }
 
-    /// Makes a request, again if the server put it off; see `throttling.rs`.
+    /// Sends a request, and repeats it if the server throttles it (`throttling.rs`).
     async fn request<T, F, R>(&self, kind: Kind, request: R) -> Result<T, Fault>
     where
         F: Future<Output = Result<T, wire::Error>>,
@@ -45,7 +45,8 @@ impl Link {
         loop {
             let client = exchange.begin().await?;
             let outcome = AssertUnwindSafe(request(client)).catch_unwind().await;
-            let outcome = outcome.map_or_else(|_| Err(self.distrust()), |answer| answer.map_err(Fault::from));
+            let outcome = outcome
+                .map_or_else(|_| Err(self.cut_after_bad_response()), |answer| answer.map_err(Fault::from));
             match exchange.finish(outcome.as_ref().err()) {
                 None => return outcome,
                 Some(pause) => pause.await,
@@ -60,7 +61,7 @@ impl Link {
         let request =
             self.request(Kind::Write, async |client: Arc<Client>| client.create(path, data, mode).await);
         let created = request.await.inspect_err(|fault| self.ephemerals.note_failed(&needs, fault))?;
-        self.seen.note(&created.path, created.czxid);
+        self.high_water.note(&created.path, created.czxid);
         if mode.is_ephemeral() {
             self.ephemerals.note_created(&created.path);
         }
@@ -68,12 +69,12 @@ impl Link {
     }
 
     pub(crate) async fn delete(&self, path: &str) -> Result<(), Fault> {
-        let zxid = self.seen.next_zxid();
+        let zxid = self.high_water.next_zxid();
         let outcome = self.request(Kind::Write, async |client: Arc<Client>| client.delete(path).await).await;
         if let Ok(()) | Err(Fault::Refused(Refusal::NoNode)) = outcome {
             self.ephemerals.note_gone(path);
         }
-        outcome.inspect(|()| self.seen.note(path, zxid))
+        outcome.inspect(|()| self.high_water.note(path, zxid))
     }
 
     pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Fault> {
@@ -115,9 +116,9 @@ impl Link {
     pub(crate) async fn children_of_all(&self, paths: &[&str]) -> Vec<Result<Vec<String>, Fault>> {
         let reads: Vec<_> = paths.iter().map(|path| Read::Children(path)).collect();
         let one_by_one = || join_all(paths.iter().map(|path| self.children(path)));
-        // One directory that cannot be listed would fail them all.
+        // List separately if one directory has failed before, because an unlistable one would fail the whole request.
         let has_failed = paths.iter().any(|path| self.failed_listings.failures(path) > 0);
-        if has_failed || !self.multi_read.is_worth(paths.len()) {
+        if has_failed || !self.multi_read.should_batch(paths.len()) {
             return one_by_one().await;
         }
         match self.read_all(&reads).await {
@@ -141,7 +142,7 @@ impl Link {
             [path] => return Ok(vec![self.get(path).await]),
             _ => {}
         }
-        if self.multi_read.is_worth(paths.len()) {
+        if self.multi_read.should_batch(paths.len()) {
             let reads: Vec<_> = paths.iter().map(|path| Read::Data(path)).collect();
             match self.read_all(&reads).await {
                 Ok(found) => return Ok(found.into_iter().map(|found| found?.entry()).collect()),
@@ -185,7 +186,7 @@ impl Link {
         drop(alone);
         match &results {
             Ok(_) => self.multi_read.set_present(),
-            // The server is about to close the connection.
+            // End the link now, because the server closes the connection after an unknown operation.
             Err(Fault::Refused(Refusal::Unimplemented)) if self.multi_read.set_missing() => self.cut(),
             Err(_) => {}
         }
@@ -194,12 +195,12 @@ impl Link {
 
     pub(crate) async fn get(&self, path: &str) -> Result<Entry, Fault> {
         let entry = self.request(Kind::Read, async |client: Arc<Client>| client.get(path).await).await;
-        entry.inspect(|entry| self.seen.note_entry(path, entry))
+        entry.inspect(|entry| self.high_water.note_entry(path, entry))
     }
 
     pub(crate) async fn acl(&self, path: &str) -> Result<NodeAcl, Fault> {
         let acl = self.request(Kind::Read, async |client: Arc<Client>| client.acl(path).await).await;
-        acl.inspect(|NodeAcl { stat, .. }| self.seen.note(path, stat.mzxid.max(stat.children.pzxid)))
+        acl.inspect(|NodeAcl { stat, .. }| self.high_water.note(path, stat.mzxid.max(stat.children.pzxid)))
     }
 
     /// Returns the number that the next sequential child of a node gets, which is the number of children created so far.
@@ -223,7 +224,7 @@ impl Link {
     pub(crate) async fn watch_entry(&self, path: &str) -> Result<(Entry, Watch), Fault> {
         let (entry, notification) =
             self.request(Kind::Read, async |client: Arc<Client>| client.watch_entry(path).await).await?;
-        self.seen.note_entry(path, &entry);
+        self.high_water.note_entry(path, &entry);
         Ok((entry, Watch::new(notification, self.end.subscribe())))
     }
 
@@ -245,34 +246,36 @@ impl Link {
         Ok((names, Watch::new(notification, self.end.subscribe())))
     }
 
-    /// Sends a fence, which proves that the server of this link belongs to a quorum. Reads of this session behind it, in order,
-    /// are at least as new as everything that was acknowledged to anybody before the fence was sent. Everything that this session
+    /// Sends a *quorum sync*, which proves that the server of this link belongs to a quorum.
+    ///
+    /// Reads that follow it see everything that was acknowledged to any client before it was sent. Everything that this session
     /// sent before, over any connection, has taken effect or never will.
     ///
     /// It deletes a node that does not exist. The server proposes, logs and commits the failing delete like any write, but
     /// nothing changes. A [`sync`](Link::sync) proves less: a leader that was deposed while it was paused answers it from what
     /// it has.
-    pub(crate) async fn fence(&self) -> Result<(), Fault> {
-        self.delete_missing(FENCE_PATH).await
+    pub(crate) async fn quorum_sync(&self) -> Result<(), Fault> {
+        self.delete_missing(MISSING_PATH).await
     }
 
     pub(super) async fn delete_missing(&self, path: &str) -> Result<(), Fault> {
         match self.delete(path).await {
-            // Any other refusal may come from a follower alone.
+            // Only `NoNode` proves a commit. A follower can send any other refusal by itself.
             Err(Fault::Refused(Refusal::NoNode)) => Ok(()),
             outcome => outcome,
         }
     }
 
-    /// Sends a [fence](Link::fence), unless this link had one already.
-    pub(crate) async fn fence_once(&self) -> Result<(), Fault> {
-        self.fenced.get_or_try_init(|| self.fence()).await.copied()
+    /// Sends a [quorum sync](Link::quorum_sync), unless this link had one already.
+    pub(crate) async fn quorum_sync_once(&self) -> Result<(), Fault> {
+        self.quorum_synced.get_or_try_init(|| self.quorum_sync()).await.copied()
     }
 
-    /// Waits until the leader has put through every request that was outstanding when the `sync` reached it, without a write.
+    /// Sends ZooKeeper's `sync`, which waits until the server has applied the writes that the leader had accepted. It is not a
+    /// write.
     ///
     /// A leader that was deposed while it was paused answers too, until it notices. So nothing about the fate of a write or the
-    /// current content of a node follows from a `sync`, and it extends no lease. A [`fence`](Link::fence) proves all that.
+    /// current content of a node follows from a `sync`, and it extends no lease. A [`quorum_sync`](Link::quorum_sync) proves all that.
     pub(crate) async fn sync(&self, path: &str) -> Result<(), Fault> {
         self.request(Kind::Sync, async |client: Arc<Client>| client.sync(path).await).await
     }
@@ -281,15 +284,15 @@ impl Link {
     ///
     /// A request that is too large for a server, or for whose ephemeral nodes the session has no room, is refused without being sent.
     pub(crate) async fn multi(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
-        // zookeeper-client would answer by itself, which must not count as a commit.
+        // Return early, because zookeeper-client answers an empty multi by itself, and that must not extend the lease.
         if writes.is_empty() {
             return Ok(Vec::new());
         }
         let needs = self.ephemerals.expect(writes).map_err(MultiFault::whole)?;
-        let zxid = self.seen.next_zxid();
+        let zxid = self.high_water.next_zxid();
         let outcome = self.uncounted_multi(writes).await;
         self.ephemerals.note_multi(writes, &needs, &outcome);
-        outcome.inspect(|written| self.seen.note_multi(writes, written, zxid))
+        outcome.inspect(|written| self.high_water.note_multi(writes, written, zxid))
     }
 
     /// Does the same as [`multi`](Link::multi) without counting ephemeral nodes, for a transaction that is certain to create none.
@@ -299,10 +302,10 @@ impl Link {
         loop {
             let client = exchange.begin().await.map_err(MultiFault::whole)?;
             let outcome = AssertUnwindSafe(client.multi(writes)).catch_unwind().await;
-            let outcome = outcome.unwrap_or_else(|_| Err(MultiFault::whole(self.distrust())));
+            let outcome = outcome.unwrap_or_else(|_| Err(MultiFault::whole(self.cut_after_bad_response())));
             match (exchange.finish(outcome.as_ref().err().map(|fault| &fault.fault)), outcome) {
                 (None, Err(MultiFault { fault: Fault::Gone, member: Some(_) })) => {
-                    return Err(MultiFault::whole(Box::pin(self.why_gone()).await));
+                    return Err(MultiFault::whole(Box::pin(self.explain_session_refusal()).await));
                 }
                 (None, outcome) => return outcome,
                 (Some(pause), _) => pause.await,
@@ -310,11 +313,11 @@ impl Link {
         }
     }
 
-    /// Returns the fault of a multi whose member was refused for want of a session. A follower with local sessions that are not upgraded
-    /// answers so to an ephemeral create, although the session lives. It names the cause only for a create of its own
+    /// Finds out why a member of a multi was refused with "session expired". A follower with local sessions that are not upgraded
+    /// says so of an ephemeral create, although the session lives. It names the real cause only for a single create
     /// (`QuorumZooKeeperServer.checkUpgradeSession`).
-    async fn why_gone(&self) -> Fault {
-        let create = async |client: Arc<Client>| client.create_open(FENCE_PATH, NodeMode::Ephemeral).await;
+    async fn explain_session_refusal(&self) -> Fault {
+        let create = async |client: Arc<Client>| client.create_open(MISSING_PATH, NodeMode::Ephemeral).await;
         match self.compound(create).await {
             Err(fault @ Fault::Refused(Refusal::Other(_))) => fault,
             _ => Fault::Gone,

@@ -18,14 +18,14 @@ pub(crate) struct ServerFacts {
     pub(super) failed_listings: FailedListings,
     pub(super) deleted_paths: Arc<Mutex<DeletedPaths>>,
     pub(crate) durations: Arc<RequestDurations>,
-    pub(crate) seen: Arc<HighWater>,
+    pub(crate) high_water: Arc<HighWater>,
 }
 
 /// The facts that are known before a link is made (`connect/support.rs`).
 #[derive(Debug)]
 pub(crate) struct Features {
     pub(crate) lacking: Operations,
-    /// `None` if it is left to the first multi-read to find out.
+    /// Whether the server answers multi-reads. `None` if the first multi-read has to find that out.
     pub(crate) has_multi_read: Option<bool>,
     /// False if the session is of no use once this link has ended.
     pub(crate) resumes_sessions: bool,

@@ -12,7 +12,7 @@ use crate::locks::held::HeldNode;
 use crate::locks::semaphore::behind;
 use crate::locks::semaphore::count::{self, Stored, count_held};
 use crate::path::name_of;
-use crate::session::{Connection, Fault, NodeMode, Refusal, Tenant, Watch, Write, Written};
+use crate::session::{BatchedLink, Fault, NodeMode, Refusal, TrackedNode, Watch, Write, Written};
 
 /// The outcome of counting the permits once.
 pub(super) enum Round {
@@ -44,11 +44,11 @@ impl From<Error> for Failure {
 }
 
 impl PermitAttempt {
-    /// Steps 2 and 3, and 5 if the connection is lost.
+    /// Counts the free permits, and takes them if there are enough (steps 2 and 3, and 5 if the connection is lost).
     pub(super) async fn take_permits(&mut self) -> Result<Round> {
         let held_node = self.gate.as_ref().and_then(|gate| gate.holds().first());
         let Some(gate) = held_node.map(|hold| hold.held_node().clone()) else { return Ok(Round::GateLost) };
-        // The gate has outlasted any pause of this process, and the permits need a lease that can be kept.
+        // Confirm the session first. The gate is provisional and needs no lease, but the permits do.
         let Ok(()) = gate.session().confirm().await else { return Ok(Round::GateLost) };
         let Ok(link) = gate.session().settled_link().await else { return Ok(Round::GateLost) };
         match self.count_and_take(&gate, &link).await {
@@ -61,45 +61,46 @@ impl PermitAttempt {
     async fn count_and_take(
         &mut self,
         gate: &Arc<HeldNode>,
-        link: &Arc<Connection>,
+        link: &Arc<BatchedLink>,
     ) -> Result<Round, Failure> {
-        // Permits that this client has lost may still have nodes.
+        // Delete the nodes of this client's lost permits first, so that they are not counted as held.
         for answer in gate.session().delete_lost_in(link, &self.leases) {
             drop(answer.await);
         }
         if let Some((stored, held)) = self.counted_on_entry(gate)
-            && let Some(left) = self.wish.total.checked_sub(held.unwrap_or(0) + self.wish.wanted)
+            && let Some(left) = self.request.total.checked_sub(held.unwrap_or(0) + self.request.wanted)
         {
-            stored.check(&self.path, self.wish.total)?;
+            stored.check(&self.path, self.request.total)?;
             return self.take(gate, link, stored, left, held.is_none()).await;
         }
         let (stored, listed) =
             join(Stored::read(link, &self.path), link.watch_children(self.leases.as_str())).await;
         let stored = stored?;
-        stored.check(&self.path, self.wish.total)?;
+        stored.check(&self.path, self.request.total)?;
         let (held, watch) = match listed {
             Ok((names, watch)) => (count_held(&names), watch),
             Err(Fault::Refused(Refusal::NoNode)) => {
-                let left = self.wish.total.saturating_sub(self.wish.wanted);
+                let left = self.request.total.saturating_sub(self.request.wanted);
                 return self.take(gate, link, stored, left, true).await;
             }
             Err(fault) => return Err(fault.into()),
         };
-        match self.wish.total.saturating_sub(held).checked_sub(self.wish.wanted) {
+        match self.request.total.saturating_sub(held).checked_sub(self.request.wanted) {
             Some(left) => self.take(gate, link, stored, left, false).await,
             None => {
                 self.counted = Some(held);
                 self.watch_number(link, stored).await?;
-                if held < self.wish.total && !self.is_marked && !self.retry.is_never() {
+                if held < self.request.total && !self.is_marked && !self.retry.is_never() {
                     self.is_marked = true;
-                    behind::mark(link, gate.node(), &self.wish.identity).await;
+                    behind::mark(link, gate.node(), &self.request.identity).await;
                 }
                 Ok(Round::Full(watch))
             }
         }
     }
 
-    /// Returns what step 1 has shown, once: the stored number, and the permits that are held if their directory exists.
+    /// Returns the stored total and the number of held permits, if acquiring the gate has already shown them. It does so only
+    /// once. The number is `None` if the directory of leases is missing.
     fn counted_on_entry(&mut self, gate: &HeldNode) -> Option<(Stored, Option<usize>)> {
         if std::mem::take(&mut self.gate_attempt.made_levels) >= GATE_LEVELS.into() {
             return Some((Stored::Nothing { version: 0 }, None));
@@ -113,42 +114,42 @@ impl PermitAttempt {
     }
 
     /// Watches the number of permits, unless that is done or there is none, and compares it with that of this client.
-    async fn watch_number(&mut self, link: &Connection, stored: Stored) -> Result<(), Failure> {
+    async fn watch_number(&mut self, link: &BatchedLink, stored: Stored) -> Result<(), Failure> {
         if self.retry.is_never() || stored == Stored::Unusable {
             return Ok(());
         }
         if self.number.as_ref().is_none_or(Watch::has_ended) {
             let (stored, watch) = Stored::watch(link, &self.path).await?;
-            stored.check(&self.path, self.wish.total)?;
+            stored.check(&self.path, self.request.total)?;
             self.number = watch;
         }
         Ok(())
     }
 
-    /// Step 3. `left` permits remain for others.
+    /// Creates the permits' nodes (step 3). `left` permits remain for other callers.
     async fn take(
         &mut self,
         gate: &Arc<HeldNode>,
-        link: &Connection,
+        link: &BatchedLink,
         stored: Stored,
         left: usize,
         makes_directory: bool,
     ) -> Result<Round, Failure> {
         let transaction =
-            Transaction::new(&self.context, self.leases.clone(), gate.clone(), &self.wish, left);
-        // Kept from now on, because the attempt may be dropped before the answer.
+            Transaction::new(&self.context, self.leases.clone(), gate.clone(), &self.request, left);
+        // Store the transaction before sending it, so that a dropped attempt can still find and delete its nodes.
         let transaction = self.transaction.insert(transaction);
-        let (prefix, total) = (transaction.prefix(), count::bytes(self.wish.total));
+        let (prefix, total) = (transaction.prefix(), count::bytes(self.request.total));
         let create = |data| Write::Create { path: &prefix, data, mode: NodeMode::EphemeralSequential };
         let mut writes = vec![Write::Check { path: gate.node() }];
         if makes_directory {
             writes.push(Write::Create { path: self.leases.as_str(), data: b"", mode: NodeMode::Container });
         }
         let first_permit = writes.len();
-        writes.resize(first_permit + self.wish.wanted, create(self.wish.identity.as_bytes()));
-        for (waiter, wish) in transaction.others() {
+        writes.resize(first_permit + self.request.wanted, create(self.request.identity.as_bytes()));
+        for (waiter, request) in transaction.others() {
             writes.push(Write::Delete { path: &waiter.node.path, version: None });
-            writes.resize(writes.len() + wish.wanted, create(wish.identity.as_bytes()));
+            writes.resize(writes.len() + request.wanted, create(request.identity.as_bytes()));
         }
         let (is_alone, others) = (transaction.others().next().is_none(), writes.len());
         if let Stored::Nothing { version } = stored
@@ -172,7 +173,8 @@ impl PermitAttempt {
             Some((Refusal::NoNode, 0)) => Ok(Round::GateLost),
             Some((Refusal::NodeExists, 1)) if makes_directory => Ok(Round::Again),
             Some((refusal, member)) if member == others => {
-                // Otherwise another client has stored a number.
+                // `BadVersion` only means that another client stored the total first. After any other refusal, stop trying to
+                // store it.
                 if *refusal != Refusal::BadVersion {
                     let path = self.path.as_str();
                     tracing::warn!(path, ?refusal, "cannot store a semaphore's number of permits");
@@ -180,14 +182,14 @@ impl PermitAttempt {
                 }
                 Ok(Round::Again)
             }
-            // It may be the permits of the others that were refused.
+            // Retry, because the refusal may concern another caller's permits.
             Some(_) if !is_alone => Ok(Round::Again),
             _ => Err(fault.fault.into()),
         }
     }
 
-    /// Step 5.
-    async fn recover(&mut self, gate: &HeldNode, link: &Arc<Connection>, fault: Fault) -> Result<Round> {
+    /// Handles a failed request. After a lost connection, finds out whether the permits were created (step 5).
+    async fn recover(&mut self, gate: &HeldNode, link: &Arc<BatchedLink>, fault: Fault) -> Result<Round> {
         let session = gate.session();
         match fault {
             Fault::Unknown => session.wait_reconnect(link).await,

@@ -4,7 +4,7 @@
 //!    go there one at a time (`tries.rs`), and wait for callers that are only passing through (`behind.rs`).
 //! 2. Delete the permits that this client has lost. List `<path>/leases` and watch it, and read the number of permits
 //!    (`count.rs`). Every child is a permit that is held. The answers of this link's server are new enough: it has shown the gate
-//!    to be free, and earlier callers created their permits before they left the gate. A new link begins with a fence
+//!    to be free, and earlier callers created their permits before they left the gate. A new link begins with a quorum sync
 //!    (`Session::settled_link`). If the gate was free, step 1 may already have shown enough free permits: it has read both nodes
 //!    (`queue/read_ahead.rs`), or has created the semaphore.
 //! 3. If enough are free, create as many nodes `<path>/leases/_c_<uuid>-lease-` as wanted in one `multi`, which also checks that
@@ -14,7 +14,7 @@
 //! 4. If too few are free, wait for a change of the list or of the number of permits, then go on at step 2. The gate stays held,
 //!    so no other caller overtakes; a caller whose number is no longer that of the semaphore must not stay there. No permit is
 //!    held while waiting for more. A caller that leaves permits unused meanwhile marks its gate's node, for tries.
-//! 5. If the connection is lost, send a fence over the new one, then look for the uuid. If it is found, the permits are acquired;
+//! 5. If the connection is lost, send a quorum sync over the new one, then look for the uuid. If it is found, the permits are acquired;
 //!    if not, they were not created and never will be: go on at step 2. If the session or the gate's node is gone, go on at step 1.
 //! 6. An attempt that gives up finds out whether its `multi` was applied. It releases its own permits, the others get theirs, and the
 //!    gate is released.
@@ -27,9 +27,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::behind::Behind;
+use super::behind::GateObserver;
 use super::count;
-use super::tries::Place;
+use super::tries::TryTicket;
 use crate::context::Context;
 use crate::error::Result;
 use crate::locks::acquire::{Attempt, Explanation};
@@ -39,9 +39,9 @@ use crate::locks::queue::{LockAttempt, ReadAhead, is_connected};
 use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, OneAcquire, Retry};
 use crate::path::ZnodePath;
-use crate::session::{Search, Tenant, Watch};
+use crate::session::{Search, TrackedNode, Watch};
 use grant::Round;
-use transaction::{Transaction, Wish, settle};
+use transaction::{PermitRequest, Transaction, settle};
 
 /// The directories above a node at the gate that belong to the semaphore: `<path>/locks` and `<path>`.
 const GATE_LEVELS: u8 = 2;
@@ -51,17 +51,17 @@ pub(super) struct PermitAttempt {
     context: Arc<Context>,
     path: ZnodePath,
     leases: ZnodePath,
-    wish: Arc<Wish>,
+    request: Arc<PermitRequest>,
     retry: Retry,
     options: CallOptions,
     gate_path: ZnodePath,
     gate_attempt: LockAttempt,
-    /// Notified when others are ahead at the gate.
+    /// Notified when other callers are ahead at the gate.
     others: Arc<Notify>,
     /// The place of a try among those of this client.
-    place: Option<Box<Place>>,
+    ticket: Option<Box<TryTicket>>,
     gate: Option<Guard>,
-    /// `true` if the gate's node is marked.
+    /// `true` once the attempt has rewritten its gate node, to show that it waits for permits (`behind.rs`).
     is_marked: bool,
     /// `true` once the attempt has waited for permits.
     was_full: bool,
@@ -79,13 +79,13 @@ impl Attempt for PermitAttempt {
     async fn acquire(&mut self) -> Result<Option<Guard>> {
         loop {
             if !self.enter_gate().await? {
-                return Ok(self.wish.granted.lock().take());
+                return Ok(self.request.granted.lock().take());
             }
             match Box::pin(self.take_permits()).await? {
                 Round::Granted(guard) => {
                     self.gate = None;
                     self.number = None;
-                    self.place.iter_mut().for_each(|place| place.end_granted());
+                    self.ticket.iter_mut().for_each(|ticket| ticket.end_granted());
                     return Ok(Some(guard));
                 }
                 Round::Full(_) if self.retry.is_never() => {
@@ -97,7 +97,7 @@ impl Attempt for PermitAttempt {
                     self.options.iter().for_each(|options| options.report(1));
                     self.await_change(watch).await;
                 }
-                // Nothing is left of the transaction, and the next attempts list the queue.
+                // Drop the transaction, which makes the attempts that it has claimed list the queue.
                 Round::Again => self.transaction = None,
                 Round::GateLost => self.leave_in_background(),
             }
@@ -110,8 +110,8 @@ impl Attempt for PermitAttempt {
             tracing::warn!(path = self.leases.as_str(), ?fault, "could not release permits");
         });
         self.gate_attempt.leave().await;
-        // Another attempt may just have got the permits of this one.
-        let served = self.wish.granted.lock().take();
+        // Release the permits that the gate's holder may just have granted to this attempt.
+        let served = self.request.granted.lock().take();
         for guard in [permits.ok().flatten(), served, self.gate.take()].into_iter().flatten() {
             if let Err(error) = guard.release().await {
                 tracing::warn!(%error, "the gate or permits of a semaphore were not released");
@@ -120,13 +120,13 @@ impl Attempt for PermitAttempt {
     }
 
     fn subject(&self) -> String {
-        count::subject(&self.path, self.wish.total, self.wish.wanted)
+        count::subject(&self.path, self.request.total, self.request.wanted)
     }
 
     fn wait_reason(&self) -> WaitReason {
         match self.counted {
             Some(_) if !is_connected(&self.context) => WaitReason::NOT_CONNECTED,
-            Some(counted) => WaitReason::contended(count::held(counted, self.wish.total)),
+            Some(counted) => WaitReason::contended(count::held(counted, self.request.total)),
             None => self.gate_attempt.blocker().queue_reason(&self.context),
         }
     }
@@ -136,11 +136,11 @@ impl Attempt for PermitAttempt {
     }
 
     fn explanation(&self) -> Option<Explanation> {
-        // Nothing is better if the server does not answer.
+        // Explain only if the server has responded. Otherwise its silence is the reason.
         let is_known = self.counted.is_some() || self.gate_attempt.blocker().is_known();
         let queued =
             (self.counted.is_none()).then(|| self.gate_attempt.blocker().queue_reason(&self.context));
-        let holders = count::describe_holders(self.context.clone(), self.leases.clone(), self.wish.total);
+        let holders = count::describe_holders(self.context.clone(), self.leases.clone(), self.request.total);
         let explanation = async move {
             let holders = holders.await?;
             Some(queued.map_or(holders.clone(), |queued| format!("{holders}; {queued}")))
@@ -150,7 +150,7 @@ impl Attempt for PermitAttempt {
 
     fn is_behind(&self) -> bool {
         let is_known = self.gate_attempt.blocker().is_known();
-        self.gate.is_none() && (is_known || self.place.iter().any(|place| place.is_behind()))
+        self.gate.is_none() && (is_known || self.ticket.iter().any(|ticket| ticket.is_behind()))
     }
 }
 
@@ -165,18 +165,18 @@ impl PermitAttempt {
         options: CallOptions,
     ) -> PermitAttempt {
         let (gate_path, leases, others) = (path.join("locks"), path.join("leases"), Arc::new(Notify::new()));
-        let wish = Arc::new(Wish { total, wanted, identity, granted: Mutex::default() });
-        // Even a try waits at the gate for a moment.
+        let request = Arc::new(PermitRequest { total, wanted, identity, granted: Mutex::default() });
+        // Let even a try wait at the gate, because the callers ahead may leave it at once (`behind.rs`).
         let mut gate_attempt =
             LockAttempt::new(context.clone(), gate_path.clone(), Scheme::Curator, Kind::Mutex);
-        gate_attempt.identity = wish.identity.clone();
+        gate_attempt.identity = request.identity.clone();
         gate_attempt.search = Search::new(GATE_LEVELS);
         gate_attempt.read_ahead = Some(Box::new(ReadAhead::new(path.clone(), leases.clone())));
         let gate_attempt = match retry.is_never() || options.is_some() {
             true => {
                 let (others, options) = (others.clone(), options.clone());
                 gate_attempt.on_behind(move |waiters| {
-                    // The caller that holds the gate waits for permits too.
+                    // Count the holder of the gate as a waiter, because it waits for permits too.
                     let ahead = waiters + 1;
                     options.iter().for_each(|options| options.report(ahead + 1));
                     if options.as_ref().is_none_or(|options| !options.accepts(ahead)) {
@@ -185,19 +185,19 @@ impl PermitAttempt {
                     Ok(())
                 })
             }
-            false => gate_attempt.delegate(wish.clone()),
+            false => gate_attempt.delegate(request.clone()),
         };
         PermitAttempt {
             context,
             path,
             leases,
-            wish,
+            request,
             retry,
             options,
             gate_path,
             gate_attempt,
             others,
-            place: None,
+            ticket: None,
             gate: None,
             is_marked: false,
             was_full: false,
@@ -208,8 +208,8 @@ impl PermitAttempt {
         }
     }
 
-    /// Step 1, unless the gate is held already. Returns `false` if the attempt tries only once and must wait for others, or if it got
-    /// its permits from the caller that held the gate before.
+    /// Acquires the gate, unless it is held already (step 1). Returns `false` if a try would have to wait, or if the previous
+    /// holder of the gate has granted this attempt's permits.
     async fn enter_gate(&mut self) -> Result<bool> {
         if self.gate.as_ref().is_some_and(Guard::keeps_place) {
             return Ok(true);
@@ -226,15 +226,15 @@ impl PermitAttempt {
             },
             Retry::Never => Box::pin(self.try_gate()).await?,
         };
-        // Step 3 checks the gate at the server, so nothing rests on its lease.
+        // The gate needs no lease, because the transaction of step 3 checks its node at the server.
         self.gate.iter().for_each(|gate| gate.set_provisional(true));
         Ok(self.gate.is_some())
     }
 
     async fn try_gate(&mut self) -> Result<Option<Guard>> {
-        let place = || Box::new(Place::new(&self.context, &self.path, self.wish.total));
-        let place = self.place.get_or_insert_with(place);
-        if let Err(held) = place.wait_for_turn(self.wish.wanted, self.gate_attempt.blocker()).await {
+        let ticket = || Box::new(TryTicket::new(&self.context, &self.path, self.request.total));
+        let ticket = self.ticket.get_or_insert_with(ticket);
+        if let Err(held) = ticket.wait_for_turn(self.request.wanted, self.gate_attempt.blocker()).await {
             self.counted = Some(held);
             return Ok(None);
         }
@@ -258,24 +258,24 @@ impl PermitAttempt {
         }
     }
 
-    fn behind(&self) -> Behind {
-        Behind {
+    fn behind(&self) -> GateObserver {
+        GateObserver {
             context: self.context.clone(),
             path: self.path.clone(),
             leases: self.leases.clone(),
             gate: self.gate_path.clone(),
-            total: self.wish.total,
-            wanted: self.wish.wanted,
+            total: self.request.total,
+            wanted: self.request.wanted,
             others: self.others.clone(),
         }
     }
 
     /// Tells the other tries of this client that too few permits are free, because so many are held.
     fn report_full(&mut self, held: usize) {
-        self.place.iter_mut().for_each(|place| place.end_full(self.wish.wanted, held));
+        self.ticket.iter_mut().for_each(|ticket| ticket.end_full(self.request.wanted, held));
     }
 
-    /// Step 4. Returns also if the gate is lost.
+    /// Waits until the held permits or their total change, or the gate is lost (step 4).
     async fn await_change(&mut self, mut watch: Watch) {
         let Some(Ok(gate)) = self.gate.as_ref().map(Guard::hold) else { return };
         gate.held_node().session().note_waiter_in(&self.leases, None);

@@ -10,11 +10,11 @@ use crate::locks::held::HeldNode;
 use crate::locks::semaphore::count::MAX_AT_ONCE;
 use crate::locks::succession::{Claimed, DelegatedWork, Waiter};
 use crate::path::ZnodePath;
-use crate::session::{Fault, Tenant};
+use crate::session::{Fault, TrackedNode};
 
-/// The permits that an attempt wants, for the attempt of the same client that holds the gate.
+/// The permits that an attempt wants. The gate's holder can grant them if it is of the same client.
 #[derive(Debug)]
-pub(super) struct Wish {
+pub(super) struct PermitRequest {
     pub(super) total: usize,
     pub(super) wanted: usize,
     /// The data of their nodes.
@@ -26,7 +26,7 @@ pub(super) struct Wish {
 /// A transaction that creates permits, until its outcome is known. If it is dropped, the other attempts list the queue.
 #[derive(Debug)]
 pub(super) struct Transaction {
-    /// Weak, because its outcome may be unknown for long after the client was dropped.
+    /// Weak, so that a transaction with an unknown outcome does not keep a dropped client open.
     context: Weak<Context>,
     leases: ZnodePath,
     gate: Arc<HeldNode>,
@@ -34,24 +34,24 @@ pub(super) struct Transaction {
     wanted: usize,
     identity: Arc<str>,
     /// The unique part of the names of all the permits' nodes.
-    marker: String,
+    name_prefix: String,
     claimed: Option<Claimed>,
 }
 
 impl Transaction {
-    /// Begins one for the holder of the gate, and for the next attempts as long as there are permits. `left` remain behind the holder's.
+    /// Begins a transaction for the gate's holder, and adds the next attempts of its client while their permits fit into `left`.
     pub(super) fn new(
         context: &Arc<Context>,
         leases: ZnodePath,
         gate: Arc<HeldNode>,
-        own: &Wish,
+        own: &PermitRequest,
         left: usize,
     ) -> Transaction {
-        let marker = format!("_c_{}-lease-", context.uuids().next().hyphenated());
+        let name_prefix = format!("_c_{}-lease-", context.uuids().next().hyphenated());
         let mut left = left.min(MAX_AT_ONCE - own.wanted);
         let fits = |work: &DelegatedWork| {
-            let wish = work.downcast_ref::<Wish>().filter(|wish| wish.total == own.total);
-            let rest = wish.and_then(|wish| left.checked_sub(wish.wanted));
+            let request = work.downcast_ref::<PermitRequest>().filter(|request| request.total == own.total);
+            let rest = request.and_then(|request| left.checked_sub(request.wanted));
             rest.inspect(|rest| left = *rest).is_some()
         };
         let claimed = gate.position().map(|position| position.claim(fits));
@@ -61,18 +61,18 @@ impl Transaction {
             gate,
             wanted: own.wanted,
             identity: own.identity.clone(),
-            marker,
+            name_prefix,
             claimed,
         }
     }
 
     /// Returns the path of the permits' nodes without their numbers.
     pub(super) fn prefix(&self) -> String {
-        self.leases.child(&self.marker)
+        self.leases.child(&self.name_prefix)
     }
 
     /// Returns the attempts that get permits beside the holder of the gate.
-    pub(super) fn others(&self) -> impl Iterator<Item = (&Waiter, &Wish)> {
+    pub(super) fn others(&self) -> impl Iterator<Item = (&Waiter, &PermitRequest)> {
         let waiters = self.claimed.iter().flat_map(|claimed| &claimed.waiters);
         waiters.filter_map(|waiter| Some((waiter, waiter.work.as_ref()?.downcast_ref()?)))
     }
@@ -89,8 +89,9 @@ impl Transaction {
             Guard::of_holds(context.clone(), holds.collect())
         };
         let own = guard(self.wanted, &self.identity, self.gate.token());
-        for (waiter, wish) in self.others() {
-            *wish.granted.lock() = Some(guard(wish.wanted, &wish.identity, waiter.node.czxid as u64));
+        for (waiter, request) in self.others() {
+            *request.granted.lock() =
+                Some(guard(request.wanted, &request.identity, waiter.node.czxid as u64));
         }
         if let Some((position, claimed)) = self.gate.position().zip(self.claimed) {
             position.complete(claimed);
@@ -102,24 +103,24 @@ impl Transaction {
 /// Finds out whether the permits were created, and shares them out. Returns `None` if there are none. The wait can be dropped and
 /// started again.
 pub(super) async fn settle(transaction: &mut Option<Transaction>) -> Result<Option<Guard>, Fault> {
-    let Some(Transaction { leases, gate, marker, wanted, .. }) = transaction else { return Ok(None) };
-    let names = gate.session().find(leases, marker).await?;
+    let Some(Transaction { leases, gate, name_prefix, wanted, .. }) = transaction else { return Ok(None) };
+    let names = gate.session().find(leases, name_prefix).await?;
     let nodes: Vec<_> = names.iter().map(|name| leases.child(name)).collect();
     if nodes.is_empty() {
-        // A server that creates them later deletes them too (`session/late_creates.rs`).
+        // If a server creates them late after all, the session deletes them (`session/orphans/late_creates.rs`).
         *transaction = None;
         return Ok(None);
     }
     let wanted = *wanted;
     let is_complete = |transaction: &mut Transaction| {
-        nodes.len() == wanted + transaction.others().map(|(_, wish)| wish.wanted).sum::<usize>()
+        nodes.len() == wanted + transaction.others().map(|(_, request)| request.wanted).sum::<usize>()
     };
     if let Some(transaction) = transaction.take_if(is_complete) {
         return Ok(transaction.grant(nodes));
     }
-    // Another program has deleted some of them since.
-    if let Some(Transaction { leases, gate, marker, .. }) = transaction {
-        drop(gate.session().delete_marked(leases, marker).await);
+    // Another program has deleted some of the nodes, so delete the rest and start over.
+    if let Some(Transaction { leases, gate, name_prefix, .. }) = transaction {
+        drop(gate.session().delete_by_prefix(leases, name_prefix).await);
     }
     *transaction = None;
     Ok(None)

@@ -8,7 +8,7 @@ use std::thread;
 use super::{Seen, beside, grant, millis, session, settle};
 use crate::locks::held::HoldState;
 use crate::locks::held::hold::{Hold, Listener};
-use crate::session::{Loss, Tenant};
+use crate::session::{Loss, TrackedNode};
 use crate::util::time::BootInstant;
 
 const BLOCK: u64 = 1;
@@ -18,7 +18,7 @@ const HEALTH_CHECK: u64 = 2;
 fn look(hold: &Hold, owner: u64) -> bool {
     let is_held = hold.is_certain();
     if !is_held {
-        hold.note_look(&[owner]);
+        hold.note_failed_check(&[owner]);
     }
     is_held
 }

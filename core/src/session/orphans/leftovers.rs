@@ -7,10 +7,10 @@
 //!    whose creates have no answer (`link/ephemerals.rs`).
 //! 2. The node of a lock that was held stays until its guards are released or the lease has ended, so that the client breaks no promise
 //!    of `lease_remaining` by itself. It also stays while handlers of the loss run, as in `lost_nodes.rs`.
-//! 3. The next session sends a fence, looks for the nodes, and deletes those that belong to the old session.
+//! 3. The next session sends a quorum sync, looks for the nodes, and deletes those that belong to the old session.
 //! 4. A client that is being closed deletes them all, as the end of a session would.
 //!
-//! A create that is still on its way behind the fence is not found. Its node goes with the old session.
+//! A create that is still on its way behind the quorum sync is not found. Its node goes with the old session.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,12 +20,12 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 
-use super::link::KnownNode;
-use super::{Fault, Link, Session, Tenant};
 use crate::path::split;
+use crate::session::link::KnownNode;
+use crate::session::{Fault, Link, Session, TrackedNode};
 use crate::util::hash::FastMap;
 
-/// The time between two checks whether the nodes that stay may go.
+/// The pause between two passes over the nodes that may not be deleted yet.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The number of nodes that are deleted at the same time, so that heartbeats do not wait behind thousands.
@@ -33,9 +33,9 @@ const MAX_AT_ONCE: usize = 128;
 
 /// The nodes of a client's earlier sessions that may still exist.
 #[derive(Debug, Default)]
-pub(super) struct Leftovers {
+pub(in crate::session) struct Leftovers {
     nodes: Mutex<Vec<Arc<Leftover>>>,
-    /// One pass at a time: the second delete of a path could hit a node that another session has created since.
+    /// Allows one pass at a time, because a second delete of a path could hit a node that another session has created since.
     pass: tokio::sync::Mutex<()>,
 }
 
@@ -43,14 +43,14 @@ pub(super) struct Leftovers {
 struct Leftover {
     session_id: i64,
     node: KnownNode,
-    /// Set if a lock was held by the node.
-    held: Option<Arc<dyn Tenant>>,
+    /// The held node, if the node belonged to a granted lock.
+    held: Option<Arc<dyn TrackedNode>>,
     is_done: AtomicBool,
 }
 
 impl Leftover {
-    /// Step 2.
-    fn may_go(&self) -> bool {
+    /// Returns whether the node may be deleted now (step 2).
+    fn may_be_deleted(&self) -> bool {
         let Some(held) = &self.held else { return true };
         let lease = &held.session().lease;
         let is_over = !held.has_guards() || !lease.is_valid();
@@ -59,38 +59,43 @@ impl Leftover {
 }
 
 impl Leftovers {
-    /// Notes the nodes of a session (step 1). To be called before its end is published, at which its locks are forgotten.
-    pub(super) fn add(&self, session: &Session) {
-        let tenants = session.lease_keeper.tenants().into_iter().chain(session.lost_nodes.tenants());
-        let tenants: FastMap<_, _> = tenants.map(|tenant| (tenant.node().clone(), tenant)).collect();
+    /// Records the nodes of a session (step 1). Call it before publishing the end of the session, which empties the lease keeper.
+    pub(in crate::session) fn add(&self, session: &Session) {
+        let nodes =
+            session.lease_keeper.tracked_nodes().into_iter().chain(session.lost_nodes.tracked_nodes());
+        let nodes: FastMap<_, _> = nodes.map(|tracked| (tracked.node().clone(), tracked)).collect();
         let leftover = |node: KnownNode| {
-            let held = tenants.get(&*node.path).cloned();
+            let held = nodes.get(&*node.path).cloned();
             Arc::new(Leftover { session_id: session.id, node, held, is_done: AtomicBool::new(false) })
         };
         self.nodes.lock().extend(session.ephemerals.known_nodes().into_iter().map(leftover));
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(in crate::session) fn is_empty(&self) -> bool {
         self.nodes.lock().is_empty()
     }
 
     /// Deletes each node when it may go (step 3), until none is left or the link has ended.
-    pub(super) async fn delete_in_time(self: Arc<Leftovers>, link: Arc<Link>) {
-        while !self.is_empty() && !link.has_ended() && self.delete(&link, Leftover::may_go).await.is_ok() {
+    pub(in crate::session) async fn delete_when_due(self: Arc<Leftovers>, link: Arc<Link>) {
+        while !self.is_empty()
+            && !link.has_ended()
+            && self.delete(&link, Leftover::may_be_deleted).await.is_ok()
+        {
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 
     /// Deletes all nodes now (step 4).
-    pub(super) async fn delete_all(&self, link: &Link) {
+    pub(in crate::session) async fn delete_all(&self, link: &Link) {
         let _left_to_the_servers = self.delete(link, |_| true).await;
     }
 
-    /// Fails if the link has ended. The nodes that remain are left to the next one.
-    async fn delete(&self, link: &Link, may_go: fn(&Leftover) -> bool) -> Result<(), Fault> {
+    /// Deletes the nodes that `may_be_deleted` selects. Fails if the link ends, and leaves the remaining nodes to the next link.
+    async fn delete(&self, link: &Link, may_be_deleted: fn(&Leftover) -> bool) -> Result<(), Fault> {
         let _pass = self.pass.lock().await;
-        unless_refused(link.fence_once().await)?;
-        let due: Vec<_> = self.nodes.lock().iter().filter(|leftover| may_go(leftover)).cloned().collect();
+        unless_refused(link.quorum_sync_once().await)?;
+        let due: Vec<_> =
+            self.nodes.lock().iter().filter(|leftover| may_be_deleted(leftover)).cloned().collect();
         let mut listings = BTreeMap::new();
         for leftovers in due.chunks(MAX_AT_ONCE) {
             let mut nodes = Vec::new();
@@ -115,7 +120,7 @@ async fn find<'a>(
     if !node.lacks_number {
         return Ok(vec![node.path.to_string()]);
     }
-    let (directory, marker) = split(&node.path);
+    let (directory, name_prefix) = split(&node.path);
     if !listings.contains_key(directory) {
         let listed = link.children(if directory.is_empty() { "/" } else { directory }).await;
         let mut names = unless_refused(listed)?.unwrap_or_default();
@@ -123,9 +128,9 @@ async fn find<'a>(
         listings.insert(directory, names);
     }
     let names = &listings[directory];
-    let from_marker = names[names.partition_point(|name| name.as_str() < marker)..].iter();
-    Ok(from_marker
-        .take_while(|name| name.starts_with(marker))
+    let from_prefix = names[names.partition_point(|name| name.as_str() < name_prefix)..].iter();
+    Ok(from_prefix
+        .take_while(|name| name.starts_with(name_prefix))
         .map(|name| format!("{directory}/{name}"))
         .collect())
 }
