@@ -60,9 +60,9 @@ scenario('a timer ends a loop of lingering locks, and leaves the lock free', asy
 scenario('an aborted call takes nothing, even if its outcome was known', async ({ client }) => {
   const own = await client()
   const numbers = own.counter('/numbers').block(100)
-  const first = await numbers.next()
-  await assert.rejects(numbers.next({ signal: AbortSignal.abort() }), { name: 'AbortError' })
-  assert.equal(Number(await numbers.next()), Number(first) + 1)
+  const first = await numbers.take()
+  await assert.rejects(numbers.take({ signal: AbortSignal.abort() }), { name: 'AbortError' })
+  assert.equal(await numbers.take(), first + 1n)
   const mutex = own.mutex('/lock', { linger: 60_000 })
   await (await mutex.acquire()).release()
   const controller = new AbortController()
