@@ -142,8 +142,8 @@ function isPlainObject(value: unknown): value is object {
 
 /** @internal */
 export function permitOptions(given: PermitOptions | undefined) {
-  const call = callOptions(given, 'permits')
-  return { permits: permitCount(given), ...call }
+  const { timeout, deadline, signal } = callOptions(given, 'permits')
+  return { permits: permitCount(given), timeout, deadline, signal }
 }
 
 /** @internal */

@@ -131,8 +131,8 @@ export class RateLimiter {
    * ```
    */
   async acquire(options?: PermitOptions): Promise<void> {
-    const { permits, ...rest } = permitOptions(options)
-    await call(rest, (timeout) => this.#native.acquire(permits, timeout))
+    const checked = permitOptions(options)
+    await call(checked, (timeout) => this.#native.acquire(checked.permits, timeout))
   }
 
   /**
@@ -144,8 +144,8 @@ export class RateLimiter {
    *   {@link RateLimiter.acquire}
    */
   async tryAcquire(options?: PermitOptions): Promise<boolean> {
-    const { permits, ...rest } = permitOptions(options)
-    return await call(rest, (timeout) => this.#native.tryAcquire(permits, timeout))
+    const checked = permitOptions(options)
+    return await call(checked, (timeout) => this.#native.tryAcquire(checked.permits, timeout))
   }
 
   /**
@@ -162,14 +162,14 @@ export class RateLimiter {
    * ```
    */
   async check(options?: PermitOptions): Promise<Decision> {
-    const { permits, ...rest } = permitOptions(options)
-    return toDecision(await call(rest, (timeout) => this.#native.check(permits, timeout)))
+    const checked = permitOptions(options)
+    return toDecision(await call(checked, (timeout) => this.#native.check(checked.permits, timeout)))
   }
 
   /** Returns what {@link RateLimiter.check} would, and uses nothing. */
   async peek(options?: PermitOptions): Promise<Decision> {
-    const { permits, ...rest } = permitOptions(options)
-    return toDecision(await call(rest, (timeout) => this.#native.peek(permits, timeout)))
+    const checked = permitOptions(options)
+    return toDecision(await call(checked, (timeout) => this.#native.peek(checked.permits, timeout)))
   }
 
   /**

@@ -73,11 +73,13 @@ def number(key: str, value: object) -> float:
 
 def timeout(value: object) -> float | None:
     """Returns the argument ``timeout``: seconds, or ``None`` for no limit."""
+    if value is None:
+        return None
     if isinstance(value, bool):
         # The first argument of threading.Lock.acquire() is ``blocking``.
         advice = "try_acquire() acquires a lock only if it is free"
         raise invalid("timeout", value, f"must be None or a number of seconds; {advice}")
-    return None if value is None else seconds("timeout", value, "None or a number of seconds")
+    return seconds("timeout", value, "None or a number of seconds")
 
 
 def integer(name: str, value: object) -> int:

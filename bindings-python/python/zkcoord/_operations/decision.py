@@ -2,27 +2,24 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
+from typing import Any
 
 from zkcoord.decision import Decision
 
-_set_allowed, _set_limit, _set_remaining, _set_retry_after, _set_reset_after, _set_per, _set_degraded = (
-    getattr(Decision, field.name).__set__ for field in fields(Decision)
-)
+
+class _Unfrozen:
+    """Has the layout of a ``Decision``, and lets its fields be assigned."""
+
+    __slots__ = Decision.__slots__
 
 
 def decision_of(values: tuple[bool, int, int, float, float, float, bool]) -> Decision:
     """Returns ``Decision(*values)``.
 
-    It fills the slots directly, because the constructor of a frozen dataclass costs more than the check itself.
+    It avoids the constructor, which for a frozen dataclass costs twice as much as a check that needs no server.
     """
-    allowed, limit, remaining, retry_after, reset_after, per, degraded = values
-    decision = object.__new__(Decision)
-    _set_allowed(decision, allowed)
-    _set_limit(decision, limit)
-    _set_remaining(decision, remaining)
-    _set_retry_after(decision, retry_after)
-    _set_reset_after(decision, reset_after)
-    _set_per(decision, per)
-    _set_degraded(decision, degraded)
+    it: Any = _Unfrozen()
+    it.allowed, it.limit, it.remaining, it.retry_after, it.reset_after, it.per, it.degraded = values
+    it.__class__ = Decision
+    decision: Decision = it
     return decision
