@@ -10,7 +10,7 @@ use super::Model;
 use crate::error::{Error, Result};
 use crate::session::Moment;
 
-/// The recipient of an outcome, who may want only a part of it.
+/// Delivers the outcome of a change, or the part of it that the caller asked for.
 pub(crate) trait Reply<O>: Debug + Send {
     fn send(self, outcome: Result<O>);
 
@@ -21,7 +21,7 @@ pub(crate) trait Reply<O>: Debug + Send {
 /// Sends the whole outcome.
 impl<O: Debug + Send> Reply<O> for oneshot::Sender<Result<O>> {
     fn send(self, outcome: Result<O>) {
-        // The caller may no longer wait.
+        // Ignore the error, which only means that the caller has stopped waiting.
         drop(oneshot::Sender::send(self, outcome));
     }
 
@@ -30,7 +30,7 @@ impl<O: Debug + Send> Reply<O> for oneshot::Sender<Result<O>> {
     }
 }
 
-/// The progress of a request. The caller shares it to withdraw the request at its deadline.
+/// Whether a request is queued, in flight or abandoned. Shared with the caller, which withdraws the request at its deadline.
 #[derive(Debug, Default)]
 pub(super) struct Progress(AtomicU8);
 
@@ -50,7 +50,7 @@ impl Progress {
 pub(super) struct Request<M: Model> {
     change: M::Change,
     reply: M::Reply,
-    /// `None` without a deadline: then nothing withdraws the request, and nobody asks whether it is in flight.
+    /// `None` if the request has no deadline, since only a timeout needs to know whether it is in flight.
     progress: Option<Arc<Progress>>,
 }
 

@@ -1,52 +1,53 @@
-//! Lets threads that change a node again and again share each write.
+//! Delays the next write briefly, so that threads that change a node in a loop share one write.
 //!
-//! They are answered together, and ask again one after the other, within a fraction of the time of a write. A write for the first of them
-//! would let the others wait for two. So the writer waits for a moment before the next one:
+//! Such threads get their answers together, and send their next requests in quick succession. If the writer wrote as soon as the
+//! first request arrived, the others would have to wait for two writes. So it waits between writes:
 //!
-//! 1. It waits until as many requests are queued as it has answered and found queued, or until one comes later than after a share of the
-//!    time that the last write took. If none comes any more, a timer ends the wait, up to two milliseconds after that share.
-//! 2. The more often they did not come in time, the more rarely it waits.
-//! 3. It does not wait for a single caller, nor for so many that the client is busy with them while it writes, nor before its
-//!    [third](STEADY) write without a pause, nor while other clients write too.
+//! 1. The wait ends once the queue has grown by as many requests as were just answered. It is limited to a fraction of the last
+//!    write's duration. The first request after that limit ends it, or else a timer, which may be two milliseconds late.
+//! 2. The more often the callers miss the limit, the less often the writer waits.
+//! 3. The writer does not wait for a single caller, or for so many that they keep the client busy during a write. Nor does it
+//!    wait before its [third](STEADY) consecutive write, or while other clients are writing too.
 
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
-/// The numbers of callers that the writer waits for.
+/// The writer only waits if the number of callers is in this range.
 const CALLERS: RangeInclusive<usize> = 2..=64;
 
-/// The number of writes without a pause after which the callers are taken for threads that ask again and again.
+/// After this many consecutive writes, the callers are assumed to be threads that call in a loop.
 const STEADY: u32 = 3;
 
-/// The time in which the callers are to come back, as a share of the time of a write. 16 threads on two processors need a tenth.
+/// The wait is limited to the duration of the last write divided by this. 16 threads on two processors need a tenth.
 const SHARE: u32 = 4;
 
 const MAX_WAIT: Duration = Duration::from_millis(5);
 
-/// The writer waits after one of 2^*n* writes, where *n* grows with each wait in vain, up to this, and shrinks with each other one.
+/// The upper bound of *n*, where the writer waits after one in 2^*n* writes. A failed wait raises *n*, and a successful one
+/// lowers it.
 const MAX_IN_VAIN: u8 = 10;
 
-/// The wait of a ledger's writer for the next requests.
+/// Decides whether, and for how long, a ledger's writer waits for more requests.
 #[derive(Debug, Default)]
 pub(super) struct BatchWindow {
     in_vain: AtomicU8,
 }
 
-/// The way in which a wait has ended.
+/// How a wait ended.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum WindowEnd {
     /// All requests came in time.
     Filled,
     /// A request came late.
     Late,
-    /// The timer ended it, which takes longer than some writes.
+    /// The timer ended the wait. This is the costliest case, because the timer can take longer than a write.
     TimedOut,
 }
 
 impl BatchWindow {
-    /// Returns for how long to wait for so many callers, if at all. The writer has made `writes` without a pause, and the last one `took`
-    /// so long. `random` is in `0.0..1.0`.
+    /// Returns how long to wait for `callers` requests, or `None` to write at once. `writes` counts the consecutive writes so
+    /// far, `took` is the duration of the last one, and `random` is in `0.0..1.0`.
     pub(super) fn length(
         &self,
         writes: u32,
@@ -58,7 +59,7 @@ impl BatchWindow {
         (writes >= STEADY && CALLERS.contains(&callers) && is_drawn).then(|| (took / SHARE).min(MAX_WAIT))
     }
 
-    /// Step 2.
+    /// Records how a wait ended, which adjusts how often the writer waits (step 2).
     pub(super) fn record(&self, end: WindowEnd) {
         let in_vain = self.in_vain.load(Ordering::Relaxed);
         let in_vain = match end {

@@ -1,10 +1,12 @@
 //! Removes what killed processes have left below a node: records here, and stripes in `counters/`.
 //!
-//! 1. A client that creates a child of its own beside others lists them, and reads them in pages, in random order.
-//! 2. It removes those of a page that have expired, and stops at the first page without any. So a pass costs one page if there is
-//!    nothing to do, and about one child in a page stays for longer than it must.
-//! 3. This runs in the background, but a short process would end first. So closing the client waits for it, for at most [`WAIT`].
-//! 4. A process that is killed does not even do that. So below a node with more than [`CROWD`] children, the first write waits likewise.
+//! 1. When a client creates its own child and finds other children there, it lists them and reads them in pages, in random order.
+//! 2. It removes the expired children of each page, and stops at the first page that has none. So a pass with nothing to do costs
+//!    one page, and about one expired child per page is left for later.
+//! 3. The cleanup runs in the background. Closing the client waits up to [`WAIT`] for it, so that short-lived processes clean up
+//!    too.
+//! 4. If the node has more than [`CROWD`] children, the first write also waits for the cleanup, because a process that is killed
+//!    never closes its client.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -25,7 +27,7 @@ const WAIT: Duration = Duration::from_secs(1);
 
 const CROWD: usize = 1000;
 
-/// The cleanups of one client. Each holds a receiver.
+/// Tracks the running cleanups of one client. Each cleanup holds a receiver of this channel until it ends.
 #[derive(Debug)]
 pub(crate) struct Cleanups(watch::Sender<()>);
 
@@ -42,7 +44,7 @@ impl Cleanups {
     }
 }
 
-/// Does step 3: runs a cleanup in the background.
+/// Runs a cleanup in the background, where a close can wait for it (step 3).
 pub(crate) fn spawn_cleanup(
     context: &Context,
     cleanup: impl Future<Output = ()> + Send + 'static,
@@ -54,7 +56,7 @@ pub(crate) fn spawn_cleanup(
     })
 }
 
-/// Does steps 3 and 4 below a node with so many children.
+/// Starts a cleanup, and waits briefly for it if the node has many `children` (steps 3 and 4).
 pub(crate) async fn clean_up(
     context: &Context,
     children: usize,
@@ -85,8 +87,8 @@ pub(crate) async fn shuffled_children(
     Ok(names)
 }
 
-/// Deletes the expired records beside one that was just created. It begins once more after a lost connection: the first multi-read costs
-/// the connection on ZooKeeper 3.5, and a short process gets no other chance.
+/// Deletes the expired siblings of a newly created record. Retries once after a lost connection, because ZooKeeper 3.5 drops the
+/// connection at the first multi-read, and a short-lived process gets no other chance.
 pub(super) async fn delete_records_beside_new(session: Arc<Session>, own: Arc<str>) {
     for _ in 0..2 {
         let Ok(link) = session.link().await else { return };
@@ -95,13 +97,13 @@ pub(super) async fn delete_records_beside_new(session: Arc<Session>, own: Arc<st
     }
 }
 
-/// Deletes the expired records beside `own`, whose last change tells the time.
+/// Deletes the expired siblings of the record `own`, using its `mtime` as the current time.
 pub(super) async fn delete_records_beside(link: &Link, own: &str) -> Result<(), Fault> {
     let Some((node, _)) = own.rsplit_once('/') else { return Ok(()) };
     delete_old_records(link, node, link.get(own).await?.mtime.saturating_mul(1000)).await
 }
 
-/// Does steps 1 and 2 for records, at the time `now` of the leader in microseconds.
+/// Deletes the expired records below `node` (steps 1 and 2). `now` is the leader's time in microseconds.
 pub(super) async fn delete_old_records(link: &Link, node: &str, now: i64) -> Result<(), Fault> {
     for names in shuffled_children(link, node, is_record).await?.chunks(page_size(node)) {
         let paths: Vec<_> = names.iter().map(|name| format!("{node}/{name}")).collect();

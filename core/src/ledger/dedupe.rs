@@ -15,7 +15,8 @@ use crate::session::{Fault, Link, MultiFault, NodeMode, Refusal, Session, Write}
 use crate::util::time::BootInstant;
 
 impl<M: Model> Ledger<M> {
-    /// Does step 6: creates the dedupe record, reads the node behind that, and looks for records that other clients have left.
+    /// Creates the dedupe record, then reads the node (step 6 of `writer.rs`). Also cleans up records that other clients have
+    /// left.
     pub(super) async fn create_dedupe(
         &self,
         context: &Arc<Context>,
@@ -35,12 +36,12 @@ impl<M: Model> Ledger<M> {
                 }
                 Self::clean_up_beside(context, session, path, memory).await;
             }
-            // Its version was forgotten.
+            // The record exists, but its version was forgotten, so read it again.
             Err(Fault::Refused(Refusal::NodeExists)) => self.reread_dedupe(&link, memory).await?,
             Err(Fault::Refused(Refusal::NoNode)) => {}
             Err(Fault::Refused(refusal)) => return Err(self.write_error(&refusal, true)),
             Err(Fault::Unknown) => {
-                // The create may still come, also below another node at this path.
+                // Give up the record's name, because the create may still arrive, even below a recreated node.
                 self.give_up_dedupe(context, memory);
                 session.wait_reconnect(&link).await;
             }
@@ -72,7 +73,8 @@ impl<M: Model> Ledger<M> {
     ) -> Result<()> {
         let state = self.state_of(&node);
         if let Node::Absent = node {
-            // The record needs a parent. An empty node is equivalent to a missing one, so creating it changes nothing.
+            // Create the node first, because the record needs a parent. This changes nothing: an empty node is equivalent to a
+            // missing one.
             memory.node = match self.try_write(context, session, node, state, None, memory).await {
                 Ok(WriteOutcome::Applied(node)) => Some(node),
                 Ok(WriteOutcome::NotApplied(node)) => node,
@@ -87,7 +89,7 @@ impl<M: Model> Ledger<M> {
                 self.name()
             )));
         };
-        // A node without this client's record may vanish. It is read again behind the creation.
+        // Without a record, forget the node and read it again after creating one. Until then the node could be deleted.
         memory.node = Some(node).filter(|_| memory.dedupe_version().is_some());
         let Ok(link) = session.link().await else { return Ok(()) };
         memory.number += 1;
@@ -108,7 +110,8 @@ impl<M: Model> Ledger<M> {
                 }
             }
             Err(MultiFault { fault: Fault::Unknown, .. }) => {
-                // Its version is unknown. If it has been created, the next attempt finds it.
+                // Forget the record's version, since the write may have been applied. If the record exists, the next attempt
+                // finds it.
                 memory.note_dedupe(None);
                 session.wait_reconnect(&link).await;
             }
@@ -125,14 +128,15 @@ impl<M: Model> Ledger<M> {
         Ok(())
     }
 
-    /// Returns the writes that create the dedupe record. To learn the leader's time it is also set, since a create's response has none.
+    /// Returns the writes that create the dedupe record. With `learns_time` they also set it, because only the response to a set
+    /// contains the leader's time.
     pub(super) fn dedupe_creation<'a>(path: &'a str, content: &'a [u8], learns_time: bool) -> Vec<Write<'a>> {
         let create = Write::Create { path, data: content, mode: NodeMode::Persistent };
         let set = learns_time.then_some(Write::Set { path, data: content, version: Some(0) });
         std::iter::once(create).chain(set).collect()
     }
 
-    /// Returns the writes of the dedupe record that are conditional on its version; `None` if it does not exist.
+    /// Returns the writes that update the dedupe record if it is still at `version`, or that create it if `version` is `None`.
     pub(super) fn dedupe_writes<'a>(
         &self,
         path: &'a str,

@@ -1,14 +1,15 @@
-//! The directory above a node that a write is to create.
+//! Detects whether a node was created and deleted again while the response to the create was lost.
 //!
-//! Such a write creates its dedupe record too, so a delete of the node erases every trace of it but one: the directory counts its
-//! deleted children. If the response is lost, only an unchanged count proves that the write was not applied and deleted since.
+//! The write that creates a node also creates its dedupe record, and deleting the node removes both. The only trace is the parent
+//! directory's count of deleted children. So after a lost response, only an unchanged count proves that the write was not
+//! applied.
 
 use super::node::Node;
 use super::{Ledger, Model};
 use crate::path::directory_of;
 use crate::session::{Entry, Fault, Link};
 
-/// The incarnation of a directory, and the number of its children that were deleted.
+/// Identifies a directory by its `czxid`, and counts the children that were deleted from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Deletions {
     czxid: i64,
@@ -22,8 +23,8 @@ impl Deletions {
 }
 
 impl<M: Model> Ledger<M> {
-    /// Returns whether a delete can erase a write that is conditional on `node`, while it still counts. The node of a timed model is
-    /// deleted only when it has expired.
+    /// Returns whether a delete could erase all evidence of a write on top of `node`. Timed models are exempt, because their
+    /// nodes are deleted only after the write has expired.
     pub(super) fn may_be_erased(node: &Node<M>) -> bool {
         !M::TIMED && matches!(node, Node::Absent)
     }

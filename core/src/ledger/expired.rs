@@ -1,15 +1,15 @@
-//! The nodes of rate limiters and window counters, when they are worth nothing any more.
+//! Deletes the nodes of rate limiters and window counters once they have expired.
 //!
-//! Some time after its last change, the state of such a node is equivalent to that of a missing one. The client that wrote it last
-//! deletes it then, so that a limiter for each user costs nothing when the user has gone:
+//! Some time after its last change, the state of such a node is equivalent to that of a missing one. The client that wrote it
+//! last then deletes it, so that a per-user limiter costs nothing once the user has gone:
 //!
-//! 1. A ledger that becomes idle gives up its memory and its record (`record.rs`). The node's path, its expiry and a hash of its bytes
-//!    remain, in place of what remained when it was idle before.
-//! 2. When the leader's clock shows the expiry, the node is pinned (`pin.rs`), and deleted if it still has these bytes. Otherwise another
-//!    client wrote it later, and deletes it. A node with an operator's ACL stays.
-//! 3. A node with children cannot be deleted. They are records of clients that still use it, or have died. The client looks again
-//!    later, each time after twice as long, and deletes records that need not be kept any longer. Only the child that keeps a container
-//!    is deleted together with the node.
+//! 1. When a ledger becomes idle, it gives up its memory and its record (`record.rs`). The client keeps only the node's path, its
+//!    expiry and a hash of its bytes, replacing any earlier entry for that path.
+//! 2. At the expiry, by the leader's clock, the client pins the node (`pin.rs`) and deletes it if its bytes are unchanged. If
+//!    they have changed, the client that wrote them is responsible. A node whose ACL an operator has set is never deleted.
+//! 3. A node with children cannot be deleted. These are the records of clients that still use the node, or have died. The client
+//!    deletes the expired records and retries with exponential backoff. The marker child, which only keeps a container from being
+//!    deleted, is deleted together with the node.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher};
@@ -32,12 +32,12 @@ const PARALLEL: usize = 500;
 /// A node that this client wrote last, as far as it knows.
 #[derive(Debug)]
 pub(super) struct Expiring {
-    /// The time from which on it can be deleted, in microseconds since 1970 by the leader's clock.
+    /// When the node can be deleted, in microseconds since 1970 by the leader's clock.
     expiry: i64,
     path: Arc<str>,
     /// The hash of its bytes, which determine the expiry.
     hash: u64,
-    /// The number of times that it had children.
+    /// How many attempts to delete the node have failed because it had children.
     tries: u8,
 }
 
@@ -46,7 +46,7 @@ impl Expiring {
         Expiring { expiry, path: path.into(), hash: hash(data), tries: 0 }
     }
 
-    /// Returns whether the node is as this client left it. A delete that is conditional on version -1 would be unconditional.
+    /// Returns whether the node is as this client left it. Rejects version -1, which would make the delete unconditional.
     fn matches(&self, entry: &Entry) -> bool {
         hash(&entry.data) == self.hash && entry.version != -1
     }
@@ -68,7 +68,7 @@ struct Queue {
     nodes: BTreeMap<(i64, Arc<str>), (u64, u8)>,
     /// The expiry of each node, by its path.
     expiries: BTreeMap<Arc<str>, i64>,
-    /// The time before which none expires. `None` if that is not known.
+    /// When the next node expires, or `None` if that is not known.
     next: Option<Instant>,
 }
 
@@ -81,8 +81,8 @@ impl ExpiringNodes {
         self.0.lock().nodes.is_empty()
     }
 
-    /// Deletes the expired nodes. `pause` is the time after which a node that has children is looked at for the second time.
-    /// `goes_on` is asked after each batch.
+    /// Deletes the expired nodes. `pause` is the initial delay before retrying a node that has children. Stops early if `goes_on`
+    /// returns `false` after a batch.
     pub(super) async fn delete_expired(
         &self,
         context: &Arc<Context>,
@@ -109,7 +109,7 @@ impl ExpiringNodes {
         }
     }
 
-    /// Learns the leader's time if it is unknown, by a child of the node that expires first.
+    /// Learns the leader's time if it is unknown, by writing a temporary child of the node that expires first.
     async fn learn_time(&self, context: &Context, link: &Link, goes_on: impl Fn() -> bool) {
         while context.server_time_now().is_none() {
             let Some(node) = self.0.lock().nodes.keys().next().map(|(_, path)| path.clone()) else {
@@ -119,7 +119,7 @@ impl ExpiringNodes {
             let sent = BootInstant::now();
             match link.multi(&time_probe(&child)).await.map_err(|fault| fault.fault) {
                 Ok(written) => return context.clock().note(link, &written, sent),
-                // Somebody has deleted the node.
+                // Somebody has deleted the node, so drop it and try the next one.
                 Err(Fault::Refused(Refusal::NoNode)) if goes_on() => drop(self.0.lock().pop()),
                 Err(_) => return,
             }
@@ -181,18 +181,18 @@ async fn delete(
                 ..node
             })
         }
-        // It is gone, or another client wrote it later.
+        // Don't retry: the node is deleted, another client has written it since, or the server refuses the delete.
         _ => None,
     }
 }
 
-/// Deletes a node unless another client wrote it later, together with the child that keeps a container.
+/// Deletes a node and its marker child, unless another client has written the node since.
 async fn delete_unchanged(
     context: &Arc<Context>,
     link: &Arc<BatchedLink>,
     node: &Expiring,
 ) -> Result<(), Fault> {
-    // A node that others use gets no pin.
+    // Read before pinning, so that a node that others still use gets no pin.
     let entry = link.get(&node.path).await?;
     if !node.matches(&entry) {
         return Ok(());

@@ -4,31 +4,32 @@
 //! successful client first, so its next write would succeed again, and it would never learn of the others. Therefore:
 //!
 //! 1. A client whose write was refused tries again at once. While others write too, the node was already read behind the refused write.
-//! 2. A client with a recently refused write yields after each successful one: it reads the node once or twice, chosen at
-//!    random, before it writes again. Reads take about as long as the other clients need for their writes, return the result of
-//!    those writes, and let the client's own batch grow. A server nearby answers reads much faster than writes. So a client whose writes
-//!    are refused again and again [rests](Fairness::rest) there, and then reads once: the server has fewer writes to refuse.
+//! 2. A client that was refused recently yields after each successful write: it reads the node once or twice, at random, before
+//!    it writes again. The reads give the other clients time to write, return their results, and let this client's next batch
+//!    grow. A nearby server answers reads too fast for that, so a client that is refused repeatedly [sleeps](Fairness::rest) and
+//!    then reads once. The server then has fewer writes to refuse.
 //! 3. After [`UNCONTENDED_AFTER`] successful writes in a row, a client yields only once in that many writes, to notice new
 //!    competitors.
 //! 4. A client yields only if it would otherwise write again within one round trip. After a longer pause the others have already
 //!    had their turn.
-//! 5. A client that found the node changed when it began to write expects that the next time, and reads the node first. That saves the
-//!    ensemble a write, since it logs and commits a refused one too. A counter's client does so only after a pause ([`QUIET`]).
-//! 6. Of many clients that try again at once, one succeeds while the servers are busy with refusing the others. So after repeated
-//!    refusals a client waits for a random time before it reads the node and tries again: up to a round trip for each of the others.
-//!    This step is for rate limiters only. Where clients write again at once, the last to succeed would go on succeeding.
+//! 5. If the node had changed before a client's last write, the client reads it before the next one. That saves the ensemble a
+//!    write, since even a refused write is logged and committed. Counters do this only after a pause ([`QUIET`]).
+//! 6. After repeated refusals, a client backs off for a random time before it reads the node and retries: up to one round trip
+//!    per competing client. If all retried at once, one would succeed and the servers would be busy refusing the rest. Only rate
+//!    limiters back off. Where clients write continuously, backoff would let the last winner keep winning.
 //!
-//! That is enough for clients that are about equally far from the servers. One that is further away would never succeed: the node
-//! changes between its read and its write. When others have written many times since it lost, it asks them for a turn:
+//! That is enough for clients that are about equally far from the servers. A more distant client would never succeed, because the
+//! node changes between its read and its write. So once the others have written many times since its first refusal, it asks them
+//! for a turn:
 //!
-//! 7. It creates and deletes a child of the node *k* times, in one transaction, so that no client ever sees the child. The others
-//!    find that in the Stat with which the server answers their next writes, and pause until 2^*k* ms later. Meanwhile the client
-//!    reads the node and writes it, twice if one of the others noticed late. If it dies, there is nothing to clean up. A client that
-//!    writes rarely has no recent Stat to compare with. It notices that nobody has written since the child was deleted.
-//! 8. All such pauses together take a quarter of the time at most: each client counts those that it sees, its own included, and
-//!    asks only when three times as long has passed since the last one.
+//! 7. The client creates and deletes a child of the node *k* times in one transaction, so the child is never visible, and a crash
+//!    leaves nothing to clean up. The others see the changed child counts in the Stat of their next write, and pause for 2^*k*
+//!    ms. Meanwhile the client reads the node and writes it, twice if one of the others noticed late. A client that writes rarely
+//!    has no recent Stat to compare with, and pauses if nobody has written since the child was deleted.
+//! 8. These pauses take at most a quarter of the time. Each client tracks the pauses that it sees, including its own, and does
+//!    not ask until three times their length has passed.
 //!
-//! This file only decides. The writer passes it the time, and random numbers in `0.0..1.0`.
+//! This file only makes the decisions. The writer does the I/O, and passes in the time and random numbers in `0.0..1.0`.
 
 use std::time::Duration;
 
@@ -38,17 +39,18 @@ use crate::util::time::BootInstant;
 /// The number of successful writes in a row after which no other client is assumed to write.
 const UNCONTENDED_AFTER: u64 = 64;
 
-/// A client that finds the records of others expects a refusal for this many writes. The records may be those of dead clients.
+/// If the node has records of other clients, expect refusals for this many writes only, because those clients may be dead.
 const TRIAL_WRITES: u64 = 4;
 
-/// A client rests until this many writes have succeeded since one was refused twice. So all clients of a crowd rest alike. With a rest
-/// that followed each client's own refusals, some wrote twice as often as others.
+/// After two refusals in a row, a client rests for this many successful writes. The number is fixed so that all competitors rest
+/// equally: scaling it by each client's own refusals lets some write twice as often as others.
 const RESTS: u8 = 16;
 
-/// The longest rest, in round trips. With it, 4 processes of 4 threads add about 5 % more, with a third fewer requests.
+/// The longest rest, in round trips. With this value, 4 processes of 4 threads gain about 5 % throughput and send a third fewer
+/// requests.
 const MAX_REST: u32 = 2;
 
-/// A client whose writes take longer does not rest. It may be far away, and then its reads last long enough.
+/// A client rests only if its writes are at least this fast. A slower client may be far away, where its reads yield long enough.
 const LOW_LATENCY: Duration = Duration::from_millis(4);
 
 /// The pause, in round trips, after which step 5 applies to a counter. A busier client skips the read, because others could write during it.
@@ -57,32 +59,33 @@ const QUIET: u32 = 4;
 /// The time by which a timer may be late.
 const TIMER_GRAIN: Duration = Duration::from_millis(1);
 
-/// A client asks for a turn when each of the others may have written this many times since it lost...
+/// A client asks for a turn once each competitor may have written this many times since its first refusal.
 const LOST_TURNS: u32 = 4;
 
-/// ... and it has lost this many times in a row. A client that only had to wait for a processor succeeds earlier.
+/// Asking for a turn also takes this many refusals in a row. A client that was merely short of CPU time succeeds sooner.
 const LOSSES: u32 = 3;
 
-/// The number of other clients that are assumed at least, and at most. There is a child for each, but possibly for others too.
+/// The bounds for the estimated number of competitors. The estimate is the node's child count, which may include unrelated
+/// children.
 const COMPETITORS: (u32, u32) = (4, 16);
 
 /// The largest *k* in step 7: a pause of half a second.
 const MAX_DOUBLINGS: u32 = 9;
 
-/// The shortest time in which the others notice that they are asked, and finish their writes.
+/// The least time allowed for the other clients to notice a request for a turn and finish their writes.
 const MIN_NOTICE: Duration = Duration::from_millis(2);
 
-/// The longest time that a client waits in step 6 for each of the others, and for all of them together.
+/// The longest backoff in step 6 per competitor. `MAX_WAIT` limits the total.
 const MAX_WAIT_FOR_ONE: Duration = Duration::from_millis(20);
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
-/// The number of refusals that are remembered: step 6 doubles the number of others with each.
+/// The cap on the count of recent refusals. Each one doubles the number of competitors that step 6 allows for.
 const MAX_REFUSED: u32 = 10;
 
-/// The age up to which a Stat differs from the next one by one request for a turn at most.
+/// A Stat younger than this is assumed to differ from the next one by at most one request for a turn.
 const RECENT: Duration = Duration::from_secs(1);
 
-/// The largest *k* that is taken from the difference to an older Stat, which may contain several requests.
+/// The cap on *k* when comparing with an older Stat, where the difference may add up several requests.
 const MAX_OLD_DOUBLINGS: u32 = 7;
 
 /// A request for a turn.
@@ -90,7 +93,7 @@ const MAX_OLD_DOUBLINGS: u32 = 7;
 pub(super) struct Ask {
     /// The *k* of step 7.
     pub(super) doublings: u32,
-    /// The time after which the node is read.
+    /// How long to wait before reading the node, so that the other clients can notice the request.
     pub(super) notice: Duration,
 }
 
@@ -104,14 +107,14 @@ impl Ask {
     }
 }
 
-/// The steps of a client before its next write, in this order.
+/// What a client does before its next write to let others go first, in this order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Yield {
-    /// The time for which it sleeps.
+    /// How long to sleep.
     pub(super) rest: Duration,
-    /// The number of times that it reads the node.
+    /// How many times to read the node.
     pub(super) reads: usize,
-    /// The time for which it pauses, because another client has asked for a turn.
+    /// How long to pause because another client has asked for a turn.
     pub(super) pause: Duration,
 }
 
@@ -127,25 +130,25 @@ pub(super) struct Fairness {
     refused: u32,
     /// The number of successful writes after which the client will still rest.
     rests: u8,
-    /// Set if another client had written when this one last began to.
+    /// Whether another client had changed the node before this client's last write.
     expects_change: bool,
     last_success: Option<BootInstant>,
-    /// The time that the last answer to a write took.
+    /// The round-trip time of the last write.
     round_trip: Duration,
     /// The children of the node when they were seen last.
     seen: Option<(Children, BootInstant)>,
     /// The end of the latest pause that another client has asked for.
     pause_until: Option<BootInstant>,
-    /// The losses since this client succeeded or asked for a turn.
+    /// The refusals since this client last succeeded or asked for a turn.
     lost: Option<Lost>,
-    /// The time before which it must not ask.
+    /// This client must not ask for a turn before this time.
     ask_after: Option<BootInstant>,
 }
 
 /// Refused writes in a row.
 #[derive(Debug)]
 struct Lost {
-    /// The time of the first one, and the node's version then.
+    /// The time of the first refusal. `version` is the node's version at that time.
     since: BootInstant,
     version: i32,
     times: u32,
@@ -188,20 +191,21 @@ impl Fairness {
         self.round_trip = sent.until(now);
     }
 
-    /// Takes note of the node's children, and of the requests for a turn since the last time.
+    /// Records the node's child counts, and schedules a pause if they show that another client has asked for a turn.
     pub(super) fn see(&mut self, children: Children, now: BootInstant) {
         let before = self.seen.replace((children, now));
-        // ClickHouse Keeper also counts writes to children, such as those of the dedupe records.
+        // Require a changed `pzxid`, because ClickHouse Keeper's counts also change when a child, such as a dedupe record, is
+        // written.
         let Some((before, at)) = before.filter(|(before, _)| before.pzxid != children.pzxid) else { return };
         let longest = match at.until(now) < RECENT {
             true => MAX_DOUBLINGS,
-            // If somebody has written since, it was probably the client that asked.
+            // Don't pause if the node was written since the request, because the client that asked has probably had its turn.
             false if !children.changed_last => return,
             false => MAX_OLD_DOUBLINGS,
         };
         let deleted = children.deleted.wrapping_sub(before.deleted) as usize;
         let created = (deleted + children.count).saturating_sub(before.count);
-        // Other children are rarely created and deleted within this time.
+        // Treat each create and delete pair as part of a request, since other children rarely come and go this quickly.
         let doublings = (deleted.min(created) as u32).min(longest);
         if doublings > 0 {
             let pause = pause_of(doublings);
@@ -238,7 +242,7 @@ impl Fairness {
         Yield { rest, reads: if rest.is_zero() && random >= 0.5 { 2 } else { 1 }, pause }
     }
 
-    /// Returns for how long to sleep if this client yields: a round trip for each of the others but one, who keeps the server busy.
+    /// Returns how long to sleep when yielding: one round trip per competitor, minus one so that the server stays busy.
     fn rest(&self) -> Duration {
         if self.rests == 0 || self.round_trip > LOW_LATENCY {
             return Duration::ZERO;
@@ -258,12 +262,12 @@ impl Fairness {
         longest.mul_f64(random).max(self.pause_before_write(now))
     }
 
-    /// Returns the time that the last answer to a write took.
+    /// Returns the round-trip time of the last write.
     pub(super) fn round_trip(&self) -> Duration {
         self.round_trip
     }
 
-    /// Returns how many clients have written the node lately, as far as is known: each has a record there.
+    /// Estimates how many clients have written the node lately from its child count, since each has a record there.
     pub(super) fn clients(&self) -> u32 {
         self.seen.map_or(0, |(children, _)| children.count as u32)
     }
@@ -287,7 +291,7 @@ impl Fairness {
             return None;
         }
         let ask = Ask::new(self.round_trip, lost.since.until(now) * competitors / writes);
-        // It does not have to see its own request, nor to wait in its own turn.
+        // Reset the state, so that this client neither pauses for its own request nor backs off during its own turn.
         (self.lost, self.seen, self.refused) = (None, None, 0);
         self.ask_after = Some(now + pause_of(ask.doublings) * 4);
         Some(ask)

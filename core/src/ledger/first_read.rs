@@ -1,11 +1,12 @@
 //! The read before a client's first write to a node.
 //!
-//! A write to an existing node needs this client's dedupe record, and a read behind the record's creation (step 6 of `writer.rs`).
+//! Before writing to an existing node, a client must create its dedupe record and then read the node (step 6 of `writer.rs`).
 //!
 //! 1. Normally the node is read first, because it may belong to another program and must then get no child. The write is the third
 //!    round trip.
-//! 2. In a directory where ledgers' nodes were found lately (`known_directories.rs`), the record goes out with that first read, and the
-//!    write is the second round trip. The create replaces the quorum sync: the ensemble commits it even if it is refused for a missing node.
+//! 2. In a directory where ledger nodes were found lately (`known_directories.rs`), the record is created along with that first
+//!    read, so the write is the second round trip. No quorum sync is needed, because the ensemble commits the create even if it
+//!    refuses it for a missing parent.
 //! 3. If that read shows foreign data, the record is deleted before any caller is answered, and the directory is no longer known.
 
 use std::sync::Arc;
@@ -23,7 +24,7 @@ use crate::error::Result;
 use crate::session::{BatchedLink, Entry, Fault, Refusal, Session};
 use crate::util::time::BootInstant;
 
-/// A link with a quorum sync this recent is busy, and its server lags by no more than this.
+/// A first read may skip its quorum sync if the link had one this recently, which bounds how far the server lags.
 const RECENT_QUORUM_SYNC: Duration = Duration::from_secs(1);
 
 /// How the node was read for a first write.
@@ -38,8 +39,8 @@ pub(super) struct FirstRead {
 type Entries = Vec<Result<Entry, Fault>>;
 
 impl<M: Model> Ledger<M> {
-    /// Reads the node into `memory`, whose record has a name but does not exist yet. Returns `None` if the node has to be read again.
-    /// The record may be given up.
+    /// Reads the node into `memory`, whose dedupe record has a name but does not exist yet. May give up that record. Returns
+    /// `None` if the node has to be read again.
     pub(super) async fn read_first(
         &self,
         context: &Context,
@@ -81,7 +82,8 @@ impl<M: Model> Ledger<M> {
                 Self::clean_up_beside(context, session, record, memory).await;
             }
             (Ok(Ok(node)), _) => memory.node = Some(node),
-            // Without a record the caller reads again. With one that was given up, it would start over and could create another.
+            // Fail here if the record was created and given up, because the caller would start over and could create another.
+            // Without a record, the caller just reads again.
             (Ok(Err(bad_data)), Some(_)) => return Err(bad_data),
             (Err(refused @ Fault::Refused(_)), Some(_)) => return Err(self.read_error(refused)),
             (Err(Fault::Unknown), _) if memory.dedupe.is_none() => {
@@ -94,7 +96,8 @@ impl<M: Model> Ledger<M> {
         Ok(Some(FirstRead { is_stale, deletions }))
     }
 
-    /// Does step 2. Returns no entries if the create does not prove that they are current.
+    /// Creates the record and reads `paths` in one round trip (step 2). Returns no entries unless the create proves that they are
+    /// current.
     async fn read_behind_record(
         &self,
         context: &Context,
@@ -115,7 +118,7 @@ impl<M: Model> Ledger<M> {
             }
             Err(Fault::Refused(Refusal::NoNode)) => {}
             Err(Fault::Unknown) => {
-                // The create may still come, also below another node at this path.
+                // Give up the record's name, because the create may still arrive, even below a recreated node.
                 self.give_up_dedupe(context, memory);
                 return Entries::new();
             }

@@ -1,7 +1,8 @@
 //! The directories in which this client has lately found the nodes of ledgers, such as one with a counter for each user.
 //!
-//! There a first write guesses that its node exists and is a ledger's too (`first_read.rs`). A wrong guess costs requests that other tasks
-//! cannot share. So each node that was found pays for only a few guesses, and a burst of new keys mostly goes the usual way.
+//! In these directories, a first write guesses that its node exists and belongs to a ledger (`first_read.rs`). A wrong guess
+//! costs requests that cannot be batched with those of other tasks. So each node found allows only a few guesses, and a burst of
+//! new keys mostly takes the normal path.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ const GUESSES_PER_NODE: u8 = 4;
 /// The most guesses that a directory can save up.
 const MAX_GUESSES: u8 = 64;
 
-/// The number of directories that are remembered. One more clears the map: a busy directory is known again after one call.
+/// The number of directories to remember. Exceeding it clears the map, which is cheap: one call relearns a busy directory.
 const MAX_DIRECTORIES: usize = 128;
 
 /// The number of guesses that are left in each directory.

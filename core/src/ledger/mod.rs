@@ -10,15 +10,15 @@
 //! | `batch.rs` | changes that share a write |
 //! | `writer.rs` | the algorithm: how a batch is written exactly once |
 //! | `outcome.rs` | the outcome of a write whose reply was lost |
-//! | `directory.rs` | the trace that a node leaves when it is deleted |
+//! | `directory.rs` | detects that a node was created and deleted again |
 //! | `dedupe.rs` | the dedupe record of one ledger |
 //! | `record.rs` | the dedupe records of a client: their names, and when they are deleted |
 //! | `pin.rs` | records that tie one transaction to the node that was read |
 //! | `cleanup.rs` | the removal of what killed processes have left |
-//! | `expired.rs` | the nodes that are worth nothing after some time, and when they are deleted |
+//! | `expired.rs` | the deletion of nodes whose state has expired |
 //! | `node.rs` | the node as last seen |
 //! | `fairness.rs` | fairness between clients that write at the same time |
-//! | `batch_window.rs` | how threads that ask again and again share each write |
+//! | `batch_window.rs` | the wait that lets threads in a loop share each write |
 //!
 //! A ledger does not interpret the bytes of its node; its [`Model`] does.
 
@@ -84,11 +84,11 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     /// `true` if [`apply`](Model::apply) needs the server's time, and a state [expires](Model::expiry) some time after its last
     /// change. Otherwise `apply` gets the time only if that is known.
     const TIMED: bool;
-    /// `true` if a client that has written need not write again soon. Then the others can back off with jitter without being overtaken
-    /// by it.
+    /// Whether clients back off with jitter after refused writes. Set it only if a client that has written is unlikely to write
+    /// again soon, since it would otherwise starve the clients that back off.
     const BACKS_OFF: bool = false;
-    /// `true` if a first write may start from a stale read, which saves a quorum sync. Its condition keeps it correct, but if the node was
-    /// wrongly taken for missing and the response is lost, the outcome may be `INDETERMINATE`.
+    /// Whether a first write may start from a stale read, which saves a quorum sync. The write is conditional, so it stays
+    /// correct. But if the node wrongly seemed missing and the response is lost, the outcome may be `INDETERMINATE`.
     const STARTS_STALE: bool = false;
 
     /// Returns the state of a missing node.
@@ -112,8 +112,8 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
         false
     }
 
-    /// Returns the time from which on the state is equivalent to that of a missing node, in microseconds since 1970 by the leader's
-    /// clock. `None` if it never is.
+    /// Returns when the state becomes equivalent to that of a missing node, in microseconds since 1970 by the leader's clock.
+    /// `None` if it never does.
     fn expiry(&self, _: &Self::State) -> Option<i64> {
         None
     }
@@ -144,8 +144,8 @@ impl<M: Model> PerClient for Ledgers<M> {
     }
 }
 
-/// Calls `forget` regularly while the client has ledgers, and after the last one became idle. State that was registered later is
-/// asked to forget first, because it may keep earlier state in use.
+/// Calls `forget` periodically while the client has ledgers, and once more after the last one becomes idle. Callbacks run in
+/// reverse order of registration, because later state may hold references to earlier state.
 pub(crate) fn when_idle(context: &Context, forget: impl Fn() + Send + Sync + 'static) {
     context.shared::<Records>().when_idle(Box::new(forget));
 }
@@ -181,7 +181,7 @@ pub(crate) struct Ledger<M: Model> {
     path: ZnodePath,
     /// Set if the ledger uses a dedupe record.
     is_deduped: bool,
-    /// The path of the marker, which few nodes need.
+    /// The path of the marker child (`session/link/containers.rs`). Built on demand, because few nodes need it.
     marker: OnceLock<Box<str>>,
     /// The number of clients that have written the node lately, as far as this one knows.
     clients: AtomicU32,
@@ -209,7 +209,8 @@ impl<M: Model> Owner for Ledger<M> {
         let mut pending = self.pending.lock();
         let is_idle = !pending.writer.is_running() && pending.writer.number() == number;
         if is_idle {
-            // Without a record the remembered node is of no use: see `Writer::stop`. The next record has numbers of its own.
+            // Drop the whole memory. The cached node is unsafe without a record (see `Writer::stop`), and the next record
+            // restarts the numbering.
             pending.writer = Writer::Stopped(None);
         }
         is_idle
@@ -217,7 +218,7 @@ impl<M: Model> Owner for Ledger<M> {
 }
 
 impl<M: Model> Ledger<M> {
-    /// Returns whether nothing was written for a while, so that there is nothing to remember.
+    /// Returns whether the ledger has neither a running writer nor a dedupe record, so that it can be dropped.
     pub(crate) fn is_idle(&self) -> bool {
         let pending = self.pending.lock();
         !pending.writer.is_running() && pending.writer.memory().is_none_or(|memory| memory.dedupe.is_none())
@@ -239,7 +240,7 @@ impl<M: Model> Ledger<M> {
         context.runtime().process().check()?;
         let (sender, answer) = oneshot::channel();
         let deadline = match deadline {
-            // One attempt: it needs a connection now, and takes at most as long as the session can last without an answer.
+            // With a timeout of 0, require a connection now, and wait for the response for at most one session timeout.
             Deadline::Once => {
                 context.connected_now()?;
                 Deadline::after(Some(context.options().session_timeout))

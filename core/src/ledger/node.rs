@@ -21,7 +21,7 @@ pub(super) enum Node<M: Model> {
         children: Option<Children>,
         /// The node was empty when it was read, so it may be a container, which the server deletes after its last child.
         may_be_container: bool,
-        /// It stands for a deleted node (`session/link/containers.rs`).
+        /// Whether the node is only a placeholder for a deleted one (`session/link/containers.rs`).
         is_placeholder: bool,
     },
 }
@@ -34,7 +34,7 @@ pub(super) struct Dedupe {
     pub(super) version: Option<i32>,
 }
 
-/// The writer's memory between writes.
+/// What the writer remembers between writes.
 #[derive(Debug)]
 pub(super) struct Memory<M: Model> {
     pub(super) node: Option<Node<M>>,
@@ -43,7 +43,7 @@ pub(super) struct Memory<M: Model> {
     /// The last number written into a dedupe record.
     pub(super) number: u64,
     pub(super) fairness: Fairness,
-    /// The number of rollbacks before the node was seen.
+    /// The supervisor's count of possible rollbacks at the time the node was seen.
     pub(super) rollbacks: u64,
 }
 
@@ -78,7 +78,7 @@ impl<M: Model> Memory<M> {
         }
     }
 
-    /// Notes the writes that `written` answers, of which the last was that of the dedupe record, if there is one.
+    /// Updates the version of the dedupe record from the response to a multi, whose last member wrote the record.
     pub(super) fn note_written(&mut self, written: &[Written]) {
         self.note_dedupe(match written.last() {
             Some(Written::Set { version, .. }) => Some(*version),
@@ -91,7 +91,8 @@ impl<M: Model> Memory<M> {
 /// Returns the writes of `data` to a node that are conditional on `version`, or `None` if no write can be: in a request, the
 /// version -1 means "any".
 ///
-/// Versions wrap around, and a server without ZOOKEEPER-4743 does not skip -1. A second write in the same multi skips it.
+/// At version -2 this adds a second write that steps over -1, because versions wrap around and a server without ZOOKEEPER-4743
+/// does not skip it.
 pub(super) fn conditional_writes<'a>(path: &'a str, data: &'a [u8], version: i32) -> Option<Vec<Write<'a>>> {
     let write = |version| Write::Set { path, data, version };
     match version {

@@ -1,7 +1,8 @@
 //! The outcome of a write whose reply was lost.
 //!
-//! The dedupe record tells it. It is written again on the condition of the lost write, and read (step 4 of `writer.rs`). If that
-//! goes through, a lost write that arrives later is refused, whichever session and connection it was sent over.
+//! The dedupe record decides the outcome. The client writes the record again, on the same condition as the lost write, and reads
+//! it (step 4 of `writer.rs`). If that write succeeds, the lost write is refused should it still arrive, over any session or
+//! connection.
 //!
 //! If the record is missing, it does not follow that the write was not applied: the record may have been created or written, and
 //! deleted since. The same holds if it cannot be read. Then the node itself may prove that the write was not applied, since the
@@ -14,12 +15,12 @@
 //!   none of its children was ever deleted, because it still has its first bytes and they are not those of the write, or because it
 //!   began as a directory: its marker is younger than the node (`session/link/containers.rs`).
 //!
-//! The first and the last of these are of one moment: they count only if the write cannot be applied any more. No quorum sync proves that.
-//! A server that was paused may still have the write, and the session may return to it (`session/orphans/late_creates.rs`). So without a
-//! record, the node is read, and if it is unchanged, written with the state that it had, on the condition of the lost write.
-//! Like any write without a record, it can still meet a node that was created again between that read and the write.
+//! The first and the last proof only hold once the lost write can no longer be applied. A quorum sync does not ensure that: a
+//! paused server may still have the write, and the session may return to that server (`session/orphans/late_creates.rs`). So
+//! without a record, the client reads the node and, if it is unchanged, rewrites its old state on the condition of the lost
+//! write. Like any write without a record, this can hit a node that was recreated between the read and the write.
 //!
-//! For a write that was to create the node, each proof also needs that the node was not deleted since (`directory.rs`).
+//! If the lost write was to create the node, each proof also requires that the node was not deleted since (`directory.rs`).
 //!
 //! The node alone never proves that the write *was* applied, because another client may have written the same bytes. The
 //! outcome is then `INDETERMINATE`.
@@ -56,7 +57,7 @@ pub(super) struct Sent<M: Model> {
     pub(super) deletions: Option<Deletions>,
 }
 
-/// The nodes as they are behind a write of step 4.
+/// The result of the write in step 4, and the nodes as read after it.
 struct Probe {
     written: Result<(), Fault>,
     /// `None` if the ledger has no dedupe record.
@@ -64,7 +65,7 @@ struct Probe {
     node: Result<Entry, Fault>,
 }
 
-/// The answer of the dedupe record.
+/// What the dedupe record says about the lost write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verdict {
     Applied,
@@ -87,14 +88,15 @@ impl<M: Model> Ledger<M> {
         memory: &mut Memory<M>,
     ) -> Result<WriteOutcome<M>> {
         let unchanged = self.model.encode(&self.state_of(&sent.before));
-        // The node is written only if nothing else makes the condition of the lost write false.
+        // Rewrite the node itself only if there is no other way to invalidate the lost write.
         let mut writes_node = sent.dedupe.is_none();
         loop {
             let session = context.session(Retry::UntilDone).await;
             let session = session.map_err(|_| self.indeterminate("the client was closed"))?;
             let Ok(link) = session.quorum_synced_link().await else { continue };
             if sent.dedupe.is_none() && sent.before.version().is_some() {
-                // No record ties the write to the node. One that was created again may have the same version, and would get the old state.
+                // Read the node first, and rewrite it only if it is unchanged. Without a record, a recreated node with the same
+                // version would be overwritten with the old state.
                 let Ok(entry) = not_lost(link.get(self.path.as_str()).await) else {
                     session.wait_reconnect(&link).await;
                     continue;
@@ -134,8 +136,8 @@ impl<M: Model> Ledger<M> {
                 matches!((&marker, &probe.node), (Some(Ok(marker)), Ok(node)) if marker.czxid > node.czxid);
             let now = self.node(probe.node);
             let may_be_deleted = deletions.is_some_and(|now| now.is_err() || now.ok() != sent.deletions);
-            // The parent of a record that was to be created is missing. A write that was to create both may still come. It cannot come
-            // if the record exists: an earlier attempt has created it.
+            // If the record could not be created because its parent is missing, a lost write that creates both may still arrive.
+            // That is impossible once the record exists, for example from an earlier attempt.
             let record_exists = is_written || matches!(probe.dedupe, Some(Ok(_)));
             let may_come = sent.dedupe_version.is_none() && !record_exists;
             if verdict == Verdict::Missing && may_come && !may_be_deleted {
@@ -143,7 +145,7 @@ impl<M: Model> Ledger<M> {
                 let is_absent = was_absent && matches!(now, Ok(Ok(Node::Absent)));
                 match probe.written {
                     Err(Fault::Refused(Refusal::NoNode)) if writes_node && is_absent => {
-                        // The directory above it is missing too.
+                        // The parent directory is missing too, so create it and retry.
                         match make_parents(&link, &self.path).await {
                             Ok(()) | Err(ParentsError::Fault(_)) => continue,
                             Err(ParentsError::Refused(error)) => {
@@ -151,7 +153,7 @@ impl<M: Model> Ledger<M> {
                             }
                         }
                     }
-                    // Another client may have created it since.
+                    // Retry, and create the node too unless another client has created it since.
                     Err(Fault::Refused(Refusal::NoNode)) if !writes_node && was_absent => {
                         writes_node = is_absent;
                         continue;
@@ -206,7 +208,7 @@ impl<M: Model> Ledger<M> {
     }
 }
 
-/// Does step 4 over one link: makes the writes, and reads both nodes behind them. Fails with [`Fault::Unknown`] or
+/// Sends the writes of step 4 over one link, followed by reads of the record and the node. Fails with [`Fault::Unknown`] or
 /// [`Fault::Gone`] if the link or the session was lost first.
 async fn probe(link: &Link, node: &str, dedupe: Option<&str>, writes: &[Write<'_>]) -> Result<Probe, Fault> {
     let write = async {
@@ -221,8 +223,8 @@ async fn probe(link: &Link, node: &str, dedupe: Option<&str>, writes: &[Write<'_
     Ok(Probe { written, dedupe: dedupe.map(not_lost).transpose()?, node: not_lost(node)? })
 }
 
-/// Judges by the dedupe record and the write of step 4, after which it was read. All writes of the record that were ever sent
-/// are conditional on its version, each with a larger number than those before.
+/// Decides the outcome of the lost write from the dedupe record, as read after the write of step 4. This works because every
+/// write of the record is conditional on its version, and carries a larger number than all before it.
 fn judge(
     sent_number: u64,
     dedupe_version: Option<i32>,
@@ -240,13 +242,13 @@ fn judge(
     let Some(number) = number_in(&dedupe.data) else { return Verdict::Unreadable };
     match dedupe_version {
         _ if number == sent_number => Verdict::Applied,
-        // An earlier attempt at step 4 went through, or a write before the lost one that came late.
+        // Another write changed the record first: an earlier attempt at step 4, or an older write that arrived late.
         Some(version) if number > sent_number || dedupe.version != version => Verdict::NotApplied,
         // The write of step 4 was refused for another reason.
         Some(_) => Verdict::Unreadable,
-        // It existed before the lost write, which was therefore refused.
+        // The record already existed, so the lost write, which was to create it, was refused.
         None if number < sent_number => Verdict::NotApplied,
-        // Step 4 created it.
+        // Step 4 created the record, so it was missing until then.
         None => Verdict::Missing,
     }
 }

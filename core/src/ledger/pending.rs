@@ -16,12 +16,12 @@ pub(super) struct Pending<M: Model> {
     pub(super) writer: Writer<M>,
 }
 
-/// The writer of a ledger. It is small, because a program may have thousands of idle counters.
+/// The state of a ledger's writer. The contents are boxed, because a program may have thousands of idle counters.
 #[derive(Debug)]
 pub(super) enum Writer<M: Model> {
-    /// It has left its memory, unless nothing was written for a while.
+    /// No writer is running. Holds the last writer's memory, until the ledger has been idle for a while.
     Stopped(Option<Box<Memory<M>>>),
-    /// It runs, and may wait for more requests.
+    /// A writer is running. `Some` while it waits for more requests.
     Running(Option<Box<Wanted>>),
 }
 
@@ -52,7 +52,8 @@ impl<M: Model> Pending<M> {
         self.writer.notice(self.queue.len(), now)
     }
 
-    /// Returns what ends when so many requests are queued, or with the first request after `until`. `None` if they are queued already.
+    /// Returns a receiver that completes once the queue has `requests` entries, or at the first request after `until`. Returns
+    /// `None` if the queue is already that long.
     pub(super) fn wait_for(&mut self, requests: usize, until: Instant) -> Option<oneshot::Receiver<()>> {
         (self.queue.len() < requests).then(|| {
             let (waits, complete) = oneshot::channel();
@@ -88,15 +89,16 @@ impl<M: Model> Writer<M> {
 
     /// Keeps the memory for the next writer.
     pub(super) fn stop(&mut self, mut memory: Box<Memory<M>>) {
-        // If the node is deleted and created again, its dedupe record is gone, so a write that expects the record is refused. Without a
-        // record only the version is checked, and that could be the same by chance.
+        // Forget the node unless there is a dedupe record. If the node is recreated, the missing record makes the next write
+        // fail, whereas the version alone could match by chance.
         if memory.dedupe_version().is_none() {
             memory.node = None;
         }
         *self = Writer::Stopped(Some(memory));
     }
 
-    /// Notices that another request was queued, so many in all.
+    /// Handles a new request, which makes `queued` in all: ends the writer's wait if it is due, or returns the memory for a new
+    /// writer.
     fn notice(&mut self, queued: usize, now: impl FnOnce() -> Instant) -> Option<Box<Memory<M>>> {
         match self {
             Writer::Stopped(memory) => {

@@ -3,11 +3,11 @@
 //! A version does not identify a node: one that is deleted and created again may reach the same version, and ZooKeeper has no
 //! condition on the `czxid`. A ledger's writes are tied to the node by its record. Other writes use a *pin*:
 //!
-//! 1. Create a child whose name is never used again, and read the node behind that. The node cannot be deleted without the child.
-//! 2. The transaction deletes the child, so it is refused by any other node at the path.
+//! 1. Create a child whose name is never reused, then read the node. The node cannot be deleted while the child exists.
+//! 2. Delete the child in the transaction, which therefore fails if the node has been replaced.
 //!
-//! A pin is a record without an owner (`record.rs`). So other clients know it, and none stays for ever. It may be deleted at any time,
-//! which only makes the transaction fail.
+//! A pin is a record without an owner (`record.rs`), so other clients recognize it and eventually clean it up. Deleting it early
+//! is safe, and only makes the transaction fail.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub(crate) struct NodePin {
 }
 
 impl NodePin {
-    /// Does step 1, in one round trip.
+    /// Creates a pin and reads the node, in one round trip (step 1).
     pub(crate) async fn create(
         context: &Arc<Context>,
         link: &Arc<BatchedLink>,
@@ -50,7 +50,7 @@ impl NodePin {
         &self.path
     }
 
-    /// Returns the write of step 2.
+    /// Returns the delete to include in the transaction (step 2).
     pub(crate) fn delete(&self) -> Write<'_> {
         Write::Delete { path: &self.path, version: None }
     }

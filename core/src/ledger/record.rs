@@ -1,19 +1,19 @@
 //! The dedupe records of a client. `writer.rs` describes what they are for.
 //!
-//! A record is a persistent child of the node that its ledger writes. So it outlives the session, and no number of ledgers makes
-//! the end of a session larger: the ephemeral records of 30,000 ledgers would be enough to bring a server down.
-//! None stays for ever:
+//! A record is a persistent child of the node that its ledger writes. It is not ephemeral, because it must outlive the session,
+//! and because ending a session with the ephemeral records of 30,000 ledgers could bring a server down. Every record is deleted
+//! eventually:
 //!
 //! 1. Only this client writes a record, and its name is never used again: the client gives up the name before it deletes the
 //!    record, so a delete that arrives late deletes nothing else.
 //! 2. A ledger that has written nothing for [`IDLE_TIMEOUTS`] session timeouts gives up its record. So do all when the client is
 //!    closed, or dropped.
-//! 3. A process that was killed leaves its records behind. A record says for how long it must be kept after its last change. The
-//!    next client that creates a record at a node with children lists them, and deletes those that are older, each on the
-//!    condition that it has not changed (`cleanup.rs`). Their age is the difference to its own record, so that no clocks are
-//!    compared. A client looks again each time that its own record has existed for [`KEEP`].
+//! 3. A killed process leaves its records behind. Each record states how long it must be kept after its last change. The next
+//!    client that creates a record below the same node deletes the expired ones, each on condition that it is unchanged
+//!    (`cleanup.rs`). It measures their age against the `mtime` of its own record, so no clocks are compared, and repeats this
+//!    every [`KEEP`].
 //!
-//! When a ledger becomes idle, its node may be worth nothing soon: `expired.rs` deletes it then.
+//! The node of an idle ledger may expire too, and `expired.rs` then deletes it.
 //!
 //! An owner that is cut off for longer than [`KEEP`] with an unanswered write finds its record missing, and cannot know the outcome.
 
@@ -67,31 +67,32 @@ pub(super) trait Owner: Debug + Send + Sync {
 struct Tracked {
     /// `None` if the record is given up, and only has to be deleted.
     owner: Option<Arc<dyn Owner>>,
-    /// The number of the last write when it was looked at last.
+    /// The number of the owner's last write, as of the previous inspection.
     number: Option<u64>,
-    /// When the records of other clients beside it were looked at.
+    /// When this client last looked for expired records beside this one.
     swept: Instant,
 }
 
-/// The records of one client that may exist, and the nodes that are worth nothing any more.
+/// The records that one client may have created, and the nodes that it will delete when they expire.
 pub(super) struct Records {
     client: Uuid,
     named: AtomicU64,
-    /// The content of a record after its number: for how many seconds it must be kept.
+    /// How many seconds other clients must keep a record. Stored in each record, after its number.
     keep: u32,
     /// Ordered, so that requests for the records go out in the same order in each run.
     tracked: Mutex<BTreeMap<Arc<str>, Tracked>>,
     /// `true` while [`tidy`] runs.
     is_tidied: AtomicBool,
     expiring: ExpiringNodes,
-    /// Held while expired nodes are deleted. A close waits for that, because the end of the session would leave their pins.
+    /// Held while expired nodes are being deleted. A close waits for it, because ending the session midway would leave pins
+    /// behind.
     deleting: tokio::sync::Mutex<()>,
     is_closing: AtomicBool,
     cleanups: Arc<Cleanups>,
     forget: Mutex<Vec<Forget>>,
 }
 
-/// Makes state forget what is idle.
+/// A callback that drops idle state.
 pub(super) type Forget = Box<dyn Fn() + Send + Sync>;
 
 impl PerClient for Records {
@@ -113,7 +114,7 @@ impl PerClient for Records {
 }
 
 impl Records {
-    /// Registers state that forgets what is idle; see [`when_idle`](super::when_idle).
+    /// Registers a callback that drops idle state; see [`when_idle`](super::when_idle).
     pub(super) fn when_idle(&self, forget: Forget) {
         self.forget.lock().push(forget);
     }
@@ -151,7 +152,7 @@ impl Records {
         content
     }
 
-    /// Gives up a record whose owner has given it up. It is deleted later.
+    /// Marks a record as no longer used by its owner, so that it is deleted later.
     pub(super) fn release(&self, path: &str) {
         if let Some(tracked) = self.tracked.lock().get_mut(path) {
             tracked.owner = None;
@@ -163,8 +164,8 @@ impl Records {
         self.tracked.lock().remove(path);
     }
 
-    /// Takes note of the ledgers that write, and of those that have given up their records. Returns the paths of the records to
-    /// be deleted, and of one record for each node at which to look for others.
+    /// Makes idle ledgers give up their records. Returns the paths of the records to delete, and of those whose siblings are due
+    /// for a cleanup.
     fn inspect(&self, now: Instant) -> (Vec<Arc<str>>, Vec<Arc<str>>) {
         let (mut unused, mut unswept) = (Vec::new(), Vec::new());
         for (path, tracked) in &mut *self.tracked.lock() {
@@ -217,7 +218,7 @@ pub(super) fn number_in(content: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(*content.first_chunk()?))
 }
 
-/// Does step 2 while there are records, and deletes expired nodes while some are expected. Does not keep the client open.
+/// Periodically deletes idle records (step 2) and expired nodes, until none are left. Does not keep the client open.
 async fn tidy(records: Arc<Records>, context: Weak<Context>, period: Duration) {
     loop {
         tokio::time::sleep(period).await;
@@ -244,8 +245,8 @@ async fn tidy(records: Arc<Records>, context: Weak<Context>, period: Duration) {
     }
 }
 
-/// Deletes all records of a client that is being closed, if it is connected, and the nodes that have expired. Without a context, the
-/// client was dropped, and nothing is known of the time. The nodes whose turn has not come by `end` are left to sweeps.
+/// Deletes the records and expired nodes of a closing client, if it is connected. Expired nodes are left to sweeps once `end` has
+/// passed, or if the client was dropped, since the leader's time is then unknown.
 async fn delete_all(
     records: Arc<Records>,
     supervisor: Arc<Supervisor>,
@@ -258,7 +259,7 @@ async fn delete_all(
         let expiring = |tracked: &Tracked| tracked.owner.as_ref().and_then(|owner| owner.expiring());
         tracked.iter().map(|(path, tracked)| (path.clone(), expiring(tracked))).unzip()
     };
-    // Before the link is chosen, because a cleanup costs the connection on ZooKeeper 3.5.
+    // Wait for the cleanups before choosing the link, because on ZooKeeper 3.5 a cleanup drops the connection.
     records.cleanups.finish().await;
     if let Some(link) = supervisor.session_now().and_then(|session| session.linked_now()) {
         records.delete(&link, &paths).await;
@@ -266,7 +267,7 @@ async fn delete_all(
             expiring.into_iter().flatten().for_each(|node| records.expiring.add(node));
             let _alone = records.deleting.lock().await;
             records.expiring.delete_expired(&context, &link, KEEP, || Instant::now() < end).await;
-            // The pins of the nodes that stay. The session would end before they are deleted in the background.
+            // Delete the pins of the remaining nodes now, because the session would end before their background deletes.
             let pins: Vec<_> = records.tracked.lock().keys().cloned().collect();
             records.delete(&link, &pins).await;
         }
@@ -281,8 +282,8 @@ pub(crate) fn is_record(name: &str) -> bool {
 
 /// Returns the time after which a node may be deleted if it is a record, in microseconds since 1970 by the leader's clock.
 ///
-/// The length of a record is its version. Those of 8 bytes are ephemeral, and only a newer zkcoord knows for how long its own must be
-/// kept. A write that is conditional on version -1 would be unconditional.
+/// Returns `None` for other formats, which differ in length: records of 8 bytes are ephemeral, and longer ones belong to a newer
+/// zkcoord. Also returns `None` at version -1, which would make the delete unconditional.
 pub(crate) fn record_expiry(name: &str, record: &Entry) -> Option<i64> {
     let keep = u32::from_be_bytes(record.data.get(8..)?.try_into().ok()?);
     let expiry = record.mtime.saturating_add(i64::from(keep) * 1000).saturating_mul(1000);

@@ -9,20 +9,20 @@
 //!    of other ledgers unless the node is contended.
 //! 3. If the server refuses with `BadVersion`, or because the node exists or is missing against expectation, another client
 //!    wrote: read again, add the requests that came meanwhile, and go to 2. `fairness.rs` describes how each client gets its turn.
-//! 4. If the connection was lost, or the session with it, write the record again, with the next number and on the same condition
-//!    as in step 2. If that goes through, the write of step 2 was not applied. It never will be, whichever session it was sent
-//!    over, whether that session has ended, and whichever server still has it: its condition has become false. Go to 2. If it
-//!    is refused because the record has changed, read the record: only this client writes it, so the number tells whether the
-//!    write of step 2 changed it or an earlier attempt at this step. Both are writes of the quorum, so no server that was
-//!    replaced can answer.
+//! 4. If the connection or the session was lost, write the record again, with the next number and on the same condition as in
+//!    step 2. If that succeeds, the lost write was not applied and never will be, whichever session sent it and whichever server
+//!    still has it, because its condition is now false. Go to 2. If it is refused because the record has changed, read the
+//!    record. Only this client writes it, so its number tells whether the lost write or an earlier attempt at this step changed
+//!    it. Both writes need a quorum, so a deposed leader cannot answer.
 //! 5. If the record is missing, somebody has deleted it. Then only the node itself can prove that the write was not applied: go
 //!    to 2. Otherwise the outcome cannot be known: fail with `INDETERMINATE`, without another attempt. A name is never used
 //!    again, so the condition of a lost write cannot become true later.
-//! 6. Step 2 creates the record only together with the node. Below an existing node the record is created before, and the node is read
-//!    behind that. The node cannot be deleted without the record. So a write applies to the node that was read, and never to one that was
-//!    created again and has the same version. `first_read.rs` says when the record goes out with the first read.
-//! 7. An empty node may be a container, so it first gets a child that stays (`session/link/containers.rs`). So does a node that replaces
-//!    a directory: records do not protect it, because they go with their clients.
+//! 6. Step 2 creates the record only together with the node. If the node exists, create the record first and then read the node.
+//!    The node cannot be deleted while the record exists, so a write always applies to the node that was read, never to a
+//!    recreated one with the same version. `first_read.rs` says when the record is created along with the first read.
+//! 7. Before writing to an empty node, give it a permanent marker child, because it may be a container that the server would
+//!    delete (`session/link/containers.rs`). A node that replaces a directory gets one too. Records are not enough, because they
+//!    are deleted when their clients leave.
 //!
 //! Without a dedupe record, for a node that cannot have children, only steps 5 and 7 remain. `outcome.rs` does steps 4 and 5, and
 //! `record.rs` deletes the records.
@@ -84,7 +84,7 @@ impl<M: Model> Writing<'_, M> {
 impl<M: Model> Drop for Writing<'_, M> {
     fn drop(&mut self) {
         let Some(mut memory) = self.memory.take() else { return };
-        // The number is kept, because no number may be written twice. So is the record, whose version is not known.
+        // Keep the number, because no number may be written twice. Keep the record too, but forget its version.
         memory.note_dedupe(None);
         (memory.node, memory.fairness) = (None, Fairness::default());
         let mut pending = self.ledger.pending.lock();
@@ -95,8 +95,8 @@ impl<M: Model> Drop for Writing<'_, M> {
     }
 }
 
-/// Asks for a turn, and reads the node when the other clients have noticed. The outcome of the request does not matter: without
-/// it, this client has to go on trying.
+/// Asks the other clients for a turn, gives them time to notice, and reads the node. Ignores a failure of the request, since the
+/// writer retries either way.
 async fn ask_and_read(link: &Link, node: &ZnodePath, ask: Ask) -> Result<Entry, Fault> {
     let path = node.child("_zkcoord-turn");
     let once = [
@@ -132,7 +132,7 @@ impl<M: Model> Ledger<M> {
         }
     }
 
-    /// Waits for the next requests of so many callers, after so many writes of which the last took so long: see `batch_window.rs`.
+    /// Waits briefly for `callers` more requests, so that they share the next write. See `batch_window.rs`.
     async fn wait_for_callers(&self, writes: u32, callers: usize, took: Duration) {
         let window = &self.batch_window;
         let Some(length) = window.length(writes, callers, took, random::fraction()) else { return };
@@ -159,7 +159,7 @@ impl<M: Model> Ledger<M> {
             let now = memory.node.as_ref().and_then(Node::version);
             memory.fairness.note_change(now != before);
         }
-        // The reads may have shown another request for a turn.
+        // Recompute the pause, because the reads may have revealed another request for a turn.
         let pause = if M::BACKS_OFF { memory.fairness.pause_before_write(BootInstant::now()) } else { pause };
         self.wait_and_read(&session, memory, pause).await;
     }
@@ -209,14 +209,14 @@ impl<M: Model> Ledger<M> {
         memory: &mut Memory<M>,
     ) -> Result<()> {
         loop {
-            // New requests join only here: no write is in doubt, and a read that may answer them has yet to be sent.
+            // Add new requests only here, where no write is in doubt and any read that could answer them is still to be sent.
             self.pending.lock().fill(batch);
             let session = context.session(Retry::UntilDone).await?;
-            // Until there is a connection, callers can withdraw their requests.
+            // Wait for a connection before marking the requests in flight, so that callers can still withdraw them.
             let Ok(_) = session.link().await else { continue };
             let rollbacks = context.supervisor().rollbacks();
             if std::mem::replace(&mut memory.rollbacks, rollbacks) != rollbacks {
-                // A restored node may reach the remembered version again, with other data.
+                // Forget everything after a rollback, because a restored node may reach the remembered version with other data.
                 (memory.node, memory.fairness) = (None, Fairness::default());
                 self.give_up_dedupe(context, memory);
             }
@@ -231,7 +231,7 @@ impl<M: Model> Ledger<M> {
                     }
                 }
             }
-            // Without a record, a lost write can only be settled at a node whose `czxid` is known.
+            // Without a record, reread a node whose `czxid` is unknown, because resolving a lost write would need it.
             let is_usable =
                 |node: &Node<M>| self.is_deduped || !matches!(node, Node::Present { czxid: None, .. });
             let (node, fresh) = match memory.node.take().filter(is_usable) {
@@ -281,7 +281,7 @@ impl<M: Model> Ledger<M> {
                 |error: &Error| matches!(error.code(), ErrorCode::NotAuthorized | ErrorCode::Quota);
             let deletions = first_read.and_then(|read| read.deletions);
             let outcome = match self.try_write(context, &session, node, state, deletions, memory).await {
-                // The node may exist after all: a server checks the permission to create it first.
+                // Retry with a fresh read, since the node may exist after all: servers check permissions before existence.
                 Err(error) if first_read.is_some_and(|read| read.is_stale) && is_denied(&error) => {
                     WriteOutcome::NotApplied(None)
                 }
@@ -304,7 +304,7 @@ impl<M: Model> Ledger<M> {
         }
     }
 
-    /// Does step 7. Returns whether the node can be written now.
+    /// Adds the marker child if the node may be a container (step 7). Returns whether the node can be written now.
     async fn keep(&self, session: &Arc<Session>, node: &Node<M>) -> Result<bool> {
         if !node.may_be_container() {
             return Ok(true);
@@ -313,7 +313,8 @@ impl<M: Model> Ledger<M> {
         if !link.may_have_containers() {
             return Ok(true);
         }
-        // Unless a record prevented it, the servers may have deleted the container, and a new counter there has the same version.
+        // Without a record, check that this is still the same node. The servers may have deleted the container, and a new counter
+        // at its path could have the same version.
         let is_same = async {
             self.is_deduped || link.get(self.path.as_str()).await.is_ok_and(|entry| node.is(&entry))
         };
@@ -325,7 +326,7 @@ impl<M: Model> Ledger<M> {
                 Ok(false)
             }
             Err(Fault::Gone | Fault::Refused(Refusal::NoNode)) => Ok(false),
-            // A node that can have no children was not created as a parent.
+            // Go on without a marker. A node that cannot have children was not created as a parent, so it is not a container.
             Err(Fault::Refused(Refusal::NotAuthorized | Refusal::Other(_))) if !self.is_deduped => {
                 Ok(is_same)
             }
@@ -347,7 +348,8 @@ impl<M: Model> Ledger<M> {
         }
     }
 
-    /// Makes one write, conditional on `node`, and determines its outcome. `deletions` is the directory, if it was just read.
+    /// Makes one write, conditional on `node`, and determines its outcome. `deletions` is the parent's count of deleted children,
+    /// if the caller has just read it.
     pub(super) async fn try_write(
         &self,
         context: &Context,
@@ -367,7 +369,7 @@ impl<M: Model> Ledger<M> {
                     self.make_parents(&link).await?;
                     return Ok(WriteOutcome::NotApplied(Some(node)));
                 }
-                // The write needs no permission to read the directory, unless its response is lost.
+                // Go on without permission to read the directory, which only matters if the response is lost.
                 Err(Fault::Refused(_)) => {}
                 Err(Fault::Unknown | Fault::Gone) => {
                     session.wait_reconnect(&link).await;
@@ -409,7 +411,7 @@ impl<M: Model> Ledger<M> {
                     dedupe_version,
                     deletions,
                 };
-                // Rare, and the future of a writer is allocated for each burst of requests.
+                // Box this rare path to keep the writer's future small, since one is allocated for each burst of requests.
                 Box::pin(self.resolve(context, sent, memory)).await
             }
             // The session had ended before the write, so it was not applied.
@@ -474,7 +476,7 @@ impl<M: Model> Ledger<M> {
             Refusal::NodeExists | Refusal::BadVersion if on_dedupe => {
                 self.reread_dedupe(link, memory).await?;
             }
-            // Somebody has deleted it.
+            // Somebody has deleted the record, so the next attempt needs a new one.
             Refusal::NoNode if on_dedupe => self.give_up_dedupe(context, memory),
             // The node was believed to be absent, and its parent is absent too.
             Refusal::NoNode if !on_dedupe => self.make_parents(link).await?,
