@@ -19,7 +19,7 @@ pub(super) const PREFIX: &str = "stripe-";
 /// The name of the child that shows other clients that a stripe's owner still needs it.
 pub(super) const LIVE: &str = "live";
 
-/// The number of attempts to merge one page. It is left to the next merge then.
+/// How many times to try merging one page before leaving it to a later merge.
 const MAX_ATTEMPTS: usize = 10;
 
 /// Returns whether a child of this name is a stripe.
@@ -54,8 +54,8 @@ pub(crate) async fn merge_stripes(
     Ok(merged)
 }
 
-/// Merges those of the named stripes that are free, and returns their paths. Stripes that hold no number of this release stay, and so
-/// do those with which the node would leave the 64-bit range.
+/// Merges the named stripes that `is_free` accepts, and returns their paths. Skips stripes in an unknown format, and those that
+/// would overflow the node's 64-bit value.
 pub(super) async fn merge_page(
     link: &Link,
     path: &str,
@@ -108,7 +108,8 @@ pub(super) async fn merge_page(
     Ok(Vec::new())
 }
 
-/// Marks an empty node as a striped counter that may be in a container (`session/link/containers.rs`), before a number is written to it.
+/// Adds the marker children to an empty node before a number is written to it. One identifies a striped counter, and the other
+/// keeps the node if it is a container (`session/link/containers.rs`).
 pub(super) async fn mark(link: &Link, path: &str) -> Result<(), Fault> {
     for name in [KEPT, STRIPED] {
         match link.create(&format!("{path}/{name}"), b"", NodeMode::Persistent).await {

@@ -1,4 +1,4 @@
-//! Tells text that a person or another library has written from a binary number.
+//! Distinguishes a binary number from text that a person or another library has written.
 
 use crate::session::Entry;
 
@@ -9,7 +9,7 @@ use crate::session::Entry;
 pub(super) fn holds_text(entry: &Entry) -> bool {
     let is_decimal = |text: &str| text.trim().parse::<f64>().is_ok();
     let children = &entry.children;
-    // A repair creates its record before it writes, which says nothing about the older bytes.
+    // Don't count a single child that is newer than the data, because a repair creates its record before it writes.
     let newer = u32::from(children.count == 1 && children.changed_last);
     as_text(&entry.data).is_some_and(|text| is_decimal(text) || children.created() == newer)
 }

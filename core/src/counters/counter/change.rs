@@ -43,8 +43,7 @@ impl Bounds {
             .map_err(|problem| Error::invalid_argument("default", self.default, problem))
     }
 
-    /// Returns the value nearest to `result` that is within the bounds and the format's range. There is one, because the default
-    /// is.
+    /// Clamps `result` to the bounds and the format's range. The two always overlap, because the default lies in both.
     fn nearest(self, format: CounterFormat, result: i128) -> i128 {
         let (least, greatest) = format.range().into_inner();
         result.min(self.max.min(greatest).into()).max(self.min.max(least).into())
@@ -74,7 +73,7 @@ pub(crate) enum Update {
         expected: i64,
         new: i64,
     },
-    /// Replaces bytes that are no counter, and changes nothing else.
+    /// Sets the value only if the node holds bytes that are not a counter.
     Repair(i64),
 }
 
@@ -83,14 +82,15 @@ pub(crate) enum Update {
 pub(crate) struct Change {
     pub(crate) update: Update,
     pub(crate) bounds: Bounds,
-    /// The caller chose the format, so bytes that read as text are a number too.
+    /// Whether the caller chose the format explicitly. If so, bytes that look like text are still decoded as a binary number.
     pub(crate) is_explicit: bool,
 }
 
 impl Change {
     /// Returns the value after this change of `before`, or `None` if there is nothing to write.
     fn apply(self, format: CounterFormat, before: i64) -> Result<Option<i64>> {
-        // A value that other bounds have left outside these may stay, or move towards them.
+        // Widen the bounds to include the current value, which another handle may have put outside them. It may then stay there
+        // or move towards the bounds.
         let bounds =
             Bounds { min: self.bounds.min.min(before), max: self.bounds.max.max(before), ..self.bounds };
         let result = match self.update {
@@ -170,11 +170,11 @@ pub(crate) enum Content {
     Foreign(Arc<Foreign>),
 }
 
-/// Bytes that are no counter, and the error that says so.
+/// Bytes that are not a counter, and the error to report for them.
 #[derive(Debug)]
 pub(crate) struct Foreign {
     data: Vec<u8>,
-    /// The value for callers who chose the format, if the bytes are text of the right length.
+    /// The bytes as a binary number, if they are text of the right length. Used only for callers that chose the format.
     binary: Option<i64>,
     error: Error,
 }
@@ -183,7 +183,7 @@ impl Content {
     /// Returns the number in the node, or `default` if there is none.
     ///
     /// # Errors
-    /// `BAD_DATA` if the node holds something else than a counter.
+    /// `BAD_DATA` if the node holds something other than a counter.
     pub(crate) fn value_or(&self, default: i64, is_explicit: bool) -> Result<i64> {
         match self {
             Content::Nothing => Ok(default),

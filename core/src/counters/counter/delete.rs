@@ -2,14 +2,14 @@
 //!
 //! 1. Read the node behind a quorum sync. If it is missing, or is not the node that the first attempt read, the counter was deleted during
 //!    this call, and nothing is left to do.
-//! 2. Pin the node (`ledger/pin.rs`), and list its children. If it can have none, its version takes the place of the pin.
+//! 2. Pin the node (`ledger/pin.rs`), and list its children. If it cannot have children, rely on its version instead of a pin.
 //! 3. One `multi` deletes the pin, the records, the stripes and the node. This is the moment at which the counter is deleted. If it is
 //!    refused because children have come or gone, or if the reply is lost, go to 1. If it arrives late, it deletes nothing, because
 //!    its pin is gone.
-//! 4. If the children are too many for one request, delete the records and merge the stripes before, in pages, and go to 1. Neither
-//!    changes the sum.
-//! 5. A node with other children, not counting placeholders, is also a directory, and stays. Merge its stripes, and set the default as
-//!    every other change does (`ledger/writer.rs`). A node with the default is equivalent to a missing one.
+//! 4. If there are too many children for one request, first delete the records and merge the stripes, in pages, and go to 1.
+//!    Neither changes the sum.
+//! 5. If the node has other children, not counting placeholders, keep it, because it is also a directory. Merge its stripes and
+//!    set it to the default with an ordinary write (`ledger/writer.rs`), which is equivalent to deleting it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::path::ZnodePath;
 use crate::session::containers::KEPT;
 use crate::session::{BatchedLink, Entry, Fault, Link, Refusal, Write};
 
-/// The number of times that step 4 may remove nothing.
+/// How many times step 4 may make no progress before the delete fails.
 const MAX_STALLS: usize = 10;
 
 /// A counter that is being deleted.
@@ -35,13 +35,13 @@ struct Deletion {
     ledger: Arc<Ledger<CounterFormat>>,
     path: ZnodePath,
     encoding: Encoding,
-    /// Sets the default.
+    /// The change that sets the counter to its default in step 5.
     reset: Change,
     /// The transaction that created the node, once it has been read.
     czxid: Option<i64>,
     /// The stripes of the first listing, which hold all that was flushed before the call.
     first_stripes: Option<BTreeSet<String>>,
-    /// A transaction of step 3 has not been answered.
+    /// Whether a transaction of step 3 is unanswered, and so may have been applied.
     is_in_doubt: bool,
     stalls: usize,
 }
@@ -58,16 +58,17 @@ impl Counter {
     /// Deletes the counter: its value is the [default](Counter::default) again, as if it had never been used, and its node is
     /// removed. The next change creates it again. Nothing happens if it does not exist.
     ///
-    /// Like every change, a deletion is applied wholly and exactly once: changes that are made after it are never lost. The node stays,
-    /// with the default, if it has other children than those of the clients that count. If the path is that of a
-    /// [`StripedCounter`](crate::StripedCounter), all that was flushed is deleted. To set the counter back without removing the node, use
-    /// [`set`](Counter::set).
+    /// Like every change, a deletion is applied wholly and exactly once: changes that are made after it are never lost. The node
+    /// stays, with the default, if it has children that do not belong to the counter. If the path is that of a
+    /// [`StripedCounter`](crate::StripedCounter), all that was flushed is deleted. To set the counter back without removing the
+    /// node, use [`set`](Counter::set).
     ///
     /// If the server's reply to a change by another client is lost at the moment of the deletion, that change fails with
     /// `INDETERMINATE`.
     ///
     /// # Errors
-    /// Those of [`add`](Counter::add). After `INDETERMINATE` the counter may or may not be deleted. After all others it has its value.
+    /// Those of [`add`](Counter::add). After `INDETERMINATE` the counter may or may not be deleted. After any other error it
+    /// keeps its value.
     ///
     /// # Cancel safety
     /// Not safe: a cancelled deletion may or may not be applied.
@@ -173,7 +174,7 @@ impl Deletion {
         let stripes = names.iter().filter(|name| is_stripe(name));
         let first_stripes = self.first_stripes.get_or_insert_with(|| stripes.cloned().collect());
         let has_first_stripes = names.iter().any(|name| first_stripes.contains(name));
-        // A delete that is conditional on version -1 would be unconditional.
+        // Keep an unpinned node at version -1, because its delete would be unconditional.
         let stays = pin.is_none() && node.version == -1 || !link.delete_placeholders(path, &others).await?;
         if stays && !has_first_stripes {
             return Ok(Attempt::IsDirectory);
@@ -184,7 +185,7 @@ impl Deletion {
         self.delete_all(link, &names, pin, &node).await
     }
 
-    /// Does step 3.
+    /// Deletes the pin, the records, the stripes and the node in one transaction (step 3).
     async fn delete_all(
         &mut self,
         link: &Link,
@@ -217,7 +218,7 @@ impl Deletion {
         };
         self.is_in_doubt = was_in_doubt || matches!(fault.fault, Fault::Unknown);
         match fault.refusal() {
-            // A client has come meanwhile.
+            // Another client has created a child since the listing, so start over.
             Some((Refusal::NotEmpty, member)) if member + 1 == writes.len() => Ok(Attempt::Again),
             Some((Refusal::NotEmpty, _)) => {
                 let problem = "another program has created nodes below the records or stripes of its clients";
@@ -227,7 +228,8 @@ impl Deletion {
         }
     }
 
-    /// Does step 4: merges all stripes, and deletes the records among `names`. The marks stay, because they keep a container.
+    /// Merges all stripes, and deletes the records among `names` (step 4). Keeps the marker children, which stop the server from
+    /// deleting a container.
     async fn reduce(
         &mut self,
         link: &Link,

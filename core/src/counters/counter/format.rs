@@ -116,7 +116,7 @@ pub(crate) struct Encoding {
 }
 
 impl Encoding {
-    /// Decodes a node like [`CounterFormat::decode`], but takes text for a binary number only if the caller chose the format.
+    /// Like [`CounterFormat::decode`], but rejects bytes that look like text unless the caller chose the format.
     pub(crate) fn decode(self, path: &str, entry: &Entry) -> Result<Option<i64>> {
         let value = self.format.decode(path, &entry.data)?;
         if !self.is_explicit && holds_text(entry) { Err(text_error(path, &entry.data)) } else { Ok(value) }
@@ -133,8 +133,7 @@ pub(super) fn text_error(path: &str, data: &[u8]) -> Error {
 
 /// Returns the value of a counter with these bytes, if they can be one of any format.
 ///
-/// The formats cannot be told apart for certain. Text is more likely than a binary number whose bytes are all printable: that would
-/// be above half a billion.
+/// The formats are ambiguous, so this prefers text: a binary number whose bytes are all printable would be above half a billion.
 pub(crate) fn likely_value(data: &[u8]) -> Option<i64> {
     match (as_text(data).is_some(), data.len()) {
         (true, _) => parse(data),

@@ -67,7 +67,7 @@ pub struct Counter {
     exactly_once: bool,
     updates: Arc<Recorder>,
     instruments: Arc<Instruments>,
-    /// Found at the first operation.
+    /// Looked up by the first operation.
     ledger: OnceLock<Arc<Ledger<CounterFormat>>>,
 }
 
@@ -130,7 +130,7 @@ impl Counter {
     /// some milliseconds old, [`get_stale`](Counter::get_stale) is cheaper.
     ///
     /// # Errors
-    /// `BAD_DATA` if the node holds something else than a counter; `TIMEOUT`, `NOT_AUTHORIZED`, `CLOSED`, `FORKED`.
+    /// `BAD_DATA` if the node holds something other than a counter; `TIMEOUT`, `NOT_AUTHORIZED`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
     /// Safe: it only reads.
@@ -187,11 +187,11 @@ impl Counter {
     /// Adds `n`, which may be negative, and returns the new value. One round trip if no other client writes.
     ///
     /// # Errors
-    /// - `OVERFLOW` if the result is outside the bounds or the format's range, and `BAD_DATA` if the node holds something else
+    /// - `OVERFLOW` if the result is outside the bounds or the format's range, and `BAD_DATA` if the node holds something other
     ///   than a counter. Nothing is written.
     /// - `TIMEOUT` if the deadline passes before the change is applied. It is not applied later either.
     /// - `INDETERMINATE` if the deadline passes while the write is in flight, or if the outcome cannot be known because the
-    ///   session ended, or because this client's node below the counter was deleted or cannot be read.
+    ///   client was closed, or because this client's node below the counter was deleted or cannot be read.
     /// - `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
@@ -296,7 +296,7 @@ impl Counter {
     /// dropped. The subscription keeps the client open until then.
     ///
     /// Values that follow each other faster than `callback` returns are skipped; the latest value never is. `callback` gets
-    /// `BAD_DATA` while the node holds something else than a counter, and then the next value, as with [`CounterWatch::next`].
+    /// `BAD_DATA` while the node holds something other than a counter, and then the next value, as with [`CounterWatch::next`].
     /// After any other error it is not called again. `callback` must not make waiting calls.
     ///
     /// # Errors
@@ -348,7 +348,7 @@ impl Counter {
                 .counted(&self.instruments, Instruments::count_change)
                 .observed(move |outcome, took| match outcome {
                     Ok(_) => updates.success(took),
-                    // A timeout while the write is in flight is indeterminate.
+                    // Count `INDETERMINATE` as a timeout, because that is how a timeout during a write is reported.
                     Err(error) if matches!(error.code(), ErrorCode::Timeout | ErrorCode::Indeterminate) => {
                         updates.timeout(took);
                     }

@@ -98,7 +98,7 @@ impl Counter {
         self
     }
 
-    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    /// Sets the counter's label in metrics, as for [`Mutex::name`](crate::Mutex::name).
     ///
     /// # Examples
     /// ```no_run

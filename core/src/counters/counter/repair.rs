@@ -5,7 +5,7 @@ use super::change::{CounterReply, Update};
 use crate::op::Op;
 
 impl Counter {
-    /// Sets the value if the node holds something else than a counter, so that every other operation fails with `BAD_DATA`.
+    /// Sets the value if the node holds something other than a counter, which makes every other operation fail with `BAD_DATA`.
     /// Returns whether it did. A valid value stays as it is, and so does a missing or empty node.
     ///
     /// The bytes that are replaced are lost. They may belong to other software, or to a counter of another

@@ -1,4 +1,4 @@
-//! Adds that end at a limit instead of failing.
+//! Adds that saturate at a bound instead of failing.
 
 use super::Counter;
 use super::change::{CounterReply, Update};

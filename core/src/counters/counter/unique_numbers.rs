@@ -3,7 +3,7 @@
 //! 1. `next` takes the next number of the current block, in memory.
 //! 2. When half of the block is used up, the next block is requested, and the callers go on with the rest of this one.
 //! 3. When the block is used up, the callers go on with the next one. If it is not there yet, all of them wait for it.
-//! 4. A new session drops both blocks. Its servers may have been rebuilt, which does not always show, and would hand them out again.
+//! 4. A new session discards both blocks, because the ensemble may have been rebuilt unnoticed and would hand them out again.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -57,7 +57,7 @@ struct Blocks {
     current: RangeInclusive<i64>,
     /// The request for the next block. Dropping it cancels it.
     next: Option<Reservation>,
-    /// The generation of the session for which they were requested.
+    /// The generation of the session in which the blocks were requested.
     generation: u64,
 }
 
@@ -186,7 +186,7 @@ impl Blocks {
             if let Some(number) = self.current.next() {
                 let left = i128::from(*self.current.end()) - i128::from(number);
                 if self.next.is_none() && left <= i128::from(source.size / 2) {
-                    // The first poll sends the request.
+                    // Poll once, because that sends the request.
                     let _pending = self.next.insert(source.reserve()).clone().now_or_never();
                 }
                 return Ok(Ok(number));
@@ -200,7 +200,7 @@ impl Blocks {
                     match outcome {
                         Ok(block) => self.current = block,
                         Err(error) if is_new => return Ok(Err(error)),
-                        // It failed some time ago, when nobody waited for it.
+                        // Ignore the failure of an earlier prefetch, and request the block again.
                         Err(_) => {}
                     }
                 }
@@ -214,7 +214,7 @@ impl Source {
         self.counter.reserve(self.size).shared()
     }
 
-    /// Does step 3 for a caller that has to wait.
+    /// Waits for the next block and takes a number from it (step 3).
     async fn wait(self: Arc<Self>, mut reservation: Reservation, deadline: Deadline) -> Result<i64> {
         let (context, path) = self.counter.checked()?;
         if deadline.is_once() {
@@ -223,7 +223,7 @@ impl Source {
         let waiting = async {
             loop {
                 match reservation.await {
-                    // Only its numbers are lost.
+                    // Retry after `INDETERMINATE`, which at worst leaves a gap in the numbers.
                     Err(error) if error.code() != ErrorCode::Indeterminate => return Err(error),
                     _ => {}
                 }

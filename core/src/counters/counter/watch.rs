@@ -56,7 +56,7 @@ impl CounterWatch {
     /// the counter's default value. The watch continues across lost connections and expired sessions.
     ///
     /// # Errors
-    /// - `BAD_DATA` if the node holds something else than a counter. The next call waits until the node has changed.
+    /// - `BAD_DATA` if the node holds something other than a counter. The next call waits until the node has changed.
     /// - `TIMEOUT` if the value does not change before the deadline.
     /// - `NOT_AUTHORIZED`, `CLOSED`, `FORKED`.
     ///

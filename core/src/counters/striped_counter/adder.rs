@@ -20,7 +20,7 @@ use crate::util::time::{Instant, sleep_until};
 /// The time after which a failed write is tried again.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// One client's part in one striped counter.
+/// One client's pending adds and stripe for one striped counter.
 #[derive(Debug)]
 pub(super) struct Adder {
     pub(super) path: ZnodePath,
@@ -31,24 +31,24 @@ pub(super) struct Adder {
     pub(super) next_name: Mutex<Option<String>>,
     /// The names of all stripes as last seen, if one request can read them.
     pub(super) stripes: Mutex<Arc<Vec<String>>>,
-    /// Locked during a merge, because two at once would refuse each other.
+    /// Held during a merge, because concurrent merges would conflict.
     pub(super) merging: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
 struct Pending {
-    /// The sum of the adds that no write has taken. The task runs while it is not 0.
+    /// The sum of the adds that are not part of any write yet. The task runs while it is not 0.
     unwritten: i128,
     /// When the task writes next. `None` if nothing is due.
     due: Option<Instant>,
     /// The flushes that wait for the write of `unwritten`.
     flushes: Vec<oneshot::Sender<Result<()>>>,
     running: bool,
-    /// The value that the stripe gets by the write under way, whose sum is no longer in `unwritten`.
+    /// The value that the write in flight gives the stripe. Its delta is no longer in `unwritten`.
     in_flight: Option<i128>,
-    /// The stripe as this client wrote it last. A write takes it.
+    /// The stripe as this client last wrote it. `None` while a write has it, or if there is none.
     stripe: Option<Stripe>,
-    /// Something was added since the last look for idle stripes.
+    /// Whether anything was added since the last check for idle stripes.
     is_used: bool,
     /// A stripe that is to be merged, because this client will not write it again.
     given_up: Option<Stripe>,
@@ -111,7 +111,8 @@ impl Adder {
     /// Adds `n`, to be written within the interval.
     ///
     /// # Errors
-    /// `OVERFLOW` if the stripe could not hold the sum, so that no write fails for that; `CLOSED`.
+    /// `OVERFLOW` if the stripe could not hold the sum, which is checked here so that the write cannot fail on it later;
+    /// `CLOSED`.
     pub(super) fn add(
         self: &Arc<Self>,
         context: &Arc<Context>,
@@ -191,7 +192,7 @@ impl Adder {
         let mut earlier = Ok(());
         while let Some(answer) = flush_unless_idle() {
             match answer.await.unwrap_or_else(|_| Err(Error::closed())) {
-                // The adds made since that write began are still pending, and no later flush will write them.
+                // Keep flushing, because adds made since that write began are still pending, and no later flush may come.
                 Err(error) if error.code() == ErrorCode::Indeterminate => earlier = Err(error),
                 outcome => return outcome.and(earlier),
             }
@@ -226,7 +227,7 @@ impl Adder {
         self.pending.lock().given_up = None;
     }
 
-    /// Returns whether there is nothing to remember.
+    /// Returns whether the adder has no pending work and no stripe, so that it can be dropped.
     pub(super) fn is_empty(&self) -> bool {
         let pending = self.pending.lock();
         pending.is_idle() && pending.stripe.is_none() && pending.given_up.is_none()
@@ -271,7 +272,7 @@ impl Adder {
                     tokio::select! {
                         () = due => {}
                         () = self.wake.notified() => {}
-                        // That write fails with `CLOSED`, so this task ends with its client.
+                        // Flush when the client closes. The write fails with `CLOSED`, which ends this task.
                         () = context.closing() => self.flush_in_background(),
                     }
                     continue;
@@ -282,7 +283,7 @@ impl Adder {
                 outcome = self.write(&context, &mut batch) => outcome,
                 () = wait_until_abandoned(&context) => Err(Error::closed()),
             };
-            // A flush of nothing changes nothing.
+            // Don't count an empty flush as a change in the metrics.
             if batch.delta != 0 {
                 instruments.count_change(&outcome);
             }
@@ -310,7 +311,7 @@ impl Adder {
         if pending.due.is_none_or(|due| due > Instant::now()) {
             return Next::WaitUntil(pending.due);
         }
-        // The sum can exceed the range of one write, from a very low value to a very high one.
+        // Clamp the delta, because going from a very low value to a very high one can take more than one 64-bit write.
         let delta = pending.unwritten.clamp(i64::MIN.into(), i64::MAX.into());
         pending.unwritten -= delta;
         pending.in_flight = Some(pending.written() + delta);

@@ -14,7 +14,7 @@ use crate::ledger::{Cleanups, IDLE_TIMEOUTS};
 use crate::path::ZnodePath;
 use crate::session::Supervisor;
 
-/// The time that a closing client gets to let others merge its stripes.
+/// How long a closing client may spend releasing its stripes, so that other clients can merge them.
 const FREE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The number of stripes that are merged at the same time.
@@ -97,13 +97,13 @@ async fn free_stripes(
     let live: Vec<_> =
         adders.iter().flat_map(|adder| adder.take_stripes()).map(|stripe| stripe.live()).collect();
     if !live.is_empty() {
-        // A stripe whose child is not deleted by then is merged an hour later.
+        // Ignore a timeout. A stripe that keeps its `live` child is merged an hour later.
         let _bounded = tokio::time::timeout(FREE_TIMEOUT, delete(&supervisor, &live)).await;
     }
     cleanups.finish().await;
 }
 
-/// Merges the stripes of idle counters, and forgets the counters, while there are any. Does not keep the client open.
+/// Periodically merges the stripes of idle counters and drops their adders, until none are left. Does not keep the client open.
 async fn tidy(shared: Arc<Mutex<AddersByPath>>, context: Weak<Context>, period: Duration) {
     loop {
         tokio::time::sleep(period).await;
@@ -128,7 +128,7 @@ async fn tidy(shared: Arc<Mutex<AddersByPath>>, context: Weak<Context>, period: 
 async fn delete(supervisor: &Supervisor, paths: &[String]) {
     while let Ok(session) = supervisor.session().await {
         join_all(paths.iter().map(|path| session.delete(path.as_str().into()))).await;
-        // A session that has ended may have left some of them.
+        // Retry if the session has ended, because some deletes may not have been applied.
         if !session.is_gone() {
             return;
         }

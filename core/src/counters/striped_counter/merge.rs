@@ -1,4 +1,4 @@
-//! The moments at which a client merges stripes: after a sum, when it creates its own, and when it is idle.
+//! Decides when a client merges stripes: after a sum, when it creates its own stripe, and when it is idle.
 
 use std::sync::Arc;
 
@@ -69,7 +69,8 @@ impl Adder {
         merged.inspect_err(|fault| tracing::debug!(path = self.path(), ?fault, "merge failed")).ok()
     }
 
-    /// Leaves out the stripe that this client is writing, because the outcome of that write may yet have to be read from it.
+    /// Returns whether a stripe can be merged. Excludes the stripe that this client is writing, because it may be needed to
+    /// resolve a lost response.
     fn may_merge(&self, name: &str, has_children: bool, mtime: i64, now: i64) -> bool {
         is_left_behind(has_children, mtime, now) && !self.is_writing(name)
     }

@@ -8,7 +8,7 @@
 //!    creates another one.
 //! 2. `add` adds to a number in memory. A task writes the accumulated number: `setData` of the stripe, conditional on the
 //!    version of the previous write. This takes one round trip, and no other client competes for the node.
-//! 3. If the connection was lost, behind a quorum sync: write the old number again, on the same condition as in step 2, and read the
+//! 3. If the connection was lost, do a quorum sync, write the old number again, on the same condition as in step 2, and read the
 //!    stripe. If it holds the new number, the write was applied. If it holds the old one, the write was not applied and never
 //!    will be, because its condition has become false: go to 2.
 //! 4. If the session was lost too: do step 3 with a new session, which keeps the stripe. If the stripe is missing, because somebody
@@ -17,10 +17,10 @@
 //! 5. `sum`: a quorum sync, and a read of the base and all stripes (`sum.rs`).
 //! 6. Merge: a client that sums or creates a stripe, and sees stripes without a child, adds them to the base (`../stripes.rs`). A
 //!    process that was killed leaves a stripe with a child. It is merged likewise, and the child deleted, if it was written
-//!    [`KEEP`](crate::ledger::KEEP) earlier than the youngest node of the counter, by the server's clock. A client that needs it
-//!    nevertheless creates another one. `merge.rs` decides when to merge.
+//!    [`KEEP`](crate::ledger::KEEP) earlier than the youngest node of the counter, by the server's clock. If its owner is still
+//!    alive, it creates a new stripe. `merge.rs` decides when to merge.
 //!
-//! `reset.rs` describes how a sum is taken.
+//! `reset.rs` describes `sum_then_reset`.
 
 mod adder;
 mod adders;
@@ -124,8 +124,8 @@ impl StripedCounter {
         self
     }
 
-    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name). The handles of a path share their writes, which count
-    /// under the name of the first that added.
+    /// Sets the counter's label in metrics, as for [`Mutex::name`](crate::Mutex::name). The handles of a path share their writes,
+    /// which count under the name of the first that added.
     ///
     /// # Examples
     /// ```no_run
@@ -195,7 +195,7 @@ impl StripedCounter {
     /// - `INDETERMINATE` if the reply to a write was lost and somebody has deleted the stripe. That write may or may not be in the sum, and is not tried again. The error is returned once; after a write in the background
     ///   the next flush returns it.
     /// - `TIMEOUT` if the deadline passes first, and `CONNECTION_LOST` if there is no connection and the timeout is 0.
-    /// - `BAD_DATA` if the node at the path holds something else than a counter.
+    /// - `BAD_DATA` if the node at the path holds something other than a counter.
     /// - `NOT_AUTHORIZED`, `QUOTA`; `UNSUPPORTED` if the server is older than ZooKeeper 3.6.
     /// - `CLOSED`, `FORKED`.
     ///
@@ -242,8 +242,8 @@ impl StripedCounter {
     /// so that of the flushes during the call a later one may be in the sum without an earlier one.
     ///
     /// # Errors
-    /// `OVERFLOW` if the sum is outside the 64-bit range, `BAD_DATA` if a node holds something else than a counter, `UNSUPPORTED`
-    /// if the server is older than ZooKeeper 3.6; `TIMEOUT`, `NOT_AUTHORIZED`, `CLOSED`, `FORKED`.
+    /// `OVERFLOW` if the sum is outside the 64-bit range, `BAD_DATA` if a node holds something other than a counter,
+    /// `UNSUPPORTED` if the server is older than ZooKeeper 3.6; `TIMEOUT`, `NOT_AUTHORIZED`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
     /// Safe: it only reads, and each merge is one transaction.
@@ -264,7 +264,7 @@ impl StripedCounter {
                 let deadline = context.bounded(deadline);
                 let snapshot = deadline.answer(adder.snapshot(&context, retry)).await?;
                 if let Some(merge) = adder.merge_seen(&context, &snapshot) {
-                    // The sum is known already. If the deadline passes first, the merge goes on in the background.
+                    // Ignore a timeout, since the sum is already known. The merge continues in the background.
                     let _merged = deadline.run(merge).await;
                 }
                 snapshot.total()

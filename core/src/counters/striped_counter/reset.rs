@@ -1,4 +1,4 @@
-//! Takes the sum: returns it and subtracts it, so that each add is in the result of exactly one call.
+//! Implements `sum_then_reset`: returns the sum and subtracts it, so that each add is in the result of exactly one call.
 //!
 //! 1. Read the base and all stripes (`sum.rs`). If the sum is 0, there is nothing to take. Otherwise pin the base (`ledger/pin.rs`).
 //! 2. One `multi` deletes the pin, subtracts the sum from the base, on condition that the base has not changed since, and creates a stripe
@@ -6,7 +6,7 @@
 //!    flushed after step 1 is in the next sum. If the write is refused, another client has merged stripes or has taken the sum: go to 1.
 //! 3. If the reply is lost: delete the pin, and read the receipt. If it exists, the sum was taken. Otherwise it was not and never will
 //!    be, because the pin is gone: go to 1.
-//! 4. Delete the receipt. If the process is killed before, it is merged as every stripe whose owner is gone.
+//! 4. Delete the receipt. If the process is killed first, the receipt is merged like any other abandoned stripe.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -63,7 +63,7 @@ impl StripedCounter {
 }
 
 impl Adder {
-    /// Does all steps. `is_sent` is true while a write with an unknown outcome is under way.
+    /// Reads the sum and subtracts it (steps 1 to 4). `is_sent` is true while a write with an unknown outcome is in flight.
     async fn take_sum(
         self: &Arc<Self>,
         context: &Arc<Context>,
@@ -85,7 +85,7 @@ impl Adder {
         }
     }
 
-    /// Does steps 2 to 4. Returns `false` if the base has changed, so that nothing was subtracted.
+    /// Subtracts `sum` from the base (steps 2 to 4). Returns `false` if the base has changed, so that nothing was subtracted.
     async fn subtract(
         &self,
         context: &Arc<Context>,
@@ -143,7 +143,7 @@ impl Adder {
         Ok(is_subtracted)
     }
 
-    /// Does step 3. Returns whether the write was applied.
+    /// Returns whether a write whose response was lost was applied, by looking for its receipt (step 3).
     async fn find_receipt(
         &self,
         context: &Context,
@@ -160,7 +160,7 @@ impl Adder {
             match (written, receipt) {
                 (Err(fault), _) | (_, Err(fault)) if is_lost(&fault) => session.wait_reconnect(&link).await,
                 (_, Ok(_)) => return Ok(true),
-                // After so long, the receipt may have been merged.
+                // After this long, a missing receipt proves nothing, because it may have been merged.
                 (_, Err(Fault::Refused(Refusal::NoNode))) if sent.until(BootInstant::now()) > KEEP / 2 => {
                     return Err(self.sum_is_indeterminate("no server could be reached for too long"));
                 }

@@ -77,7 +77,7 @@ impl Adder {
                     self.resolve(context, session.id(), stripe, &data).await?
                 }
                 Err(MultiFault { fault: Fault::Gone, .. }) => WriteOutcome::NotApplied(stripe.version),
-                // The stripe was deleted or written by other software.
+                // Start a new stripe, because this one was deleted, or written by other software.
                 Err(MultiFault { fault: Fault::Refused(Refusal::NoNode | Refusal::BadVersion), .. }) => {
                     batch.stripe = None;
                     continue;
@@ -97,7 +97,8 @@ impl Adder {
 
     /// Does steps 3 and 4: determines the outcome of the write of `data` after its connection was lost.
     ///
-    /// Only the stripe itself tells it. A stripe that is missing has been merged or deleted, with or without the write.
+    /// Only the stripe can tell. If it is missing, the outcome is unknown, because it was merged or deleted with or without the
+    /// write.
     async fn resolve(
         &self,
         context: &Context,
@@ -121,9 +122,10 @@ impl Adder {
             let path = stripe.path.as_str();
             let rewrite = [Write::Set { path, data: &unchanged, version: Some(stripe.version) }];
             let (written, entry) = join(link.multi(&rewrite), link.get(path)).await;
-            // A refusal of the write is no outcome: it is refused if the lost write was applied, and for other reasons.
+            // Decide by the stripe's content, because the rewrite can be refused whether or not the lost write was applied.
             let lost = |fault: &Fault| matches!(fault, Fault::Unknown | Fault::Gone);
-            // The condition of the lost write is false, or the session that sent it has sent a quorum sync behind it.
+            // The lost write can no longer be applied if its condition is now false, or if its session has done a quorum sync
+            // since.
             let cannot_come = |entry: &Entry| {
                 written.is_ok() || entry.version != stripe.version || session.id() == sent_over
             };
@@ -147,14 +149,14 @@ impl Adder {
         }
     }
 
-    /// Creates a stripe that holds 0, and starts to merge the stripes that other clients left behind. Returns `None` if it must be
-    /// tried again; a stripe that was created nevertheless is found then.
+    /// Creates a stripe that holds 0, and starts to merge the stripes that other clients left behind. Returns `None` if it must
+    /// be tried again; the retry finds the stripe if it was created after all.
     async fn make_stripe(
         self: &Arc<Self>,
         context: &Arc<Context>,
         link: &Arc<BatchedLink>,
     ) -> Result<Option<Stripe>, ParentsError> {
-        // A multi-read, so that nothing is written to a server that cannot sum.
+        // Use a multi-read, so that a server too old to sum fails here, before anything is written.
         let base = link.read_all(&[Read::Data(self.path())]).await.map_err(ParentsError::Fault)?.pop();
         match base.unwrap_or(Err(Fault::Unknown)).and_then(Found::entry) {
             Ok(base) => drop(Part::read(self.path(), "", &base).map_err(ParentsError::Refused)?),
@@ -173,7 +175,7 @@ impl Adder {
         let (created, base, own) =
             join3(link.multi(&writes), link.get(self.path()), link.get(path.as_str())).await;
         let (base, own) = match (created.map_err(|fault| fault.fault), base, own) {
-            // If it exists, an earlier attempt has created it, and it was never written.
+            // Accept an existing stripe: an earlier attempt created it, and it still holds 0.
             (Ok(_) | Err(Fault::Refused(Refusal::NodeExists)), Ok(base), Ok(own)) => (base, own),
             (Ok(_) | Err(Fault::Refused(Refusal::NodeExists)), Err(fault), _)
             | (Ok(_) | Err(Fault::Refused(Refusal::NodeExists)), _, Err(fault))
@@ -196,7 +198,8 @@ impl Adder {
         Ok(Some(Stripe { name, path, value: 0, version: 0 }))
     }
 
-    /// Creates the base as a persistent node that holds 0, with a mark that tells it from a plain counter, or else its missing parents.
+    /// Creates the base as a persistent node that holds 0, with a marker child that distinguishes it from a plain counter. If its
+    /// parents are missing, creates those instead.
     async fn create_base(&self, link: &Link) -> Result<(), ParentsError> {
         let (zero, mark) = (CounterFormat::I64.encode(0), self.path.child(STRIPED));
         let writes = [
@@ -210,7 +213,8 @@ impl Adder {
         }
     }
 
-    /// Makes an empty node a base that holds 0. It was read behind the creation of `stripe`, which ties the write to that node.
+    /// Writes 0 to an empty base node. `base` was read after `stripe` was created, so checking the stripe ties the write to that
+    /// node.
     async fn fill_base(&self, link: &Link, base: &Entry, stripe: &str) -> Result<(), Fault> {
         mark(link, self.path()).await?;
         let zero = CounterFormat::I64.encode(0);

@@ -2,10 +2,12 @@
 //!
 //! 1. Behind a quorum sync, one multi-read gets the names of the children, the base, and the stripes that the previous sum saw. If the names
 //!    are the same, this is the counter at one moment. Otherwise it is repeated with the new names.
-//! 2. If the stripes are too many for one request, or keep coming and going, they are read in pages behind the base. If none is missing,
-//!    none was in the base yet, so each add counts once. The base is read first, so no stripe is older than a sum that was subtracted.
-//! 3. If one is missing, it has been merged: go to 1. The stripes of clients that are gone do not change, and are not read again. Of the
-//!    others the youngest are read first, because their clients may be about to close. So merges of others do not starve a sum.
+//! 2. If there are too many stripes for one request, or they keep changing, read the base and then the stripes in pages. If no
+//!    stripe is missing, none had been merged into the base, so each add counts once. Reading the base first ensures that no
+//!    stripe is older than a sum that was subtracted.
+//! 3. If a stripe is missing, it has been merged: go to 1. To keep concurrent merges from starving the sum, skip abandoned
+//!    stripes that were already read, since they cannot change, and read the most recently written first, since their clients may
+//!    be about to close.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -30,7 +32,7 @@ const MAX_ATTEMPTS: usize = 8;
 /// A stripe of version 1 is a bare number of 8 bytes. Later versions have another length, and begin with this name and their version.
 const FORMAT: Format = Format { name: "zks", version: 1, spelling: Spelling::Byte };
 
-/// The base and the stripes of a counter, in which each add is at most once.
+/// The base and the stripes of a counter, read so that no add is counted twice.
 #[derive(Debug)]
 pub(super) struct Snapshot {
     path: String,
@@ -83,9 +85,9 @@ impl Adder {
         }
     }
 
-    /// Does all steps over one link.
+    /// Reads a snapshot over one link (steps 1 to 3).
     async fn read_snapshot(&self, link: &Arc<Link>) -> Result<Snapshot, ParentsError> {
-        // The first read follows the quorum sync, and the others follow the first.
+        // Only the first read needs a quorum sync, because later reads are ordered after it.
         let mut quorum_sync = Some(link.send_quorum_sync().await);
         let (mut attempts, mut seen) = (0, BTreeMap::new());
         loop {
@@ -127,14 +129,15 @@ impl Adder {
         }
     }
 
-    /// Does steps 2 and 3. `seen` has the stripes that were read since the quorum sync. Returns `None` if one is missing.
+    /// Reads the stripes in pages (steps 2 and 3). `seen` holds those read since the quorum sync. Returns `None` if one is
+    /// missing.
     async fn read_in_pages(
         &self,
         link: &Link,
         names: &[String],
         seen: &mut BTreeMap<String, Part>,
     ) -> Result<Option<Vec<Part>>, ParentsError> {
-        // This includes the stripes that others begin to merge during this read.
+        // Judge by a time in the future, so that stripes that others begin to merge during this read also count as abandoned.
         let youngest = seen.values().map(|part| part.mtime).max().unwrap_or(0);
         let soon = youngest.saturating_add(KEEP.as_millis() as i64 / 2);
         let may_change = |part: &Part| !is_left_behind(part.has_children, part.mtime, soon);
@@ -181,7 +184,7 @@ impl Part {
     }
 }
 
-/// Returns the names of the stripes, sorted. A plain counter at the path has other children there.
+/// Returns the names of the stripes, sorted. Skips other children, such as the records of a plain counter at the same path.
 fn stripes_among(mut names: Vec<String>) -> Vec<String> {
     names.retain(|name| is_stripe(name));
     names.sort_unstable();

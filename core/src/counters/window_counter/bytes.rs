@@ -62,7 +62,7 @@ pub(crate) fn describe(data: &[u8]) -> Option<String> {
     Some(format!("events of {}", shown(Duration::from_micros(window.micros))))
 }
 
-/// Returns the time from which on a node with these bytes counts no more, if they are those of a window counter.
+/// Returns when all events in these bytes have expired, or `None` if the bytes are not a window counter.
 pub(crate) fn expiry(data: &[u8]) -> Option<i64> {
     let (window, events) = read(data)?;
     window.expiry(&events)

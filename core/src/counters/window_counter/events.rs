@@ -9,9 +9,8 @@
 //! The leader's time is known only to lie between two values. Events are recorded at the later one and counted at the earlier
 //! one, so that uncertainty about the time makes an event count longer, never shorter.
 //!
-//! No event lies in the future. One that seems to was recorded by a client that knew the time less exactly, or by the clock of an
-//! earlier leader. The next add moves it to the current bucket, so that an earlier leader's clock cannot make it count for
-//! longer than one window from then.
+//! An event that seems to lie in the future was recorded by a client that knew the time less exactly, or under an earlier
+//! leader's clock. The next add moves it to the current bucket, so it counts for at most one more window.
 //!
 //! A node with another window or other buckets is taken over when none of its events counts any more, or by a reset. Until then it is
 //! refused: its events cannot be counted in this window.
@@ -37,7 +36,7 @@ pub(crate) struct Window {
 impl Window {
     pub(super) fn new(window: Duration, buckets: u32) -> Result<Window> {
         ranges::COUNTER_WINDOW.check(window)?;
-        // To the nearest microsecond, so that a third of a second is the same in all languages.
+        // Round to the nearest microsecond, so that a third of a second is the same in all languages.
         let micros = ((window.as_nanos() + 500) / 1000) as u64;
         let max = u64::from(ranges::BUCKETS.max).min(micros / 1000);
         if buckets == 0 || u64::from(buckets) > max {
@@ -76,14 +75,14 @@ impl Window {
         })
     }
 
-    /// Returns the window in whose buckets the events are.
+    /// Returns the window that `events` were recorded with.
     fn of<'a>(&'a self, events: &'a Events) -> &'a Window {
         events.other.as_deref().map_or(self, |(other, _)| other)
     }
 
     /// Returns the bucket of a time in microseconds since 1970.
     fn bucket(&self, time: i64) -> u64 {
-        // Clocks do not show times before 1970.
+        // Clamp to 0, since no real clock shows a time before 1970.
         let time = u128::from(time.max(0).unsigned_abs());
         (time * u128::from(self.buckets) / u128::from(self.micros)) as u64
     }
@@ -187,7 +186,7 @@ impl Model for Window {
     fn expiry(&self, events: &Events) -> Option<i64> {
         let Window { micros, buckets } = *self.of(events);
         let last = events.buckets.back().map_or(0, |(bucket, _)| *bucket);
-        // At the beginning of this bucket, and later, the last one does not count any more.
+        // The node expires at the start of the first bucket in which the newest event no longer counts.
         let bucket = u128::from(last) + u128::from(buckets) + 1;
         let begin = (bucket * u128::from(micros)).div_ceil(buckets.into());
         Some(i64::try_from(begin).unwrap_or(i64::MAX))
@@ -203,7 +202,7 @@ impl Model for Window {
             self.count_own(events, now)?;
             *events = Events::default();
         }
-        // Removing buckets that no longer count does not change any result, so it is not written by itself.
+        // Prune expired buckets only as part of an add. They affect no result, so they are not worth a write of their own.
         events.remove_before(self.first_counted(now));
         let Some(after) = events.total.checked_add(n) else {
             let message = format!("adding {n} to {} gives a count outside the 64-bit range", events.total);

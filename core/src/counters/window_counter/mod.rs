@@ -76,7 +76,7 @@ impl WindowCounter {
         WindowCounter { instruments: context.instruments(Kind::WindowCounter), context, node }
     }
 
-    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    /// Sets the counter's label in metrics, as for [`Mutex::name`](crate::Mutex::name).
     ///
     /// # Examples
     /// ```no_run
@@ -118,11 +118,11 @@ impl WindowCounter {
     ///
     /// # Errors
     /// - `INVALID_ARGUMENT` if an argument is invalid, or if events count in the node with another window or other buckets.
-    /// - `BAD_DATA` if the node holds something else than a window counter, `OVERFLOW` if the count would not fit in 64 bits.
+    /// - `BAD_DATA` if the node holds something other than a window counter, `OVERFLOW` if the count would not fit in 64 bits.
     ///   Nothing is written.
     /// - `TIMEOUT` if the deadline passes before the events are recorded. They are not recorded later either.
     /// - `INDETERMINATE` if the deadline passes while the write is in flight, or if the outcome cannot be known because the
-    ///   session ended, or because this client's node below the counter was deleted or cannot be read.
+    ///   client was closed, or because this client's node below the counter was deleted or cannot be read.
     /// - `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
@@ -229,7 +229,7 @@ async fn count(
     if let Some(now) = context.server_time(&session) {
         return window.count_own(&events, now);
     }
-    // The ledger learns the time before it evaluates any request.
+    // The time is unknown, so count through the ledger, which learns the time before it evaluates a request.
     let answer = ledger.request(context, Deadline::Never, Change::Count, |caller| caller)?;
     answer.await.unwrap_or_else(|_| Err(Error::internal("a count was dropped unanswered")))
 }
