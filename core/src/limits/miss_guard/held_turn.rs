@@ -1,4 +1,4 @@
-//! A turn to load a key that has not ended: steps 5 and 6.
+//! Ends a turn to load a key, by recording a miss or clearing the record: steps 5 and 6.
 
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -14,8 +14,7 @@ use crate::op::{Deadline, Op, Retry};
 use crate::session::{Fault, Link, Moment, Refusal, Write, Written};
 use crate::util::time::{BootInstant, Instant};
 
-/// The time for which a record is kept longer than needed: its life is measured on this machine's clock, and its hold on the
-/// leader's.
+/// Extra lifetime for a tombstone, because its life is measured on this machine's clock but the hold on the leader's.
 const MARGIN: Duration = Duration::from_secs(1);
 
 /// The result of a load.
@@ -25,19 +24,19 @@ pub(super) enum Verdict {
     Missed,
 }
 
-/// The beginning of a load.
+/// What was known when a load began.
 #[derive(Debug)]
 pub(super) struct Load {
     /// The version of the key's node that was read with the lock. `None` if no server could be reached.
     pub(super) version: Option<NodeVersion>,
     pub(super) record: Record,
-    /// The time of it on the leader's clock.
+    /// When the load began, by the leader's clock.
     pub(super) began: Moment,
-    /// The time of it on this machine's clock.
+    /// When the load began, by this machine's clock.
     pub(super) started: Instant,
 }
 
-// `guard` is dropped first, so that the key's lock is free for the next task of this process.
+// `guard` is declared first, so that the ZooKeeper lock is released before the next local task gets `local_lock`.
 #[derive(Debug)]
 pub(super) struct HeldTurn {
     /// `None` if no server could be reached: nothing is recorded then.
@@ -48,7 +47,7 @@ pub(super) struct HeldTurn {
     pub(super) key: Key,
     pub(super) rules: Rules,
     pub(super) load: Load,
-    /// Passes a value that was loaded to other tasks.
+    /// Whether to pass the loaded value to other tasks.
     pub(super) shares: bool,
 }
 
@@ -57,15 +56,15 @@ enum Recorded {
     Done(LastRead),
     /// The lock was lost, or the key was forgotten. The miss does not count.
     Void,
-    /// Refused, because the tombstone exists against expectation, or does not.
+    /// Refused because the tombstone unexpectedly exists (`true`) or is missing (`false`).
     TombstoneExists(bool),
-    /// The reply was lost. The request can be repeated: both are conditional on the same version.
+    /// The reply was lost. Repeating the request is safe, because both attempts are conditional on the same version.
     Unknown,
 }
 
 impl HeldTurn {
-    /// Gives up the lock, so that other callers go on, but not the verdict. Returns what remains to be done: first the release of
-    /// the lock in ZooKeeper, then that of the lock in this process.
+    /// Gives up the locks so that other callers can load, while keeping the turn for its verdict. The caller must await the
+    /// returned ZooKeeper release first, and then drop the local lock.
     pub(super) fn pass_on(&mut self) -> (Option<Op<()>>, Option<LocalLock>) {
         (self.guard.as_ref().map(Guard::release), self.local_lock.take())
     }
@@ -100,9 +99,10 @@ impl HeldTurn {
         done.map_err(|_| Error::internal("the task that reports the result of a load ended early"))?
     }
 
-    /// Step 6.
+    /// Clears the key's misses after a load that found it (step 6).
     async fn found(self) -> Result<()> {
-        // While the lock is held, there are no misses but those before this load.
+        // While the lock is held, only the misses read before this load need clearing. Otherwise another load may have added
+        // some, so forget the key.
         let (Some(guard), Some(version)) = (&self.guard, self.load.version) else { return Ok(()) };
         let cleared = guard.is_held()
             && (self.load.record.is_empty() || self.key.clear(version.version, Retry::UntilDone).await?);
@@ -112,7 +112,7 @@ impl HeldTurn {
         }
     }
 
-    /// Step 5.
+    /// Records a miss (step 5).
     async fn missed(self) -> Result<()> {
         let (Some(guard), Some(version)) = (&self.guard, self.load.version) else {
             self.answer_others(None);
@@ -125,7 +125,7 @@ impl HeldTurn {
         let shared = context.shared::<MissGuardState>();
         let tombstones = &shared.tombstones;
         loop {
-            // The lock is lost with its session.
+            // Drop the miss if the session has ended, because the lock was lost with it.
             let Ok(link) = session.link().await else { return Ok(()) };
             let tombstone = tombstones.tombstone(context, &session, node, expires);
             match self.record(&link, guard.node(), version.version, &record, &tombstone).await? {

@@ -1,11 +1,12 @@
 //! Deletes the nodes of keys that this client has used, once they have no children.
 //!
-//! The servers delete such containers too, but only 10,000 a minute by default (`znode.container.maxPerMinute`). Lookups of ever new
-//! keys create them faster. So each client deletes as many as it uses:
+//! The servers delete such containers too, but only 10,000 a minute by default (`znode.container.maxPerMinute`), and lookups of
+//! distinct keys can create them faster. So each client deletes as many as it uses:
 //!
 //! 1. A key is noted when its last lookup in this client ends, and when its tombstone is deleted.
-//! 2. When [`BATCH`] keys are noted, those without children or an operator's ACL are deleted. A server refuses that if a child
-//!    was created meanwhile. Only another such container can take its place, so this is safe (`session/link/containers.rs`).
+//! 2. Once [`BATCH`] keys are noted, those without children or an operator's ACL are deleted. The server refuses if a child was
+//!    created meanwhile. The delete is safe even if the node was recreated, since only another such container can replace it
+//!    (`session/link/containers.rs`).
 //! 3. A key that has children is noted again by the client whose child goes last.
 //! 4. The rest is left to the servers: fewer keys than a batch, and those that were under way when the connection was lost.
 
@@ -22,10 +23,10 @@ use crate::path::ZnodePath;
 use crate::runtime::Runtime;
 use crate::session::Supervisor;
 
-/// The number of keys that are deleted together. A client that uses fewer again and again never deletes one.
+/// The number of keys that are deleted together. A client that keeps reusing fewer keys never deletes any.
 const BATCH: usize = 128;
 
-/// The pause before step 2. The last lookups release their locks in the background.
+/// The delay before step 2, which lets the last lookups release their locks in the background.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The keys that one client has used lately. It does not keep the client open.
@@ -41,7 +42,7 @@ impl IdleKeys {
         IdleKeys { runtime, supervisor, nodes: Mutex::default() }
     }
 
-    /// Does step 1.
+    /// Notes a key that is no longer in use (step 1), and starts deleting once a batch is full.
     pub(super) fn note(&self, node: ZnodePath) {
         let mut nodes = self.nodes.lock();
         nodes.insert(node);
@@ -57,7 +58,7 @@ impl fmt::Debug for IdleKeys {
     }
 }
 
-/// Does step 2.
+/// Deletes the nodes that have no children and no operator's ACL (step 2).
 async fn delete(supervisor: Arc<Supervisor>, nodes: BTreeSet<ZnodePath>) {
     tokio::time::sleep(PAUSE).await;
     let Some(link) = supervisor.session_now().and_then(|session| session.linked_now()) else { return };

@@ -24,11 +24,11 @@ use crate::util::uuids;
 /// The number of bytes of a key's SHA-256 in the name of its node.
 const NAME_BYTES: usize = 16;
 
-/// The leader's time must be known to a sixteenth of a hold. By the uncertainty, a hold ends too early for lookups that are
-/// answered absent, and too late for those that load.
+/// The leader's time must be known to within the hold divided by this. Any uncertainty ends the hold early for lookups that would
+/// be answered absent, and late for those that would load.
 const TOLERANCE_DIVISOR: u128 = 16;
 
-/// The age up to which a quorum sync counts for a lookup. A quorum sync is a write, which each lookup should not cost.
+/// A lookup skips its quorum sync if the link had one this recently, because a quorum sync is a write.
 const QUORUM_SYNC_AGE: Duration = Duration::from_secs(1);
 
 /// The content of a key's node when it was read.
@@ -41,7 +41,7 @@ pub(super) struct LastRead {
     pub(super) record: Record,
 }
 
-/// A version of a node. The `czxid` tells it from the same version of an earlier node with the same path.
+/// A version of a node. The `czxid` distinguishes it from the same version of an earlier node at the same path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct NodeVersion {
     pub(super) czxid: i64,
@@ -49,20 +49,20 @@ pub(super) struct NodeVersion {
 }
 
 impl NodeVersion {
-    /// Stands for a node that no server could be asked about. No node has it, and neither has a missing one.
+    /// A sentinel for a node that could not be read because no server was reachable. It matches no real or missing node.
     pub(super) const UNREACHABLE: NodeVersion = NodeVersion { czxid: -1, version: -1 };
 }
 
 impl LastRead {
-    /// Returns the content of a node as transaction `czxid` has created it.
+    /// Returns the content of a node that transaction `czxid` has just created.
     pub(super) fn created(requested_at: Instant, czxid: i64) -> LastRead {
         LastRead { requested_at, version: Some(NodeVersion { czxid, version: 0 }), record: Record::default() }
     }
 
-    /// Returns whether this answers a lookup that read `since`: a load missed after that, and the key was neither found nor
-    /// forgotten later, because that would have cleared the record.
+    /// Returns whether this read shows a miss that is newer than `since`, which lets a lookup answer absent. Finding or
+    /// forgetting the key after that miss would have cleared the record.
     pub(super) fn answers(&self, since: &LastRead) -> bool {
-        // A lookup that could not read the node cannot tell a new miss from an old one.
+        // Never answer a lookup that could not read the node, because it cannot tell a new miss from an old one.
         let has_changed = self.version != since.version && since.version != Some(NodeVersion::UNREACHABLE);
         self.requested_at >= since.requested_at && has_changed && !self.record.is_empty()
     }
@@ -102,19 +102,20 @@ impl Key {
         self.request(retry, |link| async move { self.read_over(&link).await }).await?
     }
 
-    /// Does what [`read`](Key::read) does, over one link.
+    /// Like [`read`](Key::read), but makes a single attempt over `link`.
     pub(super) async fn read_over(&self, link: &Arc<BatchedLink>) -> Result<Result<LastRead>, Fault> {
         let (read, timed) = join(self.read_node(link, QUORUM_SYNC_AGE), self.learn_time(link)).await;
         match timed {
-            // Without a node there is no record, and the time does not matter.
+            // Ignore a missing node. It has no record, so the time does not matter.
             Ok(()) | Err(Fault::Refused(Refusal::NoNode)) => read,
             Err(fault) => Err(fault),
         }
     }
 
-    /// Reads the node after a `sync`, if the link was quorum synced within `quorum_sync_age`, or else after a quorum sync: it does not contain misses
-    /// that were forgotten before this call, whichever server this client is connected to. Only a leader may still answer with
-    /// those, for `quorum_sync_age`: it answers `sync` at once, also if it was replaced, or applies a write later than a follower.
+    /// Reads the node after a quorum sync, or after a plain `sync` if the link had a quorum sync within `quorum_sync_age`. The
+    /// result has no misses that were forgotten before this call, whichever server is connected. The exception is a leader, which
+    /// may return them for up to `quorum_sync_age`: it answers `sync` at once, even if it was deposed or applies a write later
+    /// than a follower.
     async fn read_node(
         &self,
         link: &Arc<BatchedLink>,
@@ -146,7 +147,7 @@ impl Key {
         }
     }
 
-    /// Asks for the leader's time unless it is known well enough. Of several tasks, one asks.
+    /// Asks for the leader's time unless it is known well enough. Only one task asks at a time.
     async fn learn_time(&self, link: &BatchedLink) -> Result<(), Fault> {
         if self.knows_time() {
             return Ok(());
@@ -155,7 +156,7 @@ impl Key {
         let time_request = &shared.time_request;
         let _locked = match self.time() {
             None => time_request.lock().await,
-            // A task that knows the time, but not well enough, does not wait for the task that asks.
+            // If the time is roughly known, don't wait for another task that is already asking.
             Some(_) => match time_request.try_lock() {
                 Ok(locked) => locked,
                 Err(_) => return Ok(()),
@@ -196,9 +197,9 @@ impl Key {
         .await?
     }
 
-    /// Creates, writes and deletes a child in one transaction, so that no client sees it. Its `mtime` tells the leader's time. If
-    /// `create` is set, the same transaction creates the node itself. The node has then had a child, so the server deletes it some
-    /// time, even if this client dies: before ZOOKEEPER-4915, a container that never had a child stays forever.
+    /// Learns the leader's time from the `mtime` of a child that one transaction creates, writes and deletes, so that no client
+    /// sees it. With `create`, the transaction also creates the node. The child then ensures that the server eventually deletes
+    /// the node even if this client dies: before ZOOKEEPER-4915, a container that never had a child stays forever.
     async fn write_probe(&self, link: &BatchedLink, create: bool) -> Result<(), MultiFault> {
         let child = self.node.child(&format!("_zkcoord-{}", uuids::random().simple()));
         let node = Write::Create { path: self.path(), data: b"", mode: NodeMode::Container };
@@ -225,14 +226,14 @@ impl Key {
     /// Forgets the key: step 7. Sets `sent` before it sends a write.
     pub(super) async fn forget(&self, retry: Retry, sent: &AtomicBool) -> Result<()> {
         loop {
-            // A node that is only missing on a server that lags would not be cleared.
+            // Force a quorum sync, because a lagging server could report the node as missing, and it would not be cleared.
             let read = self
                 .request(retry, |link| async move { self.read_node(&link, Duration::ZERO).await })
                 .await??;
-            // Without a node there is neither a record nor a load, which has a child of the node.
+            // Without a node there is nothing to forget: no record, and no running load, whose lock would be a child of the node.
             let Some(version) = read.version else { return Ok(()) };
             sent.store(true, Ordering::Relaxed);
-            // Also an empty record: the new version refuses the miss of a load under way.
+            // Clear even an empty record, because the new version stops a running load from recording its miss.
             if self.clear(version.version, retry).await? {
                 return Ok(());
             }
@@ -245,8 +246,8 @@ pub(crate) fn is_key(name: &str) -> bool {
     name.len() == 2 * NAME_BYTES && name.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-/// Returns the time from which on a node without children counts no more, if it is that of a key with misses. Without a tombstone only
-/// a hold counts.
+/// Returns when a childless key node expires, or `None` if it is not the node of a key with misses. Without a tombstone, only a
+/// hold keeps it alive.
 pub(crate) fn key_expiry(name: &str, entry: &Entry) -> Option<i64> {
     let record = Record::decode("", &entry.data).ok().filter(|_| is_key(name))?;
     record.expiry(entry.mtime.saturating_mul(1000))

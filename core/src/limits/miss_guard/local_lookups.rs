@@ -30,10 +30,10 @@ struct LocalKey {
     answers: Arc<Answers>,
 }
 
-/// The channels of the answers that tasks may get instead of a key's lock.
+/// The channels through which a waiting task can get its answer without taking the key's lock.
 #[derive(Debug, Default)]
 struct Answers {
-    /// The number of the load that has the lock; 0 if it is unknown.
+    /// The ID of the load that holds the lock, or 0 if it is unknown.
     loading: AtomicU64,
     last_read: watch::Sender<Option<LastRead>>,
     loaded: watch::Sender<Option<Loaded>>,
@@ -67,17 +67,17 @@ pub(super) struct Loaded {
 }
 
 impl Loaded {
-    /// Returns whether this answers a lookup that read `since`: the load ended after that, and the key was not forgotten between
-    /// its beginning and the lookup.
+    /// Returns whether this result answers a lookup that read `since`. It does if the load ended after that read, and the key was
+    /// not forgotten between the start of the load and the lookup.
     fn answers(&self, since: &LastRead) -> bool {
         let is_unchanged = self.started >= since.requested_at || since.version == Some(self.version);
         self.ended >= since.requested_at && is_unchanged
     }
 }
 
-/// The end of a task's wait for other tasks of this process.
+/// How a task's wait for other tasks of this process ended.
 pub(super) enum LocalAnswer {
-    /// The task may go on.
+    /// The task has the key's local lock, and continues its lookup.
     Lock(LocalLock),
     /// Another task has missed the key.
     Missed,
@@ -90,7 +90,7 @@ impl LocalLookups {
         LocalLookups { keys: Mutex::default(), idle_keys }
     }
 
-    /// Adds a task that looks up the key of this node, as a part of the loads with these numbers. The last is its own.
+    /// Registers a lookup of the key at `node`. `within` has the IDs of the enclosing loads, followed by the lookup's own.
     ///
     /// # Errors
     /// `WOULD_DEADLOCK` if one of them is loading the key.
@@ -117,15 +117,15 @@ impl LocalLookups {
 pub(super) struct LocalLookup {
     lookups: Arc<LocalLookups>,
     node: ZnodePath,
-    /// The number of the load that it is for; 0 if it is unknown.
+    /// The ID of the load that this lookup is for, or 0 if it is unknown.
     load: u64,
     lock: Arc<AsyncMutex<()>>,
     answers: Arc<Answers>,
 }
 
 impl LocalLookup {
-    /// Acquires the key's lock in this process, unless another task answers this lookup first, which read the node as `since`. Takes
-    /// a value that another task has loaded only if `shared` is set.
+    /// Acquires the key's local lock, unless another task answers the lookup first. `since` is the lookup's first read of the
+    /// node. A value that another task has loaded is accepted only if `shared` is set.
     pub(super) async fn lock(&self, since: &LastRead, shared: bool) -> LocalAnswer {
         let (mut last_read, mut loaded) =
             (self.answers.last_read.subscribe(), self.answers.loaded.subscribe());

@@ -3,8 +3,8 @@
 //! A key's node is `<path>/<the first 16 bytes of the key's SHA-256, in hex>`: a container whose data is the record of the key's
 //! misses, and whose children are the queue of a lock for the load (`locks/queue/`).
 //!
-//! 1. `sync`, or once a second a quorum sync, and read the record, back to back. If it says that the key is absent, for certain, by
-//!    the leader's clock, that is the answer. One round trip.
+//! 1. Send a `sync`, or once a second a quorum sync, and read the record, in one round trip. If the key is certainly held absent
+//!    by the leader's clock, that is the answer.
 //! 2. Otherwise wait until no other task of this process looks the same key up, and create the node if it is missing. If the leader's
 //!    time is known, the transaction of step 3 creates it, which also saves the read of step 4.
 //! 3. Queue for the key's lock. While others are ahead, watch the record: if one of them records a miss, that is the answer
@@ -15,8 +15,8 @@
 //!    forgotten: the miss does not count. If the reply is lost, write it again.
 //! 6. If the load found the key: empty the record, unless it is empty, on condition that it is still the one of step 4, and only
 //!    then release the lock. So no lookup that had to wait sees earlier misses.
-//! 7. To forget a key is to empty its record, read behind a quorum sync, even an empty one: the new version refuses the miss of a load
-//!    under way.
+//! 7. To forget a key, read its record after a quorum sync, and clear it even if it is empty: the new version stops a running
+//!    load from recording its miss.
 //!
 //! | file | content |
 //! | --- | --- |
@@ -32,9 +32,9 @@
 //! | `tombstones.rs` | children that keep a record from being deleted too early |
 //! | `idle_keys.rs` | deletes the nodes of keys that are not needed any more |
 //!
-//! Keys that exist are not remembered: otherwise several processes could load a key at the same time after it was deleted. But a
-//! value that a load has found answers the tasks of this process that wait in step 2, unless the key was forgotten since the load
-//! began, which they know from step 1.
+//! Keys that exist are not remembered, because several processes could then load a key at the same time after it was deleted. But
+//! a loaded value does answer the local tasks that wait in step 2, unless their read in step 1 shows that the key was forgotten
+//! since the load began.
 
 mod held_turn;
 mod idle_keys;
@@ -209,7 +209,7 @@ impl MissGuard {
         MissGuard { context, path, rules: Rules::default(), loads: LoadOptions::default(), instruments }
     }
 
-    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    /// Sets the guard's label in metrics, as for [`Mutex::name`](crate::Mutex::name).
     ///
     /// # Examples
     /// ```no_run
@@ -286,7 +286,8 @@ impl MissGuard {
     }
 
     /// Looks up a key as [`begin`](MissGuard::begin) does, but is also answered by a value that another caller of this client
-    /// [shares](LoadTurn::share) meanwhile, unless [`share`](MissGuard::share) is off. [`load_shared`](MissGuard::load_shared) does all of it.
+    /// [shares](LoadTurn::share) meanwhile, unless [`share`](MissGuard::share) is off. [`load_shared`](MissGuard::load_shared)
+    /// wraps this together with the load.
     ///
     /// Errors and cancel safety are those of `begin`.
     ///
@@ -389,7 +390,7 @@ impl MissGuard {
                     if let Some(value) = value.downcast_ref::<T>() {
                         return Ok(Some(value.clone()));
                     }
-                    // Another caller loads the same key as another type.
+                    // Another caller loaded the same key as a different type, so look it up again.
                 }
             }
         };

@@ -1,7 +1,8 @@
-//! The loads that a lookup is part of. If it waited for one of them, it would wait for itself.
+//! Tracks the loads that enclose a lookup, so that a loader that looks up its own key fails instead of deadlocking.
 //!
-//! A load is a number. [`load`](super::MissGuard::load) gives each of its loads one, and knows which loaders run in the calling thread.
-//! Other callers name their loads. One that does not load two keys at the same time, like a thread, may use the same number always.
+//! Each load has a numeric ID. [`load`](super::MissGuard::load) assigns one, and tracks which loaders are running in the calling
+//! thread. Other callers supply their own IDs. A caller that loads one key at a time, such as a thread, may always use the same
+//! ID.
 
 use std::cell::RefCell;
 use std::future::{Future, poll_fn};
@@ -15,9 +16,9 @@ thread_local! {
 }
 
 impl MissGuard {
-    /// Names the load for which the caller of [`begin`](MissGuard::begin) asks, so that a lookup of a key that it is loading
-    /// already fails with `WOULD_DEADLOCK`, instead of waiting for itself. `loads` has the numbers of the loads that wait for this
-    /// one, if there are any, and last its own: that of a thread, for example. [`load`](MissGuard::load) does this by itself.
+    /// Identifies the load on whose behalf [`begin`](MissGuard::begin) is called, so that looking up a key that it is already
+    /// loading fails with `WOULD_DEADLOCK` instead of hanging. `loads` has the IDs of any enclosing loads, followed by the
+    /// caller's own, such as its thread ID. [`load`](MissGuard::load) does this automatically.
     ///
     /// # Examples
     /// ```no_run
@@ -49,7 +50,7 @@ pub(super) async fn run<F: Future>(load: u64, loader: F) -> F::Output {
     .await
 }
 
-/// Ends when it is dropped, also by a panic of the loader.
+/// Marks a load as running in this thread until it is dropped, even if the loader panics.
 struct Running;
 
 impl Running {

@@ -1,4 +1,4 @@
-//! Lookups while no server can be reached, for guards that do not fail then.
+//! Lookups while no server can be reached, for guards whose `on_unreachable` is `Allow` or `Deny`.
 //!
 //! The tasks of this process still load a key one after another, and share its value or its miss. Nothing is recorded, and other
 //! processes may load the key at the same time.
@@ -65,7 +65,7 @@ async fn begin_alone(
     let since = LastRead { requested_at: started, version, record: Record::default() };
     let lookups = &key.context.shared::<MissGuardState>().local_lookups;
     let local = lookups.register(&key.node, &options.within)?;
-    // Without time left, the caller loads at once.
+    // With a timeout of 0, don't wait for other tasks. A caller that does not get the lock in time loads without it.
     let answer = match deadline.is_once() {
         true => local.try_lock().map(LocalAnswer::Lock),
         false => deadline.run(local.lock(&since, options.takes)).await,

@@ -8,7 +8,7 @@ use crate::error::Result;
 use crate::limits::on_unreachable::OnUnreachable;
 use crate::ranges;
 
-/// The options of a miss guard for its records.
+/// The options that decide when a key counts as absent.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rules {
     pub(super) threshold: u32,
@@ -19,14 +19,14 @@ pub(super) struct Rules {
 /// The options of a miss guard for its loads.
 #[derive(Clone, Debug)]
 pub(super) struct LoadOptions {
-    /// Passes a loaded value to other callers of this client.
+    /// Whether to pass a loaded value to other callers of this client.
     pub(super) share: bool,
-    /// Takes the value of another caller of this client.
+    /// Whether to accept a value that another caller of this client has loaded.
     pub(super) takes: bool,
     /// The time after which other callers may load a key that is still being loaded.
     pub(super) timeout: Duration,
     pub(super) on_unreachable: OnUnreachable,
-    /// The loads that a lookup is part of, and last its own; see `nested.rs`.
+    /// The IDs of the loads that enclose a lookup, followed by its own; see `nested.rs`.
     pub(super) within: Vec<u64>,
 }
 

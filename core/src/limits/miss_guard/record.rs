@@ -7,13 +7,14 @@ use crate::error::Result;
 use crate::format::{Format, Spelling};
 use crate::session::Moment;
 
-/// The longest hold, in microseconds. A record whose hold has an end more uncertain than that is damaged, and no lookup waits for it.
+/// The longest possible hold, in microseconds. If the end of a hold is more uncertain than this, the record is corrupt, and
+/// lookups ignore the hold.
 const MAX_UNCERTAINTY: u64 = 24 * 3600 * 1_000_000;
 
 /// The misses of one key since it was last found or forgotten. All times are microseconds since 1970 by the leader's clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Record {
-    /// The latest times at which the last loads that missed may have begun, in order. At most as many as the threshold.
+    /// The start times of the most recent loads that missed, as upper bounds, oldest first. Holds at most `threshold` entries.
     misses: Vec<i64>,
     hold: Option<Hold>,
 }
@@ -32,7 +33,7 @@ struct Hold {
 pub(super) enum KeyState {
     /// The key is answered absent.
     Absent,
-    /// The key is not answered absent any more, but it may be too early for a load. After this time it certainly is not.
+    /// The hold may or may not be over. Waiting this long ensures that it is.
     Soon(Duration),
     /// The key may be loaded.
     Open,
@@ -51,7 +52,7 @@ impl Record {
     /// Returns the record after one more miss, of a load that began at `began`.
     pub(super) fn after_miss(&self, began: Moment, rules: Rules) -> Record {
         let (window, hold) = (rules.window.as_micros() as i64, rules.hold.as_micros() as i64);
-        // A miss lies in the future only if the clock of a new leader is behind. It then counts as one of now.
+        // Clamp misses in the future to now. They occur only if a new leader's clock is behind.
         let before = self.misses.iter().map(|miss| (*miss).min(began.latest));
         let recent = before.filter(|miss| began.earliest.saturating_sub(*miss) < window);
         let mut misses: Vec<_> = recent.chain([began.latest]).collect();
@@ -64,8 +65,8 @@ impl Record {
 
     pub(super) fn state(&self, now: Moment) -> KeyState {
         match self.hold {
-            // The hold begins in the future: the clock of a new leader is behind. One more load is better than a hold that is
-            // too long.
+            // Ignore a hold that begins in the future, because a new leader's clock is behind. An extra load is better than an
+            // overlong hold.
             Some(hold) if now.latest < hold.from => KeyState::Open,
             Some(hold) if now.latest < hold.until.earliest => KeyState::Absent,
             Some(hold) if hold.until.latest.abs_diff(hold.until.earliest) > MAX_UNCERTAINTY => KeyState::Open,
@@ -77,10 +78,10 @@ impl Record {
         }
     }
 
-    /// Returns the time from which on the key is not held absent, if a client may have written the record at the time `written`.
+    /// Returns when the key stops being held absent, or `None` if the record is implausible for a node last written at `written`.
     pub(super) fn expiry(&self, written: i64) -> Option<i64> {
         const DAY: u64 = 24 * 3600 * 1_000_000;
-        // The version has only one byte, so other bytes may decode too.
+        // Require the last miss to be near the node's `mtime`, because foreign bytes can pass the one-byte version check.
         let last = *self.misses.last().filter(|last| last.abs_diff(written) < DAY)?;
         Some(self.hold.map_or(last, |hold| hold.until.latest))
     }
@@ -117,7 +118,7 @@ impl Record {
     }
 }
 
-/// Returns whether a key's node may hold these bytes, of at least one miss.
+/// Returns whether the bytes are a record with at least one miss.
 pub(crate) fn has_misses(data: &[u8]) -> bool {
     Record::decode("", data).is_ok_and(|record| !record.is_empty())
 }

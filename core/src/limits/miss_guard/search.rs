@@ -29,7 +29,7 @@ pub(super) struct Search {
     options: LoadOptions,
     /// `Never` if the lookup does not wait for others or for a connection.
     retry: Retry,
-    /// The reason of a timeout, for its message. `None` if `attempt` knows the reason.
+    /// What the lookup is waiting for, for the timeout message. `None` while `attempt` knows the reason.
     wait_reason: Option<WaitReason>,
     attempt: LockAttempt,
     /// Notified when others are ahead in the queue.
@@ -62,7 +62,7 @@ impl Search {
             Some(lookup) => Ok(lookup),
             None => {
                 let error = self.timed_out();
-                // After the limit, the rest goes on in the background.
+                // Wait only briefly to leave the queue. After the limit, that continues in the background.
                 let _result = timeout(LEAVE_LIMIT, self.attempt.leave()).await;
                 Err(error)
             }
@@ -97,7 +97,7 @@ impl Search {
         self.contend(first_read, local, local_lock).await
     }
 
-    /// Steps 3 and 4, for one task of this process at a time.
+    /// Queues for the key's lock and decides whether to load (steps 3 and 4). Only one local task per key runs this at a time.
     async fn contend(
         &mut self,
         first_read: LastRead,
@@ -132,7 +132,7 @@ impl Search {
         }
     }
 
-    /// Step 4, with the lock. A node that was `created` together with the lock need not be read.
+    /// Decides whether to load, while holding the lock (step 4). Skips the read if the node was `created` together with the lock.
     async fn decide(
         &self,
         guard: &Guard,
@@ -202,7 +202,7 @@ async fn wait_for_miss(key: &Key, behind: &Notify, first_read: &LastRead) -> Res
         }
         match watch {
             Some(mut watch) => drop(watch.wait().await),
-            // The node is gone, and with it the place in the queue.
+            // The node is gone, and so is the place in the queue. Wait until the attempt has queued again.
             None => behind.notified().await,
         }
     }

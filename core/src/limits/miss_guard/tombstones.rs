@@ -1,13 +1,13 @@
 //! Tombstones: children that keep a record from being deleted while it matters.
 //!
-//! A key's node is deleted some time after its last child was (`idle_keys.rs`). So a client that records a miss creates an
-//! ephemeral child next to it, the key's tombstone. No lock's queue takes its name for that of a contender.
+//! A key's node is deleted some time after its last child (`idle_keys.rs`). So a client that records a miss also creates an
+//! ephemeral child of that node, the key's tombstone. Lock queues never mistake its name for a contender's.
 //!
 //! 1. There is one tombstone per key and client. A later miss of the same key only extends its life.
-//! 2. When it expires, it is taken out of the list first, and deleted then. A miss that is recorded in between creates a new one
-//!    with another name. So a miss is never recorded next to a tombstone that is about to be deleted.
-//! 3. Their number in a session is bounded, because they share its room for ephemeral paths with the locks
-//!    (`session/link/ephemerals.rs`). The tombstone that expires first is deleted early.
+//! 2. An expired tombstone is removed from the list before it is deleted, and a miss in between creates a new one with another
+//!    name. So a miss never relies on a tombstone that is about to be deleted.
+//! 3. The tombstones of a session are limited, because they share its budget for ephemeral paths with the locks
+//!    (`session/link/ephemerals.rs`). At the limit, the one that expires first is deleted early.
 //! 4. When the session ends, the server deletes its tombstones.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,7 +45,7 @@ pub(super) struct Tombstones {
 #[derive(Debug, Default)]
 struct List {
     session: i64,
-    /// By the node of their key.
+    /// Keyed by the path of the key's node.
     tombstones: BTreeMap<ZnodePath, Tombstone>,
     /// The nodes of their keys, in the order in which they expire.
     expiries: BTreeSet<(Instant, ZnodePath)>,
@@ -58,7 +58,7 @@ struct List {
 pub(super) struct Tombstone {
     key: ZnodePath,
     path: String,
-    /// The number of bytes that it adds to the log of the session's end.
+    /// The bytes that this tombstone adds to the transaction that ends the session.
     bytes: usize,
     expires: Instant,
     /// `true` once it is known to exist.
@@ -117,8 +117,8 @@ impl Tombstones {
         tombstone
     }
 
-    /// Notes whether this tombstone exists, if that is known. To be called when no request under way may create it any more. One
-    /// that was taken out of the list meanwhile may have been created after its deletion, and is deleted again.
+    /// Records whether the tombstone exists, if that is known. Call it once no request in flight can still create it. A tombstone
+    /// that has left the list meanwhile is deleted again, because its create may have arrived after its delete.
     pub(super) fn confirm(
         self: &Arc<Self>,
         context: &Context,

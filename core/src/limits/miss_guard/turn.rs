@@ -45,7 +45,7 @@ debug_fields!(LoadTurn, is_held = Self::is_held);
 #[derive(Debug)]
 struct Turn {
     held: Arc<Held>,
-    /// The task that passes the key on if the load takes too long. It ends with this.
+    /// The task that lets other callers load the key if this load takes too long. Dropping this cancels it.
     _limit: Answer<()>,
 }
 
@@ -60,7 +60,7 @@ enum Unconfirmed {
 }
 
 impl LoadTurn {
-    /// Makes a turn that passes the key on after `limit`.
+    /// Creates a turn that lets other callers load the key after `limit`.
     pub(super) fn new(held: HeldTurn, limit: Duration) -> LoadTurn {
         let runtime = held.key.context.runtime().clone();
         let held = Arc::new(Mutex::new(Some(Box::new(held))));
@@ -144,8 +144,8 @@ impl LoadTurn {
     ///
     /// # Errors
     /// `INDETERMINATE` if the operation's timeout passes first (with 0: a quarter of a second); the report then goes on in the
-    /// background; `INVALID_ARGUMENT` if the turn has already ended; `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`. The loaded
-    /// value is as good as without them.
+    /// background; `INVALID_ARGUMENT` if the turn has already ended; `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`. None of these
+    /// errors affects the loaded value.
     ///
     /// # Cancel safety
     /// A report that was started goes on in the background. An operation that is dropped before it starts reports nothing,
@@ -196,7 +196,7 @@ impl LoadTurn {
     /// # }
     /// ```
     pub fn abandon(&self) {
-        // Dropped outside the lock.
+        // Bind the turn, so that it is dropped after the mutex is unlocked.
         let _held = self.turn.get().ok().and_then(|turn| turn.held.lock().take());
     }
 
@@ -226,7 +226,7 @@ impl LoadTurn {
 }
 
 impl Unconfirmed {
-    /// Returns the end of the wait for the servers in a call with this deadline.
+    /// Returns how long a call with this deadline waits for the servers to confirm.
     fn wait_until(self, deadline: Deadline) -> Deadline {
         let limit = Instant::now() + REPORT_LIMIT;
         match (self, deadline.once_within(ONE_ANSWER)) {
