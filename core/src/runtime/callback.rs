@@ -53,19 +53,19 @@ pub(crate) fn try_dispatch(callback: impl FnOnce() + Send + 'static) -> bool {
 /// Runs a callback on the current thread, unless the process ends. A panic in it is logged and goes no further.
 pub(super) fn call(callback: Callback) {
     if HAS_STOPPED.load(Ordering::Acquire) {
-        // Not even dropped, because that may run code of the caller too.
+        // Leak the callback, because dropping it could run the caller's code too.
         std::mem::forget(callback);
     } else if catch_unwind(AssertUnwindSafe(callback)).is_err() {
         tracing::error!("a callback panicked");
     }
 }
 
-/// Lets no further callback begin, for the end of the process.
+/// Prevents any further callback from starting. Called when the process exits.
 pub(crate) fn stop() {
     HAS_STOPPED.store(true, Ordering::Release);
 }
 
-/// Starts the callback thread unless it runs already, for code that promises a callback.
+/// Starts the callback thread if it is not running yet, so that code that promises a callback can fail early.
 ///
 /// # Errors
 /// `UNSUPPORTED` if the system cannot start a thread.
@@ -84,7 +84,7 @@ pub(super) fn is_current_thread() -> bool {
     RUNS_CALLBACKS.get()
 }
 
-/// Marks the current thread as one on which no call may wait, because operations need it to finish.
+/// Forbids waiting calls on the current thread, because operations need this thread to make progress.
 pub(crate) fn forbid_waiting() {
     NO_WAITING.set(true);
 }
@@ -109,7 +109,7 @@ impl Drop for WaitingForbidden {
 /// Checks that a call may wait on this thread.
 ///
 /// # Errors
-/// `WOULD_DEADLOCK` on a thread that operations need to finish, such as the one that runs callbacks.
+/// `WOULD_DEADLOCK` on a thread that operations depend on, such as the one that runs callbacks.
 ///
 /// # Examples
 /// ```
@@ -139,10 +139,10 @@ fn queue() -> Option<Arc<Queue>> {
     let made = Arc::new(Queue { process: Process::current(), callbacks });
     let before = QUEUE.compare_and_swap(&current, Some(made.clone()));
     match before.as_ref().filter(|winner| winner.process.is_current()) {
-        // Our thread ends when `made` is dropped, before it has run anything.
+        // Another thread won the race, so use its queue. Our thread ends unused when `made` is dropped.
         Some(winner) => Some(winner.clone()),
         None => {
-            // The queue of a parent process must not be dropped in its child.
+            // Leak the previous queue, which belongs to the parent process and must not be dropped in a child of fork().
             std::mem::forget(before.as_ref().cloned());
             Some(made)
         }

@@ -1,10 +1,10 @@
-//! Long computations and blocking calls, which must not run on the thread that keeps the leases of held locks.
+//! Runs long computations and blocking calls off the runtime's thread, which must stay free to renew leases.
 
 use std::panic::resume_unwind;
 
 use tokio::task::{JoinError, spawn_blocking};
 
-/// Runs `work` on a thread of its own, and returns its result. A panic goes on in the caller.
+/// Runs `work` on a thread of its own, and returns its result. A panic is propagated to the caller.
 pub(crate) async fn compute<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     try_compute(work).await.unwrap_or_else(|failed| resume_unwind(failed.into_panic()))
 }

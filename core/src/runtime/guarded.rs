@@ -1,6 +1,7 @@
-//! Tasks that others depend on, and that may nevertheless panic.
+//! Handles panics in background tasks that other code depends on.
 //!
-//! The tasks are boxed, because an `async fn` has room for its arguments twice, and thousands of held nodes have such a task each.
+//! The tasks are boxed to save memory: an `async fn` stores its arguments twice, and each of thousands of held nodes has such a
+//! task.
 
 use std::future::Future;
 use std::panic::AssertUnwindSafe;
@@ -12,22 +13,20 @@ use futures_util::FutureExt;
 /// A task without a result.
 pub(crate) type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// The pause before a task that panicked is started again, so that it cannot keep a processor busy. It is short, because
-/// leases end meanwhile.
+/// The delay before restarting a task that panicked, which prevents a busy loop. It is short, because leases keep running out.
 const RESTART_PAUSE: Duration = Duration::from_millis(20);
 
-/// Runs a task that others wait for. If the task panics, `on_panic` releases those that wait: it ends a connection, or fails
-/// their calls.
+/// Runs a task that others wait for. If it panics, `on_panic` unblocks them, by ending a connection or failing their calls.
 pub(crate) async fn guarded(task: Task, on_panic: Box<dyn FnOnce() + Send>) {
     if panics(task).await {
         on_panic();
     }
 }
 
-/// Runs the task that `make` returns, and another one whenever it has panicked.
+/// Runs the task that `make` returns, and replaces it with a new one whenever it panics.
 pub(crate) async fn restarted(mut make: Box<dyn FnMut() -> Task + Send>) {
     while panics(make()).await {
-        // Boxed, because a task that runs has no use for the room of a timer.
+        // Box the timer, so that it takes no space in this future while the task runs.
         Box::pin(tokio::time::sleep(RESTART_PAUSE)).await;
     }
 }
@@ -47,7 +46,7 @@ async fn panics(task: Task) -> bool {
 static DEMAND: std::sync::LazyLock<tokio::sync::watch::Sender<()>> =
     std::sync::LazyLock::new(Default::default);
 
-/// Makes all tasks of this kind panic that run on the private runtime.
+/// Makes every guarded or restarted task on the private runtime panic. For tests.
 #[cfg(test)]
 pub(crate) fn panic_all() {
     DEMAND.send_replace(());
@@ -55,7 +54,7 @@ pub(crate) fn panic_all() {
 
 #[cfg(test)]
 fn panicking_on_demand(task: Task) -> Task {
-    // Only the threads that run the private runtime may not wait.
+    // Affect only tasks on the private runtime, whose threads are the ones that forbid waiting.
     if super::callback::check_may_wait().is_ok() {
         return task;
     }

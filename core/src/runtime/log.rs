@@ -1,7 +1,7 @@
-//! The log of this library, for programs that have no log of their own in Rust.
+//! Forwards zkcoord's log to a callback, for programs that are not written in Rust.
 //!
-//! zkcoord logs through the crate `tracing`. A program in Rust has a subscriber for that; for all other programs [`set`] makes
-//! one when it is first called.
+//! zkcoord logs through the `tracing` crate. A Rust program installs its own subscriber; for other programs, the first call of
+//! [`set`] installs one.
 //!
 //! Lines are passed on by the callback thread, so a sink that writes them to a slow disk delays no connection. If too many
 //! lines wait there, further ones are left out, and the next line says how many.
@@ -113,7 +113,7 @@ pub fn unset() {
 fn put(sink: Option<Sink>) {
     let before = SINK.swap(sink.map(Arc::new));
     if before.as_ref().is_some_and(|before| !before.process.is_current()) {
-        // The sink of a parent process must not be dropped in its child.
+        // Leak the parent's sink, which must not be dropped in a child of fork().
         std::mem::forget(before);
     }
 }
@@ -121,9 +121,10 @@ fn put(sink: Option<Sink>) {
 struct ToSink;
 
 impl Subscriber for ToSink {
-    /// The level may change, so tracing must not cache the decision for lines of this library. Those of others never pass.
+    /// Stops tracing from caching the decision for zkcoord's events, because the level may change. Other callsites are never
+    /// enabled.
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        // Spans are no lines.
+        // Ignore spans, since only events become log lines.
         let is_ours = metadata.is_event() && metadata.target().starts_with("zkcoord");
         if is_ours { Interest::sometimes() } else { Interest::never() }
     }
@@ -201,7 +202,7 @@ impl Visit for Line {
     }
 
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-        // Writing into a String does not fail, but formatting the value may.
+        // Ignore the error, which can only come from the value's `Debug` implementation.
         let _failed = match field.name() {
             "message" => write!(self.message, "{value:?}"),
             name => write!(self.fields, " {name}={value:?}"),

@@ -1,8 +1,8 @@
 //! The private tokio runtime: one for each process, made by the first client, with one thread.
 //!
-//! There is one thread, because everything here waits for one server, and a second one would only add hand-overs between
-//! threads. Callers that wait may run the runtime in its place ([`lending`]). There is never more than one thread at a time that does,
-//! so the end of a link and the polls of its requests cannot overlap.
+//! There is one thread, because everything here waits for one server, and a second one would only add hand-overs between threads.
+//! A blocked caller may drive the runtime instead of that thread ([`lending`]). Only one thread drives it at a time, so the end
+//! of a link and the polls of its requests cannot overlap.
 //!
 //! The losses of locks are reported on another thread, which does nothing else: a worker that is busy must not delay them. That
 //! thread belongs to a second runtime, made for the first lock that is held.
@@ -58,15 +58,16 @@ struct Shared {
     lending: Lending,
     handle: OnceLock<Runtime>,
     clients: AtomicU64,
-    /// The clients without a connection, by their numbers. Kept here, so that an operation needs no counted reference to its client.
+    /// The cause of each disconnected client's outage, by client number. Kept here, so that an operation needs no `Arc` of its
+    /// client.
     outages: Mutex<BTreeMap<u64, String>>,
-    /// The outage errors of the clients that are running a function, likewise.
+    /// The outage errors of the clients that are running a function, by client number.
     outage_errors: Mutex<BTreeMap<u64, Weak<OutageErrors>>>,
 }
 
 impl Shared {
-    /// Returns the handle for all users. It lives as long as the process, so that no reference has to be counted: with a lock that is
-    /// handed over inside the process, the counting took a tenth of the time.
+    /// Returns the runtime's handle. It is leaked to avoid reference counting, which costs a tenth of the time of handing over a
+    /// lock within the process.
     fn runtime(self: &Arc<Shared>) -> Runtime {
         self.handle.get_or_init(|| Runtime(Box::leak(Box::new(self.clone())), 0)).clone()
     }
@@ -100,7 +101,7 @@ impl Runtime {
         }
         let no_thread =
             |error| Error::of_system(ErrorCode::Unsupported, "cannot start a thread for the runtime", &error);
-        // The blocking calls of tokio, such as the look-up of a host name, run on threads that it starts.
+        // Forbid waiting on tokio's blocking threads too, which run calls such as host name lookups.
         let tokio = builder.thread_name(name).on_thread_start(callback::forbid_waiting).build();
         let made = Arc::new(Shared {
             process: Process::current(),
@@ -111,7 +112,7 @@ impl Runtime {
             outages: Mutex::default(),
             outage_errors: Mutex::default(),
         });
-        // The thread is started before others can see the runtime, so that nobody waits for a thread that does not exist.
+        // Start the thread before publishing the runtime, so that nobody waits for a thread that could not be started.
         let (start, started) = mpsc::channel::<Arc<Shared>>();
         let run = move || {
             callback::forbid_waiting();
@@ -122,7 +123,7 @@ impl Runtime {
         thread::Builder::new().name(name.into()).spawn(run).map_err(no_thread)?;
         let before = place.compare_and_swap(&shared, Some(made.clone()));
         match before.as_ref().filter(|winner| winner.process.is_current()) {
-            // Another thread was faster. Our thread ends without having run anything.
+            // Another thread won the race, so use its runtime. Our thread ends unused.
             Some(winner) => {
                 if let Ok(made) = Arc::try_unwrap(made) {
                     made.tokio.shutdown_background();
@@ -130,7 +131,7 @@ impl Runtime {
                 Ok(winner.runtime())
             }
             None => {
-                // If `before` is the parent's runtime, it must not be dropped here.
+                // Leak `before`, which may be the parent's runtime and must not be dropped in a child of fork().
                 std::mem::forget(before.as_ref().cloned());
                 let runtime = made.runtime();
                 drop(start.send(made));

@@ -1,7 +1,8 @@
-//! A value for whose change threads can wait.
+//! A mutex with a condition variable that is safe to use across `fork()`.
 //!
-//! It uses the standard library, whose waiters only the kernel knows. `parking_lot` keeps them in one table for the process. A child of
-//! `fork()` inherits the entries of threads that it does not have, and its own threads, which reuse their memory, then corrupt the table.
+//! It uses the standard library, which leaves waiting threads to the kernel. `parking_lot` keeps them in a process-wide table, so
+//! a child of `fork()` would inherit entries for threads that it does not have. Its own threads reuse that memory, and corrupt
+//! the table.
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 

@@ -1,7 +1,7 @@
-//! Recognizes an outage among the causes of a function's error.
+//! Detects whether a user's function failed because of an outage.
 //!
-//! The error itself never reaches the core: C has none, and Rust's is of any type. So while a client runs functions, it keeps the errors
-//! that an outage has caused, and compares a failure with them.
+//! The core cannot inspect the function's error: C has none, and in Rust it may be of any type. So while a client runs functions,
+//! it remembers the errors that outages caused in its calls, and compares each failure with them.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use crate::error::Error;
 use crate::util::time::Instant;
 
-/// Bounds the memory, and leaves room for the writes of thousands of shards that fail together.
+/// How many errors to remember. Enough for the writes of thousands of shards that fail together.
 const CAPACITY: usize = 8192;
 
 /// The latest errors of a client's calls that no server answered.
@@ -41,7 +41,7 @@ impl OutageErrors {
         })
     }
 
-    /// Returns whether the program still owns one of the errors since `start`. For a failure that cannot be printed.
+    /// Returns whether the program still owns one of the errors since `start`. Used for failures that cannot be printed.
     pub(crate) fn is_any_alive(&self, start: Instant) -> bool {
         self.any(start, |entry| entry.original.strong_count() > 0)
     }

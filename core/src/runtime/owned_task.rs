@@ -4,11 +4,11 @@ use std::future::Future;
 
 use tokio::task::{AbortHandle, JoinHandle};
 
-/// A task that is aborted when this is dropped. A detached task could keep a connection for as long as its server answers pings.
+/// A task that is aborted on drop. If detached instead, it could keep a connection open for as long as the server answers pings.
 pub(crate) struct OwnedTask(JoinHandle<()>);
 
 impl OwnedTask {
-    /// Spawns it on the runtime that runs the caller.
+    /// Spawns the task on the runtime that runs the caller.
     pub(crate) fn spawn(future: impl Future<Output = ()> + Send + 'static) -> OwnedTask {
         OwnedTask(super::spawn(future))
     }

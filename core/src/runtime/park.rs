@@ -11,8 +11,8 @@ use tokio::task::unconstrained;
 use super::monitor::Monitor;
 use crate::util::time::Instant;
 
-/// A thread that waits. `std::thread::park` would panic in the destructors of static objects: they run when the main thread has
-/// lost its `std::thread::current`.
+/// Parks and wakes one thread. `std::thread::park` is not used, because it panics in static destructors, which run after the main
+/// thread has lost its `std::thread::current`.
 #[derive(Default)]
 struct Parked {
     woken: Monitor<bool>,
@@ -29,7 +29,7 @@ thread_local! {
     static OWN: RefCell<Option<Arc<Parked>>> = const { RefCell::new(None) };
 }
 
-/// The poll of something that a thread waits for, which keeps its outcome itself.
+/// Polls whatever a thread is waiting for. The closure stores the outcome itself.
 pub(super) type PollFn<'a> = &'a mut dyn FnMut(&mut Context<'_>) -> Poll<()>;
 
 /// Polls on the current thread, parked in between, until `poll` is ready or `until` has passed. Returns whether it was ready.
@@ -37,7 +37,7 @@ pub(super) fn park_until(until: Option<Instant>, poll: PollFn<'_>) -> bool {
     let own = OWN.try_with(|own| own.borrow_mut().get_or_insert_default().clone()).unwrap_or_default();
     let waker = Waker::from(own.clone());
     let mut cx = Context::from_waker(&waker);
-    // A task of tokio that waits here would get no more answers after 128 of them.
+    // Disable tokio's cooperative budget, or a tokio task that blocks here would get no more answers after the first 128.
     let mut polling = pin!(unconstrained(poll_fn(poll)));
     loop {
         if polling.as_mut().poll(&mut cx).is_ready() {

@@ -2,9 +2,9 @@
 
 use crate::error::{Error, Result};
 
-/// The process that a value belongs to. The check for it costs a load, not a system call: a fork handler counts forks in the
-/// child. Children of `_Fork` or a bare `clone` run no such handlers; they may not call this library anyway, as they may call
-/// nothing that is not async-signal-safe.
+/// Identifies the process that a value belongs to. A check is a load rather than a system call, because a fork handler counts
+/// forks. Children of `_Fork` or a bare `clone` skip that handler, but may only call async-signal-safe functions, and so not this
+/// library.
 #[derive(Clone, Debug)]
 pub(crate) struct Process(forkguard::Guard);
 
@@ -15,7 +15,7 @@ impl Process {
 
     /// Returns whether this is still that process, and not a child of its fork().
     pub(crate) fn is_current(&self) -> bool {
-        // A guard detects a fork only once, so a copy is asked.
+        // Ask a clone, because a guard reports a fork only once.
         !self.0.clone().detected_fork()
     }
 
@@ -46,7 +46,7 @@ impl<T> ProcessBound<T> {
         self.content.as_ref().ok_or_else(Error::closed)
     }
 
-    /// Returns the content for a change, as [`get`](ProcessBound::get).
+    /// Like [`get`](ProcessBound::get), but mutable.
     pub(crate) fn get_mut(&mut self) -> Result<&mut T> {
         self.process.check()?;
         self.content.as_mut().ok_or_else(Error::closed)

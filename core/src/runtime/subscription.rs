@@ -33,7 +33,7 @@ pub struct Subscription {
 
 debug_fields!(Subscription, detached);
 
-/// The calls of one subscription. They are under way when the task that asks for them can no longer be aborted.
+/// Tracks the calls of one subscription. Aborting its task is not enough to end them, because a call may already be dispatched.
 #[derive(Debug, Default)]
 struct Calls {
     state: Monitor<CallState>,
@@ -58,7 +58,7 @@ impl Calls {
     }
 }
 
-/// Ends a call when it is dropped, also after a panic.
+/// Marks the call as finished when dropped, even after a panic.
 struct Running<'a>(&'a Calls);
 
 impl Drop for Running<'_> {
@@ -69,8 +69,8 @@ impl Drop for Running<'_> {
 }
 
 impl Subscription {
-    /// Calls `callback` with one item after another, on the callback thread. The next item is asked for when `callback` has
-    /// returned, so that nothing accumulates before a slow callback.
+    /// Calls `callback` with each item in turn, on the callback thread. The next item is not requested until `callback` returns,
+    /// so items do not pile up behind a slow callback.
     pub(crate) fn new<T: Send + 'static>(
         runtime: &Runtime,
         items: impl Stream<Item = T> + Send + 'static,
@@ -108,7 +108,7 @@ impl Subscription {
         self.detached = true;
     }
 
-    /// Ends the calls, and blocks until a call in progress has returned. The callback uses nothing after that.
+    /// Ends the calls, and blocks until a call in progress has returned. After that, whatever the callback uses may be freed.
     ///
     /// # Errors
     /// `TIMEOUT` if the call takes longer, `WOULD_DEADLOCK` in the callback itself; no further call begins in either case.
@@ -126,7 +126,7 @@ impl Subscription {
     pub fn wait(&self, timeout: Duration) -> Result<()> {
         self.end()?;
         let state = self.calls.state.lock();
-        // All callbacks of subscriptions share one thread, so the call in progress is the one that has led here.
+        // On the callback thread, the call in progress must be our own caller, so waiting for it would deadlock.
         if state.is_running && callback::is_current_thread() {
             let message = "a callback cannot wait for its own return; its subscription has ended";
             return Err(Error::new(ErrorCode::WouldDeadlock, message));
@@ -138,7 +138,7 @@ impl Subscription {
         Ok(())
     }
 
-    /// Lets no further call begin.
+    /// Prevents any further call from starting.
     fn end(&self) -> Result<()> {
         self.task.get()?.abort();
         self.calls.state.lock().has_ended = true;
@@ -149,7 +149,7 @@ impl Subscription {
 impl Drop for Subscription {
     fn drop(&mut self) {
         if !self.detached {
-            // In a child of fork() there are no calls to end.
+            // Ignore `FORKED`, because a child of fork() has no calls to end.
             let _forked = self.end();
         }
     }

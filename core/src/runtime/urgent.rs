@@ -1,8 +1,8 @@
 //! Runs callbacks that must not wait for other callbacks: those that report the loss of a lock.
 //!
-//! Each runs at once on a thread that is free, and on a new thread if none is. So no callback that blocks, log sink or listener
-//! for states delays the report of a loss. The threads end when they have been idle for a while. There is a limit, because ten
-//! thousand locks may be lost at the same moment; beyond it callbacks wait for the first thread that becomes free.
+//! Each runs at once on an idle thread, or else on a new one, so that a blocked callback, log sink or state listener cannot delay
+//! the report. Threads exit after being idle for a while. Their number is limited, because ten thousand locks may be lost at
+//! once; beyond the limit, callbacks wait for a free thread.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ fn run_on(pool: &Arc<Pool>, callback: Callback) {
     if thread.is_err() {
         let mut state = pool.state.lock();
         state.threads -= 1;
-        // Otherwise a thread that exists takes it.
+        // If the pool has no thread at all, fall back to the callback thread. Otherwise an existing thread takes the callback.
         let stranded = if state.threads == 0 { std::mem::take(&mut state.waiting) } else { VecDeque::new() };
         drop(state);
         stranded.into_iter().for_each(dispatch);
@@ -94,7 +94,7 @@ fn pool() -> Arc<Pool> {
     match before.as_ref().filter(|winner| winner.process.is_current()) {
         Some(winner) => winner.clone(),
         None => {
-            // The pool of a parent process must not be dropped in its child.
+            // Leak the previous pool, which belongs to the parent process and must not be dropped in a child of fork().
             std::mem::forget(before.as_ref().cloned());
             made
         }
