@@ -1,4 +1,4 @@
-//! The options of acquiring a lock. An operation passes them to its recipe as it does its deadline.
+//! The options of acquiring a lock. An operation passes them to its recipe along with its deadline.
 
 use std::fmt;
 use std::sync::Arc;
@@ -125,7 +125,7 @@ impl fmt::Debug for AcquireOptions {
 /// The options of a call, if it has any.
 pub(crate) type CallOptions = Option<Arc<OneAcquire>>;
 
-/// One acquire with options.
+/// The options of one acquire call, and the queue position that it last reported.
 #[derive(Debug)]
 pub(crate) struct OneAcquire {
     options: AcquireOptions,
@@ -151,31 +151,31 @@ impl OneAcquire {
         self.options.on_position.clone()
     }
 
-    /// Returns whether the call must learn its position in the queue. Other calls wait behind those of their own client without a look
-    /// at the queue, which takes far fewer requests.
+    /// Returns whether the call must learn its position in the queue. Other calls wait behind callers of the same client without
+    /// reading the queue, which takes far fewer requests.
     pub(crate) fn needs_position(&self) -> bool {
         self.options.max_waiters.is_some() || self.options.on_queued.is_some()
     }
 
-    /// Notes that `waiters` others wait for `subject`, like `lock /a`, before this call.
+    /// Checks and reports that `waiters` callers are ahead of this one. `subject` names the lock in errors, such as `lock /a`.
     ///
     /// # Errors
-    /// `TIMEOUT` if these are too many.
+    /// `TIMEOUT` if they exceed `max_waiters`.
     pub(crate) fn queue(&self, waiters: usize, subject: &str) -> Result<()> {
         self.check(waiters, subject)?;
         self.report(waiters + 1);
         Ok(())
     }
 
-    /// Returns whether the call may wait behind so many others.
+    /// Returns whether `max_waiters` allows waiting behind `waiters` callers.
     pub(crate) fn accepts(&self, waiters: usize) -> bool {
         self.options.max_waiters.is_none_or(|max| waiters <= max)
     }
 
-    /// Checks that the call may wait behind so many others.
+    /// Checks that `max_waiters` allows waiting behind `waiters` callers.
     ///
     /// # Errors
-    /// `TIMEOUT` if these are too many.
+    /// `TIMEOUT` if it does not.
     pub(crate) fn check(&self, waiters: usize, subject: &str) -> Result<()> {
         match self.options.max_waiters {
             Some(max) if waiters > max => {

@@ -12,7 +12,7 @@ use crate::runtime::Runtime;
 /// The channel through which a running operation returns its outcome.
 pub(crate) type Answer<T> = oneshot::Receiver<Result<T>>;
 
-/// A boxed recipe. Boxed, because code that passes a future on by value holds room for it twice.
+/// The future that does an operation's work. Boxed, because async code that passes a future on by value stores it twice.
 pub(super) type Recipe<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 
 /// Spawns a task that runs `recipe` and returns its answer. Dropping the answer drops the recipe.
@@ -38,8 +38,8 @@ pub(crate) fn answered<T>(outcome: Result<T>) -> Answer<T> {
     answer
 }
 
-/// Runs the recipe for as long as its answer is awaited. This is no `async fn`: that would be twice as large, and every waiting
-/// acquire has one of these.
+/// Runs the recipe for as long as its answer is awaited. Not an `async fn`, which would double the size of a future that every
+/// waiting acquire has.
 fn run<T>(mut recipe: Recipe<T>, answer: oneshot::Sender<Result<T>>) -> impl Future<Output = ()> {
     let mut answer = Some(answer);
     poll_fn(move |cx| match recipe.as_mut().poll(cx) {

@@ -34,7 +34,7 @@ pub(super) struct Cancel {
 
 impl Cancel {
     pub(super) async fn asked(&self) {
-        // Made before the look at the flag, so that it notices a request in between.
+        // Register before checking the flag, so that a cancel in between is not missed.
         let woken = self.tasks.notified();
         if !self.asked.load(Ordering::Acquire) {
             woken.await;
@@ -60,7 +60,7 @@ impl Canceller {
         Canceller { cancel: Arc::new(ProcessBound::new(Cancel::default())) }
     }
 
-    /// Its state, for the task that runs the operation.
+    /// Returns the shared state, for the task that runs the operation.
     pub(super) fn shared(&self) -> Arc<ProcessBound<Cancel>> {
         self.cancel.clone()
     }
@@ -88,7 +88,7 @@ impl Canceller {
     /// # }
     /// ```
     pub fn cancel(&self) {
-        // No task may be woken in a child of fork(), where no thread runs it.
+        // Do nothing in a child of fork(), where tasks must not be woken.
         if let Ok(cancel) = self.cancel.get() {
             cancel.asked.store(true, Ordering::Release);
             cancel.tasks.notify_waiters();

@@ -12,23 +12,23 @@ use crate::error::{Error, Result};
 use crate::runtime::Runtime;
 use crate::util::time::{Instant, timeout_at};
 
-/// The time for which a call with timeout 0 waits for an answer if waiting is all that it does, like a close or a release.
+/// How long a call that does nothing but wait, such as a close or a release, waits for its response with a timeout of 0.
 pub(crate) const ONE_ANSWER: Duration = Duration::from_millis(250);
 
 const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
-/// The end of the time that a call may take.
+/// When a call gives up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Deadline {
     /// The call waits forever.
     Never,
     /// The call gives up at this instant.
     At(Instant),
-    /// The call tries once: it waits for one answer of a connected server, but for no turn and no connection.
+    /// The call tries once: it waits for one response from a connected server, but not for other clients or for a connection.
     Once,
 }
 
-/// The choice whether a call tries again, and waits for others and for a connection.
+/// Whether a call retries, and waits for other clients and for a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Retry {
     /// The call gives up as soon as it would have to wait for others or for a connection.
@@ -49,19 +49,18 @@ impl Deadline {
         match timeout {
             None => Deadline::Never,
             Some(Duration::ZERO) => Deadline::Once,
-            // Beyond a century the timer's arithmetic would overflow; nobody will see the difference.
+            // Treat more than a century as forever, because the timer's arithmetic would overflow.
             Some(timeout) if timeout > CENTURY => Deadline::Never,
             Some(timeout) => Instant::now().checked_add(timeout).map_or(Deadline::Never, Deadline::At),
         }
     }
 
-    /// Returns the deadline of a call that only waits: for such a call, to try once means to wait for `bound`.
+    /// Turns `Once` into a deadline `bound` from now, for calls that would otherwise wait without limit.
     pub(crate) fn once_within(self, bound: Duration) -> Deadline {
         if self.is_once() { Deadline::At(Instant::now() + bound) } else { self }
     }
 
-    /// Returns the timeout of a call that starts now and has the same deadline. If that has passed, it is not zero, because zero has
-    /// a meaning of its own.
+    /// Returns the time left, as a timeout for a nested call. An expired deadline gives 1 ns, because zero would mean "try once".
     pub(crate) fn remaining(self) -> Option<Duration> {
         match self {
             Deadline::Never => None,
@@ -90,12 +89,12 @@ impl Deadline {
         self.run(future).await.unwrap_or_else(|| Err(timed_out()))
     }
 
-    /// Runs `future` until the deadline. Returns `None` if the deadline passes first. This is no `async fn`, because that
-    /// would hold room for the future twice.
+    /// Runs `future` until the deadline. Returns `None` if the deadline passes first. Not an `async fn`, which would store the
+    /// future twice.
     pub(crate) fn run<F: Future>(self, future: F) -> impl Future<Output = Option<F::Output>> {
         let end = match self {
             Deadline::At(end) => end,
-            // A time that does not come, so that there is one kind of future.
+            // Use a time that never comes, so that all cases return the same type of future.
             Deadline::Never | Deadline::Once => Instant::now() + CENTURY,
         };
         timeout_at(end, future).map(Result::ok)

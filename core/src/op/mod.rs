@@ -74,7 +74,7 @@ type Start<T> = Box<dyn FnOnce(Deadline, CallOptions) -> Result<Work<T>> + Send>
 enum PollSite {
     /// In a task of its own.
     OwnTask,
-    /// By the poll of the operation itself, which is in a task of our runtime already.
+    /// Directly by the operation's own poll, which already runs in a task of our runtime.
     Here,
 }
 
@@ -158,7 +158,7 @@ impl<T: Send + 'static> Op<T> {
         make().unwrap_or_else(Op::failed)
     }
 
-    /// Passes these options to the recipe. Options that are set later take their place.
+    /// Passes these options to the recipe, unless other options are set later.
     pub(crate) fn given(mut self, options: CallOptions) -> Op<T> {
         self.stage = match self.stage {
             Stage::Ready(start) if options.is_some() => {
@@ -176,7 +176,8 @@ impl<T: Send + 'static> Op<T> {
         self
     }
 
-    /// Counts the outcome, unless the operation is dropped before. Unlike an observer, that neither allocates nor reads the clock.
+    /// Counts the outcome in the metrics, unless the operation is dropped first. Unlike an observer, this neither allocates nor
+    /// reads the clock.
     pub(crate) fn counted(mut self, instruments: &Arc<Instruments>, count: Count<T>) -> Op<T> {
         self.count = Some((instruments.clone(), count));
         self
@@ -197,7 +198,7 @@ impl<T: Send + 'static> Op<T> {
         self
     }
 
-    /// Limits the operation to the rest of the time of the call that it is a part of.
+    /// Sets the timeout to the time left until `deadline`, for an operation that is part of another call.
     pub(crate) fn until(mut self, deadline: Deadline) -> Op<T> {
         self.timeout = deadline.remaining();
         self
@@ -219,7 +220,7 @@ impl<T: Send + 'static> Op<T> {
         };
     }
 
-    /// Moves a recipe to the place where it is polled.
+    /// Spawns a recipe if it is to run in its own task.
     fn placed(&self, work: Work<T>, site: PollSite) -> Work<T> {
         match (work, site, &self.runtime) {
             (Work::Recipe(recipe), PollSite::OwnTask, Some(runtime)) => {
@@ -308,13 +309,14 @@ impl<T: Send + 'static> Op<T> {
         self.wait_anywhere(slice)
     }
 
-    /// As [`wait_for`](Op::wait_for), also on threads on which no call may wait. Any thread can end the process.
+    /// Like [`wait_for`](Op::wait_for), but also allowed on threads that forbid waiting, because exit handlers can run on any
+    /// thread.
     pub(crate) fn wait_anywhere(&mut self, slice: Duration) -> Option<Result<T>> {
         self.wait_until(Instant::now().checked_add(slice))
     }
 
     fn wait_until(&mut self, until: Option<Instant>) -> Option<Result<T>> {
-        // Many operations need no wait.
+        // Poll once before blocking, because many operations complete at once.
         if let Poll::Ready(outcome) = self.poll_taken(&mut Context::from_waker(Waker::noop())) {
             return Some(outcome);
         }
@@ -343,8 +345,8 @@ impl<T: Send + 'static> Op<T> {
         }
     }
 
-    /// Starts the operation, and returns its outcome if that is known without a wait. Otherwise the caller must drop the operation or pass
-    /// it a callback. Event loops use it to spare such an outcome the way through the runtime's thread.
+    /// Starts the operation, and returns its outcome if that is known without a wait. Otherwise the caller must drop the
+    /// operation or pass it a callback. Event loops use it to avoid a detour through the runtime's thread.
     #[doc(hidden)]
     pub fn known_outcome(&mut self) -> Option<Outcome<T>> {
         self.start(PollSite::Here);
@@ -357,9 +359,9 @@ impl<T: Send + 'static> Op<T> {
         }
     }
 
-    /// Starts the operation and calls `done` with its outcome: exactly once, never inside this call, on the thread
-    /// that runs the runtime at that moment. That may be a thread of the caller which waits, with its thread-local values.
-    /// `done` must not block there; [`callback::dispatch`] runs code that does.
+    /// Starts the operation and calls `done` with its outcome: exactly once, never inside this call, on the thread that runs the
+    /// runtime at that moment. That may be one of the program's own threads, blocked in a wait. `done` must not block there;
+    /// [`callback::dispatch`] can run code that does.
     ///
     /// # Examples
     /// ```no_run

@@ -9,8 +9,8 @@ use super::{Canceller, Op, Outcome, Stage, lost_task};
 use crate::error::{Error, ErrorCode};
 use crate::runtime::callback;
 
-/// Runs a started operation in a task of the runtime until it is done or cancelled. One that cannot run in this process fails on the
-/// callback thread. The operation is dropped before `done` is called.
+/// Runs a started operation in a task until it is done or cancelled, drops it, and calls `done`. If the operation cannot run in
+/// this process, `done` gets the error on the callback thread.
 pub(super) fn report<T: Send + 'static>(
     mut op: Op<T>,
     canceller: &Canceller,
