@@ -29,7 +29,7 @@ pub(crate) use retry::Attempt;
 pub(crate) type SharedContext = Arc<ProcessBound<Arc<Context>>>;
 
 impl ProcessBound<Arc<Context>> {
-    /// Returns the instruments of a new handle, which has no name yet. In a child of fork() nobody reads them.
+    /// Returns the instruments for a new, unnamed handle. In a child of fork(), returns dummies that nobody reads.
     pub(crate) fn instruments(&self, kind: Kind) -> Arc<Instruments> {
         self.get().map_or_else(|_| Instruments::new(kind, ""), |context| context.registry.unnamed(kind))
     }
@@ -45,7 +45,7 @@ impl ProcessBound<Arc<Context>> {
 
 /// State that a recipe keeps once for each client.
 pub(crate) trait PerClient: Send + Sync + 'static {
-    /// Makes the state of a client. It may be made twice at the same time; one of the two is dropped unused.
+    /// Creates the state for a client. Racing threads may each call this, and all results but one are dropped unused.
     fn for_client(context: &Context) -> Self;
 }
 
@@ -65,8 +65,8 @@ pub(crate) struct Context {
     created: BootInstant,
     uuids: Uuids,
     registry: Registry,
-    /// The reference that all handles share: the client, its clones, and the recipes made from them. With it, the number of times
-    /// that it was handed out.
+    /// The reference that all handles share (the client, its clones, and the recipes made from them), and how often it was handed
+    /// out.
     handles: Mutex<(Weak<ProcessBound<Arc<Context>>>, u64)>,
     /// One slot for each kind of state. There are few, so a linear search is fast, and reads take no lock.
     slots: ArcSwap<Vec<(TypeId, Slot)>>,
@@ -207,7 +207,7 @@ impl Context {
     }
 
     /// # Errors
-    /// `CLOSED` from the moment on at which the client is being closed.
+    /// Fails with `CLOSED` once the client has begun to close.
     pub(crate) fn check_open(&self) -> Result<()> {
         if self.supervisor.is_closing() { Err(Error::closed()) } else { Ok(()) }
     }

@@ -22,8 +22,8 @@ impl Context {
     /// Calls `send` with one connection after another until a server responds. The caller enforces the deadline.
     ///
     /// # Errors
-    /// The server's refusal, in a message that starts with `action`, such as "reading /a". `CONNECTION_LOST` instead of a wait for a
-    /// connection, with [`Retry::Never`]. `CLOSED`.
+    /// The server's refusal, in a message that starts with `action`, such as "reading /a". `CONNECTION_LOST` instead of waiting
+    /// for a connection, with [`Retry::Never`]. `CLOSED`.
     pub(crate) async fn request<T, F>(
         &self,
         retry: Retry,
