@@ -14,7 +14,7 @@ use crate::locks::queue::node_name::Kind;
 use crate::once::{self, Progress, Record};
 use crate::shards::WORKERS;
 
-/// The end of the name of the lock that goes with kazoo's semaphore. It is a sibling of the semaphore.
+/// The name suffix of the lock that guards a kazoo semaphore. The lock is a sibling of the semaphore.
 const GATE: &str = "-__lock__";
 
 /// The nodes in which the servers keep their own settings.
@@ -23,7 +23,7 @@ const OF_SERVERS: [&str; 2] = ["/zookeeper/config", "/zookeeper/quota"];
 /// Returns the objects at `root` and, with a `depth`, below it, sorted by path.
 pub(super) fn list(root: Option<Node>, depth: Option<Depth>) -> Vec<ObjectInfo> {
     let mut found = Vec::new();
-    // Nodes whose own turn has not come. The first is the root.
+    // The nodes that are still to be identified, starting with the root.
     let mut waiting: Vec<_> = root.iter().map(|root| (root, None)).collect();
     let mut is_root = true;
     while let Some((node, gate)) = waiting.pop() {
@@ -53,7 +53,7 @@ fn is_part(parent: &Node, objects: &[ObjectInfo], node: &Node) -> bool {
     let name = node.name();
     matches!(node.data, Data::Identity(_))
         || parent.queue.as_ref().is_some_and(|queue| queue.first == name)
-        // A job whose only run was withdrawn has these nodes, but is not listed.
+        // Hide these nodes even if no job is listed, which happens when its only run was withdrawn.
         || [once::RECORD, once::HISTORY].contains(&name) && parent.child(once::HISTORY).is_some()
         || objects.iter().any(|object| match object.kind {
             ObjectKind::Semaphore => [LEASES, LOCKS].contains(&name),
@@ -64,14 +64,14 @@ fn is_part(parent: &Node, objects: &[ObjectInfo], node: &Node) -> bool {
         })
 }
 
-/// Returns whether the node belongs to a semaphore of kazoo beside it.
+/// Returns whether the node is the lock of a sibling kazoo semaphore.
 fn is_gate(node: &Node, parent: &Node) -> bool {
     let semaphore = node.name().strip_suffix(GATE).and_then(|name| parent.child(name));
     semaphore.is_some_and(|semaphore| matches!(semaphore.data, Data::Number(_)))
 }
 
-/// Returns the objects at this node: its data and its children may belong to different ones. `gate` is the node beside it that a
-/// semaphore of kazoo would have.
+/// Returns the objects at this node. There may be several, because its data and its children can belong to different ones. `gate`
+/// is the sibling that would be the lock of a kazoo semaphore here.
 fn identify(node: &Node, gate: Option<&Node>) -> Vec<ObjectInfo> {
     let job = match node.child(once::RECORD).map(|record| &record.data) {
         Some(Data::Run(run)) => Some(job(node, run)),
@@ -111,7 +111,7 @@ fn stored(node: &Node) -> Option<ObjectInfo> {
         (Data::Unreadable, _) => of(ObjectKind::Unreadable, String::new()),
         _ if node.path == "/" || OF_SERVERS.iter().any(|own| node.path.starts_with(own)) => None,
         (Data::Value(0), _) if node.count > 0 => None,
-        // Only the size, because a value may be a secret.
+        // Show only the size, because a value may be a secret.
         (Data::Value(size), _) => of(ObjectKind::Value, children(*size, "byte", "bytes")),
         _ => None,
     }
@@ -187,7 +187,8 @@ fn lock(node: &Node, queue: &Summary) -> Option<ObjectInfo> {
         Kind::Election => ObjectKind::Election,
         Kind::Read | Kind::Write => ObjectKind::RwLock,
         Kind::Load if is_key(node.name()) => return None,
-        // In the nodes of the first release the digit of the mark is random, so a mutex may have that of a load.
+        // Treat other loads as mutexes, because the first release chose the marker digit at random, so its mutexes can look like
+        // loads.
         Kind::Mutex | Kind::Load => ObjectKind::Mutex,
     };
     let detail = if queue.holders > 1 { format!("{} readers", queue.holders) } else { String::new() };
@@ -195,7 +196,7 @@ fn lock(node: &Node, queue: &Summary) -> Option<ObjectInfo> {
     Some(ObjectInfo { waiters: queue.waiters, ..held_by(first, object_of(node, kind, detail)) })
 }
 
-/// Returns the object with the holder whose node is `first`.
+/// Fills in the object's holder from the contender node `first`.
 fn held_by(first: Option<&Node>, object: ObjectInfo) -> ObjectInfo {
     let Some(Node { data: Data::Identity(identity), created, .. }) = first else { return object };
     let holder = Some(identity.as_deref().unwrap_or_default().to_owned());
@@ -206,7 +207,7 @@ fn length(queue: &Summary) -> usize {
     queue.holders + queue.waiters
 }
 
-/// Returns the time of so many milliseconds since 1970, unless one of the languages has no such date. C++ has none after 2262.
+/// Converts milliseconds since 1970 to a time. Returns `None` if a binding could not represent it: C++ has no dates after 2262.
 fn time(millis: i64) -> Option<SystemTime> {
     let millis = u64::try_from(millis).ok().filter(|_| millis < i64::MAX / 1_000_000)?;
     Some(SystemTime::UNIX_EPOCH + Duration::from_millis(millis))

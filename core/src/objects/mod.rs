@@ -1,13 +1,13 @@
 //! Lists the objects below a path: every lock, semaphore, counter and the like, whichever library made it.
 //!
 //! 1. `sync`, and read the node at the path: its data, and the names of its children.
-//! 2. Read the next level in the same way. One request reads up to [`GROUP`] nodes, and the requests follow each other without a
-//!    wait. So this takes one round trip for each level. Of a queue, only the first holder is read, because the names tell the rest.
-//!    If only the children of the path are listed, one child of each is read, which tells a group from a directory.
+//! 2. Read the next level in the same way. Requests of up to [`GROUP`] nodes are pipelined, so each level takes one round trip.
+//!    In a queue, only the first holder is read, because the names tell the rest. If only the path's children are listed, one
+//!    child of each is read, to distinguish a group from a directory.
 //! 3. Go on until no level is left, or, if only the children of the path are listed, until everything is read that belongs to them.
 //! 4. Identify the nodes, from the top down (`identify.rs`).
 //!
-//! `sweep/` deletes the objects that count no more.
+//! `sweep/` deletes expired objects.
 
 mod identify;
 mod sweep;
@@ -38,10 +38,10 @@ pub use sweep::{SweepOptions, SweepReport};
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Depth {
-    /// At the children of the path.
+    /// Only the children of the path.
     #[default]
     Children,
-    /// At everything below the path.
+    /// Everything below the path.
     All,
 }
 
@@ -79,7 +79,7 @@ pub enum ObjectKind {
     RateLimiter,
     /// A miss guard.
     MissGuard,
-    /// No object, but a node with children. Only listed with [`Depth::Children`].
+    /// A node that has children but is not an object. Only listed with [`Depth::Children`].
     Directory,
     /// A node that this client may not read, or with too many children to list them.
     Unreadable,
@@ -138,13 +138,15 @@ pub struct ObjectInfo {
     pub path: String,
     /// The kind of the object.
     pub kind: ObjectKind,
-    /// The identity of the client that holds it: of several, the first in the queue. For a job, the client that runs it.
+    /// The identity of the client that holds the object, or of the first in the queue if several do. For a job, the client that
+    /// runs it.
     pub holder: Option<String>,
     /// The time at which the holder queued, or at which the last run of a job began, by the server's clock.
     pub since: Option<SystemTime>,
     /// The number of callers that wait.
     pub waiters: usize,
-    /// More for people: the value of a counter, the limit of a rate limiter, the number of permits that are held. May be empty.
+    /// Human-readable details, such as the value of a counter, the limit of a rate limiter, or the number of permits that are
+    /// held. May be empty.
     pub detail: String,
 }
 
@@ -157,7 +159,7 @@ pub(crate) async fn inspect_all(
 ) -> Result<Vec<ObjectInfo>> {
     let path = path.map_or("/", ZnodePath::as_str);
     let read = |Attempt { link, is_repeated, .. }| async move {
-        // The response to a group may have been too long.
+        // On a retry, read the nodes one by one, in case the response to a group was too long.
         let group = if is_repeated { 1 } else { GROUP };
         let (synced, tree) = join(link.sync(path), tree::read(&link, path, depth, group)).await;
         synced.and(tree)

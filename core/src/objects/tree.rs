@@ -26,7 +26,7 @@ pub(super) const LEASES: &str = "leases";
 pub(super) const LOCKS: &str = "locks";
 const PARTS: [&str; 6] = [LEASES, LOCKS, once::LOCK, once::RECORD, once::ADOPTIONS, WORKERS];
 
-/// A node that was read, with what its data and the names of its children tell. Neither is kept: both may be large.
+/// A summary of a node's data and its children's names. The data and names themselves are not kept, because they may be large.
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) path: String,
@@ -34,7 +34,7 @@ pub(super) struct Node {
     /// Milliseconds since 1970, by the server's clock.
     pub(super) created: i64,
     pub(super) queue: Option<Summary>,
-    /// The number of stripes, or `None` if this is no striped counter.
+    /// The number of stripes, or `None` if this is not a striped counter.
     pub(super) stripes: Option<usize>,
     /// The number of children whose names may be those of a miss guard's keys, or of kazoo's leases.
     pub(super) keys: usize,
@@ -65,7 +65,7 @@ pub(super) enum Data {
     Value(usize),
     /// The node is empty, and has or had children.
     Directory,
-    /// This client may not read it, or it has too many children to list them.
+    /// This client may not read the node, or it has too many children to list.
     Unreadable,
 }
 
@@ -128,11 +128,11 @@ impl Node {
         is_plain && self.queue.is_none() && self.stripes.is_none()
     }
 
-    /// Returns the paths of the children to read: all that may be objects if `all` is set, and otherwise those that belong to the node.
-    /// A node that `is_listed` may be a group, which one of its children shows.
+    /// Returns the paths of the children to read next: every possible object if `all` is set, and otherwise only the node's own
+    /// parts. With `is_listed`, includes one child that shows whether the node is a group.
     fn next(&self, mut names: Vec<String>, all: bool, is_listed: bool) -> Vec<String> {
         if let Data::Shards(_) = self.data {
-            // There may be thousands of locks, which add nothing to the object.
+            // Skip the shards' locks. There may be thousands, and they add nothing to the listing.
             names.retain(|name| name != LOCKS && name != shards::DRAINING);
         }
         let may_be_group = is_listed && self.may_be_group();
@@ -179,7 +179,7 @@ pub(super) async fn read(
             found.extend(group?);
         }
         drop(groups);
-        // There may be hundreds of thousands of names, and this thread also keeps the leases of held locks.
+        // Compute on another thread, because there may be hundreds of thousands of names, and this thread renews the leases.
         (nodes, level) = compute(move || {
             let mut next = Vec::new();
             for (parent, node, names) in found {
@@ -193,7 +193,7 @@ pub(super) async fn read(
     Ok(compute(move || assemble(nodes)).await)
 }
 
-/// Returns the first node, with the others below it. Each comes with the index of its parent, which precedes it.
+/// Builds the tree and returns its root. Each node comes with the index of its parent, which precedes it.
 pub(super) fn assemble(mut nodes: Vec<(usize, Node)>) -> Option<Node> {
     loop {
         let (parent, mut node) = nodes.pop()?;
@@ -212,7 +212,8 @@ type Answer = (usize, Node, Vec<String>);
 /// deleted are left out.
 async fn read_group(link: &Link, paths: &[(usize, String)], group: usize) -> Result<Vec<Answer>, Fault> {
     let reads: Vec<_> = paths.iter().flat_map(|(_, path)| [Read::Data(path), Read::Children(path)]).collect();
-    // After an answer that was too long, only a listing of its own finds out that a node has too many children.
+    // With `group` 1, after a response that may have been too long, skip the multi-read: only a separate listing detects that a
+    // node has too many children.
     let together =
         if group > 1 { link.read_all(&reads).await } else { Err(Fault::Refused(Refusal::Unimplemented)) };
     let answers: Vec<_> = match together {

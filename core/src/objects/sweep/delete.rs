@@ -1,7 +1,7 @@
 //! Deletes a page of nodes, each only if it is the node that was read: step 4 of the sweep.
 //!
-//! A version alone does not show that. A node that is deleted and created again may reach the same version, and hold a value that counts.
-//! Unlike those of `ledger/pin.rs`, the pins here share requests, end with their session, and have one name, so that sweeps exclude each other.
+//! A version check is not enough, because a recreated node may reach the same version and hold live data. Unlike the pins of
+//! `ledger/pin.rs`, these are batched, are ephemeral, and all have the same name, so that sweeps exclude each other.
 //!
 //! 1. Create an ephemeral child, the *pin*. Nobody else deletes it, so nobody else can delete the node. If another sweep has pinned
 //!    the node, leave it to that one. The record of a client needs no pin, because its name is never used again.
@@ -23,7 +23,7 @@ use crate::once;
 use crate::path::{SWEEP_PIN, name_of};
 use crate::session::{BatchedLink, Fault, Link, NodeMode, Refusal, Session, Write};
 
-/// Locked while a client may have pins. Two sweeps of one session could not tell theirs apart.
+/// Held while a client may have pins, because two sweeps in one session could not tell their pins apart.
 #[derive(Default)]
 struct Pinning(Arc<Mutex<()>>);
 
@@ -33,7 +33,8 @@ impl PerClient for Pinning {
     }
 }
 
-/// Deletes the nodes, and returns the outcome for each. It goes on if it is dropped, so that no pin is left.
+/// Deletes the nodes, and returns the outcome for each. The work continues if the future is dropped, so that no pin is left
+/// behind.
 pub(super) async fn delete(
     context: &Context,
     session: Arc<Session>,

@@ -4,8 +4,8 @@
 //! 2. List the children of the nodes that were read, and read them in pages of [`PAGE`] nodes, depth first. So the memory holds one page
 //!    and one list of names for each level.
 //!    Stripes are not read here: those of clients that are gone are merged into their counter (`counters/stripes.rs`).
-//! 3. When all children of a page are done, find the nodes in it that count no more (`node.rs`), by the earliest time that the
-//!    leader's clock can show. Leave out those with an operator's ACL, which would be lost with them.
+//! 3. When all children of a page are done, find the expired nodes in it (`node.rs`), by the earliest time that the leader's
+//!    clock can show. Leave out those with an operator's ACL, which would be lost with them.
 //! 4. Delete them, each on condition that it is the node that was read, unchanged and without other children (`delete.rs`).
 //!
 //! A dry run leaves out step 4. A node that changes meanwhile is left to the next sweep, and so is one that the ACL protects.
@@ -69,7 +69,7 @@ struct Sweep<'a> {
 /// Nodes of one level whose children are not done yet.
 #[derive(Default)]
 struct Page {
-    /// Each with the index of its parent in the page above.
+    /// The nodes, each with the index of its parent in the page above.
     nodes: Vec<(usize, Node)>,
     /// The number of nodes whose children have been listed.
     listed: usize,
@@ -89,7 +89,7 @@ impl Sweep<'_> {
         };
         let Some(root) = self.request(read).await? else { return Ok(()) };
         self.report.examined += 1;
-        // No recursion, because a tree may be thousands of levels deep.
+        // Use an explicit stack rather than recursion, because a tree may be thousands of levels deep.
         let mut pages = vec![Page { nodes: vec![(0, root)], ..Page::default() }];
         while let Some(mut page) = pages.pop() {
             if !page.unread.is_empty() {
@@ -128,7 +128,8 @@ impl Sweep<'_> {
             match names {
                 Ok(mut names) => {
                     node.children = names.len();
-                    // A striped counter holds a number before any of its stripes is written.
+                    // Treat children as stripes only if the node has data, because a striped counter holds a number before any
+                    // stripe is written.
                     names.retain(|name| node.is_empty() || !is_stripe(name));
                     if names.len() < node.children {
                         self.report.examined += node.children - names.len();
@@ -179,7 +180,7 @@ impl Sweep<'_> {
         Ok(Page { nodes, ..Page::default() })
     }
 
-    /// Does steps 3 and 4, and tells the page above what is left.
+    /// Deletes the expired nodes of a page (steps 3 and 4), and tells the page above which nodes remain.
     async fn finish(&mut self, page: Page, mut above: Option<&mut Page>) -> Result<()> {
         let mut garbage = Vec::new();
         for (parent, node) in page.nodes {
@@ -234,7 +235,7 @@ impl Sweep<'_> {
         Ok(checked.collect())
     }
 
-    /// Does step 4, and returns the outcome for each node.
+    /// Deletes the nodes (step 4), and returns the outcome for each.
     async fn delete(&self, garbage: &Arc<[Garbage]>) -> Result<Vec<Result<(), Refusal>>> {
         if self.options.dry_run || garbage.is_empty() {
             return Ok(vec![Ok(()); garbage.len()]);
@@ -251,8 +252,8 @@ impl Sweep<'_> {
         .await
     }
 
-    /// Returns the earliest time that the leader's clock can show, in microseconds since 1970. If that is not known, a transaction that
-    /// leaves no node asks for it: below the root of the sweep, or else below `node`.
+    /// Returns a lower bound of the leader's time, in microseconds since 1970. If the time is unknown, learns it by writing a
+    /// temporary child below the root of the sweep, or else below `node`.
     async fn now(&self, node: &str) -> Result<i64> {
         let (context, root) = (self.context, self.root.trim_end_matches('/'));
         let probe = |_, link: Arc<BatchedLink>, _| async move {
@@ -297,7 +298,7 @@ impl Sweep<'_> {
         })
     }
 
-    /// Counts a refusal, unless it only shows that another client was faster.
+    /// Counts a refusal in the report, unless it only means that another client changed the node first.
     fn note_refusal(&mut self, path: &str, refusal: &Refusal) {
         use Refusal::{BadVersion, NoNode, NodeExists, NotEmpty};
         if !matches!(refusal, NoNode | NodeExists | NotEmpty | BadVersion) {
@@ -309,7 +310,7 @@ impl Sweep<'_> {
         }
     }
 
-    /// Waits for the callback, so that it has seen every path when the sweep ends, and paths do not pile up.
+    /// Passes the paths to `on_path`, and waits for it, so that paths do not pile up and all are reported before the sweep ends.
     async fn report_paths(&self, paths: Vec<String>) {
         let Some(on_path) = self.options.on_path.clone().filter(|_| !paths.is_empty()) else { return };
         let (running, finished) = oneshot::channel::<()>();

@@ -1,7 +1,7 @@
-//! Decides whether a node counts no more: step 3. Only bytes that a recipe of this release has written show that.
+//! Decides whether a node has expired (step 3). Only data in a format of this release can prove that.
 //!
-//! An empty node shows nothing. Servers do not tell a container, such as the directory of a lock, from a persistent node that another
-//! program needs. So it is deleted only if the caller asks for that.
+//! An empty node is deleted only if the caller asks for it, because servers do not reveal whether it is a container, such as a
+//! lock's directory, or a persistent node that another program needs.
 
 use super::SweepOptions;
 use super::report::Kind;
@@ -33,7 +33,7 @@ pub(super) struct Node {
 /// The meaning of a node's data. Times are microseconds since 1970, by the leader's clock.
 #[derive(Clone, Copy, Debug)]
 enum Content {
-    /// It counts until this time.
+    /// Data that expires at this time.
     Expires(Kind, i64),
     Empty {
         had_children: bool,
@@ -42,11 +42,11 @@ enum Content {
     Run(i64),
     /// The key of a job, whose record was written at this time.
     OnceKey(i64),
-    /// It counts for ever, or belongs to a session or to another program.
+    /// Data that never expires, or that belongs to a session or to another program.
     Other,
 }
 
-/// A node that counts no more.
+/// An expired node that is to be deleted.
 #[derive(Debug)]
 pub(super) struct Garbage {
     pub(super) kind: Kind,
@@ -57,7 +57,7 @@ pub(super) struct Garbage {
 }
 
 impl Garbage {
-    /// Returns whether it is a directory or has the marker (`session/link/containers.rs`).
+    /// Returns whether the node is a directory or has a marker child (`session/link/containers.rs`).
     pub(super) fn may_be_container(&self) -> bool {
         self.kind == Kind::Directory || self.parts.iter().any(|(path, ..)| name_of(path) == KEPT)
     }
@@ -66,11 +66,11 @@ impl Garbage {
 impl Content {
     fn read(name: &str, entry: &Entry) -> Content {
         let data = &entry.data[..];
-        // A delete that is conditional on version -1 would be unconditional.
+        // Keep ephemeral nodes, and nodes at version -1, whose delete would be unconditional.
         if entry.owner != 0 || entry.version == -1 {
             return Content::Other;
         }
-        // The plan of shards counts only while they have workers or locks.
+        // Treat a shard plan as empty, because it only matters while there are workers or locks.
         if data.is_empty() || shards::is_plan(data) {
             return Content::Empty { had_children: entry.children.created() > 0 };
         }
@@ -101,7 +101,7 @@ impl Node {
         format!("{}/{name}", self.path.trim_end_matches('/'))
     }
 
-    /// Notes a child that is not deleted by itself.
+    /// Notes a child that was not deleted. It may still be deleted together with this node, as one of its parts.
     pub(super) fn note_remaining(&mut self, child: Node) {
         use Content::{Empty, Expires, OnceKey, Run};
         let is_key = once::is_key(name_of(&self.path));
@@ -119,8 +119,8 @@ impl Node {
         self.parts.extend(is_part.then_some((child.path, child.version, child.czxid)));
     }
 
-    /// Returns the kind of a node that can be deleted, and from which time on, if that depends on the time. To be called when its
-    /// children are done.
+    /// Returns the node's kind if it can be deleted, with the time it expires, if any. Call this after its children have been
+    /// swept.
     pub(super) fn expiry(&self, options: &SweepOptions, is_root: bool) -> Option<(Kind, Option<i64>)> {
         match self.content {
             _ if self.children > self.parts.len() => None,

@@ -28,7 +28,7 @@ pub struct SweepOptions {
 }
 
 impl SweepOptions {
-    /// Returns the defaults, which delete only what is certain to count no more.
+    /// Returns the defaults, which delete only what has certainly expired.
     ///
     /// # Examples
     /// See [`SweepOptions`].
@@ -60,9 +60,10 @@ impl SweepOptions {
 
     /// Also deletes the nodes below the path that have no data, and no children any more, such as the directories of free locks.
     ///
-    /// The servers do not tell which program has created such a node, so set this only if no other needs one below the path. ZooKeeper
-    /// deletes those of zkcoord by itself, 10,000 a minute by default. It may have listed one already, and then deletes whatever takes its
-    /// place, so do not set this where values, counters or limiters are stored at the paths of former directories.
+    /// The servers do not reveal which program created such a node, so set this only if no other program needs one below the
+    /// path. ZooKeeper deletes zkcoord's directories by itself, 10,000 a minute by default. If it has already picked one, it
+    /// deletes whatever replaces that node, so do not set this where values, counters or limiters are stored at the paths of
+    /// former directories.
     ///
     /// # Examples
     /// ```

@@ -18,15 +18,15 @@ pub struct SweepReport {
     pub examined: usize,
     /// The sum of the counts by kind, from `rate_limiters` to `directories`.
     pub deleted: usize,
-    /// The rate limiters of which no permit counted any more.
+    /// The rate limiters whose permits had all expired.
     pub rate_limiters: usize,
-    /// The window counters of which no event counted any more.
+    /// The window counters whose events had all expired.
     pub window_counters: usize,
     /// The keys of miss guards that were neither held absent nor in use.
     pub miss_keys: usize,
     /// The keys of jobs; see [`SweepOptions::once_older_than`](crate::SweepOptions::once_older_than).
     pub once_keys: usize,
-    /// The records that clients which are gone have left below counters and rate limiters.
+    /// The records that dead clients left below counters and rate limiters.
     pub records: usize,
     /// The stripes of clients that are gone. Their amounts were added to their striped counters.
     pub stripes: usize,

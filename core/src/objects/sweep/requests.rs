@@ -16,7 +16,7 @@ pub(super) async fn list(link: &Link, paths: &[&str]) -> Outcomes<Vec<String>> {
     link.children_of_all(paths).await.into_iter().map(answered).collect()
 }
 
-/// Reads the nodes, `group` in a request, and keeps of each only what `keep` returns.
+/// Reads the nodes, `group` per request, and keeps only what `keep` extracts from each.
 pub(super) async fn read<T>(
     link: &Link,
     paths: &[&str],
