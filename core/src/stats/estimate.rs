@@ -1,4 +1,4 @@
-//! The distribution of waits, of which some were given up.
+//! Estimates the distribution of wait times when some waits have timed out.
 
 use std::f64::consts::PI;
 
@@ -13,8 +13,8 @@ pub(super) struct Estimate {
 }
 
 impl Estimate {
-    /// Finds the logistic distribution under which it is most likely that some waits took `ended`, and that others were not over
-    /// after `given_up`, which is not empty (maximum likelihood with right-censored samples).
+    /// Fits a logistic distribution by maximum likelihood. `ended` has the durations of completed waits. `given_up`, which must
+    /// not be empty, has those of waits that timed out (right-censored samples).
     ///
     /// With *z = a x + b*, the logarithm of the likelihood is the sum of *ln a - z - 2 ln(1 + e^-z)* over the former and of
     /// *-ln(1 + e^z)* over the latter. It is concave in a and b, so Newton's method finds its maximum.
@@ -22,13 +22,13 @@ impl Estimate {
         let n = ended.len() as f64;
         let total: f64 = ended.iter().chain(given_up).sum();
         if ended.len() < 2 {
-            // Too few for a distribution. As if waits ended at a constant rate, of which half an end more was seen than was.
+            // With too few samples for a fit, assume that waits end at a constant rate. The extra half avoids dividing by zero.
             let mean = total / (n + 0.5);
             return Estimate { mean, stddev: mean / 2.0 };
         }
         let mean = total / (n + given_up.len() as f64);
         let variance = ended.iter().chain(given_up).map(|time| (time - mean).powi(2)).sum::<f64>() / n;
-        // Durations have microseconds. Without a bound, equal ones would give an infinite a.
+        // Bound `a` by the microsecond resolution of the durations, because equal samples would make it infinite.
         let largest = 1e6;
         let mut a = (DEVIATION_PER_SCALE / variance.sqrt()).min(largest);
         let mut b = -a * mean;
@@ -50,7 +50,7 @@ impl Estimate {
             }
             let step_a = (slope[0] * curve[2] - slope[1] * curve[1]) / determinant;
             let step_b = (slope[1] * curve[0] - slope[0] * curve[1]) / determinant;
-            // A long step is cut, so that a stays positive and the next step is taken from a reasonable place.
+            // Limit the step size, so that `a` stays positive and the iteration does not overshoot.
             let cut = (a / 2.0 / step_a.abs()).min(1.0);
             (a, b) = (a + cut * step_a, b + cut * step_b);
             if a >= largest || (step_a.abs() < 1e-9 * a && step_b.abs() < 1e-9) {

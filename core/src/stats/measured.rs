@@ -1,4 +1,4 @@
-//! One wait and one hold of a lock. Each is timed once, for the statistics of its handle, the metrics of its client, and its span.
+//! Times each wait for a lock and each hold once, for the handle's statistics, the client's metrics and the tracing span.
 
 use std::fmt::Display;
 use std::sync::{Arc, Weak};
@@ -30,24 +30,24 @@ type OnPosition = Arc<dyn Fn(usize) + Send + Sync>;
 /// An acquire under way. If it is dropped before its end, it counts as cancelled.
 pub(crate) struct Wait {
     call: Call,
-    /// Taken at the end.
+    /// `None` once the wait has ended.
     start: Option<Instant>,
-    /// `true` if it has a span in which no position is noted yet.
+    /// Whether the call is traced and its queue position has not been recorded yet.
     lacks_position: bool,
 }
 
 /// A lock that a caller holds.
 pub(crate) struct Held {
     since: Instant,
-    /// Gone if no handle of the lock is left to read them.
+    /// Weak, because the statistics are not needed once the last handle of the lock is dropped.
     meters: Weak<Meters>,
     instruments: Arc<Instruments>,
-    /// `true` while a job runs under the lock. It has failed if the hold ends first.
+    /// Whether a job is running under the lock. If the hold ends first, the run counts as failed.
     is_running: bool,
 }
 
 impl Call {
-    /// Makes the span too, so call it on the caller's thread, where the parent is known.
+    /// Creates the call and its span. Call this on the caller's thread, where the parent span is known.
     pub(crate) fn new(meters: &Arc<Meters>, path: &dyn Display) -> Call {
         let span = tracing::info_span!(
             "zkcoord.acquire",
@@ -80,7 +80,7 @@ impl Call {
 }
 
 impl Wait {
-    /// Notes the position of the call in the queue, if it has a span and this is the first. Returns whether it did.
+    /// Records the call's first queue position, if the call is traced. Returns whether it did.
     pub(crate) fn note_position(&mut self, position: impl FnOnce() -> usize) -> bool {
         let is_first = std::mem::take(&mut self.lacks_position);
         if is_first && let Some(trace) = &self.call.trace {
@@ -91,7 +91,7 @@ impl Wait {
         is_first
     }
 
-    /// Ends a call that could wait, with the lock.
+    /// Records that a waiting acquire got the lock.
     pub(crate) fn succeed(&mut self, token: u64) -> Held {
         let start = self.start;
         let held = self.succeed_try(token);
@@ -99,7 +99,7 @@ impl Wait {
         held
     }
 
-    /// Ends a try with the lock. The statistics leave tries out, because they predict waits.
+    /// Records that a try got the lock. Tries are left out of the wait statistics, which are used to predict waits.
     pub(crate) fn succeed_try(&mut self, token: u64) -> Held {
         self.note_position(|| 0);
         if let Some(trace) = &self.call.trace {
@@ -118,7 +118,7 @@ impl Wait {
         start.inspect(|start| self.call.meters.waits.timeout(now - *start));
     }
 
-    /// Ends the call, unless it has ended. Returns the time.
+    /// Records the result, unless the call has already ended. Returns the current time.
     pub(crate) fn end(&mut self, result: Acquire) -> Instant {
         let now = Instant::now();
         if let Some(start) = self.start.take() {
@@ -145,7 +145,7 @@ impl Held {
         self.is_running = true;
     }
 
-    /// Notes that the job reports its own end. Returns where to count that, unless it was reported before.
+    /// Hands the counting of the run's result to the caller. Returns the instruments to count it in, or `None` if no run is open.
     pub(crate) fn take_run(&mut self) -> Option<Arc<Instruments>> {
         std::mem::take(&mut self.is_running).then(|| self.instruments.clone())
     }
@@ -157,7 +157,7 @@ impl Held {
         self.count(None, took);
     }
 
-    /// Ends the hold by a loss, which has no reason if the holder asked for it.
+    /// Ends the hold by a loss. `reason` is `None` if the holder gave the lock up voluntarily.
     pub(crate) fn lose(self, reason: Option<Reason>) {
         self.count(reason, self.since.elapsed());
     }

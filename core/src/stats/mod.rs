@@ -17,8 +17,8 @@ pub(crate) use measured::{Call, Held, Wait};
 /// The number of latest durations that the figures are computed from.
 const WINDOW: usize = 1024;
 
-/// The durations that a handle of a lock and its clones have recorded. Metrics cannot stand in for them: their buckets are
-/// coarse, have no window, and belong to all handles of a name.
+/// The wait and hold times of a lock handle and its clones. Kept apart from the metrics, whose buckets are coarse, have no
+/// sliding window, and are shared by all handles of a name.
 #[derive(Debug)]
 pub(crate) struct Meters {
     waits: Recorder,
@@ -37,7 +37,7 @@ impl Meters {
     }
 }
 
-/// A recorder of durations. It takes little memory until there is one: a program may have thousands of handles.
+/// Records durations. It allocates on first use, because a program may have thousands of handles.
 #[derive(Debug, Default)]
 pub(crate) struct Recorder(Mutex<Option<Box<Recorded>>>);
 
@@ -48,8 +48,8 @@ struct Recorded {
     timeouts: u64,
 }
 
-/// One duration, in half the room of a `Duration`: a handle keeps [`WINDOW`] of them. It is the nanoseconds, and below them a bit that is set
-/// if it was given up after this time, so that it would have been longer.
+/// One duration, packed into half the size of a `Duration` because a handle keeps [`WINDOW`] of them. The upper 63 bits are
+/// nanoseconds, and the lowest bit is set if the wait timed out.
 #[derive(Clone, Copy, Debug)]
 struct Sample(u64);
 
@@ -70,7 +70,7 @@ impl Sample {
 
 impl Default for Recorded {
     fn default() -> Recorded {
-        // Many handles are used once.
+        // Start small, because many handles are used only once.
         Recorded { latest: VecDeque::with_capacity(1), count: 0, timeouts: 0 }
     }
 }
@@ -113,7 +113,7 @@ impl Recorder {
         times.sort_unstable_by(f64::total_cmp);
         let n = times.len() as f64;
         let mean = times.iter().sum::<f64>() / n.max(1.0);
-        // The variance of a sample, hence n - 1.
+        // Divide by n - 1, because this is the variance of a sample.
         let variance = times.iter().map(|time| (time - mean).powi(2)).sum::<f64>() / (n - 1.0).max(1.0);
         let quantile =
             |q: f64| times.get(((n * q) as usize).min(times.len().saturating_sub(1))).copied().unwrap_or(0.0);
@@ -219,7 +219,7 @@ impl WaitStats {
         (self.estimate.mean, self.estimate.stddev)
     }
 
-    /// Returns figures that contain nothing but what [`success_probability`](WaitStats::success_probability) needs.
+    /// Returns statistics with only the fields that [`success_probability`](WaitStats::success_probability) needs.
     #[doc(hidden)]
     pub fn with_estimate(waits: u64, (mean, stddev): (f64, f64)) -> WaitStats {
         WaitStats { count: waits, estimate: Estimate { mean, stddev }, ..WaitStats::default() }
