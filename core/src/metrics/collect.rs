@@ -76,7 +76,7 @@ fn add_series(instruments: &Instruments, series: &mut [Vec<Series>; 11]) {
     let Instruments { kind, name, counts, .. } = instruments;
     let name_only = with(&[], "name", name);
     let labels = with(&with(&[], "kind", kind.text()), "name", name);
-    // The series of a label's values: one for each element of the array.
+    // Builds one series for each value of a label, from the matching element of the array.
     macro_rules! by {
         ($read:ident, $labels:ident, $label:literal, $values:ident, $array:expr) => {
             $values::ALL

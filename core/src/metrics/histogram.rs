@@ -28,9 +28,9 @@ const BOUNDS: [u64; 17] = [
 /// The numbers of durations in each bucket, and their sum.
 #[derive(Default)]
 pub(crate) struct Histogram {
-    /// The last one has no bound.
+    /// The count in each bucket. The last bucket has no upper bound.
     counts: [AtomicU64; BOUNDS.len() + 1],
-    /// Nanoseconds would overflow after three weeks of 10,000 held locks.
+    /// The sum, in microseconds because nanoseconds would overflow after three weeks of 10,000 held locks.
     microseconds: AtomicU64,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct RequestDurations {
 impl Histogram {
     pub(crate) fn record(&self, time: Duration) {
         let microseconds = time.as_secs().saturating_mul(1_000_000) + u64::from(time.subsec_micros());
-        // From the start, because the calls whose cost matters are the short ones.
+        // Search linearly from the smallest bound, which is fastest for the short calls where overhead matters.
         let bucket = BOUNDS.iter().position(|bound| microseconds <= *bound).unwrap_or(BOUNDS.len());
         self.counts[bucket].fetch_add(1, Ordering::Relaxed);
         self.microseconds.fetch_add(microseconds, Ordering::Relaxed);

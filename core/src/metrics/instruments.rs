@@ -76,8 +76,8 @@ impl Instruments {
         increment(&self.counts.runs[run as usize]);
     }
 
-    /// Returns whether its gauges and histograms are reported. Every lock begins without a name, and an election that nobody
-    /// uses must not seem to lack a leader.
+    /// Returns whether to report the gauges and histograms. Unused, unnamed instruments are hidden: every handle starts with
+    /// those, and an election that nobody uses must not appear to lack a leader.
     pub(super) fn is_in_use(&self) -> bool {
         !self.name.is_empty()
             || self.counts.waiting.load(Ordering::Relaxed) > 0
@@ -87,7 +87,7 @@ impl Instruments {
 
 impl fmt::Debug for Instruments {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Without the 150 counts, which every handle would show.
+        // Omit the 150 counts, which would clutter the output of every handle.
         f.debug_struct("Instruments")
             .field("kind", &self.kind)
             .field("name", &self.name)

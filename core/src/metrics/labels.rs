@@ -60,7 +60,7 @@ label! {
 }
 
 label! {
-    /// The result of a call of a limit.
+    /// The decision of a rate limiter or miss guard.
     Decision { Allowed = "allowed", Denied = "denied", Error = "error" }
 }
 
@@ -101,7 +101,7 @@ impl Change {
 }
 
 impl Decision {
-    /// Returns the result of a call whose answer says whether it is allowed.
+    /// Classifies the outcome of a call, using `is_allowed` for a successful one.
     pub(crate) fn of<T>(outcome: &Result<T>, is_allowed: impl FnOnce(&T) -> bool) -> Decision {
         match outcome.as_ref().map(is_allowed) {
             Ok(true) => Decision::Allowed,

@@ -1,4 +1,4 @@
-//! The figures of a client, for Prometheus and OpenTelemetry.
+//! The metrics of a client, for Prometheus and OpenTelemetry.
 //!
 //! A handle finds its instruments when it is made or named. From then on an event costs a few relaxed atomic additions.
 //!

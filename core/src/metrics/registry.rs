@@ -9,10 +9,10 @@ use super::instruments::Instruments;
 use super::labels::Kind;
 use crate::error::{Error, Result};
 
-/// The number of pairs of kind and name that a client keeps apart. A lock has about 150 series for each.
+/// How many pairs of kind and name a client tracks separately. Each pair costs about 150 series for a lock.
 const MAX_NAMES: usize = 100;
 
-/// The name under which all further ones are counted.
+/// The name under which all names beyond the limit are counted.
 const OTHER: &str = "(other)";
 
 const MAX_NAME_BYTES: usize = 1024;
@@ -20,7 +20,7 @@ const MAX_NAME_BYTES: usize = 1024;
 /// The instruments of one client. None is ever removed, because a counter that vanishes and returns would lose events.
 #[derive(Debug, Default)]
 pub(crate) struct Registry {
-    /// Found without a search or a lock: a program may make a handle for each call.
+    /// Indexed by kind, so that a lookup needs no search or lock: a program may make a handle for each call.
     unnamed: [OnceLock<Arc<Instruments>>; Kind::ALL.len()],
     named: Mutex<Named>,
 }

@@ -1,9 +1,9 @@
-//! The figures of a client at one moment.
+//! A snapshot of a client's metrics.
 
 use crate::error::{Error, Result};
 
-/// The figures of a client at one moment; [`to_string`](ToString::to_string) gives Prometheus's text format. Each figure is read by
-/// itself, so a call that ends meanwhile may show in one and not yet in another.
+/// A snapshot of a client's metrics; [`to_string`](ToString::to_string) gives Prometheus's text format. The snapshot is not
+/// atomic, so a call that ends meanwhile may show in one metric and not yet in another.
 ///
 /// # Examples
 /// ```no_run
