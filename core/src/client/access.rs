@@ -1,11 +1,11 @@
 //! The permissions of a client at a path, tried without changing anything.
 //!
 //! 1. Find the directory, or the nearest existing node above it: the first node would be created there.
-//! 2. List it. Then rehearse creating a node in it, and creating and deleting one, in a `multi` whose last member checks a
-//!    node that does not exist. The servers process the members in order and apply all or none, so the refused member
-//!    tells how far they would have gone, and nothing is changed.
-//! 3. In the same way, find out whether the sequence has overflowed: servers before 3.6 go on with negative numbers, and what they
-//!    report of a node then looks as at the start.
+//! 2. List it. Then test creating a node in it, and creating and deleting one, each in a `multi` whose last member checks a node
+//!    that does not exist. The `multi` always fails, so nothing changes, and the member at which it fails shows whether the
+//!    writes were permitted.
+//! 3. Use the same trick to detect an overflowed sequence. Servers before 3.6 continue with negative numbers, and the node's Stat
+//!    then looks as if the sequence had just started.
 
 use crate::context::Context;
 use crate::error::Result;
@@ -28,7 +28,7 @@ use crate::util::uuids;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Access {
-    /// The path, or the nearest existing node above it. The other fields speak of this node.
+    /// The path, or the nearest existing node above it. The other fields refer to this node.
     pub nearest: String,
     /// Permission to list its children.
     pub list: Result<()>,
@@ -40,17 +40,18 @@ pub struct Access {
     /// containers, such as ClickHouse Keeper, where missing parents are created as persistent nodes.
     pub container: Result<()>,
     /// The number of the next sequential child: how many children were created so far. From 2,147,483,647 on the sequence of a
-    /// lock's directory is used up. 0 if the client may not read the node, on ZooKeeper from 3.8.4 and 3.9.2, which keeps it secret then.
+    /// lock's directory is used up. 0 if the client may not read the node, because ZooKeeper hides the number then, from 3.8.4
+    /// and 3.9.2.
     pub next_number: u32,
 }
 
 const NO_CONTAINERS: &str =
     "the servers have no containers: missing parents are created as persistent nodes, which stay";
 
-/// The bit of a sequence number that makes it negative. A node's Stat does not tell it.
+/// The sign bit of a sequence number, which a node's Stat does not reveal.
 const OVERFLOWED: u32 = 1 << 31;
 
-/// Tries the permissions at `path`, again whenever the connection is lost meanwhile.
+/// Tests the permissions at `path`, and starts over if the connection is lost.
 pub(crate) async fn access(context: &Context, path: &ZnodePath, retry: Retry) -> Result<Access> {
     let action = || format!("trying the permissions at {}", path.as_str());
     context.request(retry, action, |attempt| async move { try_permissions(&attempt.link, path).await }).await
@@ -88,7 +89,7 @@ async fn try_permissions(link: &Link, path: &ZnodePath) -> Result<Access, Fault>
     })
 }
 
-/// Step 1. Returns the node, and the number of its next child.
+/// Returns the nearest existing node at or above `path`, and the sequence number of its next child (step 1).
 async fn nearest<'a>(link: &Link, path: &'a ZnodePath) -> Result<(&'a str, u32), Fault> {
     let mut chain: Vec<_> = path.ancestors().collect();
     chain.push(path.as_str());
@@ -100,7 +101,7 @@ async fn nearest<'a>(link: &Link, path: &'a ZnodePath) -> Result<(&'a str, u32),
     Ok(("/", link.next_number("/").await?.unwrap_or(0)))
 }
 
-/// Step 2. Succeeds if the servers would have applied `writes`.
+/// Succeeds if the servers would have applied `writes`, without applying them (step 2).
 async fn rehearse(link: &Link, mut writes: Vec<Write<'_>>, absent: &str) -> Result<(), Fault> {
     let last = writes.len();
     writes.push(Write::Check { path: absent });

@@ -216,7 +216,7 @@ impl ClientBuilder {
         self
     }
 
-    /// With `false`, connecting leaves a missing chroot missing. For the commands that only read.
+    /// Sets whether connecting creates a missing chroot. Read-only commands pass `false`.
     #[doc(hidden)]
     pub fn create_chroot(mut self, create: bool) -> ClientBuilder {
         self.creates_chroot = create;
@@ -276,7 +276,7 @@ impl ClientBuilder {
 
 impl fmt::Debug for ClientBuilder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Without `auth`: passwords do not belong in logs.
+        // Omit `auth`, to keep passwords out of logs.
         f.debug_struct("ClientBuilder")
             .field("hosts", &without_credentials(&self.hosts))
             .field("session_timeout", &self.session_timeout)

@@ -1,4 +1,4 @@
-//! Closing clients: one that is in use, and several at the same time that may be out of use already.
+//! Closes one client, or several at once, including those that have been dropped and are still closing.
 
 use std::future::Future;
 use std::sync::{Arc, Weak};
@@ -38,7 +38,7 @@ debug_fields!(WeakClient);
 #[derive(Debug)]
 struct Parts {
     context: Weak<Context>,
-    /// Lives until the client is closed, which takes a round trip after its last use.
+    /// Outlives the context until the session is closed, which takes a round trip after the client's last use.
     supervisor: Weak<Supervisor>,
 }
 
@@ -74,7 +74,7 @@ impl WeakClient {
         self.parts.get().ok()?.supervisor.upgrade()
     }
 
-    /// Returns the work of closing the client. One that is out of use closes by itself, and is only waited for.
+    /// Returns a future that closes the client. A dropped client closes by itself, so the future only waits for it.
     fn closing(&self, callers: &[u64], deadline: Deadline) -> BoxFuture<'static, Result<()>> {
         if let Some(context) = self.context() {
             return closing(context, callers, true, deadline);
@@ -89,8 +89,8 @@ impl WeakClient {
     }
 }
 
-/// Closes all these clients at the same time, as [`Client::close`] does, and waits also for those that are out of use but not
-/// closed yet. For a part of a program that ends; [`shutdown`](crate::shutdown) closes every client.
+/// Closes all these clients at the same time, as [`Client::close`] does, and also waits for those that were dropped but are not
+/// closed yet. Use it to stop one part of a program; [`shutdown`](crate::shutdown) closes every client.
 ///
 /// # Errors
 /// Those of [`Client::close`]. All clients are closed in any case.
@@ -117,8 +117,9 @@ pub fn close_all(clients: impl IntoIterator<Item = WeakClient>) -> Op<()> {
 }
 
 impl Client {
-    /// Like [`close`](Client::close), for a caller that may have interrupted a running function, as Python's signal handlers do. Waiting
-    /// for other code would use up that function's grace period. A job is told to stop at once, since the handler may make it return early.
+    /// Like [`close`](Client::close), for a caller that may have interrupted a running function, as Python's signal handlers do.
+    /// It does not wait for other code, which would use up that function's grace period. An interrupted job is told to stop at
+    /// once, since the handler may make it return early.
     #[doc(hidden)]
     pub fn close_interrupting(&self) -> Op<()> {
         let owners = current_owners();
@@ -143,7 +144,8 @@ impl Client {
     }
 }
 
-/// Closes a client. If `callers` include a running function, this waits at most for other code, and the close finishes when it has ended.
+/// Closes a client. If one of `callers` is a running function, the future waits at most for other running code, and the close
+/// finishes in the background once that function has returned.
 pub(super) fn closing(
     context: Arc<Context>,
     callers: &[u64],
@@ -181,14 +183,14 @@ pub(super) fn closing(
 async fn flush_early(context: &Context, deadline: Deadline) -> Result<()> {
     let adders = context.shared::<Adders>();
     let flush = tokio::time::timeout(grace(context) / 3, adders.flush());
-    // Ignore a failure, because the close itself writes whatever is left.
+    // Ignore a timeout, because the close itself writes whatever is left. An error of the flush is returned.
     deadline.once_within(ONE_ANSWER).run(flush).await.and_then(Result::ok).unwrap_or(Ok(()))
 }
 
 /// Waits for the running code of a client, flushes its striped counters, and ends its session. The close begins at the latest when the
 /// future is dropped.
 fn finishing(context: Arc<Context>, deadline: Deadline) -> impl Future<Output = Result<()>> + Send {
-    // Made before the future, which may be dropped before it runs: a cancelled close still closes.
+    // Create this outside the future, so that the client closes even if the future is dropped before it runs.
     let begun = (!context.supervisor().is_closing()).then(|| BeginOnDrop(context.clone()));
     async move {
         let deadline = deadline.once_within(ONE_ANSWER);
@@ -202,7 +204,7 @@ fn finishing(context: Arc<Context>, deadline: Deadline) -> impl Future<Output = 
             let _bounded = deadline.run(tokio::time::timeout(limit, work)).await;
             flushed
         } else {
-            // An earlier call has flushed, and has returned the outcome.
+            // Skip the flush, because an earlier close has done it and reported the outcome.
             Some(Ok(()))
         };
         drop(begun);
@@ -216,7 +218,7 @@ fn finishing(context: Arc<Context>, deadline: Deadline) -> impl Future<Output = 
     }
 }
 
-/// Returns the grace period of a client. Without a session it has no lock that others would have to wait for.
+/// Returns the grace period of a client, or zero without a session, since it then holds no locks.
 pub(super) fn grace(context: &Context) -> Duration {
     context.supervisor().session_now().map_or(Duration::ZERO, |session| session.grace())
 }

@@ -8,7 +8,7 @@ use crate::op::Op;
 use crate::path::ZnodePath;
 use crate::session::{Fault, Link};
 
-/// The number of children that stand for all in an estimate.
+/// How many children to sample for an estimate.
 const SAMPLE: usize = 50;
 
 /// A node with more children is not listed, because the response could be too long.

@@ -165,9 +165,9 @@ impl Client {
         })
     }
 
-    /// Returns the queues of all locks whose directories are children of `path`: the names of the children, in order, each
-    /// with what [`Mutex::inspect`](crate::Mutex::inspect) returns for it. Empty queues are left out.
-    /// [`inspect_all`](Client::inspect_all) also lists what is no lock, and tells less of each.
+    /// Returns the queues of all locks whose directories are children of `path`: the names of the children, in order, each with
+    /// what [`Mutex::inspect`](crate::Mutex::inspect) returns for it. Empty queues are left out.
+    /// [`inspect_all`](Client::inspect_all) also lists objects other than locks, but in less detail.
     ///
     /// The queues are read one by one, so together they are no snapshot. Three round trips.
     ///

@@ -1,4 +1,4 @@
-//! The figures of a client.
+//! Reads the metrics of a client.
 
 use super::Client;
 use crate::error::Result;

@@ -7,14 +7,14 @@ use crate::op::Retry;
 use crate::path::{ZnodePath, name_of};
 use crate::session::{Fault, REVOCATIONS, Refusal};
 
-/// Checks the path of a contender's node. A request that is written into another node would destroy what that node holds.
+/// Checks that the path is that of a contender's node, because a revoke request would overwrite the data of any other node.
 pub(super) fn contender_path(node: &str) -> Result<ZnodePath> {
     let path = ZnodePath::parse("node", node)?;
     let name = ContenderName::parse(name_of(node));
     name.map(|_| path).ok_or_else(|| Error::invalid_argument("node", node, "is not the node of a contender"))
 }
 
-/// Writes the request, through lost connections: writing it twice does no harm. Returns whether the node exists.
+/// Writes the request, retrying after a lost connection, since writing it twice does no harm. Returns whether the node exists.
 pub(super) async fn request_revoke(context: &Context, node: &ZnodePath, retry: Retry) -> Result<bool> {
     let write = |Attempt { link, .. }| async move {
         match link.set(node.as_str(), REVOCATIONS[0]).await {

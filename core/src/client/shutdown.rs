@@ -1,13 +1,14 @@
-//! The end of a process: its clients are closed, so that their locks are free at once and not a session timeout later.
+//! Closes all clients when the process exits, so that their locks are freed at once rather than a session timeout later.
 //!
 //! 1. Every client registers here when it has connected.
-//! 2. When the process ends, no further callback begins: what it would use may be destroyed.
+//! 2. When the process exits, no further callback starts, because the objects that it uses may already be destroyed.
 //! 3. Running functions get their grace period (`work/running.rs`), except those of the exiting thread, which will never continue,
 //!    and those that have lost their lock, which must not.
-//! 4. All clients are closed at the same time. That includes those that are out of use, whose close is under way.
+//! 4. All clients are closed at the same time, including dropped ones whose close is still under way.
 //! 5. The process waits for that, but no longer than half a second. Half of this time is left for the release of the locks if the
 //!    flush of striped counters takes longer.
-//! 6. Other threads still run meanwhile. The errors that all this causes are held back, because an exception would abort the process.
+//! 6. Other threads keep running meanwhile. Their calls block rather than fail because of the close, since an exception would
+//!    abort the process.
 //!
 //! Python and Node close their clients earlier, while their own exit handlers run; then nothing is left to do here. A child of
 //! fork() closes its own clients only.
@@ -27,7 +28,7 @@ use crate::runtime::{Runtime, callback};
 use crate::util::time::Instant;
 use crate::work::running::{EXIT_DELAY, Function, Kind, Running};
 
-/// The time that the end of a process waits until the servers have released its locks.
+/// How long an exiting process waits for the servers to release its locks.
 const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The clients of this process, and perhaps some of its parent. Lock-free, so that a fork by one thread cannot leave the child
@@ -36,7 +37,7 @@ pub(super) static CLIENTS: ArcSwapOption<Vec<WeakClient>> = ArcSwapOption::const
 
 static EXIT: ArcSwapOption<Exit> = ArcSwapOption::const_empty();
 
-/// The end of the process, once it has begun.
+/// The state of a process exit that has begun.
 struct Exit {
     thread: u64,
     running: Vec<Arc<Running>>,
@@ -77,12 +78,12 @@ pub(super) fn register(client: WeakClient) {
 /// }
 /// ```
 pub fn shutdown() -> Op<()> {
-    // The clients stay registered: if the caller is a running function, the exit may have to finish their close.
+    // Leave the clients registered, because if the caller is a running function, the exit may have to finish their close.
     close_all(CLIENTS.load().iter().flat_map(|clients| clients.iter()).filter(|it| it.is_open()).cloned())
 }
 
-/// Closes these clients, or all clients of the process, and blocks as long as the end of a process may take. For exit handlers of
-/// other languages, which run on any thread and have nobody to whom they could report an error.
+/// Closes these clients, or all clients of the process, blocking no longer than a process exit would. Meant for the exit handlers
+/// of other languages, which run on any thread and cannot report errors.
 ///
 /// # Examples
 /// ```no_run
@@ -122,7 +123,8 @@ pub fn drain_at_exit(owners: &[u64]) -> Option<Op<()>> {
     Some(draining)
 }
 
-/// Begins step 3. Returns the wait and its longest time, unless there is nothing to wait for.
+/// Starts the grace period (step 3). Returns an operation that waits for it and its longest duration, or `None` if nothing is
+/// running.
 fn draining(clients: &[WeakClient], is_blocked: impl Fn(&Function) -> bool) -> Option<(Op<()>, Duration)> {
     let mut busy: Vec<_> = clients.iter().filter_map(WeakClient::context).collect();
     // Don't wait for a bare guard that an earlier close has granted, because it may belong to the exiting thread.
@@ -141,8 +143,8 @@ fn take_open() -> Vec<WeakClient> {
     clients.iter().flat_map(|clients| clients.iter()).filter(|client| client.is_open()).cloned().collect()
 }
 
-/// Does step 6 for a call that is about to fail with `code`: blocks if another thread is ending the process. Code that the exit waits
-/// for, which may use further threads, still learns of its loss.
+/// Blocks a call that is about to fail with `code` if another thread is exiting the process (step 6). Code that the exit waits
+/// for is not blocked, so that it still learns of a lost lock, on any of its threads.
 #[doc(hidden)]
 pub fn hold_back_at_exit(code: ErrorCode) {
     let Some(exit) = EXIT.load_full().filter(|exit| exit.thread != thread_owner()) else { return };

@@ -11,7 +11,7 @@ use super::panics::ALONE;
 use crate::client::Client;
 use crate::op::Op;
 
-/// A call that is given up while it leaves the queue goes on in the background, and deletes its node a second time there.
+/// This happens when a call is cancelled while leaving the queue: its background cleanup deletes the node a second time.
 #[test]
 fn the_second_of_two_deletes_waits_until_the_node_is_gone() {
     let _alone = ALONE.lock();
@@ -23,7 +23,7 @@ fn the_second_of_two_deletes_waits_until_the_node_is_gone() {
     let context = client.context.get().unwrap().clone();
     let session = context.supervisor().session_now().unwrap();
     observer.create(&format!("{root}/node"), b"").unwrap();
-    // The server refuses the transaction of both. Then each is sent by itself, and the request of the first is lost.
+    // The server refuses the transaction with both deletes, so each is sent separately. Drop the request of the first.
     let rule = proxy.swallow_request(Request::Delete, 1);
     let deleted = Op::new(context.runtime(), move |_| async move {
         let mut first = Box::pin(session.delete("/node".into()));

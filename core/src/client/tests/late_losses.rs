@@ -19,7 +19,7 @@ fn connect(proxy: &Proxy) -> Client {
     Client::builder(hosts).session_timeout(Duration::from_secs(2)).connect().wait().unwrap()
 }
 
-/// Keeps the thread busy that reports losses, until the result is dropped.
+/// Blocks the thread that reports losses, until the result is dropped.
 fn delay_reports() -> mpsc::Sender<()> {
     let (resume, resumed) = mpsc::channel::<()>();
     let busy = async move {
@@ -29,7 +29,7 @@ fn delay_reports() -> mpsc::Sender<()> {
     resume
 }
 
-/// Sleeps for longer than any lease. Asking whether a lock is held would declare its loss.
+/// Cuts the client off and sleeps for longer than any lease. It cannot poll the guard, because a check would declare the loss.
 fn end_lease(client: &Client, proxy: &Proxy) {
     proxy.stall(true);
     std::thread::sleep(client.session_timeout().unwrap() * 5 / 8 + Duration::from_millis(50));
@@ -56,7 +56,7 @@ fn a_leader_whose_lease_has_just_ended_resigns_for_good() {
     let resume = delay_reports();
     end_lease(&client, &proxy);
     assert!(election.resign() && !election.resign());
-    // The answer to this renews the lease, if the session lives.
+    // Make a request, whose response renews the lease if the session is still alive.
     proxy.stall(false);
     client.counter("/count").add(1).timeout(TIMEOUT).wait().unwrap();
     assert!(!election.is_leader());

@@ -52,7 +52,7 @@ fn a_link_whose_task_panics_is_replaced_and_keeps_its_locks() {
 #[test]
 fn a_client_whose_inner_tasks_all_panic_reports_its_losses_and_works_again() {
     let _alone = ALONE.lock();
-    // Its second acquire may wait until the first session has expired.
+    // Use a short session timeout, because the second acquire may have to wait for the first session to expire.
     let client = client("all", TIMEOUT / 4);
     let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     let striped = client.striped_counter("/striped");
@@ -115,7 +115,7 @@ fn changes_behind_a_writer_that_panics_fail_and_the_next_one_is_written() {
         .collect();
     assert!(!outcomes[0]);
     let written = outcomes.iter().filter(|written| **written).count() as u8;
-    // The callers of the batch are told before the writer has ended, so the first of these may still fail with it.
+    // Retry, because the batch's callers are answered before the writer has ended, so the first add may still fail with it.
     let next = (0..100).find_map(|_| add(3).blocking_recv().ok()?.ok());
     assert_eq!(next, Some(4 + 2 * written));
 }
