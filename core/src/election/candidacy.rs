@@ -15,8 +15,8 @@ impl Election {
     /// Waits until this client leads, and runs `lead(guard)`. If `lead` ends while it leads, the next candidate takes over, and this
     /// returns the result of `lead`. Returns `None` after [`resign`](Election::resign) or [`leave`](Election::leave).
     ///
-    /// When its guard is lost, `lead` must return, or fail with the guard's `LOCK_LOST` or an error that wraps it. It runs again when
-    /// this client leads again. If it has dropped its guard, it cannot learn of a loss, and is dropped then.
+    /// When its guard is lost, `lead` must return, or fail with the guard's `LOCK_LOST` or an error that wraps it. It runs again
+    /// when this client leads again. If it has dropped its guard, it cannot learn of a loss, so its future is dropped instead.
     ///
     /// # Errors
     /// Any other error of `lead`, and those of [`campaign`](Election::campaign). An error in an outage or after an unplanned loss goes to

@@ -3,8 +3,8 @@
 //! 1. Candidates queue for a mutex at the election's path. The holder leads.
 //! 2. The leader is the first contender in the queue. To follow it, list the queue and watch the leader's node, or the directory if
 //!    there is no candidate (`watch.rs`).
-//! 3. A leader that resigns loses its lock, as at the end of its lease. The loss is reported at once. The node is deleted when the
-//!    guard is released, because the leader may work until then, or when a handler of the loss would have had to return.
+//! 3. A leader that resigns loses its lock, as if its lease had ended, and the loss is reported at once. The leader may still be
+//!    working, so its node stays until the guard is released, but no longer than the grace period.
 //! 4. `run` campaigns again after each loss, until its function ends while it leads (`candidacy.rs`).
 
 mod candidacy;
@@ -54,7 +54,7 @@ pub struct Election {
     context: SharedContext,
     path: Result<ZnodePath>,
     mutex: Mutex,
-    /// The hold by which this handle or a clone leads, or led last.
+    /// The current or most recent leadership of this handle and its clones.
     led_by: Arc<ProcessBound<Lock<Weak<Hold>>>>,
     loops: Arc<ProcessBound<Loops>>,
 }
@@ -96,7 +96,7 @@ impl Election {
         self
     }
 
-    /// Sets its label in metrics, as for [`Mutex::name`](crate::Mutex::name).
+    /// Sets the election's label in metrics, as for [`Mutex::name`](crate::Mutex::name).
     ///
     /// # Examples
     /// ```no_run

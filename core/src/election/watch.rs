@@ -120,7 +120,7 @@ async fn read(context: &Context, path: &ZnodePath) -> Result<(Option<Leader>, Wa
         };
         match watched {
             Ok(Some(watch)) => return Ok((leader.map(Leader), watch)),
-            // The queue has changed since it was read.
+            // The queue has changed since it was read, or the session has ended, so read it again.
             Ok(None) | Err(Fault::Gone | Fault::Refused(Refusal::NoNode)) => {}
             Err(Fault::Unknown) => session.wait_reconnect(&link).await,
             Err(fault) => return Err(fault.into_error(&format!("watching the election {}", path.as_str()))),
