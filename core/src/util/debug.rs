@@ -1,6 +1,6 @@
 //! Short `Debug` output for public handles. A derived one would print the state of the whole client.
 
-/// Implements `Debug` with only these fields. A field is either that of the struct, or `name = function` of the value.
+/// Implements `Debug` with only these fields. Each is a field of the struct, or `name = function` for a value computed from it.
 macro_rules! debug_fields {
     ($type:ident $(, $field:ident $(= $get:expr)?)*) => {
         impl std::fmt::Debug for $type {

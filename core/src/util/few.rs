@@ -1,4 +1,4 @@
 //! Short lists.
 
-/// A list that needs no allocation for a single item, which is what it has nearly always.
+/// A list that stores a single item without allocating, for lists that nearly always have just one.
 pub(crate) type Few<T> = smallvec::SmallVec<[T; 1]>;

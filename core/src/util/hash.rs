@@ -1,5 +1,5 @@
-//! A fast hash, for keys that nobody else can choose: addresses, and paths with a uuid of this client. The standard one resists keys
-//! that are made to collide, and takes several times as long.
+//! A fast hash, only for keys that an attacker cannot choose: addresses, and paths with a uuid of this client. The standard hash
+//! resists deliberate collisions, but is several times slower.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, Hash};

@@ -1,9 +1,9 @@
-//! The last resort for a failure that reaches neither the caller nor a handler. The log is off by default.
+//! Prints failures that reach neither the caller nor a handler to stderr, because the log is off by default.
 
 use std::io::Write;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// Prints one line. A full pipe blocks, so the runtime must not call this.
+/// Prints one line. Don't call this on the runtime's thread, because a full pipe blocks.
 pub(crate) fn print(node: &str, message: &str) {
     if cfg!(not(simulation)) && !is_broken() {
         // Unlike eprintln!, this does not panic if the stream is closed.
@@ -21,7 +21,7 @@ impl OnceEachProcess {
         OnceEachProcess { printed_by: AtomicU32::new(0) }
     }
 
-    /// Like [`print()`], for the first call.
+    /// Like [`print()`], but only the first call in each process prints.
     pub(crate) fn print(&self, node: &str, message: &str) {
         let process = std::process::id();
         if self.printed_by.swap(process, Ordering::Relaxed) != process {
@@ -30,7 +30,7 @@ impl OnceEachProcess {
     }
 }
 
-/// Returns whether the stream has lost its reader. A write would then raise SIGPIPE, which ends a C program.
+/// Returns whether stderr has lost its reader. A write would then raise SIGPIPE, which kills a C program.
 #[cfg(unix)]
 fn is_broken() -> bool {
     use rustix::event::{PollFd, PollFlags, Timespec, poll};

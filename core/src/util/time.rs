@@ -83,21 +83,23 @@ impl std::ops::Add<Duration> for BootInstant {
     }
 }
 
-/// `Instant` stops during suspend on Linux and macOS, so a laptop that wakes up would treat expired leases as valid.
+/// Reads a clock that keeps running during suspend. `Instant` stops then on Linux and macOS, so a laptop that wakes up would
+/// treat expired leases as valid.
 #[cfg(all(unix, not(simulation)))]
 fn uptime() -> Duration {
     use rustix::time::{ClockId, clock_gettime};
 
     #[cfg(target_os = "linux")]
     const CLOCK: ClockId = ClockId::Boottime;
-    // That of macOS "will continue to increment while the system is asleep" (man clock_gettime).
+    // On macOS, the monotonic clock "will continue to increment while the system is asleep" (man clock_gettime).
     #[cfg(not(target_os = "linux"))]
     const CLOCK: ClockId = ClockId::Monotonic;
     let time = clock_gettime(CLOCK);
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-/// `Instant` is `QueryPerformanceCounter`, which includes standby and hibernation. The first reading must lie after `BOOT`.
+/// Uses `Instant`, because on Windows it is `QueryPerformanceCounter`, which includes standby and hibernation. Adds a second, so
+/// that the first reading lies after `BOOT`.
 #[cfg(all(windows, not(simulation)))]
 fn uptime() -> Duration {
     static FIRST: std::sync::LazyLock<Instant> = std::sync::LazyLock::new(Instant::now);

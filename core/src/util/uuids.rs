@@ -15,10 +15,10 @@ pub(crate) fn random() -> Uuid {
     uuid::Builder::from_random_bytes(fastrand::u128(..).to_be_bytes()).into_uuid()
 }
 
-/// A source of uuids: the first is random, and the others count up from it. So there is no system call for each, and yet
-/// none is repeated, not in a child of fork() either, where the client cannot be used.
+/// A source of uuids that counts up from a random one, to avoid a system call for each. A child of fork() cannot repeat them,
+/// because it cannot use the client.
 ///
-/// They are of version 8, "for vendors" (RFC 9562): only that distinguishes our nodes from Curator's, which have the same names.
+/// They have version 8, "for vendors" (RFC 9562), which is all that distinguishes our nodes from Curator's.
 #[derive(Debug)]
 pub(crate) struct Uuids {
     first: u128,

@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-/// A map that finds the values in use, without keeping them in use itself.
+/// A map that holds its values weakly, so that it finds those in use without keeping them alive.
 pub(crate) struct WeakMap<K, V>(Mutex<Entries<K, V>>);
 
 struct Entries<K, V> {
@@ -17,7 +17,7 @@ struct Entries<K, V> {
     prune_at: usize,
 }
 
-/// A map with fewer keys than this is not tidied.
+/// A map with fewer keys than this is not pruned automatically.
 const MIN_PRUNE: usize = 64;
 
 impl<K: Eq + Hash, V> WeakMap<K, V> {
