@@ -22,7 +22,9 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use napi::bindgen_prelude::{Env, FromNapiValue, Function, FunctionRef, Object};
+use napi::bindgen_prelude::{
+    Env, FnArgs, FromNapiValue, Function, FunctionRef, JsObjectValue, Object, Unknown,
+};
 use napi::threadsafe_function::{ThreadsafeCallContext, ThreadsafeFunction, ThreadsafeFunctionCallMode};
 use napi::{JsError, Status, sys};
 use napi_derive::napi;
@@ -48,7 +50,11 @@ pub(crate) struct CompletionQueue {
     /// `None` if no outcome has skipped the queue since the event loop's last turn.
     slice_end: Cell<Option<Instant>>,
     on_slice: FunctionRef<(), ()>,
+    /// JavaScript's `Array`.
+    array: FunctionRef<FnArgs<DecisionTuple>, Unknown<'static>>,
 }
+
+type DecisionTuple = (bool, f64, f64, f64, f64, f64, bool);
 
 struct PendingPromise {
     deferred: sys::napi_deferred,
@@ -117,7 +123,8 @@ pub fn open_queue(
     let outbox = Arc::new(Outbox::default());
     outbox.lock().waker = Some(waker.clone());
     let (pending, next_number, slice_end) = Default::default();
-    let queue = CompletionQueue { outbox, waker, pending, next_number, slice_end, on_slice };
+    let array = env.get_global()?.get_named_property_unchecked("Array")?;
+    let queue = CompletionQueue { outbox, waker, pending, next_number, slice_end, on_slice, array };
     env.set_instance_data(Rc::new(queue), (), |ending| ending.value.end())
 }
 
@@ -171,6 +178,11 @@ impl CompletionQueue {
         pending.insert(number, PendingPromise { deferred, canceller: None });
         // SAFETY: the value was made in this environment just now.
         Ok((number, unsafe { Object::from_napi_value(env.raw(), promise)? }))
+    }
+
+    /// Makes an array with one call of `Array`, which costs a fraction of setting each element through Node-API.
+    pub(crate) fn array_of(&self, env: &Env, values: DecisionTuple) -> napi::Result<Unknown<'static>> {
+        self.array.borrow_back(env)?.call(values.into())
     }
 
     pub(crate) fn outbox(&self) -> Arc<Outbox> {

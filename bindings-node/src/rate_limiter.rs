@@ -1,21 +1,30 @@
 //! The core's `RateLimiter`, method by method.
 
+use napi::bindgen_prelude::{Env, ToNapiValue};
+use napi::{JsValue, sys};
 use napi_derive::napi;
 
+use crate::completion_queue::CompletionQueue;
 use crate::promise::{Pending, milliseconds};
 use crate::stats::{WaitStats, in_milliseconds};
 
-/// Returns the `DecisionValues` of native.header.txt.
-fn decision_values(decision: zkcoord::Decision) -> (bool, f64, f64, f64, f64, f64, bool) {
-    (
-        decision.allowed,
-        decision.limit as f64,
-        decision.remaining as f64,
-        in_milliseconds(decision.retry_after),
-        in_milliseconds(decision.reset_after),
-        in_milliseconds(decision.per),
-        decision.degraded,
-    )
+/// The `DecisionValues` of native.header.txt.
+struct DecisionValues(zkcoord::Decision);
+
+impl ToNapiValue for DecisionValues {
+    unsafe fn to_napi_value(env: sys::napi_env, Self(decision): Self) -> napi::Result<sys::napi_value> {
+        let env = Env::from_raw(env);
+        let values = (
+            decision.allowed,
+            decision.limit as f64,
+            decision.remaining as f64,
+            in_milliseconds(decision.retry_after),
+            in_milliseconds(decision.reset_after),
+            in_milliseconds(decision.per),
+            decision.degraded,
+        );
+        Ok(CompletionQueue::of(&env)?.array_of(&env, values)?.raw())
+    }
 }
 
 /// A limit of permits in any interval of a given length.
@@ -39,13 +48,13 @@ impl RateLimiter {
     /// Core's `RateLimiter::check`.
     #[napi(catch_unwind, ts_return_type = "Pending<DecisionValues>")]
     pub fn check(&self, permits: u32, timeout: Option<f64>) -> Pending {
-        Pending::new(self.0.check(u64::from(permits)), timeout, decision_values)
+        Pending::new(self.0.check(u64::from(permits)), timeout, DecisionValues)
     }
 
     /// Core's `RateLimiter::peek`.
     #[napi(catch_unwind, ts_return_type = "Pending<DecisionValues>")]
     pub fn peek(&self, permits: u32, timeout: Option<f64>) -> Pending {
-        Pending::new(self.0.peek(u64::from(permits)), timeout, decision_values)
+        Pending::new(self.0.peek(u64::from(permits)), timeout, DecisionValues)
     }
 
     /// Core's `RateLimiter::refund`.
