@@ -153,16 +153,16 @@ pub(crate) fn when_idle(context: &Context, forget: impl Fn() + Send + Sync + 'st
 impl<M: Model> Ledgers<M> {
     /// Returns the ledger of the node at `path`.
     pub(crate) fn ledger(&self, path: &ZnodePath, model: &M) -> Arc<Ledger<M>> {
-        self.find(path, model, true)
+        self.get_or_create(path, model, true)
     }
 
     /// Returns a ledger without a dedupe record, for a node that cannot have children. A lost reply is then `INDETERMINATE`,
     /// unless the node's version proves that the write was not applied.
     pub(crate) fn ledger_without_dedupe(&self, path: &ZnodePath, model: &M) -> Arc<Ledger<M>> {
-        self.find(path, model, false)
+        self.get_or_create(path, model, false)
     }
 
-    fn find(&self, path: &ZnodePath, model: &M, deduped: bool) -> Arc<Ledger<M>> {
+    fn get_or_create(&self, path: &ZnodePath, model: &M, deduped: bool) -> Arc<Ledger<M>> {
         self.0.get((path.clone(), model.clone(), deduped), |(path, model, deduped)| Ledger {
             path: path.clone(),
             is_deduped: *deduped,

@@ -9,7 +9,7 @@ use crate::op::{Answer, answered, spawned};
 use crate::util::time::Instant;
 
 /// A client waits for a new connection for the session timeout divided by this before it takes the servers for unreachable.
-const PATIENCE: u32 = 4;
+const WAITS_PER_SESSION_TIMEOUT: u32 = 4;
 
 /// The shortest time between two warnings about the limits of one kind and name.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -133,5 +133,8 @@ pub(super) fn then<T: Send + 'static, U: Send + 'static>(
 
 /// Waits until no server has been reachable for a quarter of the session timeout. So in an outage only the first callers wait.
 pub(super) async fn unreachable(context: &Context) {
-    context.supervisor().disconnected_for(context.options().session_timeout / PATIENCE).await;
+    context
+        .supervisor()
+        .disconnected_for(context.options().session_timeout / WAITS_PER_SESSION_TIMEOUT)
+        .await;
 }

@@ -39,8 +39,8 @@ pub(crate) trait Attempt: Send + 'static {
     /// Returns the name of what the attempt acquires, for the message of a timeout: `lock /a`.
     fn subject(&self) -> String;
 
-    /// Returns why the lock is not acquired yet, for the message of a timeout: `held by web-2:4711`. An attempt that tries only once
-    /// keeps the reason; otherwise it must be asked before [`leave`](Attempt::leave).
+    /// Returns why the lock is not acquired yet, for the message of a timeout: `held by web-2:4711`. Call it before
+    /// [`leave`](Attempt::leave), because only an attempt that tries once keeps the reason afterwards.
     fn wait_reason(&self) -> WaitReason;
 
     /// Returns how many contenders were ahead when the attempt queued, for its span.

@@ -323,7 +323,7 @@ impl GrantReceiver {
     }
 
     /// Returns how many contenders are ahead at most.
-    pub(crate) fn ahead(&self) -> usize {
+    pub(crate) fn max_ahead(&self) -> usize {
         self.before.upgrade().map_or(0, |before| before.ahead()) + 1
     }
 }

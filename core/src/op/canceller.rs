@@ -20,19 +20,19 @@ use crate::util::debug::debug_fields;
 /// ```
 #[derive(Clone)]
 pub struct Canceller {
-    cancel: Arc<ProcessBound<Cancel>>,
+    cancel: Arc<ProcessBound<CancelState>>,
 }
 
 debug_fields!(Canceller);
 
 #[derive(Debug, Default)]
-pub(super) struct Cancel {
+pub(super) struct CancelState {
     asked: AtomicBool,
     /// Wakes the task of each operation that was started with this canceller.
     tasks: Notify,
 }
 
-impl Cancel {
+impl CancelState {
     pub(super) async fn asked(&self) {
         // Register before checking the flag, so that a cancel in between is not missed.
         let woken = self.tasks.notified();
@@ -57,11 +57,11 @@ impl Canceller {
     /// canceller.cancel(); // an operation that is started with it is cancelled at once
     /// ```
     pub fn new() -> Canceller {
-        Canceller { cancel: Arc::new(ProcessBound::new(Cancel::default())) }
+        Canceller { cancel: Arc::new(ProcessBound::new(CancelState::default())) }
     }
 
     /// Returns the shared state, for the task that runs the operation.
-    pub(super) fn shared(&self) -> Arc<ProcessBound<Cancel>> {
+    pub(super) fn shared(&self) -> Arc<ProcessBound<CancelState>> {
         self.cancel.clone()
     }
 

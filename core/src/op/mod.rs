@@ -417,7 +417,7 @@ impl<T: Send + 'static> Future for Op<T> {
     }
 }
 
-// Nothing in it is pinned: the answer is the end of a channel, and the start is boxed.
+// An operation may be moved at any stage, because it holds only a channel's receiver or boxed code.
 impl<T> Unpin for Op<T> {}
 
 impl<T> fmt::Debug for Op<T> {

@@ -118,7 +118,7 @@ impl Call {
     }
 
     /// Gives up a link over which a request got no answer. Fails if the call tries only once.
-    pub(super) fn leave(&self, link: &Link, fault: &Fault) -> Result<()> {
+    pub(super) fn abandon_link(&self, link: &Link, fault: &Fault) -> Result<()> {
         // Check before cutting the link, because a client that is being closed still needs it.
         self.context.check_open()?;
         if matches!(fault, Fault::Unknown) {

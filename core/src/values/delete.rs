@@ -20,7 +20,7 @@ pub(super) async fn run(call: &Call, version: Option<i32>) -> Result<bool> {
             Ok(Attempt::ReadAgain(_)) => {}
             Ok(_) => return Ok(true),
             Err(Fault::Unknown) => return Err(call.indeterminate("the response to a delete was lost")),
-            Err(Fault::Gone) => call.leave(&link, &Fault::Gone)?,
+            Err(Fault::Gone) => call.abandon_link(&link, &Fault::Gone)?,
             Err(Fault::Refused(Refusal::NoNode | Refusal::BadVersion)) => return Ok(false),
             Err(Fault::Refused(Refusal::NotEmpty)) => {
                 return Err(Error::invalid_argument(

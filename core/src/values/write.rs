@@ -51,11 +51,11 @@ pub(super) async fn run(call: &Call, condition: Condition, data: &[u8]) -> Resul
         };
         match fault {
             Fault::Unknown => return resolve(call, condition, data, &before, &write).await.map(|()| true),
-            Fault::Gone => call.leave(&link, &Fault::Gone)?,
+            Fault::Gone => call.abandon_link(&link, &Fault::Gone)?,
             Fault::Refused(Refusal::NoNode) if version.is_none() => {
                 match make_persistent_parents(&link, &call.path).await {
                     Ok(()) => {}
-                    Err(ParentsError::Fault(fault)) => call.leave(&link, &fault)?,
+                    Err(ParentsError::Fault(fault)) => call.abandon_link(&link, &fault)?,
                     Err(ParentsError::Refused(error)) => return Err(error),
                 }
             }
@@ -98,7 +98,7 @@ async fn resolve(
             Ok(_) => return unknown("another client has changed the node"),
             Err(Fault::Refused(Refusal::BadVersion | Refusal::NoNode)) => {}
             Err(fault @ Fault::Refused(_)) => return Err(fault.into_error(&call.action("writing"))),
-            Err(fault) => call.leave(&link, &fault)?,
+            Err(fault) => call.abandon_link(&link, &fault)?,
         }
     }
 }

@@ -129,7 +129,7 @@ pub(crate) enum CounterReply {
     After(oneshot::Sender<Result<i64>>),
     /// Gets the value before the change.
     Before(oneshot::Sender<Result<i64>>),
-    /// Gets the numbers from the value before + 1 to the value after.
+    /// Gets the reserved numbers, `before + 1..=after`.
     Reserved(oneshot::Sender<Result<RangeInclusive<i64>>>),
     /// Gets whether anything was written.
     Written(oneshot::Sender<Result<bool>>),

@@ -87,7 +87,7 @@ impl LocalQueue {
         tokio::select! {
             _ = held_node.ended() => return,
             () = self.until_contended(&held_node) => {}
-            () = self.idle_for_too_long() => {}
+            () = self.wait_for_idle_timeout() => {}
         }
         self.end_linger(&client, &held_node);
     }
@@ -129,7 +129,7 @@ impl LocalQueue {
         }
     }
 
-    async fn idle_for_too_long(&self) {
+    async fn wait_for_idle_timeout(&self) {
         loop {
             let until = {
                 let linger = &mut self.state.lock().linger;

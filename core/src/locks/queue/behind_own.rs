@@ -42,8 +42,8 @@ impl Queued<'_> {
                 return Some(notice);
             }
             // Update the position, because contenders ahead may have left.
-            self.attempt.blocker.set_ahead(receiver.ahead());
-            if receiver.ahead() <= FAR {
+            self.attempt.blocker.set_ahead(receiver.max_ahead());
+            if receiver.max_ahead() <= FAR {
                 return None;
             }
             limit = POLL_EVERY;

@@ -130,7 +130,7 @@ impl Watches {
         Ok(())
     }
 
-    /// Waits for the attempt's notice, or for an event of its node.
+    /// Waits for a notice from this client's contender ahead, such as its grant, or for a watch event of the attempt's own node.
     pub(super) fn notice_or_event(
         &mut self,
         receiver: &mut GrantReceiver,

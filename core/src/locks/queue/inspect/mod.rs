@@ -105,7 +105,7 @@ pub(crate) const GROUP: usize = 15;
 /// A listing with this many names is parsed on another thread, so that it does not delay heartbeats.
 const LONG: usize = 1_000;
 
-/// How often a queue is listed while its holders keep leaving. After that, it is returned without a holder.
+/// The most listings of a queue whose holders keep leaving. After that, the queue is returned without a holder.
 const MAX_LOOKS: usize = 8;
 
 /// Reads the queue in `directory`. A missing directory is an empty queue.
