@@ -245,6 +245,13 @@ ZKCOORD_API
 bool zkcoord_error_is_unreachable(const zkcoord_error *error);
 
 /**
+ * Returns the milliseconds after which a rate limiter's permits are free if nobody else takes them. Only the
+ * ZKCOORD_STATUS_TIMEOUT of a rate limiter has this time, and not during an outage. Returns -1 if there is none, and for NULL.
+ */
+ZKCOORD_API
+int64_t zkcoord_error_retry_after_ms(const zkcoord_error *error);
+
+/**
  * Takes ownership of the error and frees it. NULL is allowed.
  */
 ZKCOORD_API void zkcoord_error_free(zkcoord_error *error);
@@ -4925,6 +4932,68 @@ ZKCOORD_API int64_t zkcoord_decision_reset_after_ms(const zkcoord_decision *deci
  */
 ZKCOORD_API void zkcoord_decision_free(zkcoord_decision *decision);
 
+/* Permits of a rate limiter that were taken as an estimate --------------------------------------------------------- */
+
+/**
+ * Permits that zkcoord_rate_limiter_reserve() took as an estimate. Call zkcoord_permit_reservation_settle() when the real cost
+ * is known. A reservation that is freed without that costs its estimate. It may outlive its rate limiter.
+ */
+typedef struct zkcoord_permit_reservation zkcoord_permit_reservation;
+
+/**
+ * Called when zkcoord_rate_limiter_reserve_async() has completed. The callee owns the reservation, which is NULL after a
+ * failure.
+ */
+typedef void (*zkcoord_permit_reservation_fn)(zkcoord_status status,
+                                              zkcoord_permit_reservation *reservation,
+                                              const zkcoord_error *error,
+                                              void *user_data);
+
+/**
+ * Returns the estimate: the number of permits that were reserved. Returns 0 for NULL.
+ */
+ZKCOORD_API int64_t zkcoord_permit_reservation_permits(const zkcoord_permit_reservation *reservation);
+
+/**
+ * Returns whether no server responded, so `on_unreachable` granted the permits. They are not counted then, and settling frees
+ * none. Returns false for NULL.
+ */
+ZKCOORD_API
+bool zkcoord_permit_reservation_degraded(const zkcoord_permit_reservation *reservation);
+
+/**
+ * Reports that the call really used `used` permits. Below the estimate, the rest of this reservation's permits becomes
+ * free, if they still count. Above it, the excess counts from now for one period, even beyond the limit. Never waits for
+ * permits. Waits at most `timeout_ms` for the server's answer; if that is negative or 0, a quarter of the session timeout.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `used` is negative or the reservation is already settled, and with
+ * ZKCOORD_STATUS_INDETERMINATE if the request was sent and not answered, after which it counts as settled. After other
+ * failures the call may be repeated. If `on_unreachable` is "allow" or "deny", an outage is no failure.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_permit_reservation_settle(const zkcoord_permit_reservation *reservation,
+                                                 int64_t used,
+                                                 int64_t timeout_ms,
+                                                 zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_permit_reservation_settle().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_permit_reservation_settle_async(const zkcoord_permit_reservation *reservation,
+                                                       int64_t used,
+                                                       int64_t timeout_ms,
+                                                       zkcoord_done_fn done,
+                                                       void *user_data,
+                                                       zkcoord_destroy_fn destroy,
+                                                       zkcoord_op **op,
+                                                       zkcoord_error **err);
+
+/**
+ * Takes ownership of the reservation and frees it, without settling it. NULL is allowed.
+ */
+ZKCOORD_API void zkcoord_permit_reservation_free(zkcoord_permit_reservation *reservation);
+
 /* The rate limiter ------------------------------------------------------------------------------------------------- */
 
 /**
@@ -4937,7 +5006,7 @@ ZKCOORD_API void zkcoord_decision_free(zkcoord_decision *decision);
  * granted in order of arrival within a client, and in the order of their writes between clients. A request for many
  * permits is not overtaken.
  *
- * After a pause up to `permits` permits are granted at once, and the next one `per_ms` later. From then on they are granted
+ * After an idle time up to `permits` permits are granted at once, and the next one `per_ms` later. From then on they are granted
  * evenly while callers wait, each `per_ms / permits` after the one before.
  *
  * The limit is stored in the node. If clients give different ones, that of the client that connected last applies to all,
@@ -5000,6 +5069,31 @@ zkcoord_status zkcoord_rate_limiter_acquire_async(const zkcoord_rate_limiter *li
                                                   int64_t permits,
                                                   int64_t timeout_ms,
                                                   zkcoord_done_fn done,
+                                                  void *user_data,
+                                                  zkcoord_destroy_fn destroy,
+                                                  zkcoord_op **op,
+                                                  zkcoord_error **err);
+
+/**
+ * Acquires `permits` permits as an estimate, and returns a new reservation with which to settle the real cost later. Free it
+ * with zkcoord_permit_reservation_free(). Blocks and fails as zkcoord_rate_limiter_acquire() does.
+ */
+ZKCOORD_API
+ZKCOORD_MUST_USE
+zkcoord_status zkcoord_rate_limiter_reserve(const zkcoord_rate_limiter *limiter,
+                                            int64_t permits,
+                                            int64_t timeout_ms,
+                                            zkcoord_permit_reservation **out,
+                                            zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_rate_limiter_reserve().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_rate_limiter_reserve_async(const zkcoord_rate_limiter *limiter,
+                                                  int64_t permits,
+                                                  int64_t timeout_ms,
+                                                  zkcoord_permit_reservation_fn done,
                                                   void *user_data,
                                                   zkcoord_destroy_fn destroy,
                                                   zkcoord_op **op,
@@ -5110,7 +5204,8 @@ zkcoord_status zkcoord_rate_limiter_peek_async(const zkcoord_rate_limiter *limit
 
 /**
  * Returns `permits` permits that were acquired through this client and are not needed, so that others can use them at
- * once. The latest are returned, so a refund after their period frees newer permits that are in use.
+ * once. The latest are returned, so a late refund frees newer permits that are in use. To correct an estimate, use
+ * zkcoord_rate_limiter_reserve().
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `permits` is not positive, with ZKCOORD_STATUS_TIMEOUT if nothing was sent
  * in time, and with ZKCOORD_STATUS_INDETERMINATE if it was sent and not answered: the permits may be returned.
@@ -5166,7 +5261,7 @@ zkcoord_status zkcoord_rate_limiter_update_async(const zkcoord_rate_limiter *lim
                                                  zkcoord_error **err);
 
 /**
- * Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays as it is.
+ * Forgets the permits that all clients have used or reserved, so that a whole burst is free, and ends a pause.
  *
  * Fails with ZKCOORD_STATUS_TIMEOUT if nothing was sent in time, and with ZKCOORD_STATUS_INDETERMINATE if it was sent and
  * not answered: the limiter may be reset.
@@ -5181,6 +5276,33 @@ zkcoord_status zkcoord_rate_limiter_reset(const zkcoord_rate_limiter *limiter,
  */
 ZKCOORD_API
 zkcoord_status zkcoord_rate_limiter_reset_async(const zkcoord_rate_limiter *limiter,
+                                                int64_t timeout_ms,
+                                                zkcoord_done_fn done,
+                                                void *user_data,
+                                                zkcoord_destroy_fn destroy,
+                                                zkcoord_op **op,
+                                                zkcoord_error **err);
+
+/**
+ * Grants no permits to any client for `duration_ms` milliseconds, for example to obey an upstream's Retry-After. Of two
+ * pauses the later end counts; 0 does nothing. For up to three seconds other clients may still grant permits that they had
+ * reserved.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `duration_ms` is negative or more than 31 days, or if the limiter prefers the
+ * stored limit and there is none; otherwise as zkcoord_rate_limiter_reset(). A pause that has failed may be repeated.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_rate_limiter_pause(const zkcoord_rate_limiter *limiter,
+                                          int64_t duration_ms,
+                                          int64_t timeout_ms,
+                                          zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_rate_limiter_pause().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_rate_limiter_pause_async(const zkcoord_rate_limiter *limiter,
+                                                int64_t duration_ms,
                                                 int64_t timeout_ms,
                                                 zkcoord_done_fn done,
                                                 void *user_data,

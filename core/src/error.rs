@@ -7,7 +7,9 @@ mod units;
 
 use std::fmt;
 use std::io;
+use std::num::NonZeroU32;
 use std::sync::Arc;
+use std::time::Duration;
 
 #[cfg(unix)]
 use rustix::io::Errno;
@@ -148,6 +150,8 @@ pub struct Error {
     message: Arc<str>,
     argument: Option<Arc<Argument>>,
     is_unreachable: bool,
+    /// In milliseconds, so that it fits into the padding and no `Result` grows.
+    retry_after: Option<NonZeroU32>,
 }
 
 impl Error {
@@ -166,6 +170,7 @@ impl Error {
             message: message.into().into(),
             argument: None,
             is_unreachable: code == ErrorCode::ConnectionLost,
+            retry_after: None,
         }
     }
 
@@ -247,6 +252,28 @@ impl Error {
     /// ```
     pub fn is_unreachable(&self) -> bool {
         self.is_unreachable
+    }
+
+    /// Returns the time after which a rate limiter's permits are free if no other caller takes them, rounded up to milliseconds.
+    ///
+    /// Only the `TIMEOUT` of a rate limiter has one, and only if the limiter knows it. It does not know it during an outage.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(limiter: zkcoord::RateLimiter) {
+    /// let outcome = limiter.acquire(1).timeout(std::time::Duration::from_secs(1)).await;
+    /// if let Some(wait) = outcome.err().and_then(|error| error.retry_after()) {
+    ///     println!("429 Too Many Requests\nRetry-After: {}", wait.as_secs_f64().ceil());
+    /// }
+    /// # }
+    /// ```
+    pub fn retry_after(&self) -> Option<Duration> {
+        self.retry_after.map(|millis| Duration::from_millis(millis.get().into()))
+    }
+
+    pub(crate) fn with_retry_after(self, wait: Option<Duration>) -> Error {
+        let millis = |wait: Duration| wait.as_micros().div_ceil(1000).try_into().unwrap_or(u32::MAX);
+        Error { retry_after: wait.map(millis).and_then(NonZeroU32::new), ..self }
     }
 
     /// Returns whether the call failed because no server responded.

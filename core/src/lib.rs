@@ -86,7 +86,9 @@ pub use counters::{
 pub use election::{Election, LeaderWatch};
 pub use error::{Argument, ArgumentKind, ArgumentValue, Error, ErrorCode, Result, TimeUnit};
 pub use groups::{Group, GroupWatch, Member, Membership};
-pub use limits::{Decision, LoadTurn, Lookup, MissGuard, OnUnreachable, RateLimiter, SharedLookup};
+pub use limits::{
+    Decision, LoadTurn, Lookup, MissGuard, OnUnreachable, PermitReservation, RateLimiter, SharedLookup,
+};
 pub use locks::{
     Contender, Guard, Library, LossHandler, MultiMutex, Mutex, Queue, ReentrantMutex, RwLock, Scheme,
     Semaphore, thread_owner, unique_owner, within,

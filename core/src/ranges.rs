@@ -75,10 +75,12 @@ ranges! {
     /// With more, the node could exceed 100 KB, and each add writes it. A short window narrows the range further.
     BUCKETS: u32 = "buckets", 1, 10_000, "from 1 to 10000";
 
-    /// A fraction stands for whole permits in a longer period.
-    LIMITER_PERMITS: u64 = "rate_limiter.permits", 1, 1_000_000, "above 0, and at most 1000000";
+    /// A fraction stands for whole permits in a longer period. Released clients refuse a node with a larger limit.
+    LIMITER_PERMITS: u64 = "rate_limiter.permits", 1, 1_000_000,
+        "above 0, and at most 1000000; count a larger quota in larger units, such as thousands";
     BURST: u64 = "burst", 1, LIMITER_PERMITS.max, "from 1 to 1000000";
     PER: Duration = "per", MILLISECOND, days(31), "from 1 ms to 31 days";
+    PAUSE: Duration = "pause.duration", Duration::ZERO, days(31), "from 0 to 31 days";
 
     /// A record holds one time per miss, 8 bytes each, and every lookup reads it.
     THRESHOLD: u32 = "threshold", 1, 1000, "from 1 to 1000";

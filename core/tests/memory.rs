@@ -135,6 +135,19 @@ fn a_held_lock_takes_little_memory() {
 }
 
 #[test]
+fn dropped_reservations_take_no_memory() {
+    const AT_ONCE: usize = 1000;
+    let _alone = ALONE.lock();
+    let limiter = Sandbox::new().client().rate_limiter("/tokens", 1_000_000, Duration::from_secs(1));
+    let reserve = || drop(all_at_once((0..AT_ONCE).map(|_| limiter.reserve(1)).collect()));
+    reserve();
+    let (region, reservations) = (Region::new(MEMORY), support::tier::size(50_000, 1_000_000));
+    (0..reservations / AT_ONCE).for_each(|_| reserve());
+    assert!(eventually(TIMEOUT, || kept(&region) < 400_000), "{} bytes", kept(&region));
+    eprintln!("{reservations} dropped reservations: {} bytes", kept(&region));
+}
+
+#[test]
 fn a_flood_of_new_keys_fills_neither_the_server_nor_the_client() {
     const AT_ONCE: usize = 200;
     // The records of 100 keys, two batches of idle keys, and some whose locks were released late.

@@ -8,6 +8,7 @@ use zkcoord_core::{ArgumentKind, Error};
 use crate::pointer::free;
 use crate::status::zkcoord_status;
 use crate::text::owned;
+use crate::time::milliseconds;
 
 /// The details of a failure. Functions that can fail return it through their last argument; free it with
 /// zkcoord_error_free().
@@ -16,6 +17,7 @@ pub struct zkcoord_error {
     pub(crate) message: CString,
     argument: Option<Argument>,
     is_unreachable: bool,
+    retry_after_ms: Option<i64>,
 }
 
 /// The argument that an error is about.
@@ -64,6 +66,13 @@ pub extern "C" fn zkcoord_error_is_unreachable(error: Option<&zkcoord_error>) ->
     error.is_some_and(|error| error.is_unreachable)
 }
 
+/// Returns the milliseconds after which a rate limiter's permits are free if nobody else takes them. Only the
+/// ZKCOORD_STATUS_TIMEOUT of a rate limiter has this time, and not during an outage. Returns -1 if there is none, and for NULL.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_error_retry_after_ms(error: Option<&zkcoord_error>) -> i64 {
+    error.and_then(|error| error.retry_after_ms).unwrap_or(-1)
+}
+
 fn argument(error: Option<&zkcoord_error>) -> Option<&Argument> {
     error?.argument.as_ref()
 }
@@ -86,6 +95,7 @@ impl From<Error> for zkcoord_error {
             message: owned(error.message()),
             argument,
             is_unreachable: error.is_unreachable(),
+            retry_after_ms: error.retry_after().map(milliseconds),
         }
     }
 }

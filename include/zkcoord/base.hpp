@@ -99,6 +99,7 @@ public:
     Error(zkcoord_status status, const zkcoord_error *error)
         : Error(static_cast<Status>(status), zkcoord_error_message(error)) {
         is_unreachable_ = zkcoord_error_is_unreachable(error);
+        if (const auto ms = zkcoord_error_retry_after_ms(error); ms >= 0) retry_after_ = std::chrono::milliseconds(ms);
         if (const char *name = zkcoord_error_argument(error))
             argument_ = std::make_shared<Argument>(
                 Argument{name, zkcoord_error_argument_value(error), zkcoord_error_is_out_of_range(error)});
@@ -113,10 +114,14 @@ public:
     /** Returns `true` if no server responded. After Status::timeout, that tells an outage from a lock that is taken. */
     bool is_unreachable() const noexcept { return is_unreachable_; }
 
+    /** Returns when to try again after the Status::timeout of a rate limiter; nothing for other errors, and during an outage. */
+    std::optional<std::chrono::milliseconds> retry_after() const noexcept { return retry_after_; }
+
 private:
     /** Shared, so that the copy of an exception cannot throw. */
     std::shared_ptr<const Argument> argument_;
     bool is_unreachable_ = false;
+    std::optional<std::chrono::milliseconds> retry_after_;
 };
 
 /**

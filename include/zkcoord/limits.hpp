@@ -84,9 +84,37 @@ private:
 };
 
 /**
+ * Permits that RateLimiter::reserve() took as an estimate. Call settle() when the real cost is known. A reservation that is
+ * destroyed without that costs its estimate.
+ */
+class PermitReservation : public detail::AsyncHandle<zkcoord_permit_reservation, zkcoord_permit_reservation_free> {
+public:
+    /** Returns the estimate: the number of permits that were reserved. */
+    std::int64_t permits() const noexcept { return zkcoord_permit_reservation_permits(capi()); }
+
+    /** Returns whether no server responded, so `on_unreachable` granted the permits. Settling frees none then. */
+    bool degraded() const noexcept { return zkcoord_permit_reservation_degraded(capi()); }
+
+    /**
+     * Reports how many permits the call really used. The rest of the estimate becomes free, and an excess counts from now for one
+     * period. Waits for the server's answer at most for the timeout, by default for a quarter of the session timeout. Throws
+     * Status::invalid_argument if the reservation is already settled.
+     */
+    void settle(std::int64_t used, Timeout timeout = {}) { call(zkcoord_permit_reservation_settle, used, timeout); }
+
+    /** Starts settle(). */
+    template <class Done> auto settle_async(std::int64_t used, Timeout timeout, Done &&done) {
+        return start<void>(std::forward<Done>(done), zkcoord_permit_reservation_settle_async, used, timeout);
+    }
+
+private:
+    using AsyncHandle::AsyncHandle;
+};
+
+/**
  * Grants a number of permits per period to all clients together: never more in any stretch of time as long as the period,
- * wherever that begins. After a pause they are granted at once, and evenly when callers have to wait. A permit is used up when
- * it is granted; it is not released.
+ * wherever that begins. After an idle time they are granted at once, and evenly when callers have to wait. A permit is used up
+ * when it is granted; it is not released.
  */
 class RateLimiter : public detail::AsyncHandle<zkcoord_rate_limiter, zkcoord_rate_limiter_free> {
 public:
@@ -96,6 +124,11 @@ public:
      */
     void acquire(std::int64_t permits = 1, Timeout timeout = {}) {
         call(zkcoord_rate_limiter_acquire, permits, timeout);
+    }
+
+    /** Waits as acquire() does, and returns the permits as an estimate that can be settled later. */
+    [[nodiscard]] PermitReservation reserve(std::int64_t permits, Timeout timeout = {}) {
+        return result<PermitReservation>(zkcoord_rate_limiter_reserve, permits, timeout);
     }
 
     /**
@@ -131,12 +164,25 @@ public:
         call(zkcoord_rate_limiter_update, given("permits", permits), given("per", per), given("burst", burst), timeout);
     }
 
-    /** Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays as it is. */
+    /** Forgets the permits that all clients have used or reserved, so that a whole burst is free, and ends a pause. */
     void reset(Timeout timeout = {}) { call(zkcoord_rate_limiter_reset, timeout); }
+
+    /**
+     * Grants no permits to any client for a while, for example to obey an upstream's Retry-After. Of two pauses the later end
+     * counts. For up to three seconds other clients may still grant permits that they had reserved.
+     */
+    void pause(std::chrono::milliseconds duration, Timeout timeout = {}) {
+        call(zkcoord_rate_limiter_pause, duration, timeout);
+    }
 
     /** Starts acquire(). */
     template <class Done> auto acquire_async(std::int64_t permits, Timeout timeout, Done &&done) {
         return start<void>(std::forward<Done>(done), zkcoord_rate_limiter_acquire_async, permits, timeout);
+    }
+
+    /** Starts reserve(). */
+    template <class Done> auto reserve_async(std::int64_t permits, Timeout timeout, Done &&done) {
+        return start<PermitReservation>(std::forward<Done>(done), zkcoord_rate_limiter_reserve_async, permits, timeout);
     }
 
     /** Starts try_acquire(). */
@@ -169,6 +215,11 @@ public:
         return start<void>(std::forward<Done>(done), zkcoord_rate_limiter_reset_async, timeout);
     }
 
+    /** Starts pause(). */
+    template <class Done> auto pause_async(std::chrono::milliseconds duration, Timeout timeout, Done &&done) {
+        return start<void>(std::forward<Done>(done), zkcoord_rate_limiter_pause_async, duration, timeout);
+    }
+
     /** Starts update(). */
     template <class Done>
     auto update_async(std::optional<std::int64_t> permits, std::optional<std::chrono::milliseconds> per,
@@ -181,6 +232,12 @@ public:
     /** Waits as acquire() does. Throws Status::cancelled if the token is asked to stop first. */
     void acquire(std::stop_token stop, std::int64_t permits = 1, Timeout timeout = {}) {
         detail::wait_or_stop<void>(stop, [&](auto done) { return acquire_async(permits, timeout, std::move(done)); });
+    }
+
+    /** Waits as reserve() does. Throws Status::cancelled if the token is asked to stop first. */
+    [[nodiscard]] PermitReservation reserve(std::stop_token stop, std::int64_t permits, Timeout timeout = {}) {
+        return detail::wait_or_stop<PermitReservation>(
+            stop, [&](auto done) { return reserve_async(permits, timeout, std::move(done)); });
     }
 #endif
 

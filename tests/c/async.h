@@ -70,6 +70,7 @@ DEFINE_ON_OBJECT(on_sweep_report, zkcoord_sweep_report)
 DEFINE_ON_OBJECT(on_client, zkcoord_client)
 DEFINE_ON_OBJECT(on_turn, zkcoord_load_turn)
 DEFINE_ON_OBJECT(on_decision, zkcoord_decision)
+DEFINE_ON_OBJECT(on_reservation, zkcoord_permit_reservation)
 DEFINE_ON_OBJECT(on_turn_to_run, zkcoord_turn)
 DEFINE_ON_OBJECT(on_job_status, zkcoord_job_status)
 

@@ -307,7 +307,15 @@ static void calls_of_a_rate_limiter(void) {
     seen = (record){0};
     COMPLETES(OK, zkcoord_rate_limiter_reset_async(limiter, -1, CALLBACK(on_done, seen)), seen);
     seen = (record){0};
+    COMPLETES(OK, zkcoord_rate_limiter_reserve_async(limiter, 4, -1, CALLBACK(on_reservation, seen)), seen);
+    zkcoord_permit_reservation *reservation = seen.object;
+    seen = (record){0};
+    COMPLETES(OK, zkcoord_permit_reservation_settle_async(reservation, 0, TIMEOUT_MS, CALLBACK(on_done, seen)), seen);
+    zkcoord_permit_reservation_free(reservation);
+    seen = (record){0};
     COMPLETES(OK, zkcoord_rate_limiter_acquire_async(limiter, 4, 0, CALLBACK(on_done, seen)), seen);
+    seen = (record){0};
+    COMPLETES(OK, zkcoord_rate_limiter_pause_async(limiter, 1000, -1, CALLBACK(on_done, seen)), seen);
     zkcoord_rate_limiter_free(limiter);
 }
 

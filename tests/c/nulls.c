@@ -491,6 +491,13 @@ static void null_for_a_rate_limiter(void) {
     REFUSED("out", zkcoord_rate_limiter_peek, limiter, 1, 1000, NULL);
     REFUSED("limiter", zkcoord_rate_limiter_refund, NULL, 1, 1000);
     REFUSED("limiter", zkcoord_rate_limiter_reset, NULL, 1000);
+    REFUSED("limiter", zkcoord_rate_limiter_pause, NULL, 1, 1000);
+    zkcoord_permit_reservation *reservation = NULL;
+    REFUSED("limiter", zkcoord_rate_limiter_reserve, NULL, 1, 1000, &reservation);
+    REFUSED("out", zkcoord_rate_limiter_reserve, limiter, 1, 1000, NULL);
+    REFUSED("reservation", zkcoord_permit_reservation_settle, NULL, 1, 1000);
+    CHECK(zkcoord_permit_reservation_permits(NULL) == 0 && !zkcoord_permit_reservation_degraded(NULL));
+    zkcoord_permit_reservation_free(NULL);
     REFUSED("limiter", zkcoord_rate_limiter_update, NULL, 1, 1000, 1, 1000);
     CHECK(!zkcoord_decision_allowed(NULL) && zkcoord_decision_limit(NULL) == 0 && zkcoord_decision_per_ms(NULL) == 0);
     CHECK(zkcoord_decision_remaining(NULL) == 0 && zkcoord_decision_retry_after_ms(NULL) == 0);
@@ -608,7 +615,7 @@ static void null_for_an_election(void) {
 static void null_for_an_error(void) {
     CHECK(zkcoord_error_status(NULL) == ZKCOORD_STATUS_OK);
     CHECK(strcmp(zkcoord_error_message(NULL), "") == 0);
-    CHECK(!zkcoord_error_is_unreachable(NULL));
+    CHECK(!zkcoord_error_is_unreachable(NULL) && zkcoord_error_retry_after_ms(NULL) == -1);
     CHECK(zkcoord_error_argument(NULL) == NULL && zkcoord_error_argument_value(NULL) == NULL);
     CHECK(!zkcoord_error_is_out_of_range(NULL));
     zkcoord_error_free(NULL);

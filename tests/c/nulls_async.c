@@ -132,6 +132,12 @@ static void null_for_limits(void) {
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_check_async, on_decision, 1, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_peek_async, on_decision, 1, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_refund_async, on_done, 1, 1000);
+    OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_pause_async, on_done, 1, 1000);
+    OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_reserve_async, on_reservation, 1, 1000);
+    zkcoord_permit_reservation *reservation = NULL;
+    OK(zkcoord_rate_limiter_reserve(limiter, 1, TIMEOUT_MS, &reservation, &err));
+    OBJECT_AND_DONE("reservation", reservation, zkcoord_permit_reservation_settle_async, on_done, 1, 1000);
+    zkcoord_permit_reservation_free(reservation);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_reset_async, on_done, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_update_async, on_done, 1, 1000, 1, 1000);
     OBJECT_AND_DONE("guard", misses, zkcoord_miss_guard_begin_async, on_turn, key, 1, 1000);

@@ -78,6 +78,36 @@ static void a_decision_tells_what_is_left_and_when_to_come_back(void) {
     zkcoord_rate_limiter_free(limiter);
 }
 
+static void a_reservation_is_charged_its_real_cost(void) {
+    zkcoord_rate_limiter *limiter = new_limiter(one, "/tokens", 1000, 3600000);
+    zkcoord_permit_reservation *cheap = NULL, *costly = NULL;
+    OK(zkcoord_rate_limiter_reserve(limiter, 400, TIMEOUT_MS, &cheap, &err));
+    OK(zkcoord_rate_limiter_reserve(limiter, 100, TIMEOUT_MS, &costly, &err));
+    CHECK(zkcoord_permit_reservation_permits(cheap) == 400 && !zkcoord_permit_reservation_degraded(cheap));
+    EXPECT(INVALID_ARGUMENT, zkcoord_permit_reservation_settle(cheap, -1, TIMEOUT_MS, &err));
+    CHECK(message_has("used \"-1\""));
+    OK(zkcoord_permit_reservation_settle(cheap, 20, TIMEOUT_MS, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_permit_reservation_settle(cheap, 20, TIMEOUT_MS, &err));
+    OK(zkcoord_permit_reservation_settle(costly, 700, TIMEOUT_MS, &err));
+    CHECK(!try_acquire(limiter, 281) && try_acquire(limiter, 280));
+    zkcoord_rate_limiter_free(limiter);
+    zkcoord_permit_reservation_free(costly);
+    zkcoord_permit_reservation_free(cheap);
+}
+
+static void a_pause_stops_all_clients_and_the_error_tells_for_how_long(void) {
+    zkcoord_rate_limiter *mine = new_limiter(one, "/paused", 3, 1000), *theirs = new_limiter(two, "/paused", 3, 1000);
+    EXPECT(INVALID_ARGUMENT, zkcoord_rate_limiter_pause(mine, -1, TIMEOUT_MS, &err));
+    CHECK(message_has("duration \"-1\""));
+    OK(zkcoord_rate_limiter_pause(mine, 3600000, TIMEOUT_MS, &err));
+    zkcoord_error *error = NULL;
+    CHECK(zkcoord_rate_limiter_acquire(theirs, 1, TIMEOUT_MS, &error) == ZKCOORD_STATUS_TIMEOUT);
+    CHECK(zkcoord_error_retry_after_ms(error) > 3000000 && zkcoord_error_retry_after_ms(error) < 3700000);
+    zkcoord_error_free(error);
+    zkcoord_rate_limiter_free(theirs);
+    zkcoord_rate_limiter_free(mine);
+}
+
 static void the_newest_limit_applies_until_it_is_updated(void) {
     zkcoord_rate_limiter *mine = new_limiter(one, "/change", 3, 3600000),
                          *theirs = new_limiter(two, "/change", 4, 3600000);
@@ -116,6 +146,8 @@ int main(void) {
     RUN(permits_become_free_with_time);
     RUN(a_burst_limits_the_permits_at_once);
     RUN(a_decision_tells_what_is_left_and_when_to_come_back);
+    RUN(a_reservation_is_charged_its_real_cost);
+    RUN(a_pause_stops_all_clients_and_the_error_tells_for_how_long);
     RUN(the_newest_limit_applies_until_it_is_updated);
     RUN(a_limiter_may_allow_or_deny_without_a_server);
     zkcoord_client_free(two);

@@ -175,7 +175,10 @@ static void every_waiting_call_has_an_asynchronous_one() {
     limiter.update_async(3, {}, {}, {}, use_future).get();
     CHECK(limiter.try_acquire_async(1, use_future).get());
     limiter.reset_async({}, use_future).get();
+    limiter.reserve_async(3, {}, use_future).get().settle_async(0, 30s, use_future).get();
     CHECK(limiter.try_acquire(3));
+    limiter.pause_async(3h, {}, use_future).get();
+    CHECK(limiter.peek().retry_after() > 2h);
     auto misses = client.miss_guard("/misses", zkcoord::MissGuardOptions().threshold(1));
     misses.begin_async("key", {}, use_future).get()->found_async({}, use_future).get();
     misses.begin_async("key", {}, use_future).get()->missed_async({}, use_future).get();
@@ -360,6 +363,7 @@ static void a_jthread_is_stopped_in_every_wait() {
     CHECK(ends([&](auto stop) { (void)other.multi_mutex({"/j", "/k"}).acquire(stop, 1min); }));
     CHECK(ends([&](auto stop) { (void)other.semaphore("/j-permits", 1).acquire(stop, 1); }));
     CHECK(ends([&](auto stop) { limiter.acquire(stop, 1); }));
+    CHECK(ends([&](auto stop) { (void)limiter.reserve(stop, 1); }));
     CHECK(ends([&](auto stop) { (void)misses.begin(stop, "key"); }));
     CHECK(ends([&](auto stop) {
         auto watch = counter.watch();

@@ -59,6 +59,26 @@ static void a_limiter_decides_refunds_and_changes() {
     CHECK(limiter.try_acquire(5));
 }
 
+static void a_limiter_reserves_settles_and_pauses() {
+    auto client = Client::connect(hosts);
+    auto limiter = client.rate_limiter("/tokens", 1000, 1h);
+    auto reservation = limiter.reserve(400);
+    CHECK(reservation.permits() == 400 && !reservation.degraded());
+    reservation.settle(20, 30s);
+    CHECK(throws(Status::invalid_argument, [&] { reservation.settle(20); }));
+    limiter.reserve(100).settle(700, 30s);
+    CHECK(limiter.peek(1, 30s).remaining() == 280);
+    limiter.pause(3h);
+    std::optional<std::chrono::milliseconds> retry_after;
+    try {
+        limiter.acquire(1, 30s);
+    } catch (const zkcoord::Error &error) {
+        retry_after = error.retry_after();
+    }
+    CHECK(retry_after > 2h && retry_after < 4h);
+    CHECK(!zkcoord::Error(Status::timeout, "a lock is taken").retry_after());
+}
+
 static void missing_keys_are_not_loaded_again() {
     auto client = Client::connect(hosts), other = Client::connect(hosts);
     MissGuardOptions options;
@@ -346,6 +366,7 @@ int main() {
     RUN(keys_give_the_paths_of_the_shared_table);
     RUN(permits_are_for_all_clients_together);
     RUN(a_limiter_decides_refunds_and_changes);
+    RUN(a_limiter_reserves_settles_and_pauses);
     RUN(missing_keys_are_not_loaded_again);
     RUN(a_loader_may_throw);
     RUN(a_value_is_returned_although_it_cannot_be_reported);

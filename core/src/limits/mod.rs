@@ -6,4 +6,4 @@ pub(crate) mod rate_limiter;
 
 pub use miss_guard::{LoadTurn, Lookup, MissGuard, SharedLookup};
 pub use on_unreachable::OnUnreachable;
-pub use rate_limiter::{Decision, RateLimiter};
+pub use rate_limiter::{Decision, PermitReservation, RateLimiter};

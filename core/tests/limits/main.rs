@@ -12,3 +12,5 @@ mod miss_guard_shared;
 mod rate_limiter;
 mod rate_limiter_changes;
 mod rate_limiter_decisions;
+mod rate_limiter_pauses;
+mod rate_limiter_reservations;

@@ -4,6 +4,8 @@ pub mod rate_limiter_options;
 
 pub mod decision;
 
+pub mod permit_reservation;
+
 pub mod rate_limiter;
 
 pub mod miss_guard_options;

@@ -5,6 +5,7 @@ use std::ffi::c_char;
 use zkcoord_core::RateLimiter;
 
 use super::decision::{zkcoord_decision, zkcoord_decision_fn};
+use super::permit_reservation::{zkcoord_permit_reservation, zkcoord_permit_reservation_fn};
 use super::rate_limiter_options::zkcoord_rate_limiter_options;
 use crate::client::zkcoord_client;
 use crate::exported::exported;
@@ -24,7 +25,7 @@ use crate::time::{duration, timed};
 /// granted in order of arrival within a client, and in the order of their writes between clients. A request for many
 /// permits is not overtaken.
 ///
-/// After a pause up to `permits` permits are granted at once, and the next one `per_ms` later. From then on they are granted
+/// After an idle time up to `permits` permits are granted at once, and the next one `per_ms` later. From then on they are granted
 /// evenly while callers wait, each `per_ms / permits` after the one before.
 ///
 /// The limit is stored in the node. If clients give different ones, that of the client that connected last applies to all,
@@ -76,6 +77,20 @@ exported! {
 }
 
 exported! {
+    /// Acquires `permits` permits as an estimate, and returns a new reservation with which to settle the real cost later. Free it
+    /// with zkcoord_permit_reservation_free(). Blocks and fails as zkcoord_rate_limiter_acquire() does.
+    #[must_use]
+    fn zkcoord_rate_limiter_reserve(
+        limiter: Option<&zkcoord_rate_limiter>,
+        permits: i64,
+        timeout_ms: i64
+    ) -> *mut zkcoord_permit_reservation {
+        timed(given("limiter", limiter)?.0.reserve(number("permits", permits)?), timeout_ms)
+    }
+    async fn zkcoord_rate_limiter_reserve_async(done: zkcoord_permit_reservation_fn);
+}
+
+exported! {
     /// Acquires `permits` permits, all or none, if they are free now, and stores in `*out` whether they were. May block
     /// for the server's answer, but does not wait for permits.
     ///
@@ -122,7 +137,8 @@ exported! {
 
 exported! {
     /// Returns `permits` permits that were acquired through this client and are not needed, so that others can use them at
-    /// once. The latest are returned, so a refund after their period frees newer permits that are in use.
+    /// once. The latest are returned, so a late refund frees newer permits that are in use. To correct an estimate, use
+    /// zkcoord_rate_limiter_reserve().
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `permits` is not positive, with ZKCOORD_STATUS_TIMEOUT if nothing was sent
     /// in time, and with ZKCOORD_STATUS_INDETERMINATE if it was sent and not answered: the permits may be returned.
@@ -156,7 +172,7 @@ exported! {
 }
 
 exported! {
-    /// Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays as it is.
+    /// Forgets the permits that all clients have used or reserved, so that a whole burst is free, and ends a pause.
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if nothing was sent in time, and with ZKCOORD_STATUS_INDETERMINATE if it was sent and
     /// not answered: the limiter may be reset.
@@ -164,6 +180,19 @@ exported! {
         timed(given("limiter", limiter)?.0.reset(), timeout_ms)
     }
     async fn zkcoord_rate_limiter_reset_async(done: zkcoord_done_fn);
+}
+
+exported! {
+    /// Grants no permits to any client for `duration_ms` milliseconds, for example to obey an upstream's Retry-After. Of two
+    /// pauses the later end counts; 0 does nothing. For up to three seconds other clients may still grant permits that they had
+    /// reserved.
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `duration_ms` is negative or more than 31 days, or if the limiter prefers the
+    /// stored limit and there is none; otherwise as zkcoord_rate_limiter_reset(). A pause that has failed may be repeated.
+    fn zkcoord_rate_limiter_pause(limiter: Option<&zkcoord_rate_limiter>, duration_ms: i64, timeout_ms: i64) {
+        timed(given("limiter", limiter)?.0.pause(duration("pause.duration", duration_ms)?), timeout_ms)
+    }
+    async fn zkcoord_rate_limiter_pause_async(done: zkcoord_done_fn);
 }
 
 exported! {

@@ -76,7 +76,7 @@ pub(super) fn tried<T: Send + 'static>(
 }
 
 /// Returns the verdict, or an error when no server has been reachable for a while.
-pub(super) fn while_reachable(context: Arc<Context>, verdict: Answer<()>) -> Answer<()> {
+pub(super) fn while_reachable<T: Send + 'static>(context: Arc<Context>, verdict: Answer<T>) -> Answer<T> {
     let runtime = context.runtime().clone();
     spawned(&runtime, async move {
         tokio::select! {
@@ -91,6 +91,7 @@ pub(super) fn while_reachable(context: Arc<Context>, verdict: Answer<()>) -> Ans
 pub(super) fn at_deadline(
     driver: &Driver,
     context: &Context,
+    permits: u64,
     budget: Duration,
     choice: OnUnreachable,
 ) -> Error {
@@ -102,7 +103,7 @@ pub(super) fn at_deadline(
     // A busy limiter often has a young request pending, and a contended one an old request that is backing off.
     let is_silent = driver.has_asked_for((budget / 2).min(OVERDUE)) && link.awaits_response();
     match choice {
-        _ if !is_silent => timed_out(),
+        _ if !is_silent => timed_out(driver.retry_after(context, permits)),
         OnUnreachable::Deny => no_server(),
         // The server may only be slow, which must not lift the limit.
         OnUnreachable::Raise | OnUnreachable::Allow => no_response(),

@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::RateLimiter;
 use super::shared::{Command, LimitChange};
 use crate::error::Result;
-use crate::op::{Op, spawned};
+use crate::op::{Op, answered, spawned};
+use crate::ranges;
 
 impl RateLimiter {
     /// Changes the limit for all clients, while they run: the permits, the period, the burst, or several of them. `None` leaves a
@@ -37,7 +38,7 @@ impl RateLimiter {
         self.execute(LimitChange::new(permits, per, burst).map(Command::Update))
     }
 
-    /// Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays as it is.
+    /// Forgets the permits that all clients have used or reserved, so that a whole burst is free, and ends a pause. The limit stays.
     ///
     /// The others learn of it within a second when they ask, and within ten seconds if callers wait. For up to three seconds they may
     /// still use permits that they had reserved, in addition to the new ones.
@@ -57,6 +58,36 @@ impl RateLimiter {
     /// ```
     pub fn reset(&self) -> Op<()> {
         self.execute(Ok(Command::Reset))
+    }
+
+    /// Grants no permits to any client for `duration`, by the leader's clock. Use it to obey an upstream's `Retry-After`.
+    ///
+    /// Meanwhile [`check`](RateLimiter::check) refuses, and [`acquire`](RateLimiter::acquire) waits, or times out at once. Of two
+    /// pauses the later end counts, and [`reset`](RateLimiter::reset) ends both. A duration of zero does nothing.
+    ///
+    /// For up to three seconds other clients may still grant permits that they had reserved. The pause can end a 200th of the period
+    /// late, and a change of the limit can move its end.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if `duration` is more than 31 days, or if the handle [prefers the stored limit](RateLimiter::prefer_stored) and
+    /// there is none. Otherwise those of [`reset`](RateLimiter::reset). A pause that has failed may be repeated.
+    ///
+    /// # Cancel safety
+    /// The limiter may be paused or not.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # async fn example(limiter: zkcoord::RateLimiter) -> zkcoord::Result<()> {
+    /// limiter.pause(Duration::from_secs(8)).await?; // the upstream said "Retry-After: 8"
+    /// # Ok(()) }
+    /// ```
+    pub fn pause(&self, duration: Duration) -> Op<()> {
+        if duration.is_zero() {
+            return self.start(1, |_, context, _, _| context.check_open().map(|()| answered(Ok(()))));
+        }
+        let pause = Command::Pause { duration, has_limit: !self.prefers_stored };
+        self.execute(ranges::PAUSE.check(duration).map(|()| pause))
     }
 
     fn execute(&self, command: Result<Command>) -> Op<()> {

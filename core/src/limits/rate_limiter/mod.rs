@@ -25,12 +25,15 @@
 //! 8. While the last known state of the node shows that nothing becomes free in time, callers are refused without a request.
 //! 9. The limit is in the node, and `shared/configuration.rs` describes how it changes. If the leader's clock goes back, because another
 //!    server leads, the client that notices it moves all moments in the node back by the difference.
+//! 10. A caller that reserves keeps the slots of its permits, so that it can free exactly those later (`permit_reservation.rs`).
+//! 11. A pause fills the window until its end, and voids all slots (`shared/reservations/pause.rs`).
 
 mod answers;
 mod commands;
 mod decision;
 mod local;
 mod options;
+mod permit_reservation;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
 mod shared;
@@ -52,7 +55,8 @@ use crate::util::time::Instant;
 
 use answers::{at_deadline, no_response, peek, tried, try_acquire, while_reachable};
 pub use decision::Decision;
-use local::{Caller, Driver, Drivers};
+use local::{Caller, Driver, Drivers, Recipient};
+pub use permit_reservation::PermitReservation;
 use shared::{Limit, WaitLimit};
 pub(crate) use shared::{describe, expiry};
 
@@ -63,7 +67,7 @@ pub(crate) use shared::{describe, expiry};
 /// leader; the clocks of two machines are never compared. When another server becomes the leader, windows that are open at that
 /// moment become shorter or longer by the difference of the two servers' clocks. Nobody waits for that difference.
 ///
-/// **Burst.** After a pause, up to `permits` are granted at once, and the next one `per` later. From then on the permits are spread
+/// **Burst.** After an idle time, up to `permits` are granted at once, and the next one `per` later. From then on the permits are spread
 /// while callers wait: each comes `per / permits` after the one before. [`burst`](RateLimiter::burst) sets how many are granted at
 /// once.
 ///
@@ -246,8 +250,8 @@ impl RateLimiter {
 
     /// Returns permits that were acquired through this client and are not needed, so that others can use them at once.
     ///
-    /// It returns this client's latest permits, whichever call acquired them. So refund within the period of the acquire: a later
-    /// refund frees newer permits that are in use, and the limit can be exceeded.
+    /// It returns this client's latest permits, whichever call acquired them. So a late refund frees newer permits that are in use,
+    /// and the limit can be exceeded. To correct an estimate, use [`reserve`](RateLimiter::reserve), whose permits no refund takes.
     ///
     /// Permits of other clients are not affected, and callers that wait there keep their times. Permits that were granted without a
     /// server, by [`on_unreachable`](RateLimiter::on_unreachable), were never taken there, so no others become free for them.
@@ -282,7 +286,8 @@ impl RateLimiter {
     /// once if the earlier waiters will use all permits until then. With a timeout of 0 it acquires them if they are free now.
     ///
     /// # Errors
-    /// `TIMEOUT` if they do not become free before the deadline; no permits were acquired. Otherwise as for
+    /// `TIMEOUT` if they do not become free before the deadline; no permits were acquired, and
+    /// [`Error::retry_after`](crate::Error::retry_after) tells when to try again. Otherwise as for
     /// [`try_acquire`](RateLimiter::try_acquire), but the call waits for a connection, unless the timeout is 0.
     ///
     /// # Cancel safety
@@ -296,44 +301,9 @@ impl RateLimiter {
     /// # Ok(()) }
     /// ```
     pub fn acquire(&self, permits: u64) -> Op<()> {
-        let (waits, choice) = (self.waits.clone(), self.on_unreachable);
         let otherwise = |allowed| if allowed { Ok(()) } else { Err(no_response()) };
-        let count: fn(&Instruments, &Result<()>) = match choice {
-            OnUnreachable::Deny => |counts, outcome| count_acquire(counts, outcome, true),
-            OnUnreachable::Raise | OnUnreachable::Allow => {
-                |counts, outcome| count_acquire(counts, outcome, false)
-            }
-        };
-        self.limit(permits, otherwise, move |driver, context, deadline| {
-            let wait_limit = match deadline {
-                Deadline::Never => WaitLimit::Endless,
-                Deadline::At(instant) => WaitLimit::Until(instant),
-                Deadline::Once => WaitLimit::None,
-            };
-            let (answer, verdict) = oneshot::channel();
-            let since = Instant::now();
-            let budget = match deadline {
-                Deadline::At(instant) => instant.saturating_duration_since(since),
-                Deadline::Never | Deadline::Once => Duration::ZERO,
-            };
-            let caller = Caller::Waiting { answer, since, budget, waits: waits.clone() };
-            if !driver.enter(&context, permits, wait_limit, choice, caller)? {
-                return Ok(verdict);
-            }
-            let given = context.clone();
-            let verdict = match deadline {
-                Deadline::Once => return Ok(tried(context, deadline, choice, verdict)),
-                Deadline::Never | Deadline::At(_) => deadline.race(context.runtime(), verdict, move || {
-                    waits.timeout(budget);
-                    at_deadline(&driver, &given, budget, choice)
-                }),
-            };
-            Ok(match choice {
-                OnUnreachable::Raise => verdict,
-                OnUnreachable::Allow | OnUnreachable::Deny => while_reachable(context, verdict),
-            })
-        })
-        .counted(&self.instruments, count)
+        self.limit(permits, otherwise, self.waiter(permits, Recipient::Acquire))
+            .counted(&self.instruments, self.wait_count())
     }
 
     /// Returns the durations of the waits in [`acquire`](RateLimiter::acquire), of this handle and its clones. Costs no round trip.
@@ -346,6 +316,62 @@ impl RateLimiter {
     /// ```
     pub fn stats(&self) -> WaitStats {
         self.waits.stats()
+    }
+
+    /// Returns the function that queues a caller for `permits`, and bounds its wait.
+    fn waiter<T: Send + 'static>(
+        &self,
+        permits: u64,
+        recipient: fn(oneshot::Sender<Result<T>>) -> Recipient,
+    ) -> impl FnOnce(Arc<Driver>, Arc<Context>, Deadline) -> Result<Answer<T>> + Send + use<T> {
+        let (waits, choice) = (self.waits.clone(), self.on_unreachable);
+        move |driver, context, deadline| {
+            let wait_limit = match deadline {
+                Deadline::Never => WaitLimit::Endless,
+                Deadline::At(instant) => WaitLimit::Until(instant),
+                Deadline::Once => WaitLimit::None,
+            };
+            let (answer, verdict) = oneshot::channel();
+            let since = Instant::now();
+            let budget = match deadline {
+                Deadline::At(instant) => instant.saturating_duration_since(since),
+                Deadline::Never | Deadline::Once => Duration::ZERO,
+            };
+            let caller =
+                Caller::Waiting { answer: recipient(answer), permits, since, budget, waits: waits.clone() };
+            if !driver.enter(&context, permits, wait_limit, choice, caller)? {
+                return Ok(verdict);
+            }
+            let given = context.clone();
+            let verdict = match deadline {
+                Deadline::Once => return Ok(tried(context, deadline, choice, verdict)),
+                Deadline::Never | Deadline::At(_) => deadline.race(context.runtime(), verdict, move || {
+                    waits.timeout(budget);
+                    at_deadline(&driver, &given, permits, budget, choice)
+                }),
+            };
+            Ok(match choice {
+                OnUnreachable::Raise => verdict,
+                OnUnreachable::Allow | OnUnreachable::Deny => while_reachable(context, verdict),
+            })
+        }
+    }
+
+    /// Returns the function that counts the outcome of a wait for permits.
+    fn wait_count<T>(&self) -> fn(&Instruments, &Result<T>) {
+        match self.on_unreachable {
+            OnUnreachable::Deny => |counts, outcome| count_acquire(counts, outcome, true),
+            OnUnreachable::Raise | OnUnreachable::Allow => {
+                |counts, outcome| count_acquire(counts, outcome, false)
+            }
+        }
+    }
+
+    /// Makes the limit of this handle that of the client, at its first call for permits.
+    fn offer(&self) {
+        if let Ok((context, driver, limit)) = self.driver() {
+            self.offered.get_or_init(|| driver.offer(context, limit, self.prefers_stored));
+        }
     }
 
     /// Returns the function that makes a decision without a server.
@@ -372,9 +398,7 @@ impl RateLimiter {
         enter: impl FnOnce(Arc<Driver>, Arc<Context>, Deadline) -> Result<Answer<T>> + Send + 'static,
     ) -> Op<T> {
         let (choice, otherwise) = (self.on_unreachable, self.degraded(otherwise));
-        if let Ok((context, driver, limit)) = self.driver() {
-            self.offered.get_or_init(|| driver.offer(context, limit, self.prefers_stored));
-        }
+        self.offer();
         self.start(permits, move |driver, context, deadline, _| {
             let answer = enter(driver.clone(), context.clone(), deadline);
             choice.apply(&context, answer, move |allowed| {
@@ -413,13 +437,13 @@ impl RateLimiter {
 }
 
 /// Counts an acquire. A timeout for lack of a response is an error, unless the caller has chosen to be denied then.
-fn count_acquire(counts: &Instruments, outcome: &Result<()>, denies_unreachable: bool) {
+fn count_acquire<T>(counts: &Instruments, outcome: &Result<T>, denies_unreachable: bool) {
     counts.count_decision(match outcome {
         Err(error)
             if error.code() == ErrorCode::Timeout && (denies_unreachable || !error.is_unreachable()) =>
         {
             labels::Decision::Denied
         }
-        outcome => labels::Decision::of(outcome, |()| true),
+        outcome => labels::Decision::of(outcome, |_| true),
     });
 }

@@ -26,7 +26,7 @@ impl RateLimiter {
 
     /// Sets how many permits may be used at once, from 1 to 1,000,000. Default: `permits`.
     ///
-    /// That many are granted after a pause, and no more until `per * burst / permits` has passed since then. From then on the permits
+    /// That many are granted after an idle time, and no more until `per * burst / permits` has passed since then. From then on the permits
     /// are spread evenly while callers wait.
     ///
     /// With fewer than `permits`, also at most `burst` are granted in any `per * burst / permits`: 100 per second with a burst
@@ -34,7 +34,7 @@ impl RateLimiter {
     /// than about a hundred round trips is kept to within a few of them. Slow responses can stretch a burst by the permits of
     /// half a second, but never beyond `permits`.
     ///
-    /// With more than `permits`, at most `burst` are granted in any `per * burst / permits`: after a pause more than `permits`
+    /// With more than `permits`, at most `burst` are granted in any `per * burst / permits`: after an idle time more than `permits`
     /// may be granted at once, and the rate in the long run is the same. With 10 per second and a burst of 100, callers that
     /// take 100 at once get no more for ten seconds.
     ///

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use crate::error::{Error, ErrorCode, Result};
+use crate::limits::rate_limiter::shared::Slot;
 use crate::stats::Recorder;
 use crate::util::time::Instant;
 
@@ -15,17 +16,42 @@ pub(crate) enum Caller {
     Trying(oneshot::Sender<Result<bool>>),
     /// `budget` is the time that it may wait.
     Waiting {
-        answer: oneshot::Sender<Result<()>>,
+        answer: Recipient,
+        permits: u64,
         since: Instant,
         budget: Duration,
         waits: Arc<Recorder>,
     },
 }
 
+/// The channel to a caller that waits.
+#[derive(Debug)]
+pub(crate) enum Recipient {
+    Acquire(oneshot::Sender<Result<()>>),
+    Reserve(oneshot::Sender<Result<Grant>>),
+}
+
+/// The permits of a reservation.
+#[derive(Debug, Default)]
+pub(crate) struct Grant {
+    /// Where the node counts them, the latest first. Empty if they were granted without a server.
+    pub(super) slots: Vec<Slot>,
+    /// How often the servers had gone back in time before the grant.
+    pub(super) rollbacks: Option<u64>,
+}
+
+impl Grant {
+    pub(crate) fn is_without_server(&self) -> bool {
+        self.slots.is_empty()
+    }
+}
+
 /// The answer to a call.
 #[derive(Debug)]
 pub(crate) enum Verdict {
     Granted,
+    /// The permits were granted to a caller that [reserves](Caller::reserves).
+    Reserved(Grant),
     /// No permits are free, or none become free in time.
     Refused,
     Failed(Error),
@@ -35,36 +61,45 @@ impl Caller {
     pub(crate) fn has_gone(&self) -> bool {
         match self {
             Caller::Trying(answer) => answer.is_closed(),
-            Caller::Waiting { answer, .. } => answer.is_closed(),
+            Caller::Waiting { answer: Recipient::Acquire(answer), .. } => answer.is_closed(),
+            Caller::Waiting { answer: Recipient::Reserve(answer), .. } => answer.is_closed(),
         }
     }
 
-    pub(crate) fn answer(self, verdict: Verdict) {
+    /// Returns whether the caller settles its permits later.
+    pub(crate) fn reserves(&self) -> bool {
+        matches!(self, Caller::Waiting { answer: Recipient::Reserve(_), .. })
+    }
+
+    /// Sends the verdict. `retry_after` tells when a number of permits become free.
+    pub(crate) fn answer(self, verdict: Verdict, retry_after: impl FnOnce(u64) -> Option<Duration>) {
         let outcome = match verdict {
-            Verdict::Granted => Ok(true),
-            Verdict::Refused => Ok(false),
+            Verdict::Granted => Ok(Some(Grant::default())),
+            Verdict::Reserved(grant) => Ok(Some(grant)),
+            Verdict::Refused => Ok(None),
             Verdict::Failed(error) => Err(error),
         };
         // Permits of a caller that goes away at this very moment count as used.
         match self {
-            Caller::Trying(answer) => drop(answer.send(outcome)),
-            Caller::Waiting { answer, since, budget, waits } => {
+            Caller::Trying(answer) => drop(answer.send(outcome.map(|grant| grant.is_some()))),
+            Caller::Waiting { answer, permits, since, budget, waits } => {
                 match outcome {
-                    Ok(true) => waits.success(since.elapsed()),
+                    Ok(Some(_)) => waits.success(since.elapsed()),
                     // It may be refused at once, because no permits become free in time.
-                    Ok(false) => waits.timeout(budget),
+                    Ok(None) => waits.timeout(budget),
                     Err(_) => {}
                 }
-                let granted = |granted| if granted { Ok(()) } else { Err(timed_out()) };
-                drop(answer.send(outcome.and_then(granted)));
+                let outcome = outcome.and_then(|grant| grant.ok_or_else(|| timed_out(retry_after(permits))));
+                match answer {
+                    Recipient::Acquire(answer) => drop(answer.send(outcome.map(drop))),
+                    Recipient::Reserve(answer) => drop(answer.send(outcome)),
+                }
             }
         }
     }
 }
 
-pub(crate) fn timed_out() -> Error {
-    Error::new(
-        ErrorCode::Timeout,
-        "timed out acquiring permits: none become free before the deadline, and none were acquired",
-    )
+pub(crate) fn timed_out(retry_after: Option<Duration>) -> Error {
+    let message = "timed out acquiring permits: none become free before the deadline, and none were acquired";
+    Error::new(ErrorCode::Timeout, message).with_retry_after(retry_after)
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use super::caller::{Caller, Verdict};
+use super::caller::{Caller, Grant, Verdict};
 use super::collisions::Collisions;
 use super::scheduler::{IdleState, Now, Scheduler, Step, Wake};
 use crate::context::Context;
@@ -77,7 +77,7 @@ impl Driver {
         let (sender, stopped) = oneshot::channel();
         *self.stopped.lock() = Some(sender);
         drop(scheduler);
-        answer(verdicts);
+        fail(verdicts);
         self.wake.notify_one();
         Some(stopped)
     }
@@ -96,9 +96,13 @@ impl Driver {
         let mut scheduler = self.scheduler.lock();
         scheduler.note_rollbacks(context.supervisor().rollbacks());
         scheduler.check_permits(permits, now.instant)?;
-        let verdict = match scheduler.try_answer(permits, wait_limit, now) {
-            Some(verdict) => Some((caller, verdict)),
-            None => {
+        let verdict = match (scheduler.try_answer(permits, wait_limit, now), now.leader) {
+            (Some(Verdict::Granted), Some(leader)) => {
+                let verdict = scheduler.grant(&caller, permits, leader);
+                Some((caller, verdict))
+            }
+            (Some(verdict), _) => Some((caller, verdict)),
+            (None, _) => {
                 if wait_limit == WaitLimit::None {
                     choice.check_reachable(context)?;
                 }
@@ -119,7 +123,7 @@ impl Driver {
             Some(Wake::Notify) => self.wake.notify_one(),
             None => {}
         }
-        answer(verdict);
+        self.answer(context, verdict);
         Ok(waits)
     }
 
@@ -129,7 +133,7 @@ impl Driver {
         let mut closing = pin!(context.closing());
         loop {
             let Step { verdicts, request, wake_after, is_idle } = self.step(&context);
-            answer(verdicts);
+            self.answer(&context, verdicts);
             if let Some(request) = request {
                 match self.ledger.request(&context, Deadline::Never, request, |caller| caller) {
                     Ok(answer) => pending = Some(answer),
@@ -150,7 +154,7 @@ impl Driver {
             tokio::select! {
                 outcome = outcome => {
                     pending = None;
-                    answer(self.learn(|scheduler| scheduler.handle_answer(outcome, Instant::now(), random::fraction())));
+                    self.answer(&context, self.learn(|scheduler| scheduler.handle_answer(outcome, Instant::now(), random::fraction())));
                 }
                 () = tokio::time::sleep(wake_after.unwrap_or(MAX_SLEEP).min(MAX_SLEEP)) => {}
                 () = self.wake.notified() => {}
@@ -199,6 +203,12 @@ impl Driver {
         self.scheduler.lock().decision(permits, allowed, now)
     }
 
+    /// Returns the time after which a refused caller should ask for `permits` again, if it is known.
+    pub(crate) fn retry_after(&self, context: &Context, permits: u64) -> Option<Duration> {
+        let now = now(context);
+        self.scheduler.lock().retry_after(permits, now)
+    }
+
     /// Requests the state of the node. `limit` is assumed if it has none.
     pub(crate) fn read(&self, context: &Arc<Context>, limit: Limit) -> Result<Answer<Reservation>> {
         // A program that peeks before each acquire would otherwise never get past a lapsed limit.
@@ -208,7 +218,7 @@ impl Driver {
         self.ledger.request(context, Deadline::Never, request, |caller| caller)
     }
 
-    /// Updates or resets the limiter, for a handle with this limit.
+    /// Updates, resets or pauses the limiter, for a handle with this limit.
     pub(crate) async fn execute(
         &self,
         context: &Arc<Context>,
@@ -241,6 +251,32 @@ impl Driver {
         refunded
     }
 
+    /// Tells the node that a caller has `used` more or fewer permits than it had `reserved`.
+    pub(crate) async fn settle(
+        &self,
+        context: &Arc<Context>,
+        deadline: Deadline,
+        choice: OnUnreachable,
+        grant: &Grant,
+        (reserved, used): (u64, u64),
+    ) -> Result<()> {
+        let request = {
+            let mut scheduler = self.scheduler.lock();
+            scheduler.note_rollbacks(context.supervisor().rollbacks());
+            scheduler.settle(grant, reserved, used)
+        };
+        let Some(request) = request else { return Ok(()) };
+        let usages = request.usages.clone();
+        let settled = match context.check_open().and_then(|()| choice.check_reachable(context)) {
+            Ok(()) => self.change(context, deadline, request).await,
+            Err(error) => Err(error),
+        };
+        if settled.as_ref().is_err_and(|error| error.code() != ErrorCode::Indeterminate) {
+            self.scheduler.lock().take_back_settlement(usages);
+        }
+        settled
+    }
+
     /// Makes a change that may help the waiters. At the deadline it is withdrawn, unless it was sent.
     async fn change(&self, context: &Arc<Context>, deadline: Deadline, request: Request) -> Result<()> {
         let answer = self.ledger.request(context, deadline, request, |caller| caller)?;
@@ -263,7 +299,7 @@ impl Driver {
         }
         let mut verdicts = Vec::new();
         self.learn(|scheduler| scheduler.learn(reservations, decided, &mut verdicts));
-        answer(verdicts);
+        fail(verdicts);
     }
 
     /// Runs `learn`, and logs a change of the limit.
@@ -286,14 +322,21 @@ impl Driver {
     fn fail_all(&self, error: &Error) {
         let verdicts = self.scheduler.lock().close(error);
         *self.stopped.lock() = None;
-        answer(verdicts);
+        fail(verdicts);
+    }
+
+    /// Answers the callers. Not under the lock, because it runs code of the callers.
+    fn answer(&self, context: &Context, verdicts: impl IntoIterator<Item = (Caller, Verdict)>) {
+        for (caller, verdict) in verdicts {
+            caller.answer(verdict, |permits| self.retry_after(context, permits));
+        }
     }
 }
 
-/// Answers the callers. Not under the lock, because it runs code of the callers.
-fn answer(verdicts: impl IntoIterator<Item = (Caller, Verdict)>) {
+/// Answers callers whose verdicts are all failures, as [`Driver::answer`] does.
+fn fail(verdicts: Vec<(Caller, Verdict)>) {
     for (caller, verdict) in verdicts {
-        caller.answer(verdict);
+        caller.answer(verdict, |_| None);
     }
 }
 

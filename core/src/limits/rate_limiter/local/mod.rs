@@ -8,6 +8,6 @@ mod permit_cache;
 mod prefetch;
 mod scheduler;
 
-pub(super) use caller::{Caller, timed_out};
+pub(super) use caller::{Caller, Grant, Recipient, timed_out};
 pub(super) use driver::Driver;
 pub(super) use drivers::Drivers;

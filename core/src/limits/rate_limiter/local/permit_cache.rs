@@ -13,6 +13,9 @@ pub(super) struct PermitCache {
     unreported: Vec<Usage>,
     /// The used permits that may be refunded, as the node counts them: `until` is the moment until which it does.
     reported: VecDeque<Slot>,
+    /// The reports that the permits of reservations were used before their slots ended. They are kept apart from `unreported`, so
+    /// that no refund takes them.
+    reserved_early: Vec<Usage>,
 }
 
 /// The number of slots of used permits that are remembered. Those of a window fit, because the earlier ones are merged.
@@ -119,9 +122,11 @@ impl PermitCache {
         }
     }
 
-    /// Forgets the slots that the node does not know any more. Removes the places behind the end of its queue, to be reported as unused:
-    /// callers ahead of them have given up, so asking again gives earlier ones.
+    /// Removes the slots that are void. Those that the node still counts, because a pause voided them, are reported as unused.
+    /// So are the places behind the end of its queue: callers ahead of them have given up, so asking again gives earlier ones.
     pub(super) fn compare_with(&mut self, node: &Reservations) {
+        let is_paused = |slot: &&Slot| !slot.is_valid_in(node.epoch()) && slot.is_counted_in(node.epoch());
+        self.unreported.extend(self.slots.iter().filter(is_paused).map(|&slot| Usage { slot, until: None }));
         self.slots.retain(|slot| slot.is_valid_in(node.epoch()));
         let is_behind = |slot: &Slot| slot.due().is_some() && Some(slot.from) > node.paced_from;
         while let Some(last) = self.slots.back().copied().filter(is_behind) {
@@ -158,7 +163,33 @@ impl PermitCache {
                 self.remember(Slot { until: slot.until.min(*until), ..*slot }, limit);
             }
         }
-        usages.into_iter().filter(|usage| usage.until.is_none_or(|until| until < usage.slot.until)).collect()
+        let changes =
+            usages.into_iter().filter(|usage| usage.until.is_none_or(|until| until < usage.slot.until));
+        changes.chain(self.take_reserved_early()).collect()
+    }
+
+    /// Hands the `permits` that were just taken to a reservation, out of reach of refunds. Returns their slots as the node will count
+    /// them once it knows of their use.
+    pub(super) fn detach(&mut self, permits: u64, now: Moment, limit: &Limit) -> Vec<Slot> {
+        let counted = now.latest.saturating_add(micros(limit.slot_length()));
+        let taken = self.take_used(permits);
+        let detach = |Usage { slot, .. }| {
+            if counted < slot.until {
+                self.reserved_early.push(Usage { slot, until: Some(counted) });
+            }
+            Slot { until: slot.until.min(counted), standing: Standing::Unsettled, ..slot }
+        };
+        taken.into_iter().map(detach).collect()
+    }
+
+    /// Takes out the reports that must reach the node before a reservation is settled.
+    pub(super) fn take_reserved_early(&mut self) -> Vec<Usage> {
+        std::mem::take(&mut self.reserved_early)
+    }
+
+    /// Puts back what [`take_reserved_early`](PermitCache::take_reserved_early) returned, because it was not reported.
+    pub(super) fn put_back_reserved_early(&mut self, usages: impl Iterator<Item = Usage>) {
+        self.reserved_early.extend(usages);
     }
 
     /// Notes used permits for a refund, and forgets those that count no more.
@@ -315,6 +346,26 @@ mod tests {
         assert_eq!(reported, [(150, 2, None), (290, 3, Some(271))]);
         assert!(permit_cache.take(1, at(250, 251)));
         assert_eq!(permit_cache.take_report(&limit), [], "counted until the end of its slot");
+    }
+
+    #[test]
+    fn the_permits_of_a_reservation_leave_nothing_behind_once_their_use_is_reported() {
+        let limit = Limit::new(9, Duration::from_micros(2500)).unwrap();
+        let mut permit_cache = permit_cache(&[(100, 150, 3), (105, 290, 4)]);
+        assert!(permit_cache.take(1, at(110, 111)) && permit_cache.take(5, at(110, 111)));
+        let slots = permit_cache.detach(5, at(110, 111), &limit);
+        assert_eq!(Vec::from_iter(slots.iter().map(|slot| (slot.until, slot.permits))), [(161, 3), (150, 2)]);
+        let report = permit_cache.take_report(&limit);
+        assert_eq!(
+            Vec::from_iter(report.iter().map(|usage| (usage.slot.permits, usage.until))),
+            [(3, Some(161))]
+        );
+        assert_eq!(
+            permit_cache.used().iter().map(|slot| slot.permits).sum::<u64>(),
+            1,
+            "that of the acquire"
+        );
+        assert_eq!(permit_cache.take_report(&limit), []);
     }
 
     #[test]

@@ -37,7 +37,7 @@ pub(crate) struct Offer {
 }
 
 /// The time between two changes of the limit or resets. The number is the millisecond of the last change, in microseconds since 1970,
-/// plus the number of resets modulo 1000.
+/// plus the number of resets modulo 1000. A pause adds one to both parts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Epoch(pub(super) i64);
 
@@ -56,6 +56,23 @@ impl Epoch {
     pub(super) fn after_reset(self, back: i64) -> Epoch {
         let millis = self.0.saturating_sub(back).max(0) / 1000;
         Epoch((millis * 1000).saturating_add((self.resets() + 1) % 1000))
+    }
+
+    /// Returns the epoch after a pause. It looks like a reset, so that all clients drop their permits, including those of releases that
+    /// know no pauses. The added millisecond tells newer clients that the node still counts them.
+    pub(super) fn after_pause(self) -> Epoch {
+        self.after_pauses(1)
+    }
+
+    fn after_pauses(self, count: i64) -> Epoch {
+        let millis = self.0 / 1000 + count;
+        Epoch(millis.saturating_mul(1000).saturating_add((self.resets() + count) % 1000))
+    }
+
+    /// Returns whether this epoch is `earlier`, or follows from it by pauses alone.
+    pub(super) fn continues(self, earlier: Epoch) -> bool {
+        let pauses = self.0 / 1000 - earlier.0 / 1000;
+        (0..1000).contains(&pauses) && self == earlier.after_pauses(pauses)
     }
 
     pub(super) fn resets(self) -> i64 {

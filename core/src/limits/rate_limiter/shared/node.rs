@@ -5,7 +5,7 @@
 //!
 //! - `offered at N`, with a number from 1 to 7 after an update: there is no offer, and the number tells the parts that updates named.
 //!   They read an offer that is older than all others.
-//! - The last three digits of `changed at` count the resets ([`Epoch`]).
+//! - The last three digits of `changed at` count the resets and pauses ([`Epoch`]).
 //! - The last four digits of `written at` may tell the age of the offer (`renewal.rs`).
 //! - A window lists the latest permits, at most twice as many as it allows. The earlier ones matter again when the limit is raised or
 //!   later ones are returned. They count as one run with the latest of their moments, which comes first and is written as `M*0`: the
@@ -17,10 +17,10 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use super::configuration::{Configuration, Epoch, GRACE};
-use super::limit::{Limit, MAX_PERMITS, Parts};
+use super::limit::{Limit, Parts};
 use super::request::{Request, Reservation, micros};
 use super::reservations::Reservations;
-use super::window::{Run, Window};
+use super::window::{MANY, Run, Window};
 use crate::error::{Result, shown};
 use crate::format::{Format, Spelling};
 use crate::ledger::Model;
@@ -33,9 +33,6 @@ const FORMAT: Format = Format { name: "zkcoord rate limiter ", version: 1, spell
 
 /// Follows the time of the last change while the limit of an update is in force.
 const BY_UPDATE: &str = " by an update";
-
-/// Stands for a number of permits that is not known. It fills any window, also after refunds.
-const MANY: u64 = 4 * MAX_PERMITS;
 
 /// The node of a rate limiter. It contains its limit, so that clients with different limits share it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -55,6 +55,10 @@ pub(crate) enum Command {
     Update(LimitChange),
     /// Forgets all permits.
     Reset,
+    /// Counts permits that a caller has used beyond its reservation.
+    Charge(u64),
+    /// Grants no permits for a while. `has_limit` tells whether the request's limit may be stored in a node that has none.
+    Pause { duration: Duration, has_limit: bool },
 }
 
 /// All that a client reports and asks for in one write.

@@ -1,5 +1,7 @@
 //! The state of a limiter's node: until when the permits reserved last may be used, and the reservation of more.
 
+mod pause;
+
 use std::time::Duration;
 
 use super::configuration::{Configuration, Epoch, GRACE, Offer};
@@ -7,7 +9,7 @@ use super::limit::{Limit, SLOTS_PER_WINDOW};
 use super::renewal::{self, LAPSE_AFTER, RENEW_AFTER};
 use super::request::{Command, Request, Reservation, micros};
 use super::slot::{Slot, Standing, Usage};
-use super::window::Window;
+use super::window::{MANY, Window};
 use crate::error::Result;
 use crate::session::Moment;
 use crate::util::time::{BootInstant, Instant};
@@ -86,7 +88,7 @@ impl Reservations {
     /// `boot` are `now` on this machine's clocks.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if an update gives no valid limit.
+    /// `INVALID_ARGUMENT` if an update gives no valid limit, or a pause finds none.
     pub(crate) fn apply(
         &mut self,
         request: &Request,
@@ -109,6 +111,14 @@ impl Reservations {
                 next.configuration != self.configuration
             }
             Command::Reset => next.reset(),
+            Command::Charge(permits) => {
+                next.charge(permits, request.offer.limit, now);
+                true
+            }
+            Command::Pause { duration, has_limit } => {
+                next.pause(duration, has_limit.then_some(request.offer.limit), now)?;
+                true
+            }
         };
         let renews = request.is_offered && next.has_offer(&request.offer);
         // A client that is only refused, or only waits, must keep its offer too.
@@ -123,7 +133,7 @@ impl Reservations {
             next.written = if next.configuration.is_some() { written } else { 0 };
             self.clone_from(&next);
         }
-        let is_assumed = next.configuration.is_none_or(|configuration| configuration.named.is_some());
+        let is_assumed = !next.has_limit();
         if is_assumed {
             next.offer(&request.offer, now, boot);
         }
@@ -146,6 +156,11 @@ impl Reservations {
             configuration.epoch = configuration.epoch.after_reset(back);
         }
         true
+    }
+
+    /// Returns whether a program has given the node a limit.
+    fn has_limit(&self) -> bool {
+        self.configuration.is_some_and(|configuration| configuration.named.is_none())
     }
 
     fn has_offer(&self, offer: &Offer) -> bool {
@@ -198,6 +213,16 @@ impl Reservations {
         true
     }
 
+    /// Counts permits as used now, even beyond the limit. `fallback` is the limit for a node that has expired since the reservation.
+    fn charge(&mut self, permits: u64, fallback: Limit, now: Moment) {
+        if !self.has_limit() {
+            self.offer_at(fallback, 0, now);
+        }
+        if let Some(window) = self.windows.first_mut() {
+            window.add(permits.min(MANY), now.latest);
+        }
+    }
+
     fn resize(&mut self, resized: impl Fn(&Window) -> Window) {
         self.windows = self.windows.iter().map(resized).collect();
     }
@@ -216,7 +241,7 @@ impl Reservations {
     pub(crate) fn apply_usages(&mut self, usages: &[Usage], now: Moment) -> bool {
         let (epoch, room_from) = (self.epoch(), self.room_from(1));
         let (mut changed, mut unused) = (false, 0);
-        for Usage { slot, until } in usages.iter().filter(|usage| usage.slot.is_valid_in(epoch)) {
+        for Usage { slot, until } in usages.iter().filter(|usage| usage.slot.is_counted_in(epoch)) {
             if slot.due().is_some() {
                 unused += if self.paced_from.is_some() { slot.permits } else { 0 };
                 continue;

@@ -36,6 +36,9 @@ pub(crate) enum Standing {
     Distant,
     /// They do not count and may not be used. The slot is a place in the queue, which the client claims at the moment `due`.
     Place { due: i64 },
+    /// They were granted to a caller that settles them later. After a change of the limit they cannot be freed: a longer window may
+    /// count the permits of other callers at their moment.
+    Unsettled,
 }
 
 impl Slot {
@@ -57,16 +60,22 @@ impl Slot {
     pub(crate) fn due(&self) -> Option<i64> {
         match self.standing {
             Standing::Place { due } => Some(due),
-            Standing::Certain | Standing::Distant => None,
+            Standing::Certain | Standing::Distant | Standing::Unsettled => None,
         }
     }
 
-    /// Returns whether a node in this epoch still knows the slot.
+    /// Returns whether the slot may still be used in this epoch.
     pub(crate) fn is_valid_in(&self, epoch: Epoch) -> bool {
         match self.standing {
             Standing::Certain => self.epoch.resets() == epoch.resets(),
-            Standing::Distant | Standing::Place { .. } => self.epoch == epoch,
+            Standing::Distant | Standing::Place { .. } | Standing::Unsettled => self.epoch == epoch,
         }
+    }
+
+    /// Returns whether a node in this epoch accepts a report on the slot. A pause voids all slots, but keeps counting the near ones.
+    pub(crate) fn is_counted_in(&self, epoch: Epoch) -> bool {
+        let is_near = matches!(self.standing, Standing::Certain | Standing::Unsettled);
+        self.is_valid_in(epoch) || (is_near && epoch.continues(self.epoch))
     }
 }
 

@@ -2,9 +2,14 @@
 
 use std::collections::VecDeque;
 
+use crate::ranges;
+
 /// The number of parts into which a window is divided. Moments are rounded up to a multiple of such a part, so that a window has
 /// a few hundred runs at most.
 const PARTS: i64 = 200;
+
+/// Stands for a number of permits that is not known. It fills any window, also after refunds.
+pub(super) const MANY: u64 = 4 * ranges::LIMITER_PERMITS.max;
 
 /// The permits that count, each with the latest moment at which it may be used.
 ///
@@ -118,6 +123,13 @@ impl Window {
             self.add(permits, earlier);
         }
         true
+    }
+
+    /// Removes the permits that are reserved for later than `moment`. A run that fills any window stays, because it may be a pause.
+    pub(crate) fn cancel_after(&mut self, moment: i64) {
+        let moment = self.round_up(moment);
+        self.runs.retain(|run| run.moment <= moment || run.permits >= MANY / 2);
+        self.permits = self.runs.iter().map(|run| run.permits).sum();
     }
 
     pub(crate) fn round_up(&self, moment: i64) -> i64 {

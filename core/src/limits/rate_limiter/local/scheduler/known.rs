@@ -158,6 +158,12 @@ impl Scheduler {
         }
     }
 
+    /// Returns the time after which a refused caller should ask for `permits` again, if it is known.
+    pub(in crate::limits::rate_limiter) fn retry_after(&self, permits: u64, now: Now) -> Option<Duration> {
+        let is_known = now.leader.is_some() && self.last_known.is_some();
+        is_known.then(|| self.decision(permits, false, now).retry_after)
+    }
+
     /// Returns how many permits here a new caller would get.
     fn held(&self, now: Now) -> u64 {
         let leader = now.leader.filter(|_| self.waiters.is_empty() && self.may_grant(now.instant));

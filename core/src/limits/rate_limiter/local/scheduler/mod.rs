@@ -11,6 +11,7 @@
 mod asking;
 mod idle;
 mod known;
+mod settling;
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -321,8 +322,12 @@ impl Scheduler {
         while self.waiters.front().is_some_and(|first| self.permit_cache.take(first.permits, now))
             && let Some(waiter) = self.waiters.pop_front()
         {
-            self.prefetch.note_waited(waiter.permits, instant);
-            verdicts.push((waiter.caller, Verdict::Granted));
+            // Prefetched permits would never cover an estimate this large, and would only be missing for other clients.
+            if !(waiter.caller.reserves() && waiter.permits > self.limit.max_prefetch()) {
+                self.prefetch.note_waited(waiter.permits, instant);
+            }
+            let verdict = self.grant(&waiter.caller, waiter.permits, now);
+            verdicts.push((waiter.caller, verdict));
         }
     }
 

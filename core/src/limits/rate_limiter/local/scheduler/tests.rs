@@ -48,7 +48,7 @@ impl Simulation {
         let (sender, answer) = oneshot::channel();
         let caller = Caller::Trying(sender);
         match self.scheduler.try_answer(permits, wait_limit, self.now()) {
-            Some(verdict) => caller.answer(verdict),
+            Some(verdict) => caller.answer(verdict, |_| None),
             None => self.scheduler.enqueue(permits, wait_limit, caller),
         }
         self.scheduler.wake_driver(true, self.now());
@@ -60,14 +60,14 @@ impl Simulation {
     fn run(&mut self) -> Step {
         for _ in 0..20 {
             let mut step = self.scheduler.step(self.now(), 1);
-            step.verdicts.drain(..).for_each(|(caller, verdict)| caller.answer(verdict));
+            step.verdicts.drain(..).for_each(|(caller, verdict)| caller.answer(verdict, |_| None));
             let Some(request) = step.request.take() else { return step };
             let Now { instant, leader } = self.now();
             let (reservation, changed) =
                 self.reservations.apply(&request, leader.unwrap(), instant, boot_time(self.now)).unwrap();
             self.writes += u32::from(changed);
             for (caller, verdict) in self.scheduler.handle_answer(Ok(reservation), instant, 0.5) {
-                caller.answer(verdict);
+                caller.answer(verdict, |_| None);
             }
         }
         panic!("request follows request: {:?}", self.scheduler);
@@ -306,7 +306,7 @@ fn an_error_fails_only_the_waiters_without_reserved_permits() {
     simulation.scheduler.enqueue(1, WaitLimit::Endless, Caller::Trying(sender));
     let error = Error::new(ErrorCode::BadData, "for the test");
     for (caller, verdict) in simulation.scheduler.handle_answer(Err(error), Instant::now(), 0.5) {
-        caller.answer(verdict);
+        caller.answer(verdict, |_| None);
     }
     assert_eq!(failed.try_recv().unwrap().unwrap_err().code(), ErrorCode::BadData);
     simulation.run_at(1030);

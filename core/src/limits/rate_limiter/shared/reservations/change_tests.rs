@@ -337,3 +337,62 @@ fn no_window_has_more_permits_than_the_highest_limit_in_force_during_it() {
     }
     assert!(all_used > 2000, "{all_used}");
 }
+
+fn pause(seconds: u64) -> Request {
+    tool(Command::Pause { duration: Duration::from_secs(seconds), has_limit: false })
+}
+
+#[test]
+fn a_pause_ends_on_time_whatever_the_limit_and_the_later_end_counts() {
+    for limit in
+        [limit(5, 1000, 5), limit(100, 60_000, 10), limit(1_000_000, 1000, 1_000_000), hourly(1_000_000)]
+    {
+        let mut node = Node::new();
+        node.ask(limit, 3, WaitLimit::Endless);
+        for (seconds, end) in [(8, 8), (7200, 7200), (1, 7200)] {
+            node.send(&pause(seconds));
+            let free_from = node.send(&tool(Command::Report)).reservations.free_from(1);
+            let late = free_from - (START + end * SECOND);
+            assert!((0..limit.length() / 200 + 10).contains(&late), "{limit}: {late} us late");
+        }
+        node.send(&tool(Command::Reset));
+        assert_eq!(node.take(limit, 1), 1);
+    }
+}
+
+#[test]
+fn a_pause_needs_a_limit_whose_window_can_hold_it() {
+    let mut node = Node::new();
+    assert_eq!(node.try_send(&pause(1)).unwrap_err().code(), ErrorCode::InvalidArgument);
+    node.take(limit(1, 31 * 24 * HOUR_MS, 1_000_000), 1);
+    assert!(node.try_send(&pause(1)).unwrap_err().message().contains("before 1970"));
+}
+
+#[test]
+fn unsettled_permits_can_be_freed_after_pauses_but_not_after_other_changes() {
+    let larger = LimitChange::new(Some(6.0), None, None).unwrap();
+    let commands = [(pause(1).command, 1), (Command::Update(larger), 0), (Command::Reset, 0)];
+    for (command, freed) in commands {
+        let mut node = Node::new();
+        let slot = node.ask(hourly(5), 1, WaitLimit::None)[0];
+        node.send(&tool(command));
+        node.take(hourly(5), 1);
+        node.send(&pause(1));
+        let free = |node: &Node| node.reservations.free_at(START + HOUR / 2);
+        let before = free(&node);
+        node.give_back(Slot { standing: Standing::Unsettled, ..slot });
+        assert_eq!(free(&node) - before, freed, "{command:?}");
+    }
+}
+
+#[test]
+fn an_excess_of_any_size_counts_for_one_window() {
+    for excess in [5, 11, 5_000_000, u64::MAX] {
+        let mut node = Node::new();
+        node.send(&Request::new(Command::Charge(excess), offer(hourly(5))));
+        node.now += HOUR - SECOND;
+        assert_eq!(node.take(hourly(5), 1), 0);
+        node.now += HOUR / 100;
+        assert_eq!(node.take(hourly(5), 6), 5);
+    }
+}

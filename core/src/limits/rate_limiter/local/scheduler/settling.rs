@@ -1,0 +1,51 @@
+//! The permits of reservations, and the requests that settle them.
+
+use super::Scheduler;
+use crate::limits::rate_limiter::local::caller::{Caller, Grant, Verdict};
+use crate::limits::rate_limiter::shared::{Command, Request, Slot, Usage};
+use crate::session::Moment;
+
+impl Scheduler {
+    /// Returns the verdict for a caller whose `permits` were just taken from the cache.
+    pub(in crate::limits::rate_limiter) fn grant(
+        &mut self,
+        caller: &Caller,
+        permits: u64,
+        now: Moment,
+    ) -> Verdict {
+        if !caller.reserves() {
+            return Verdict::Granted;
+        }
+        let slots = self.permit_cache.detach(permits, now, &self.limit);
+        Verdict::Reserved(Grant { slots, rollbacks: self.rollbacks })
+    }
+
+    /// Returns the request that settles a reservation of `reserved` permits, if there is anything to tell the node.
+    pub(in crate::limits::rate_limiter) fn settle(
+        &mut self,
+        grant: &Grant,
+        reserved: u64,
+        used: u64,
+    ) -> Option<Request> {
+        if used > reserved {
+            return Some(Request::new(Command::Charge(used - reserved), self.offer));
+        }
+        // Servers that have gone back in time may count other permits in these slots.
+        if used == reserved || grant.slots.is_empty() || grant.rollbacks != self.rollbacks {
+            return None;
+        }
+        let mut usages = self.permit_cache.take_reserved_early();
+        let mut unused = reserved - used;
+        for slot in &grant.slots {
+            let permits = unused.min(slot.permits);
+            unused -= permits;
+            usages.extend((permits > 0).then_some(Usage { slot: Slot { permits, ..*slot }, until: None }));
+        }
+        Some(Request { usages, ..Request::new(Command::Report, self.offer) })
+    }
+
+    /// Takes back the report of [`settle`](Scheduler::settle), which the node did not get.
+    pub(in crate::limits::rate_limiter) fn take_back_settlement(&mut self, usages: Vec<Usage>) {
+        self.permit_cache.put_back_reserved_early(usages.into_iter().filter(|usage| usage.until.is_some()));
+    }
+}

@@ -1,0 +1,56 @@
+//! A pause, during which no client is granted permits.
+//!
+//! Released clients refuse any new field in the node, so a pause is made of what they already understand:
+//!
+//! 1. The first window gets a run that fills it, one window's length before the end of the pause. Of several such runs the latest
+//!    decides, so a shorter pause never ends a longer one.
+//! 2. A new epoch voids the permits that clients have reserved. Each client notices that within `KNOWN_FOR`, and queues again.
+//! 3. Until then a client may use its permits, so those that end within [`GRACE`] keep counting. Clients return the ones that they
+//!    did not use. Otherwise each of several pauses in a row would waste the permits that were reserved since the one before.
+
+use std::time::Duration;
+
+use super::Reservations;
+use crate::error::{Error, ErrorCode, Result};
+use crate::limits::rate_limiter::shared::configuration::GRACE;
+use crate::limits::rate_limiter::shared::limit::Limit;
+use crate::limits::rate_limiter::shared::request::micros;
+use crate::limits::rate_limiter::shared::window::MANY;
+use crate::session::Moment;
+
+impl Reservations {
+    /// Pauses the limiter for `duration` from `now`. `fallback` is the limit for a node that has none.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if there is no limit, or its window cannot hold the pause.
+    pub(super) fn pause(&mut self, duration: Duration, fallback: Option<Limit>, now: Moment) -> Result<()> {
+        if !self.has_limit() {
+            self.offer_at(fallback.ok_or_else(no_limit)?, 0, now);
+        }
+        let Some(configuration) = &mut self.configuration else { return Err(no_limit()) };
+        let full_at = now.latest.saturating_add(micros(duration)) - configuration.in_force.length();
+        if full_at <= 0 {
+            let problem =
+                "cannot pause a limiter whose window, per * burst / permits, reaches back before 1970";
+            return Err(Error::new(ErrorCode::InvalidArgument, problem));
+        }
+        // Step 2.
+        configuration.epoch = configuration.epoch.after_pause();
+        self.paced_from = None;
+        // Step 3.
+        for window in &mut self.windows {
+            window.cancel_after(now.latest.saturating_add(micros(GRACE)));
+        }
+        // Step 1.
+        if let Some(window) = self.windows.first_mut() {
+            window.add(MANY, full_at);
+        }
+        Ok(())
+    }
+}
+
+fn no_limit() -> Error {
+    let problem =
+        "cannot pause a rate limiter that has no stored limit; make the limiter with its permits and period";
+    Error::new(ErrorCode::InvalidArgument, problem)
+}
