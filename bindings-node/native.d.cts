@@ -8,6 +8,7 @@ export interface Failure {
   code: string
   message: string
   unreachable?: boolean
+  retryAfter?: number
   argument?: Argument
 }
 
@@ -310,6 +311,14 @@ export declare class OnceRun {
   withdraw(timeout?: number | undefined | null): Pending<void>
 }
 
+/** Permits that were taken as an estimate. */
+export declare class PermitReservation {
+  /** Core's `PermitReservation::degraded`. */
+  degraded(): boolean
+  /** Core's `PermitReservation::settle`. */
+  settle(used: number, timeout?: number | undefined | null): Pending<void>
+}
+
 /** A limit of permits in any interval of a given length. */
 export declare class RateLimiter {
   /** Core's `RateLimiter::acquire`. */
@@ -326,6 +335,10 @@ export declare class RateLimiter {
   update(permits?: number | undefined | null, per?: number | undefined | null, burst?: number | undefined | null, timeout?: number | undefined | null): Pending<void>
   /** Core's `RateLimiter::reset`. */
   reset(timeout?: number | undefined | null): Pending<void>
+  /** Core's `RateLimiter::pause`. */
+  pause(duration: number, timeout?: number | undefined | null): Pending<void>
+  /** Core's `RateLimiter::reserve`. */
+  reserve(permits: number, timeout?: number | undefined | null): Pending<PermitReservation>
   /** Core's `RateLimiter::stats`. */
   stats(): WaitStats
 }

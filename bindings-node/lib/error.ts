@@ -18,6 +18,11 @@ export class AcquireTimeoutError extends ZkcoordError {
   override readonly code = 'ERR_ZKCOORD_TIMEOUT'
   /** `true` if no server responded; `false` if somebody else held the lock. */
   readonly unreachable: boolean = false
+  /**
+   * The milliseconds after which a rate limiter's permits are free if nobody else takes them. `undefined` for other recipes,
+   * and during an outage.
+   */
+  declare readonly retryAfter?: number
 }
 
 /** The call was cancelled. A call that is aborted by its `signal` rejects with the signal's reason instead. */

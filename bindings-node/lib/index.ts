@@ -31,6 +31,7 @@ import { MissGuard } from './miss_guard.js'
 import { MultiMutex } from './multi_mutex.js'
 import { Mutex } from './mutex.js'
 import { Once, Turn } from './once.js'
+import { PermitReservation } from './permit_reservation.js'
 import { RateLimiter } from './rate_limiter.js'
 import { ReentrantMutex } from './reentrant_mutex.js'
 import { Semaphore } from './semaphore.js'
@@ -100,6 +101,7 @@ export type { JobStatus, Once, OnceOptions, Turn } from './once.js'
 export { instrument } from './opentelemetry.js'
 export type { Acl, CallOptions, ConnectOptions, Credentials, PermitOptions } from './options.js'
 export { asOwner } from './owner.js'
+export type { PermitReservation } from './permit_reservation.js'
 export { registerMetrics } from './prometheus.js'
 export type { Decision, LimitChange, RateLimiter, RateLimiterOptions, StoredLimitOptions } from './rate_limiter.js'
 export type { ReentrantMutex, ReentrantMutexOptions } from './reentrant_mutex.js'
@@ -117,6 +119,7 @@ export type { WindowCounter, WindowCounterOptions } from './window_counter.js'
 const locks = [LockManager, MultiMutex, Mutex, ReentrantMutex, Semaphore, Shards]
 const counters = [Counter, StripedCounter, UniqueNumbers, Value, WindowCounter]
 const groups = [Group, Membership]
-for (const Class of [Client, Election, Guard, MissGuard, Once, RateLimiter, Turn, ...locks, ...counters, ...groups]) {
+const limits = [MissGuard, PermitReservation, RateLimiter]
+for (const Class of [Client, Election, Guard, Once, Turn, ...locks, ...counters, ...limits, ...groups]) {
   explainUnbound(Class)
 }

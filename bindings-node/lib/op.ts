@@ -87,9 +87,10 @@ export function toError(failure: Failure, hidden: (...args: never) => unknown): 
   return error
 }
 
-function ofClass({ code, message, argument, unreachable = false }: Failure): ZkcoordError {
+function ofClass({ code, message, argument, unreachable = false, retryAfter }: Failure): ZkcoordError {
   const Class = byCode.get(code)
   if (!Class) return new InternalError(`unknown code ${code}: ${message}`)
-  if (code === 'ERR_ZKCOORD_TIMEOUT') return Object.assign(new Class(message), { unreachable })
+  if (code === 'ERR_ZKCOORD_TIMEOUT')
+    return Object.assign(new Class(message), { unreachable }, retryAfter && { retryAfter })
   return Class === InvalidArgumentError ? argumentError(message, argument) : new Class(message)
 }

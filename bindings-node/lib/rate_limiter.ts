@@ -4,6 +4,7 @@ import type { RateLimiter as NativeRateLimiter } from '../native.cjs'
 import * as check from './arguments.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions, type PermitOptions, permitOptions } from './options.js'
+import { PermitReservation } from './permit_reservation.js'
 import { WaitStats } from './stats.js'
 import { bindToThread } from './thread.js'
 
@@ -13,10 +14,10 @@ import { bindToThread } from './thread.js'
  */
 export interface RateLimiterOptions {
   /**
-   * The number of permits that may be used at once after a pause. Default: `permits`. After these, none is granted until
-   * `per * burst / permits` has passed since then; from then on permits are granted evenly while callers wait. A smaller number spreads even those after a pause: with 100 permits per second and a burst of
-   * 10, at most 10 are used in any tenth of a second. With a larger number, more than `permits` may be used at once after a
-   * pause, at the same rate in the long run.
+   * The number of permits that may be used at once after an idle time. Default: `permits`. After these, none is granted until
+   * `per * burst / permits` has passed since then; from then on permits are granted evenly while callers wait. With 100
+   * permits per second and a burst of 10, at most 10 are used in any tenth of a second. With a larger number, more than
+   * `permits` may be used at once, at the same rate in the long run.
    */
   burst?: number | undefined
   /**
@@ -118,7 +119,8 @@ export class RateLimiter {
    * caller, or are lost.
    *
    * @param options - `permits` (default 1), `timeout` in milliseconds, and `signal`
-   * @throws {@link AcquireTimeoutError} if the permits are not available within the timeout: none were used.
+   * @throws {@link AcquireTimeoutError} if the permits are not available within the timeout: none were used, and its
+   *   `retryAfter` tells when to try again.
    *   {@link InvalidArgumentError} if `permits` is more than the limit allows;
    *   {@link BadDataError}, {@link NotAuthorizedError}, {@link QuotaExceededError}, {@link ClosedError}; the signal's
    *   reason
@@ -132,6 +134,25 @@ export class RateLimiter {
   async acquire(options?: PermitOptions): Promise<void> {
     const { permits, ...rest } = permitOptions(options)
     await call(rest, (timeout) => this.#native.acquire(permits, timeout))
+  }
+
+  /**
+   * Waits as {@link RateLimiter.acquire} does, and returns the permits as an estimate that can be settled later.
+   *
+   * @param permits - the estimate, at most the burst
+   * @param options - `timeout` in milliseconds, and `signal`
+   * @throws the errors of {@link RateLimiter.acquire}
+   *
+   * @example
+   * ```ts
+   * const reservation = await limiter.reserve(40, { timeout: 5_000 })
+   * await reservation.settle(25) // the other 15 are free again
+   * ```
+   */
+  async reserve(permits: number, options?: CallOptions): Promise<PermitReservation> {
+    const count = check.uint32('permits', permits)
+    const native = await call(callOptions(options), (timeout) => this.#native.reserve(count, timeout))
+    return new PermitReservation(native, count)
   }
 
   /**
@@ -173,7 +194,8 @@ export class RateLimiter {
 
   /**
    * Returns permits that were used through this client and are not needed. Others can use them at once. The client's latest
-   * permits are returned, so a refund after their interval frees newer ones that are in use.
+   * permits are returned, so a late refund frees newer ones that are in use. To correct an estimate, use
+   * {@link RateLimiter.reserve}.
    *
    * @param permits - how many; default 1
    * @param options - `timeout` in milliseconds, and `signal`
@@ -206,12 +228,30 @@ export class RateLimiter {
   }
 
   /**
-   * Forgets the permits that all clients have used or reserved, so that a whole burst is available. The limit stays.
+   * Forgets the permits that all clients have used or reserved, so that a whole burst is available. Ends a pause.
    *
    * @param options - `timeout` in milliseconds, and `signal`
    */
   async reset(options?: CallOptions): Promise<void> {
     await call(callOptions(options), (timeout) => this.#native.reset(timeout))
+  }
+
+  /**
+   * Grants no permits to any client for a while, for example to obey an upstream's `Retry-After`. Of two pauses the later end
+   * counts, and {@link RateLimiter.reset} ends both. For up to three seconds other clients may still grant permits that they had
+   * reserved. A limiter that was made without numbers needs a stored limit.
+   *
+   * @param duration - in milliseconds, at most 31 days; 0 does nothing
+   * @param options - `timeout` in milliseconds, and `signal`
+   *
+   * @example
+   * ```ts
+   * await limiter.pause(500, { timeout: 2_000 })
+   * ```
+   */
+  async pause(duration: number, options?: CallOptions): Promise<void> {
+    const milliseconds = check.duration('pause.duration', duration)
+    await call(callOptions(options), (timeout) => this.#native.pause(milliseconds, timeout))
   }
 
   /** Returns statistics of the waits in `acquire`. Costs no round trip. */

@@ -24,6 +24,9 @@ impl<T: ToNapiValue> ToNapiValue for Outcome<T> {
                 object.set("code", js_code(error.code()))?;
                 object.set("message", message(&error))?;
                 object.set("unreachable", error.is_unreachable())?;
+                if let Some(wait) = error.retry_after() {
+                    object.set("retryAfter", wait.as_millis() as f64)?;
+                }
                 if let Some(argument) = error.argument() {
                     object.set("argument", Argument::from(argument))?;
                 }

@@ -38,6 +38,7 @@ pub mod multi_mutex;
 pub mod mutex;
 pub mod once;
 pub mod options;
+pub mod permit_reservation;
 pub mod promise;
 pub mod rate_limiter;
 pub mod reentrant_mutex;

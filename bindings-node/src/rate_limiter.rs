@@ -2,6 +2,7 @@
 
 use napi_derive::napi;
 
+use crate::permit_reservation::PermitReservation;
 use crate::promise::{Pending, milliseconds};
 use crate::stats::{WaitStats, in_milliseconds};
 
@@ -91,6 +92,18 @@ impl RateLimiter {
     #[napi(catch_unwind, ts_return_type = "Pending<void>")]
     pub fn reset(&self, timeout: Option<f64>) -> Pending {
         Pending::new(self.0.reset(), timeout, |()| ())
+    }
+
+    /// Core's `RateLimiter::pause`.
+    #[napi(catch_unwind, ts_return_type = "Pending<void>")]
+    pub fn pause(&self, duration: f64, timeout: Option<f64>) -> Pending {
+        Pending::new(self.0.pause(milliseconds(duration)), timeout, |()| ())
+    }
+
+    /// Core's `RateLimiter::reserve`.
+    #[napi(catch_unwind, ts_return_type = "Pending<PermitReservation>")]
+    pub fn reserve(&self, permits: u32, timeout: Option<f64>) -> Pending {
+        Pending::new(self.0.reserve(u64::from(permits)), timeout, PermitReservation)
     }
 
     /// Core's `RateLimiter::stats`.

@@ -278,6 +278,8 @@ scenario('invalid timeouts and signals of calls are refused', async ({ client, c
       () => limiter.refund(1, options),
       () => limiter.update(options),
       () => limiter.reset(options),
+      () => limiter.reserve(1, options),
+      () => limiter.pause(1, options),
       () => striped.flush(options),
       () => striped.sum(options),
       () => striped.sumThenReset(options),

@@ -23,6 +23,7 @@ import {
   type Mutex,
   type NodeToken,
   type Once,
+  type PermitReservation,
   type Queue,
   type RateLimiter,
   type ReentrantMutex,
@@ -148,6 +149,8 @@ const added = striped.add(3n)
 same<typeof added, void>(true)
 const limiter = client.rateLimiter('/limit', { permits: 100, per: 1_000, burst: 10 })
 same<typeof limiter, RateLimiter>(true)
+const estimate = await limiter.reserve(2, given)
+same<typeof estimate, PermitReservation>(true)
 const allowed = await limiter.tryAcquire({ permits: 2, ...given })
 same<typeof allowed, boolean>(true)
 const decision = await limiter.check({ permits: 2, ...given })

@@ -15,6 +15,7 @@ pub(crate) fn exception(py: Python<'_>, error: &Error) -> PyErr {
             error.argument().map_or(Ok(()), |argument| describe(&exception, argument))?;
             if error.code() == ErrorCode::Timeout {
                 exception.setattr("unreachable", error.is_unreachable())?;
+                exception.setattr("retry_after", error.retry_after().map(|wait| wait.as_secs_f64()))?;
             }
             Ok(exception)
         });

@@ -24,6 +24,7 @@ mod mutex;
 mod once;
 mod op;
 mod options;
+mod permit_reservation;
 mod pipe;
 mod rate_limiter;
 mod recipe;
@@ -77,6 +78,7 @@ fn add_classes(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<once::OnceRun>()?;
     module.add_class::<op::Op>()?;
     module.add_class::<rate_limiter::RateLimiter>()?;
+    module.add_class::<permit_reservation::PermitReservation>()?;
     module.add_class::<reentrant_mutex::ReentrantMutex>()?;
     module.add_class::<run_loop::RunLoop>()?;
     module.add_class::<run_loop::Work>()?;

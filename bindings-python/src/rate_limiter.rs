@@ -4,6 +4,7 @@ use pyo3::prelude::*;
 use zkcoord::Decision;
 
 use crate::op::{Op, none, seconds};
+use crate::permit_reservation::PermitReservation;
 use crate::recipe::Measured;
 use crate::stats::StatsTuple;
 
@@ -41,6 +42,14 @@ impl RateLimiter {
 
     fn reset(&self, timeout: Option<f64>) -> Op {
         Op::new(self.core.reset(), timeout, none)
+    }
+
+    fn pause(&self, duration: f64, timeout: Option<f64>) -> Op {
+        Op::new(self.core.pause(seconds(duration)), timeout, none)
+    }
+
+    fn reserve(&self, permits: u64, timeout: Option<f64>) -> Op {
+        Op::new(self.core.reserve(permits), timeout, |core| PermitReservation { core })
     }
 
     fn stats(&self, py: Python<'_>) -> PyResult<StatsTuple> {

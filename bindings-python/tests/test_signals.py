@@ -114,7 +114,10 @@ CALLS = """{
     "Once.status": job.status,
     "RateLimiter.acquire": limiter.acquire,
     "RateLimiter.check": limiter.check,
+    "PermitReservation.settle": lambda: reservation.settle(0),
+    "RateLimiter.pause": lambda: limiter.pause(1),
     "RateLimiter.peek": limiter.peek,
+    "RateLimiter.reserve": lambda: limiter.reserve(1),
     "RateLimiter.refund": lambda: refunds.refund(1),
     "RateLimiter.reset": limiter.reset,
     "RateLimiter.try_acquire": limiter.try_acquire,
@@ -152,6 +155,7 @@ turn = client.once("/turn").begin()
 {prepared}
 membership = group.join("own")
 refunds.acquire()
+reservation = refunds.reserve(1)
 calls = {calls}
 print("ready", flush=True)
 sys.stdin.readline()
@@ -178,6 +182,7 @@ async def iterate():
 async def wait(call):
     await call()
 asyncio.run(wait(refunds.acquire))
+reservation = asyncio.run(refunds.reserve(1))
 membership = asyncio.run(group.join("own"))
 calls = {calls}
 calls = {{"iterate": iterate, "Guard.wait_lost": other.wait_lost, **calls}}

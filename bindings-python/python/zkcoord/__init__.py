@@ -61,6 +61,7 @@ from zkcoord.no_turn import NoTurn
 from zkcoord.object_info import ObjectInfo
 from zkcoord.once import Once, Turn
 from zkcoord.paths import key_path
+from zkcoord.permit_reservation import PermitReservation
 from zkcoord.rate_limiter import RateLimiter
 from zkcoord.reentrant_mutex import ReentrantMutex
 from zkcoord.rw_lock import RwLock
@@ -119,6 +120,7 @@ __all__ = [
     "ObjectInfo",
     "ObjectKind",
     "Once",
+    "PermitReservation",
     "Queue",
     "QuotaExceeded",
     "RateLimiter",

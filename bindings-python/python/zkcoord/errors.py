@@ -34,9 +34,12 @@ class AcquireTimeout(ZkcoordError, TimeoutError, code="TIMEOUT"):
 
     Attributes:
         unreachable: ``True`` if no server responded; ``False`` if somebody else held the lock.
+        retry_after: The seconds after which a rate limiter's permits are free if nobody else takes them. ``None`` for
+            other recipes, and during an outage.
     """
 
     unreachable: bool = False
+    retry_after: float | None = None
 
 
 class Cancelled(ZkcoordError, code="CANCELLED"):

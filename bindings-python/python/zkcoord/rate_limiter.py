@@ -6,12 +6,13 @@ from datetime import timedelta
 
 from zkcoord._operations.rate_limiter import RateLimiterOperations
 from zkcoord.decision import Decision
+from zkcoord.permit_reservation import PermitReservation
 
 
 class RateLimiter(RateLimiterOperations):
     """A rate limiter that all clients share. Made by ``client.rate_limiter(path)``.
 
-    It never grants more than ``permits`` in any period of ``per`` seconds. After a pause it grants them at once, and
+    It never grants more than ``permits`` in any period of ``per`` seconds. When idle it grants them at once, and
     the next one ``per`` seconds later; from then on it grants them evenly while callers wait. The time is that of the
     servers' leader; the clocks of clients do not matter. Permits that a client has reserved when it dies are lost,
     never used twice.
@@ -26,7 +27,7 @@ class RateLimiter(RateLimiterOperations):
 
     - :class:`~zkcoord.InvalidArgument`: more permits than can ever be used at once;
     - :class:`~zkcoord.AcquireTimeout`: the permits, or the answer of the servers, did not come in time; none were used;
-    - :class:`~zkcoord.Indeterminate`: a refund, update or reset was sent and not answered in time; it may apply;
+    - :class:`~zkcoord.Indeterminate`: a refund, update, reset or pause was sent and not answered; it may apply;
     - :class:`~zkcoord.BadData`: the node does not hold a rate limiter; nothing is written;
     - :class:`~zkcoord.ConnectionLost`: there is no connection, and the call does not wait;
     - :class:`~zkcoord.NotAuthorized`, :class:`~zkcoord.QuotaExceeded`, :class:`~zkcoord.WouldDeadlock`,
@@ -42,7 +43,8 @@ class RateLimiter(RateLimiterOperations):
     def acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> None:
         """Waits until ``permits`` may be used, all at once. They are used up and need not be released.
 
-        A call that cannot succeed in time raises as soon as that is known, often at once.
+        A call that cannot succeed in time raises as soon as that is known, often at once. The error's ``retry_after``
+        tells when to try again.
 
         Args:
             permits: The number of permits, at most the burst.
@@ -50,6 +52,16 @@ class RateLimiter(RateLimiterOperations):
                 them only if they are free now.
         """
         self._acquire(permits, timeout).wait()
+
+    def reserve(self, permits: int, timeout: float | timedelta | None = None) -> PermitReservation:
+        """Waits as :meth:`acquire` does, and returns the permits as an estimate that can be settled later.
+
+        Example::
+
+            reservation = limiter.reserve(40, timeout=5)
+            reservation.settle(25)  # the other 15 are free again
+        """
+        return PermitReservation(self._reserve(permits, timeout).wait(), self._client, self._name)
 
     def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> bool:
         """Uses ``permits`` if all of them are free now. Returns ``True`` if they were. Does not wait for others.
@@ -87,7 +99,8 @@ class RateLimiter(RateLimiterOperations):
     def refund(self, permits: int = 1, timeout: float | timedelta | None = None) -> None:
         """Returns permits that were used through this client and are not needed. Others can use them at once.
 
-        The client's latest permits are returned, so a refund after their period frees newer ones that are in use.
+        The client's latest permits are returned, so a late refund frees newer ones that are in use. To correct an
+        estimate, use :meth:`reserve`.
         """
         self._refund(permits, timeout).wait()
 
@@ -117,7 +130,7 @@ class RateLimiter(RateLimiterOperations):
         self._update(permits, per, burst, timeout).wait()
 
     def reset(self, timeout: float | timedelta | None = None) -> None:
-        """Forgets the permits that all clients have used or reserved, so that a whole burst is free. The limit stays.
+        """Forgets the permits that all clients have used or reserved, so that a whole burst is free. Ends a pause.
 
         Example::
 
@@ -125,3 +138,19 @@ class RateLimiter(RateLimiterOperations):
                 attempts.reset()
         """
         self._reset(timeout).wait()
+
+    def pause(self, duration: float | timedelta, timeout: float | timedelta | None = None) -> None:
+        """Grants no permits to any client for a while, for example to obey an upstream's ``Retry-After``.
+
+        Of two pauses the later end counts, and :meth:`reset` ends both. For up to three seconds other clients may still
+        grant permits that they had reserved. A limiter that was made without numbers needs a stored limit.
+
+        Args:
+            duration: The seconds to pause, at most 31 days. 0 does nothing.
+            timeout: The seconds to wait for the server's answer. ``None``: no limit.
+
+        Example::
+
+            limiter.pause(0.5, timeout=2)
+        """
+        self._pause(duration, timeout).wait()

@@ -87,6 +87,19 @@ async def test_a_limiter_grants_its_permits(client: aio.Client) -> None:
     assert repr(limiter) == "<zkcoord.aio.RateLimiter /limit permits=5 per=3600>"
 
 
+async def test_a_limiter_reserves_settles_and_pauses(client: aio.Client) -> None:
+    limiter = client.rate_limiter("/tokens", permits=1000, per=3600)
+    cheap, costly = await limiter.reserve(400), await limiter.reserve(100)
+    assert isinstance(cheap, aio.PermitReservation)
+    await cheap.settle(20, timeout=30)
+    await costly.settle(700, timeout=30)
+    assert (await limiter.peek(timeout=30)).remaining == 280
+    await limiter.pause(7200)
+    with pytest.raises(zkcoord.AcquireTimeout) as caught:
+        await limiter.reserve(1, timeout=30)
+    assert caught.value.retry_after == pytest.approx(7200, abs=300)
+
+
 async def test_a_cancelled_waiter_does_not_block_the_next_one(client: aio.Client) -> None:
     limiter = client.rate_limiter("/limit", permits=1, per=0.3)
     await limiter.acquire()

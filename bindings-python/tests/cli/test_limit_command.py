@@ -23,6 +23,17 @@ def test_a_limiter_that_is_not_in_use_gets_no_limit_of_the_command(sandbox: Sand
     assert (decision.limit, decision.per) == (5, 3600)
 
 
+def test_a_pause_lasts_until_a_reset(sandbox: Sandbox, client: Client) -> None:
+    unused = call(sandbox, "limit", "/l", "pause", "2h")
+    assert unused.code != 0
+    assert "no stored limit" in unused.err
+    client.rate_limiter("/l", permits=5, per=3600).acquire()
+    paused = call(sandbox, "limit", "--json", "/l", "pause", "2h").json()
+    assert (paused["limit"], paused["remaining"]) == (5, 0)
+    assert paused["retry_after"] == pytest.approx(7200, abs=300)
+    assert call(sandbox, "limit", "/l", "reset") == (0, "5 per 3600 s: 5 free\n", "")
+
+
 def test_another_object_is_refused(sandbox: Sandbox, client: Client) -> None:
     with client.mutex("/lock"):
         ran = call(sandbox, "limit", "/lock", "set", "--permits", "1")
@@ -34,6 +45,9 @@ def test_another_object_is_refused(sandbox: Sandbox, client: Client) -> None:
     ("words", "message"),
     [
         (["set"], "give --permits"),
+        (["pause"], "give a duration"),
+        (["pause", "32d"], "from 0 to 31 days"),
+        (["reset", "5"], "takes no duration"),
         (["reset", "--burst", "2"], "takes none of"),
         (["set", "--permits", "many"], "must be a number"),
         (["set", "--permits", "0.01", "--per", "31d"], "less than one permit in 31 days"),

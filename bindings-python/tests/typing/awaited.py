@@ -63,6 +63,7 @@ async def counters(client: aio.Client) -> None:
     assert_type(await client.value("/v").get(), zkcoord.Stored | None)
     assert_type(await client.window_counter("/w").count(timeout=1), int)
     assert_type(await client.rate_limiter("/l", permits=5).try_acquire(), bool)
+    assert_type(await client.rate_limiter("/l", permits=5).reserve(2), aio.PermitReservation)
     assert_type(await client.rate_limiter("/l", permits=5).peek(), zkcoord.Decision)
 
 

@@ -68,6 +68,7 @@ def counters(client: zkcoord.Client) -> None:
     assert_type(next(client.value("/v").watch()), zkcoord.Stored | None)
     assert_type(client.window_counter("/w").count(timeout=1), int)
     assert_type(client.rate_limiter("/l", permits=5).try_acquire(), bool)
+    assert_type(client.rate_limiter("/l", permits=5).reserve(2), zkcoord.PermitReservation)
     assert_type(client.rate_limiter("/l", permits=0.5, on_unreachable="allow").check(), zkcoord.Decision)
 
 

@@ -60,6 +60,13 @@ with zkcoord.connect(HOSTS) as client:
         assert new_limit("/canary", 100) == 100, "the limit of the canary has stayed"
         assert old_limit("/canary", 900) == 900
         assert client.rate_limiter("/live").check(timeout=30).remaining == 200 - 2 * STAGE - 1
+        tokens = client.rate_limiter("/tokens", permits=1000, per=3600)
+        their_tokens = "client.rate_limiter('/tokens', permits=1000, per=3600)"
+        tokens.reserve(100).settle(700, timeout=30)
+        assert released(f"{their_tokens}.check(timeout=30).remaining") == "299", "an excess does not count"
+        tokens.pause(7200)
+        assert released(f"{their_tokens}.refund()") == "None"
+        assert float(released(f"{their_tokens}.check(timeout=30).retry_after")) > 7000, "a pause is ignored"
         with client.mutex("/lock"):
             assert released("client.mutex('/lock').try_acquire(timeout=30)") == "None"
         # A fixture cannot hold a placeholder, which only its stat tells from an empty value.

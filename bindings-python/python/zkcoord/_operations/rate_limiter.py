@@ -45,3 +45,11 @@ class RateLimiterOperations(RecipeWithStats[_zkcoord.RateLimiter]):
 
     def _reset(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         return self._native.reset(_arguments.timeout(timeout))
+
+    def _pause(self, duration: float | timedelta, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
+        return self._native.pause(_arguments.seconds("pause.duration", duration), _arguments.timeout(timeout))
+
+    def _reserve(
+        self, permits: int, timeout: float | timedelta | None
+    ) -> _zkcoord.Op[_zkcoord.PermitReservation]:
+        return self._native.reserve(_arguments.count("permits", permits), _arguments.timeout(timeout))

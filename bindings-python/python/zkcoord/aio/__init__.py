@@ -26,6 +26,7 @@ from zkcoord.aio.miss_guard import MissGuard
 from zkcoord.aio.multi_mutex import MultiMutex
 from zkcoord.aio.mutex import Mutex
 from zkcoord.aio.once import Once, Turn
+from zkcoord.aio.permit_reservation import PermitReservation
 from zkcoord.aio.rate_limiter import RateLimiter
 from zkcoord.aio.reentrant_mutex import ReentrantMutex
 from zkcoord.aio.rw_lock import RwLock
@@ -53,6 +54,7 @@ __all__ = [
     "MultiMutex",
     "Mutex",
     "Once",
+    "PermitReservation",
     "RateLimiter",
     "ReentrantMutex",
     "RwLock",

@@ -6,6 +6,7 @@ from datetime import timedelta
 
 from zkcoord._operations.rate_limiter import RateLimiterOperations
 from zkcoord.aio._bridge import result_of
+from zkcoord.aio.permit_reservation import PermitReservation
 from zkcoord.decision import Decision
 
 
@@ -24,6 +25,10 @@ class RateLimiter(RateLimiterOperations):
     async def acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> None:
         """Waits until ``permits`` may be used, all at once. As :meth:`zkcoord.RateLimiter.acquire`."""
         await result_of(self._acquire(permits, timeout))
+
+    async def reserve(self, permits: int, timeout: float | timedelta | None = None) -> PermitReservation:
+        """Waits for ``permits``, as an estimate that can be settled later. As :meth:`zkcoord.RateLimiter.reserve`."""
+        return PermitReservation(await result_of(self._reserve(permits, timeout)), self._client, self._name)
 
     async def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> bool:
         """Uses ``permits`` if all of them are free now. Returns ``True`` if they were."""
@@ -54,3 +59,7 @@ class RateLimiter(RateLimiterOperations):
     async def reset(self, timeout: float | timedelta | None = None) -> None:
         """Forgets the permits that all clients have used or reserved. As :meth:`zkcoord.RateLimiter.reset`."""
         await result_of(self._reset(timeout))
+
+    async def pause(self, duration: float | timedelta, timeout: float | timedelta | None = None) -> None:
+        """Grants no permits to any client for a while. As :meth:`zkcoord.RateLimiter.pause`."""
+        await result_of(self._pause(duration, timeout))

@@ -1,4 +1,4 @@
-"""The command ``zkcoord limit PATH``, which shows, changes and resets a rate limiter."""
+"""The command ``zkcoord limit PATH``, which shows, changes, pauses and resets a rate limiter."""
 
 from __future__ import annotations
 
@@ -19,7 +19,8 @@ examples:
   zkcoord limit /limits/api set --permits 50          change the permits, and keep the period
   zkcoord limit /limits/api set --permits 9 --per 1h
   zkcoord limit /limits/api unset                     go back to the programs' own limit
-  zkcoord limit /limits/user-42 reset                 forget the used permits
+  zkcoord limit /limits/user-42 reset                 forget the used permits, and end a pause
+  zkcoord limit /limits/api pause 5m                  grant no permits for five minutes
 """
 _NUMBERS: tuple[str, ...] = ("limit", "per", "remaining", "retry_after", "reset_after")
 
@@ -30,20 +31,28 @@ def add_to(commands: options.Commands) -> None:
         commands,
         "limit",
         run,
-        summary="show, change or reset a rate limiter",
+        summary="show, change, pause or reset a rate limiter",
         description=_DESCRIPTION,
         epilog=_EPILOG,
         path="the rate limiter's path, like /limits/api",
     )
     parser.usage = (
-        "zkcoord limit [options] PATH [show | set [--permits N] [--per S] [--burst N] | unset | reset]"
+        "zkcoord limit [options] PATH [show | set [--permits N] [--per S] [--burst N] | unset | reset]\n"
+        "       zkcoord limit [options] PATH pause S"
     )
     add = parser.add_argument
     add(
         "action",
-        choices=("show", "set", "unset", "reset"),
+        choices=("show", "set", "unset", "reset", "pause"),
         nargs="?",
         help="default: show, or set if you pass a new limit",
+    )
+    add(
+        "duration",
+        metavar="S",
+        type=options.duration,
+        nargs="?",
+        help="how long to pause, in seconds or like 5m",
     )
     add("--permits", metavar="N", type=_number, help="permits per period; may be fractional")
     add("--per", metavar="S", type=options.period, help="the period, in seconds or like 5m, 12h or 1d")
@@ -59,6 +68,10 @@ def run(given: argparse.Namespace, out: Console) -> int:
         given.parser.error("set: give --permits, --per or --burst")
     if action != "set" and has_values:
         given.parser.error(f"{action}: takes none of --permits, --per and --burst")
+    if action == "pause" and given.duration is None:
+        given.parser.error("pause: give a duration, like 30s or 5m")
+    if action != "pause" and given.duration is not None:
+        given.parser.error(f"{action}: takes no duration")
     with options.session(given, out, creates=action == "set") as client:
         limiter = client.rate_limiter(given.path)
         detail = _detail(client, given)
@@ -67,6 +80,8 @@ def run(given: argparse.Namespace, out: Console) -> int:
             detail = _detail(client, given)
         elif action == "reset" and detail:
             limiter.reset(timeout=given.timeout)
+        elif action == "pause":
+            limiter.pause(given.duration, timeout=given.timeout)
         elif action != "show":
             out.warning(f"there is no rate limiter at {given.path}; nothing was changed")
         text = detail = detail or "not in use"
