@@ -33,7 +33,7 @@ API_PAGE = """# API references
 GROUPS = (
     ("Examples", "A web service", r"examples/tutorial/.*"),
     ("Examples", "Python examples", r"examples/.*\.py"),
-    ("Examples", "Node examples", r"examples/.*\.mjs"),
+    ("Examples", "Node examples", r"examples/.*\.m[jt]s"),
     ("Examples", "Rust examples", r"examples/.*\.rs"),
     ("Examples", "C and C++ examples", r"examples/.*\.(c|cpp)"),
     ("Project", "About the project", r"[A-Z]+(\.md)?"),
@@ -42,7 +42,15 @@ GROUPS = (
     ("Project", "Source files", r".*"),
 )
 # The languages of code blocks, by the ends of file names.
-LANGUAGES = {".h": "c", ".hpp": "cpp", ".mjs": "js", ".py": "python", ".rs": "rust", ".sh": "sh"}
+LANGUAGES = {
+    ".h": "c",
+    ".hpp": "cpp",
+    ".mjs": "js",
+    ".mts": "ts",
+    ".py": "python",
+    ".rs": "rust",
+    ".sh": "sh",
+}
 IMAGES = (".svg", ".png")
 # `[text](target)`, and a definition `[name]: target`. The parser does not say where in a line a link stands.
 LINK = re.compile(r"\]\(([^)\s]+)\)|^\[[\w-]+\]: (\S+)")

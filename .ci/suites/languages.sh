@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Programs in all languages share locks, leaders, shards and jobs, and must behave alike. See tests/languages/README.md.
 #
-#     .ci/suites/languages.sh [TEST]...    TEST is kill, election, shards, restart, outcomes, stopping or service; the default is all of them
+#     .ci/suites/languages.sh [TEST]...    TEST is kill, election, shards, restart, outcomes, stopping, service or paid_api; the default is all
 #     .ci/suites/languages.sh quick|slow   the part of that for `make test`, or the rest
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 quick=(kill election shards)
-slow=(restart outcomes stopping service)
+slow=(restart outcomes stopping service paid_api)
 case ${1:-} in
 quick) set -- "${quick[@]}" ;;
 slow) set -- "${slow[@]}" ;;

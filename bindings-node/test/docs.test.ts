@@ -136,6 +136,7 @@ const GUIDES = {
   inspect: /^(write\n){20}[\d.]+ [\d.]+ [\d.]+\n[\d.e-]+\n$/,
   locks: /^(write\n){5}$/,
   once: /^(write\n){3}\S+Z \S+Z (true|false)\n$/,
+  'paid-apis': /^(complete\n){3}$/,
   'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\ncall\ncall\n$/s,
   values: /^db-1:5432\nroute db-1:5432\n$/,
 }
@@ -143,9 +144,10 @@ const GUIDES = {
 for (const [guide, printed] of Object.entries(GUIDES)) {
   scenario(`the snippets of ${guide}.md`, async ({ hosts }) => {
     const prologue = `
-      import { connect, keyPath } from 'zkcoord'
+      import { AcquireTimeoutError, connect, keyPath } from 'zkcoord'
       const client = await connect(process.env.ZKCOORD_HOSTS)
       const callApi = () => console.log('call')
+      const complete = () => (console.log('complete'), 950)
       const write = (token) => { console.log(token > 0n && 'write'); process.emit('SIGTERM') } // ends a served job
       const writeReport = write
       const routeTo = (target) => { console.log('route', target); process.exit() } // ends a watch`

@@ -3,6 +3,7 @@
 import ast
 import asyncio
 import inspect
+import math
 import os
 import re
 import signal
@@ -188,11 +189,13 @@ def test_a_lookup_does_not_wait_for_a_database_that_hangs(sandbox: Sandbox, clie
 def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> None:
     # A call just before 03:00 would wait for that time, and a loaded machine can miss a short timeout.
     snippet = noted(snippet).replace("0 3 * * *", "* * * * * *")
-    snippet = re.sub(r"(\.(?:check|load|refund)\(.*timeout=)\d\b", rf"\g<1>{TIMEOUT}", snippet)
+    snippet = re.sub(r"(\.(?:check|load|pause|refund|reserve)\(.*timeout=)\d\b", rf"\g<1>{TIMEOUT}", snippet)
     code = compile(snippet, "documentation", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
     names: dict[str, Any] = {
         "call_api": lambda: None,
         "client": client,
+        "complete": lambda prompt: 950,
+        "math": math,
         "asyncio": asyncio,
         "hosts": sandbox.hosts,
         "process_orders": lambda shard, fence: names["shards"].leave(),
