@@ -1,6 +1,6 @@
 // A gateway to a paid API. All its processes share the API's quotas. See docs/paid-apis.md.
 //
-//     npx tsc --module nodenext --target es2023 --types node gateway.mts
+//     npx tsc --module nodenext --target es2023 --types node --rootDir . gateway.mts
 //     UPSTREAM_URL=https://api.example.com/complete PORT=8000 node gateway.mjs
 //     curl localhost:8000 -H 'Tenant: ada' -d '{"prompt": "Hello", "max_tokens": 500}'
 

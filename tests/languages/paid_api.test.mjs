@@ -18,8 +18,9 @@ const source = here('../../examples/paid_api')
 const tools = here('../../bindings-node/node_modules')
 mkdirSync(folder, { recursive: true })
 const options = '--strict --exactOptionalPropertyTypes --noUncheckedIndexedAccess --module nodenext --target es2023'
-const paths = ['--types', 'node', '--typeRoots', `${tools}/@types`, '--outDir', folder, `${source}/gateway.mts`]
-execFileSync(`${tools}/.bin/tsc`, [...options.split(' '), '--skipLibCheck', ...paths], { cwd: folder })
+const paths = ['--typeRoots', `${tools}/@types`, '--rootDir', source, '--outDir', folder, `${source}/gateway.mts`]
+const compile = [...options.split(' '), '--types', 'node', '--skipLibCheck', ...paths]
+execFileSync(`${tools}/.bin/tsc`, compile, { cwd: folder, encoding: 'utf8' })
 
 const kit = new Kit()
 after(() => kit.close())
