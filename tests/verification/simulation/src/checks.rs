@@ -71,6 +71,9 @@ checks! {
     // once.rs
     StatusShowsSuccess, StatusShowsTheRun, NextRunIsOnSchedule, OneRunAtATime, DoneJobHasRun,
     JobRunsOnlyWhenDue, RunningJobIsLocked,
+    // paid_api.rs
+    RealCostKeepsTheLimit, NothingIsGrantedInAPause, ReservationSettlesOnce, SettlingFreesTheRest, ExcessCounts,
+    PausesCostNoPermits,
     // queues.rs
     ContenderExists, ContenderHasItsRole, QueueIsComplete, QueueIsInOrder, HolderIsNamed,
     // rate_limiter.rs

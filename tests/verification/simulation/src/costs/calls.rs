@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use zkcoord::{Client, Guard, Lookup, Op, Result, Turn};
+use zkcoord::{Client, Guard, Lookup, Op, RateLimiter, Result, Turn};
 use zkcoord_ensemble::{Config, Millis};
 use zkcoord_world::{self as world, network, traffic};
 
@@ -74,6 +74,15 @@ fn counters_and_limits() {
     row!("window.add, new path", |client, n| => client.window_counter(format!("/app/{n}"), HOUR, 10).add(1).await);
     row!("limiter.check", |client, _| => client.rate_limiter("/app/limit", 20, HOUR).check(1).await);
     row!("limiter.check, new path", |client, n| => client.rate_limiter(format!("/app/{n}"), 20, HOUR).check(1).await);
+    row!("limiter.acquire", |client, _| => tokens(&client).acquire(100).await);
+    row!("limiter.reserve", |client, _| => tokens(&client).reserve(100).await);
+    row!("limiter.refund", |client, _| after { tokens(&client).acquire(1200).await?; } => tokens(&client).refund(80).await);
+    for (cost, used) in [("below", 20), ("at", 100), ("above", 120)] {
+        row!("reservation.settle, {cost} the estimate", |client, n| after {
+            let reservations = try_join_all((0..CALLS).map(|_| tokens(&client).reserve(100))).await?;
+        } => reservations[n].settle(used).await);
+    }
+    row!("limiter.pause", |client, _| => tokens(&client).pause(HOUR).await);
     row!("miss guard: load a new key", |client, n| => {
         let lookup = client.miss_guard("/app/misses").begin(n.to_string()).await?;
         let Lookup::Load(turn) = lookup else { panic!("the key has never missed") };
@@ -162,6 +171,10 @@ fn connect() -> Op<Client> {
 
 async fn cycle(acquire: impl IntoFuture<Output = Result<Guard>>) -> Result<()> {
     acquire.await?.release().await
+}
+
+fn tokens(client: &Client) -> RateLimiter {
+    client.rate_limiter("/app/tokens", 2000, HOUR)
 }
 
 fn key(number: usize) -> String {

@@ -25,6 +25,8 @@ struct Load {
     used: u64,
     refunded: u64,
     step: Millis,
+    /// It reserves and settles instead.
+    settles: bool,
 }
 
 pub fn print() {
@@ -38,6 +40,7 @@ pub fn print() {
         used: 1,
         refunded: 0,
         step: 0,
+        settles: false,
     };
     let uneven = Load { response_delays: &[0, 0, 0, 0, 0, 0, 0, 200], ..requests };
     let tokens = Load { limit: 1000, period: 5000, burst: None, workers: 5, used: 20, step: 250, ..requests };
@@ -49,6 +52,14 @@ pub fn print() {
         ("1,000 in 5 s, five workers that take 20 for 250 ms of work", tokens),
         ("the same, but they take 100 and refund 80", Load { refunded: 80, ..tokens }),
         ("the same, with a client for each worker", Load { refunded: 80, clients: 5, ..tokens }),
+        (
+            "five workers of one client that reserve 100 and settle at 20",
+            Load { refunded: 80, settles: true, ..tokens },
+        ),
+        (
+            "five clients that reserve 100 and settle at 20",
+            Load { refunded: 80, settles: true, clients: 5, ..tokens },
+        ),
     ] {
         let used =
             mean(SEEDS.map(|seed| measure(Config { servers: 1, seed, ..Config::default() }, run(load))));
@@ -75,12 +86,18 @@ async fn work(limiter: &RateLimiter, load: Load) -> Result<u64> {
     let start = world::now() + load.period;
     let (counted, mut used) = (start..start + PERIODS * load.period, 0);
     while world::now() < counted.end {
-        limiter.acquire(load.used + load.refunded).await?;
+        let permits = load.used + load.refunded;
+        let reservation = match load.settles {
+            true => Some(limiter.reserve(permits).await?),
+            false => limiter.acquire(permits).await.map(|()| None)?,
+        };
         if counted.contains(&world::now()) {
             used += load.used;
         }
         world::sleep(load.step).await;
-        if load.refunded > 0 {
+        if let Some(reservation) = reservation {
+            reservation.settle(load.used).await?;
+        } else if load.refunded > 0 {
             limiter.refund(load.refunded).await?;
         }
     }

@@ -16,6 +16,7 @@ mod locks;
 mod miss_guard;
 pub mod nested;
 mod once;
+mod paid_api;
 mod permits;
 mod queues;
 mod rate_limiter;
@@ -93,6 +94,7 @@ const ALL: &[Choice] = &[
     ("window-counter", |plan| Arc::new(window_counter::WindowCounters::new(plan))),
     ("value", |_| Arc::new(value::Values::new())),
     ("rate-limiter", |plan| Arc::new(rate_limiter::RateLimiters::new(plan))),
+    ("paid-api", |plan| Arc::new(paid_api::PaidApi::new(plan))),
     ("miss-guard", |plan| Arc::new(miss_guard::MissGuards::new(plan))),
     ("group", |_| Arc::new(groups::Groups::new())),
     ("watches", |_| Arc::new(watches::Watches)),
