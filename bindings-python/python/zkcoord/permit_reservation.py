@@ -21,9 +21,9 @@ class PermitReservation(PermitReservationOperations):
     def settle(self, used: int, timeout: float | timedelta | None = None) -> None:
         """Reports how many permits the call really used. Never waits for permits.
 
-        Below the estimate, the rest of this reservation's permits becomes free, if they still count. Above it, the excess
-        counts from now for one period, even beyond the limit. If the limiter's ``on_unreachable`` is ``"allow"`` or
-        ``"deny"``, an outage raises nothing, and the estimate may stand.
+        Below the estimate, the rest of this reservation's permits becomes free, if they still count. Above it, the
+        excess counts from now for one period, even beyond the limit. If the limiter's ``on_unreachable`` is ``"allow"``
+        or ``"deny"``, an outage raises nothing, and the estimate may stand.
 
         Args:
             used: The real cost, 0 or more.

@@ -80,7 +80,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
             detail = _detail(client, given)
         elif action == "reset" and detail:
             limiter.reset(timeout=given.timeout)
-        elif action == "pause":
+        elif given.duration is not None:
             limiter.pause(given.duration, timeout=given.timeout)
         elif action != "show":
             out.warning(f"there is no rate limiter at {given.path}; nothing was changed")
