@@ -155,6 +155,8 @@ export declare class GroupWatch {
 export declare class Guard {
   /** Core's `Guard::token`. */
   get token(): bigint
+  /** Core's `Guard::due`, in milliseconds since 1970. */
+  get due(): number | null
   /** Core's `Guard::tokens`. */
   get tokens(): Outcome<NodeToken[]>
   /** Core's `Guard::node`. */
@@ -286,7 +288,7 @@ export declare class Mutex {
 
 /** A job that runs at most once per period or per key. */
 export declare class Once {
-  /** Core's `Once::begin`. */
+  /** Core's `Once::begin_or_skip`. */
   begin(callers: Array<number>, timeout?: number | undefined | null): Pending<OnceRun | OtherRun>
   /** Core's `Once::run_loop`. */
   runLoop(callers: Array<number>): Outcome<RunLoop>
@@ -296,6 +298,12 @@ export declare class Once {
   status(timeout?: number | undefined | null): Pending<JobStatus>
   /** Core's `Once::forget`. */
   forget(timeout?: number | undefined | null): Pending<void>
+  /** Core's `Once::pause`. */
+  pause(timeout?: number | undefined | null): Pending<void>
+  /** Core's `Once::resume`. */
+  resume(timeout?: number | undefined | null): Pending<void>
+  /** Core's `Once::trigger`. */
+  trigger(timeout?: number | undefined | null): Pending<void>
 }
 
 /** The turn to run a job. It has failed if it is garbage collected without `succeed`. */
@@ -659,6 +667,14 @@ export interface JobStatus {
   nextDue?: number
   /** Core's `JobStatus::overdue`. */
   overdue: boolean
+  /** Core's `JobStatus::paused`. */
+  paused: boolean
+  /** Core's `JobStatus::triggered`. */
+  triggered: boolean
+  /** Core's `JobStatus::attempts`. */
+  attempts: number
+  /** Core's `JobStatus::given_up`. */
+  givenUp: boolean
 }
 
 /** Core's `key_path`. */
@@ -758,6 +774,8 @@ export interface OnceOptions {
   tz?: string
   /** Core's `Once::max_delay`, in milliseconds. */
   maxDelay?: number
+  /** Core's `Once::attempts`. */
+  attempts?: number
   /** Core's `Once::key`. */
   key?: string
   /** Chooses between the values of core's `Counted`. */
@@ -770,10 +788,10 @@ export declare function onLog(listener: number): Outcome<void>
 /** Makes the queue of this environment, before anything else is called. `deliver` gets the events. */
 export declare function openQueue(deliver: (events: Event[]) => void): void
 
-/** Core's `Turn`, if it is not the caller's turn. */
+/** Core's `Skip`. */
 export interface OtherRun {
-  /** The name of the variant. */
-  why: 'running' | 'done'
+  /** The name of the reason. */
+  why: 'running' | 'done' | 'paused' | 'backing_off' | 'given_up'
   /** The identity of the client that runs or ran the job. */
   by: string
   /** The time at which that run began, in milliseconds since 1970. */

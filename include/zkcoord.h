@@ -1190,6 +1190,14 @@ typedef void (*zkcoord_guard_fn)(zkcoord_status status, zkcoord_guard *guard, co
 ZKCOORD_API uint64_t zkcoord_guard_token(const zkcoord_guard *guard);
 
 /**
+ * Returns the scheduled time of a job's run, in milliseconds since 1970. A retry has the time of the run that failed, and a
+ * triggered run that of the run that it repeats. Returns 0 for a job without a schedule or a period, for other guards, and for
+ * NULL.
+ */
+ZKCOORD_API
+int64_t zkcoord_guard_due(const zkcoord_guard *guard);
+
+/**
  * Returns the number of the shard that the guard holds; -1 for other guards and for NULL.
  */
 ZKCOORD_API int64_t zkcoord_guard_shard(const zkcoord_guard *guard);
@@ -2589,6 +2597,18 @@ zkcoord_status zkcoord_once_options_set_max_delay(zkcoord_once_options *options,
                                                   zkcoord_error **err);
 
 /**
+ * Starts at most this many runs for one scheduled time, period or key, over all hosts; a crash counts too. After a
+ * failure, all hosts wait for 10 s, doubling up to 6 minutes. After the last attempt, the job is given up until its next
+ * time, zkcoord_once_trigger() or zkcoord_once_forget(). By default there is no limit.
+ *
+ * zkcoord_once_new_with_options() checks that it is from 1 to 1000000.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_once_options_set_attempts(zkcoord_once_options *options,
+                                                 uint32_t attempts,
+                                                 zkcoord_error **err);
+
+/**
  * Sets the key, such as the date or the name of a release. Jobs with different keys are independent. Each key leaves
  * a few small nodes, until zkcoord_once_forget().
  *
@@ -2645,19 +2665,20 @@ typedef void (*zkcoord_turn_fn)(zkcoord_status status, zkcoord_turn *turn, const
 ZKCOORD_API zkcoord_guard *zkcoord_turn_guard(const zkcoord_turn *turn);
 
 /**
- * Returns why it is not the caller's turn: "running" if another client runs the job, and "done" if it has been run.
- * Returns NULL if it is the caller's turn, and for NULL. Valid until the end of the process.
+ * Returns why it is not the caller's turn: "running" if another client runs the job, "done" if it has been run, "paused",
+ * or with a limit of attempts "backing_off" or "given_up". Returns NULL if it is the caller's turn, and for NULL. Valid
+ * until the end of the process.
  */
 ZKCOORD_API const char *zkcoord_turn_why(const zkcoord_turn *turn);
 
 /**
- * Returns the identity of the client that runs the job or has run it; see zkcoord_options_set_identity(). Returns NULL if it
- * is the caller's turn, and for NULL. Valid until the turn is freed.
+ * Returns the identity of the client that runs, has run or has paused the job; see zkcoord_options_set_identity(). Returns
+ * NULL if it is the caller's turn, and for NULL. Valid until the turn is freed.
  */
 ZKCOORD_API const char *zkcoord_turn_by(const zkcoord_turn *turn);
 
 /**
- * Returns the time at which that client began, in milliseconds since 1970 by the server's clock. Returns 0 if it is the
+ * Returns the time at which that client did so, in milliseconds since 1970 by the server's clock. Returns 0 if it is the
  * caller's turn, and for NULL.
  */
 ZKCOORD_API int64_t zkcoord_turn_since(const zkcoord_turn *turn);
@@ -2773,9 +2794,29 @@ ZKCOORD_API int64_t zkcoord_job_status_next_due(const zkcoord_job_status *job_st
 /**
  * Returns true from when a run fails or is late until a run succeeds; false for NULL. Late means by five minutes, or by a
  * quarter of the time between two runs if that is less. A job that has never run is overdue, unless it is waiting for its
- * first scheduled time.
+ * first scheduled time. A paused job is never overdue.
  */
 ZKCOORD_API bool zkcoord_job_status_overdue(const zkcoord_job_status *job_status);
+
+/**
+ * Returns whether the job is paused.
+ */
+ZKCOORD_API bool zkcoord_job_status_paused(const zkcoord_job_status *job_status);
+
+/**
+ * Returns true from a trigger until its run starts.
+ */
+ZKCOORD_API bool zkcoord_job_status_triggered(const zkcoord_job_status *job_status);
+
+/**
+ * Returns the number of attempts at the last run; 0 once it has succeeded, and for a job without a limit of attempts.
+ */
+ZKCOORD_API uint32_t zkcoord_job_status_attempts(const zkcoord_job_status *job_status);
+
+/**
+ * Returns true from when the last attempt has failed until the job's next time.
+ */
+ZKCOORD_API bool zkcoord_job_status_given_up(const zkcoord_job_status *job_status);
 
 /**
  * Takes ownership of the status and frees it. NULL is allowed.
@@ -2903,8 +2944,8 @@ zkcoord_status zkcoord_once_status_async(const zkcoord_once *once,
                                          zkcoord_error **err);
 
 /**
- * Forgets all runs, so that the job is due at once. A run that is under way is not affected, and will count. Blocks
- * until the server has answered.
+ * Forgets all runs and attempts, so that the job is due at once. A run that is under way is not affected, and will
+ * count. A paused job stays paused. Blocks until the server has answered.
  *
  * Fails with ZKCOORD_STATUS_NOT_AUTHORIZED if the server refuses, and with ZKCOORD_STATUS_INDETERMINATE if `timeout_ms`
  * expires after the request was sent.
@@ -2922,6 +2963,63 @@ zkcoord_status zkcoord_once_forget_async(const zkcoord_once *once,
                                          zkcoord_destroy_fn destroy,
                                          zkcoord_op **op,
                                          zkcoord_error **err);
+
+/**
+ * Pauses the job on all hosts, until zkcoord_once_resume(). Once this has returned, only zkcoord_once_trigger() starts a
+ * run. One that is under way finishes. Blocks until the server has answered.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if no job has been run or served at this path and key, with
+ * ZKCOORD_STATUS_BAD_DATA if another program has written its nodes, and otherwise as zkcoord_once_forget() does.
+ */
+ZKCOORD_API zkcoord_status zkcoord_once_pause(const zkcoord_once *once, int64_t timeout_ms, zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_once_pause().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_once_pause_async(const zkcoord_once *once,
+                                        int64_t timeout_ms,
+                                        zkcoord_done_fn done,
+                                        void *user_data,
+                                        zkcoord_destroy_fn destroy,
+                                        zkcoord_op **op,
+                                        zkcoord_error **err);
+
+/**
+ * Ends a pause, if there is one. One run then makes up for the times that were missed. Blocks and fails as
+ * zkcoord_once_pause() does.
+ */
+ZKCOORD_API zkcoord_status zkcoord_once_resume(const zkcoord_once *once, int64_t timeout_ms, zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_once_resume().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_once_resume_async(const zkcoord_once *once,
+                                         int64_t timeout_ms,
+                                         zkcoord_done_fn done,
+                                         void *user_data,
+                                         zkcoord_destroy_fn destroy,
+                                         zkcoord_op **op,
+                                         zkcoord_error **err);
+
+/**
+ * Makes one more run due, even if the job is done, paused or given up, and leaves the schedule as it is. All triggers
+ * before that run starts count as one. Does not wait for the run; blocks and fails as zkcoord_once_pause() does.
+ */
+ZKCOORD_API zkcoord_status zkcoord_once_trigger(const zkcoord_once *once, int64_t timeout_ms, zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_once_trigger().
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_once_trigger_async(const zkcoord_once *once,
+                                          int64_t timeout_ms,
+                                          zkcoord_done_fn done,
+                                          void *user_data,
+                                          zkcoord_destroy_fn destroy,
+                                          zkcoord_op **op,
+                                          zkcoord_error **err);
 
 /**
  * Takes ownership of the job and frees it. NULL is allowed. Its turns stay valid.

@@ -117,6 +117,15 @@ export class Guard {
   }
 
   /**
+   * The scheduled time of a job's run; `null` without a schedule or a period, and for other guards. A retry has the time of the run
+   * that failed, and a triggered run that of the run that it repeats. A run that makes up for several missed times has the latest.
+   */
+  get due(): Date | null {
+    const { due } = this.#native
+    return due === null ? null : new Date(due)
+  }
+
+  /**
    * All nodes of the guard with their tokens; for several locks, in the order of their paths. Each token fences what its
    * own lock protects, so compare tokens of the same path only. The first one is {@link Guard.token}.
    */

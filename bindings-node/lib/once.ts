@@ -33,6 +33,12 @@ export interface OnceOptions {
   tz?: string | undefined
   /** Skips a scheduled time once it is older than this many milliseconds, even if the job has never run or its run has failed. */
   maxDelay?: number | undefined
+  /**
+   * The most runs that start for one scheduled time, period or key, over all hosts; a crash counts too. After a failure, all hosts
+   * wait for 10 s, doubling up to 6 minutes. After the last attempt, the job is given up until its next time, a {@link Once.trigger}
+   * or a {@link Once.forget}. Default: no limit.
+   */
+  attempts?: number | undefined
   /** Runs the job once for each key, such as a date or the name of a release. */
   key?: string | undefined
   /**
@@ -61,8 +67,17 @@ export interface JobStatus {
   /**
    * `true` from when a run fails or is late until a run succeeds. Late means five minutes after `nextDue`, or a quarter of the time
    * between two runs if that is less. A job that has never run is overdue, unless it is waiting for its first scheduled time.
+   * A paused job is never overdue.
    */
   readonly overdue: boolean
+  /** `true` if the job is paused. */
+  readonly paused: boolean
+  /** `true` from a trigger until its run starts. */
+  readonly triggered: boolean
+  /** The number of attempts at the last run. 0 once it has succeeded, and without the option `attempts`. */
+  readonly attempts: number
+  /** `true` from when the last attempt has failed until the job's next time. */
+  readonly givenUp: boolean
 }
 
 /**
@@ -119,7 +134,7 @@ export class Once {
    * replica: one runs the job, and another takes over if that one fails or dies. A new schedule waits for its first time.
    *
    * @param fn - the job, as for {@link Once.run}. If it throws, the error is logged, and the run is retried after 1 to 30 seconds,
-   *   except with `on: 'start'`
+   *   or as `attempts` allows, except with `on: 'start'`
    * @param options - `onError` gets each error of `fn`, which otherwise goes to stderr. `signal`
    *   ends the call once a run that is under way has finished
    * @throws {@link InvalidArgumentError} without `schedule` or `every`; the exception of `onError`; the errors of
@@ -206,11 +221,16 @@ export class Once {
       running: status.running,
       nextDue: date(status.nextDue),
       overdue: status.overdue,
+      paused: status.paused,
+      triggered: status.triggered,
+      attempts: status.attempts,
+      givenUp: status.givenUp,
     }
   }
 
   /**
-   * Forgets all runs, so that the job is due at once. A run that is under way is not affected, and will count.
+   * Forgets all runs and attempts, so that the job is due at once, also for the replicas that are serving it. A run that is under way
+   * is not affected, and will count. A paused job stays paused.
    *
    * @param options - `timeout` in milliseconds, and `signal`
    * @throws {@link IndeterminateError} if the timeout passes after the request was sent; {@link AcquireTimeoutError},
@@ -218,6 +238,40 @@ export class Once {
    */
   async forget(options?: CallOptions): Promise<void> {
     await call(callOptions(options), (timeout) => this.#native.forget(timeout))
+  }
+
+  /**
+   * Pauses the job on all hosts, until {@link Once.resume}. Once this has resolved, only {@link Once.trigger} starts a run. One that is
+   * under way finishes.
+   *
+   * @param options - `timeout` in milliseconds, and `signal`
+   * @throws {@link InvalidArgumentError} if no job has been run or served at this path and key; {@link BadDataError}; the errors of
+   *   {@link Once.forget}
+   */
+  async pause(options?: CallOptions): Promise<void> {
+    await call(callOptions(options), (timeout) => this.#native.pause(timeout))
+  }
+
+  /**
+   * Ends a pause, if there is one. One run then makes up for the times that were missed, within `maxDelay`.
+   *
+   * @param options - `timeout` in milliseconds, and `signal`
+   * @throws the errors of {@link Once.pause}
+   */
+  async resume(options?: CallOptions): Promise<void> {
+    await call(callOptions(options), (timeout) => this.#native.resume(timeout))
+  }
+
+  /**
+   * Makes one more run due, even if the job is done, paused or given up. A replica that serves the job starts it at once; otherwise the
+   * next client that asks does. This does not wait for the run, and the schedule stays as it is. All triggers before that run starts
+   * count as one, and a trigger during a run asks for another.
+   *
+   * @param options - `timeout` in milliseconds, and `signal`
+   * @throws the errors of {@link Once.pause}
+   */
+  async trigger(options?: CallOptions): Promise<void> {
+    await call(callOptions(options), (timeout) => this.#native.trigger(timeout))
   }
 }
 
@@ -228,11 +282,11 @@ export class Once {
 export class Turn {
   /** The guard of the job's lock if this client is to run the job. The job must stop when it is lost. */
   readonly guard: Guard | undefined
-  /** The reason why it is not: another client is `'running'` the job, or it is `'done'`. */
-  readonly why: 'running' | 'done' | undefined
-  /** The identity of the client that runs or ran the job. */
+  /** The reason why it is not: another client is `'running'` the job, or it is `'done'`, `'paused'`, `'backing_off'` or `'given_up'`. */
+  readonly why: 'running' | 'done' | 'paused' | 'backing_off' | 'given_up' | undefined
+  /** The identity of the client that began the last run, or that paused the job. */
   readonly by: string | undefined
-  /** The time at which that run began, by the servers' clock. */
+  /** The time at which it did so, by the servers' clock. */
   readonly since: Date | undefined
 
   readonly #run: OnceRun | undefined
@@ -248,6 +302,11 @@ export class Turn {
     this.why = other?.why
     this.by = other?.by
     this.since = other && new Date(other.since)
+  }
+
+  /** The scheduled time of this run, as {@link Guard.due}; `null` also if the job is not this client's to run. */
+  get due(): Date | null {
+    return this.guard?.due ?? null
   }
 
   /**

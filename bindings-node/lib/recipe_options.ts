@@ -39,14 +39,16 @@ export function onceOptions(options: OnceOptions | undefined): NativeOnceOptions
     schedule,
     tz,
     maxDelay,
+    attempts,
     key,
     on = 'success',
-  } = check.options(options, ['every', 'schedule', 'tz', 'maxDelay', 'key', 'on', 'name'])
+  } = check.options(options, ['every', 'schedule', 'tz', 'maxDelay', 'attempts', 'key', 'on', 'name'])
   return {
     ...(every !== undefined && { every: check.duration('every', every) }),
     ...(schedule !== undefined && { schedule: check.text('schedule', schedule) }),
     ...(tz !== undefined && { tz: check.text('tz', tz) }),
     ...(maxDelay !== undefined && { maxDelay: check.duration('maxDelay', maxDelay) }),
+    ...(attempts !== undefined && { attempts: check.uint32('attempts', attempts) }),
     ...(key !== undefined && { key: check.text('key', key) }),
     countsFromStart: check.word('on', on, ['success', 'start']) === 'start',
   }

@@ -75,6 +75,12 @@ impl Guard {
         self.0.token()
     }
 
+    /// Core's `Guard::due`, in milliseconds since 1970.
+    #[napi(getter)]
+    pub fn due(&self) -> Option<f64> {
+        self.0.due().map(crate::inspect::since_1970)
+    }
+
     /// Core's `Guard::tokens`.
     #[napi(getter, catch_unwind, ts_return_type = "Outcome<NodeToken[]>")]
     pub fn tokens(&self) -> Outcome<Vec<NodeToken>> {

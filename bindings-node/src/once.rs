@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use napi::Either;
 use napi_derive::napi;
-use zkcoord::{Counted, Turn};
+use zkcoord::Counted;
 
 use crate::error::Outcome;
 use crate::guard::Guard;
@@ -23,6 +23,8 @@ pub struct OnceOptions {
     pub tz: Option<String>,
     /// Core's `Once::max_delay`, in milliseconds.
     pub max_delay: Option<f64>,
+    /// Core's `Once::attempts`.
+    pub attempts: Option<u32>,
     /// Core's `Once::key`.
     pub key: Option<String>,
     /// Chooses between the values of core's `Counted`.
@@ -43,6 +45,9 @@ impl OnceOptions {
         if let Some(max_delay) = self.max_delay {
             job = job.max_delay(milliseconds(max_delay));
         }
+        if let Some(attempts) = self.attempts {
+            job = job.attempts(attempts);
+        }
         if let Some(key) = self.key {
             job = job.key(key);
         }
@@ -56,14 +61,14 @@ pub struct Once(pub(crate) zkcoord::Once);
 
 #[napi]
 impl Once {
-    /// Core's `Once::begin`.
+    /// Core's `Once::begin_or_skip`.
     #[napi(catch_unwind, ts_return_type = "Pending<OnceRun | OtherRun>")]
     pub fn begin(&self, callers: Vec<f64>, timeout: Option<f64>) -> Pending {
-        let other = |why, by, since| Either::B(OtherRun { why, by, since: since_1970(since) });
-        Pending::new(within(callers, || self.0.begin()), timeout, move |turn| match turn {
-            Turn::Run(run) => Either::A(OnceRun(Arc::new(run))),
-            Turn::Running { by, since } => other("running", by, since),
-            Turn::Done { by, since } => other("done", by, since),
+        Pending::new(within(callers, || self.0.begin_or_skip()), timeout, |turn| match turn {
+            Ok(run) => Either::A(OnceRun(Arc::new(run))),
+            Err(skip) => {
+                Either::B(OtherRun { why: skip.why.name(), by: skip.by, since: since_1970(skip.since) })
+            }
         })
     }
 
@@ -90,6 +95,10 @@ impl Once {
             running: job.running,
             next_due: job.next_due.map(since_1970),
             overdue: job.overdue,
+            paused: job.paused,
+            triggered: job.triggered,
+            attempts: job.attempts,
+            given_up: job.given_up,
         })
     }
 
@@ -97,6 +106,24 @@ impl Once {
     #[napi(catch_unwind, ts_return_type = "Pending<void>")]
     pub fn forget(&self, timeout: Option<f64>) -> Pending {
         Pending::new(self.0.forget(), timeout, |()| ())
+    }
+
+    /// Core's `Once::pause`.
+    #[napi(catch_unwind, ts_return_type = "Pending<void>")]
+    pub fn pause(&self, timeout: Option<f64>) -> Pending {
+        Pending::new(self.0.pause(), timeout, |()| ())
+    }
+
+    /// Core's `Once::resume`.
+    #[napi(catch_unwind, ts_return_type = "Pending<void>")]
+    pub fn resume(&self, timeout: Option<f64>) -> Pending {
+        Pending::new(self.0.resume(), timeout, |()| ())
+    }
+
+    /// Core's `Once::trigger`.
+    #[napi(catch_unwind, ts_return_type = "Pending<void>")]
+    pub fn trigger(&self, timeout: Option<f64>) -> Pending {
+        Pending::new(self.0.trigger(), timeout, |()| ())
     }
 }
 
@@ -117,13 +144,21 @@ pub struct JobStatus {
     pub next_due: Option<f64>,
     /// Core's `JobStatus::overdue`.
     pub overdue: bool,
+    /// Core's `JobStatus::paused`.
+    pub paused: bool,
+    /// Core's `JobStatus::triggered`.
+    pub triggered: bool,
+    /// Core's `JobStatus::attempts`.
+    pub attempts: u32,
+    /// Core's `JobStatus::given_up`.
+    pub given_up: bool,
 }
 
-/// Core's `Turn`, if it is not the caller's turn.
+/// Core's `Skip`.
 #[napi(object, object_from_js = false)]
 pub struct OtherRun {
-    /// The name of the variant.
-    #[napi(ts_type = "'running' | 'done'")]
+    /// The name of the reason.
+    #[napi(ts_type = "'running' | 'done' | 'paused' | 'backing_off' | 'given_up'")]
     pub why: &'static str,
     /// The identity of the client that runs or ran the job.
     pub by: String,

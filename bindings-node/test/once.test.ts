@@ -27,14 +27,37 @@ scenario('a job runs once per period, and everybody else is told by whom', async
 scenario('a job with a schedule tells its status', async ({ client }) => {
   const own = await client({ identity: 'a' })
   const none = { lastSuccess: null, lastFailure: null, duration: null, by: null, nextDue: null }
-  assert.deepEqual(await own.once('/job').status(), { ...none, running: false, overdue: true })
+  const plain = { paused: false, triggered: false, attempts: 0, givenUp: false }
+  assert.deepEqual(await own.once('/job').status(), { ...none, ...plain, running: false, overdue: true })
   const job = own.once('/job', { schedule: '0 9 29 2 *', tz: 'Asia/Tokyo' })
   await assert.rejects(job.run(() => assert.fail()))
   assert.equal(await job.run(async () => (await job.status()).running), true)
   const { lastSuccess, lastFailure, duration, nextDue, ...rest } = await job.status()
-  assert.deepEqual(rest, { by: 'a', running: false, overdue: false })
+  assert.deepEqual(rest, { ...plain, by: 'a', running: false, overdue: false })
   assert(lastFailure && lastSuccess && lastFailure <= lastSuccess && duration !== null)
   assert.match(nextDue!.toISOString(), /-02-29T00:00:00/)
+})
+
+scenario('a job is given up, paused, triggered and resumed, and knows its time', async ({ client }) => {
+  const own = await client({ identity: 'a' })
+  const job = own.once('/job', { schedule: '0 0 29 2 *', attempts: 1 })
+  const why = async () => (await job.begin({ timeout: TIMEOUT })).why
+  await assert.rejects(job.pause(), { name: 'InvalidArgumentError', message: /no job has been run/ })
+  assert.throws(() => own.once('/job', { attempts: 0 }), { name: 'InvalidArgumentError', message: /attempts/ })
+  await assert.rejects(job.run(() => assert.fail(), { timeout: TIMEOUT }))
+  assert.equal(await why(), 'given_up')
+  await job.pause()
+  assert.equal(await why(), 'paused')
+  await job.trigger()
+  const { paused, triggered, attempts, givenUp, overdue } = await job.status()
+  assert.deepEqual([paused, triggered, attempts, givenUp, overdue], [true, true, 1, true, false])
+  const turn = await job.begin({ timeout: TIMEOUT })
+  assert.match(turn.due!.toISOString(), /-02-29T00:00:00.000Z/)
+  assert.deepEqual(turn.guard!.due, turn.due)
+  await turn.succeed()
+  await job.resume()
+  assert.equal(await why(), 'done')
+  assert.equal(await own.once('/plain').run((guard) => guard.due === null, { timeout: TIMEOUT }), true)
 })
 
 scenario('a client does not wait for a run that is under way, or takes over if it fails', async ({ client }) => {

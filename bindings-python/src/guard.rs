@@ -73,6 +73,10 @@ impl Guard {
         self.core.token()
     }
 
+    fn due(&self) -> Option<std::time::SystemTime> {
+        self.core.due()
+    }
+
     fn tokens(&self, py: Python<'_>) -> PyResult<Vec<(String, u64)>> {
         self.core.tokens().or_raise(py)
     }

@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use pyo3::prelude::*;
-use zkcoord::Turn;
 
 use crate::error::OrRaise;
 use crate::guard::Guard;
@@ -21,10 +20,9 @@ pub(crate) struct Once {
 #[pymethods]
 impl Once {
     fn begin(&self, timeout: Option<f64>, callers: Vec<u64>) -> Op {
-        Op::new(zkcoord::within(callers, || self.core.begin()), timeout, |turn| match turn {
-            Turn::Run(run) => Answer::Run(OnceRun { core: Arc::new(run), is_received: false.into() }),
-            Turn::Running { by, since } => Answer::NoTurn("running", by, since),
-            Turn::Done { by, since } => Answer::NoTurn("done", by, since),
+        Op::new(zkcoord::within(callers, || self.core.begin_or_skip()), timeout, |turn| match turn {
+            Ok(run) => Answer::Run(OnceRun { core: Arc::new(run), is_received: false.into() }),
+            Err(skip) => Answer::NoTurn(skip.why.name(), skip.by, skip.since),
         })
     }
 
@@ -60,12 +58,33 @@ impl Once {
     fn status(&self, timeout: Option<f64>) -> Op {
         Op::new(self.core.status(), timeout, |job| {
             let duration = job.duration.map(|duration| duration.as_secs_f64());
-            (job.last_success, job.last_failure, duration, job.by, job.running, job.next_due, job.overdue)
+            let runs = (
+                job.last_success,
+                job.last_failure,
+                duration,
+                job.by,
+                job.running,
+                job.next_due,
+                job.overdue,
+            );
+            (runs, (job.paused, job.triggered, job.attempts, job.given_up))
         })
     }
 
     fn forget(&self, timeout: Option<f64>) -> Op {
         Op::new(self.core.forget(), timeout, none)
+    }
+
+    fn pause(&self, timeout: Option<f64>) -> Op {
+        Op::new(self.core.pause(), timeout, none)
+    }
+
+    fn resume(&self, timeout: Option<f64>) -> Op {
+        Op::new(self.core.resume(), timeout, none)
+    }
+
+    fn trigger(&self, timeout: Option<f64>) -> Op {
+        Op::new(self.core.trigger(), timeout, none)
     }
 }
 

@@ -54,6 +54,7 @@ pub(crate) struct OnceOptions {
     schedule: Option<String>,
     tz: Option<String>,
     max_delay: Option<f64>,
+    attempts: Option<u32>,
     key: Option<String>,
     counts_from_start: bool,
 }
@@ -64,6 +65,7 @@ impl OnceOptions {
         let job = self.schedule.iter().fold(job, Once::schedule);
         let job = self.tz.iter().fold(job, Once::tz);
         let job = self.max_delay.map(seconds).into_iter().fold(job, Once::max_delay);
+        let job = self.attempts.into_iter().fold(job, Once::attempts);
         let job = self.key.iter().fold(job, Once::key);
         job.counted(if self.counts_from_start { Counted::Start } else { Counted::Success })
     }

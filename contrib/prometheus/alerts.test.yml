@@ -87,6 +87,20 @@ tests:
           - exp_labels: { severity: warning, kind: once, path: /late }
             exp_annotations: { summary: The job /late is overdue }
 
+  - name: a job is given up, and nobody has paused it
+    interval: 1m
+    input_series:
+      - { series: 'zkcoord_object_given_up{kind="once", path="/broken"}', values: 0 1x5 }
+      - { series: 'zkcoord_object_paused{kind="once", path="/broken"}', values: 0x6 }
+      - { series: 'zkcoord_object_given_up{kind="once", path="/paused"}', values: 0 1x5 }
+      - { series: 'zkcoord_object_paused{kind="once", path="/paused"}', values: 1x6 }
+    alert_rule_test:
+      - alertname: ZkcoordJobGivenUp
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: critical, kind: once, path: /broken }
+            exp_annotations: { summary: All attempts of the job /broken have failed }
+
   - name: the leader of another service does not hide a missing one
     interval: 1m
     input_series:
@@ -113,6 +127,8 @@ tests:
       - { series: 'zkcoord_job_runs_total{job="mail", instance="c", name="report", result="succeeded"}', values: _x80 1x20 }
       - { series: 'zkcoord_job_runs_total{job="mail", instance="d", name="migrate", result="failed"}', values: _x70 1 stale }
       - { series: 'zkcoord_job_runs_total{job="mail", instance="b", name="old", result="failed"}', values: 3x100 }
+      - { series: 'zkcoord_job_runs_total{job="mail", instance="b", name="held", result="failed"}', values: 0x69 1x30 }
+      - { series: 'zkcoord_job_runs_total{job="mail", instance="c", name="held", result="paused"}', values: 0x74 1x25 }
     alert_rule_test:
       - { alertname: ZkcoordJobFailing, eval_time: 79m }
       - alertname: ZkcoordJobFailing

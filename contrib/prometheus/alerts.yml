@@ -47,6 +47,14 @@ groups:
         annotations:
           summary: "The job {{ $labels.path }} is overdue"
 
+      - alert: ZkcoordJobGivenUp
+        expr: zkcoord_object_given_up == 1 unless zkcoord_object_paused == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "All attempts of the job {{ $labels.path }} have failed"
+
       # As for losses, a new series counts in full: a job may run before its process is first scraped.
       - record: job:zkcoord_job_runs:increase1h
         expr: |
@@ -59,7 +67,7 @@ groups:
       - alert: ZkcoordJobFailing
         expr: |
           job:zkcoord_job_runs:increase1h{result="failed"} > 0
-          unless ignoring (result) job:zkcoord_job_runs:increase1h{result="succeeded"} > 0
+          unless ignoring (result) job:zkcoord_job_runs:increase1h{result=~"succeeded|paused"} > 0
         for: 15m
         labels:
           severity: warning

@@ -68,6 +68,7 @@ ranges! {
     /// The permits of one call. The semaphore or the limiter narrows the range further.
     PERMITS: u64 = "permits", 1, u64::MAX, "at least 1, and no more than can be granted at once";
     SHARD_COUNT: u32 = "count", 1, 65_536, "from 1 to 65536";
+    ATTEMPTS: u32 = "attempts", 1, 1_000_000, "from 1 to 1000000";
     MAX_DELAY: Duration = "max_delay", MILLISECOND, days(100 * 365), "from a millisecond to a century";
     EVERY: Duration = "every", MILLISECOND, days(100 * 365), "from a millisecond to a century";
 

@@ -43,6 +43,13 @@ public:
      *  client share a token: docs/guarantees.md lists them. */
     std::uint64_t token() const noexcept { return zkcoord_guard_token(capi()); }
 
+    /** Returns the scheduled time of the run, if this is the guard of a job with a schedule or a period. */
+    std::optional<std::chrono::system_clock::time_point> due() const noexcept {
+        const std::chrono::milliseconds due(zkcoord_guard_due(capi()));
+        if (due.count() == 0) return std::nullopt;
+        return std::chrono::system_clock::time_point(due);
+    }
+
     /** Returns the path of the lock's node, below the client's chroot; of the first one if there are several. */
     std::string node() const { return capi() ? zkcoord_guard_node(capi()) : ""; }
 

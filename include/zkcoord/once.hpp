@@ -54,6 +54,12 @@ public:
     /** Skips a scheduled time once it is older than this, even if the job has never run or its run has failed. */
     OnceOptions &max_delay(std::chrono::milliseconds delay) { return set(zkcoord_once_options_set_max_delay, delay); }
 
+    /**
+     * Starts at most this many runs for one scheduled time, period or key, over all hosts; a crash counts too. After a failure,
+     * all hosts wait for 10 s, doubling up to 6 minutes. By default there is no limit.
+     */
+    OnceOptions &attempts(std::uint32_t attempts) { return set(zkcoord_once_options_set_attempts, attempts); }
+
     /** Runs the job once for each key, such as the date or the name of a release. */
     OnceOptions &key(const std::string &key) { return set(zkcoord_once_options_set_key, detail::text("key", key)); }
 
@@ -84,6 +90,14 @@ struct JobStatus {
     std::optional<std::chrono::system_clock::time_point> next_due;
     /** True if the job has never run, has failed, or is late; see zkcoord_job_status_overdue(). */
     bool overdue;
+    /** True if the job is paused. It is not overdue then. */
+    bool paused = false;
+    /** True from a trigger until its run starts. */
+    bool triggered = false;
+    /** The number of attempts at the last run; 0 once it has succeeded, and without OnceOptions::attempts(). */
+    std::uint32_t attempts = 0;
+    /** True from when the last attempt has failed until the job's next time. */
+    bool given_up = false;
 };
 
 namespace detail {
@@ -105,6 +119,10 @@ template <> struct FromC<JobStatus> {
         status.running = zkcoord_job_status_running(raw);
         status.next_due = time(zkcoord_job_status_next_due(raw));
         status.overdue = zkcoord_job_status_overdue(raw);
+        status.paused = zkcoord_job_status_paused(raw);
+        status.triggered = zkcoord_job_status_triggered(raw);
+        status.attempts = zkcoord_job_status_attempts(raw);
+        status.given_up = zkcoord_job_status_given_up(raw);
         return status;
     }
 };
@@ -126,13 +144,13 @@ public:
      */
     Guard &guard() { return guard_.value(); }
 
-    /** Returns why it is not: "running" if another client runs the job, "done" if it has been run. Otherwise empty. */
+    /** Returns why it is not: "running", "done", "paused", "backing_off" or "given_up". Otherwise empty. */
     std::string why() const { return guard_ ? "" : zkcoord_turn_why(capi()); }
 
-    /** Returns the identity of the client that runs the job or has run it; empty if it is the caller's turn. */
+    /** Returns the identity of the client that runs, has run or has paused the job; empty if it is the caller's turn. */
     std::string by() const { return guard_ ? "" : zkcoord_turn_by(capi()); }
 
-    /** Returns the time at which that client began, by the server's clock. */
+    /** Returns the time at which that client did so, by the server's clock. */
     std::chrono::system_clock::time_point since() const {
         return std::chrono::system_clock::time_point(std::chrono::milliseconds(zkcoord_turn_since(capi())));
     }
@@ -256,12 +274,39 @@ public:
         return start<JobStatus>(std::forward<Done>(done), zkcoord_once_status_async, timeout);
     }
 
-    /** Forgets all runs, so that the job is due at once. A run that is under way is not affected, and will count. */
+    /** Forgets all runs and attempts, so that the job is due at once. A run that is under way will count, and a pause stays. */
     void forget(Timeout timeout = {}) { call(zkcoord_once_forget, timeout); }
 
     /** Starts forget(). */
     template <class Done> auto forget_async(Timeout timeout, Done &&done) {
         return start<void>(std::forward<Done>(done), zkcoord_once_forget_async, timeout);
+    }
+
+    /**
+     * Pauses the job on all hosts, until resume(). Only trigger() then starts a run; one that is under way finishes. Throws
+     * Status::invalid_argument if no job has been run or served at this path and key.
+     */
+    void pause(Timeout timeout = {}) { call(zkcoord_once_pause, timeout); }
+
+    /** Starts pause(). */
+    template <class Done> auto pause_async(Timeout timeout, Done &&done) {
+        return start<void>(std::forward<Done>(done), zkcoord_once_pause_async, timeout);
+    }
+
+    /** Ends a pause. One run then makes up for the times that were missed. Throws what pause() throws. */
+    void resume(Timeout timeout = {}) { call(zkcoord_once_resume, timeout); }
+
+    /** Starts resume(). */
+    template <class Done> auto resume_async(Timeout timeout, Done &&done) {
+        return start<void>(std::forward<Done>(done), zkcoord_once_resume_async, timeout);
+    }
+
+    /** Makes one more run due, even if the job is done, paused or given up. Does not wait for it. Throws as pause() does. */
+    void trigger(Timeout timeout = {}) { call(zkcoord_once_trigger, timeout); }
+
+    /** Starts trigger(). */
+    template <class Done> auto trigger_async(Timeout timeout, Done &&done) {
+        return start<void>(std::forward<Done>(done), zkcoord_once_trigger_async, timeout);
     }
 
 private:

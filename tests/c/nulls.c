@@ -571,8 +571,14 @@ static void null_for_a_job(void) {
     CHECK(zkcoord_job_status_duration_ms(NULL) == -1 && zkcoord_job_status_by(NULL) == NULL);
     CHECK(!zkcoord_job_status_running(NULL) && !zkcoord_job_status_overdue(NULL));
     CHECK(zkcoord_job_status_next_due(NULL) == 0);
+    CHECK(!zkcoord_job_status_paused(NULL) && !zkcoord_job_status_triggered(NULL) && zkcoord_guard_due(NULL) == 0);
+    CHECK(zkcoord_job_status_attempts(NULL) == 0 && !zkcoord_job_status_given_up(NULL));
     zkcoord_job_status_free(NULL);
     REFUSED("once", zkcoord_once_forget, NULL, 1000);
+    REFUSED("once", zkcoord_once_pause, NULL, 1000);
+    REFUSED("once", zkcoord_once_resume, NULL, 1000);
+    REFUSED("once", zkcoord_once_trigger, NULL, 1000);
+    REFUSED("options", zkcoord_once_options_set_attempts, NULL, 1);
     zkcoord_once_free(out);
     zkcoord_once_free(NULL);
     CHECK(zkcoord_turn_guard(NULL) == NULL && zkcoord_turn_why(NULL) == NULL);

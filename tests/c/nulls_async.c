@@ -150,6 +150,9 @@ static void null_for_a_job(void) {
     OBJECT_AND_DONE("once", job, zkcoord_once_begin_async, on_turn_to_run, 1000);
     OBJECT_AND_DONE("once", job, zkcoord_once_status_async, on_job_status, 1000);
     OBJECT_AND_DONE("once", job, zkcoord_once_forget_async, on_done, 1000);
+    OBJECT_AND_DONE("once", job, zkcoord_once_pause_async, on_done, 1000);
+    OBJECT_AND_DONE("once", job, zkcoord_once_resume_async, on_done, 1000);
+    OBJECT_AND_DONE("once", job, zkcoord_once_trigger_async, on_done, 1000);
     OBJECT_AND_DONE("turn", turn_to_run, zkcoord_turn_succeed_async, on_done, 1000);
     OBJECT_AND_DONE("turn", turn_to_run, zkcoord_turn_withdraw_async, on_done, 1000);
     OK(zkcoord_turn_succeed(turn_to_run, TIMEOUT_MS, &err)); /* it was not over */

@@ -248,6 +248,57 @@ static void an_election_uses_kazoos_names(void) {
     zkcoord_mutex_options_free(options);
 }
 
+/* Like ask(), but waits for the release of the run before. */
+static const char *ask_patiently(zkcoord_once *job) {
+    zkcoord_turn *turn = NULL;
+    OK(zkcoord_once_begin(job, TIMEOUT_MS, &turn, &err));
+    const char *why = zkcoord_turn_why(turn);
+    zkcoord_turn_free(turn);
+    return why ? why : "";
+}
+
+static void a_job_is_given_up_paused_triggered_and_resumed(void) {
+    zkcoord_once_options *options = zkcoord_once_options_new();
+    zkcoord_once *job = NULL;
+    zkcoord_turn *turn = NULL;
+    zkcoord_job_status *status = NULL;
+    OK(zkcoord_once_options_set_attempts(options, 0, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_once_new_with_options(one, "/controlled", options, &job, &err));
+    OK(zkcoord_once_options_set_attempts(options, 1, &err));
+    OK(zkcoord_once_options_set_schedule(options, "0 0 29 2 *", &err));
+    OK(zkcoord_once_new_with_options(one, "/controlled", options, &job, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_once_pause(job, TIMEOUT_MS, &err));
+    CHECK(strcmp(ask_patiently(job), "") == 0); /* it fails */
+    CHECK(strcmp(ask_patiently(job), "given_up") == 0);
+    OK(zkcoord_once_pause(job, TIMEOUT_MS, &err));
+    CHECK(strcmp(ask_patiently(job), "paused") == 0);
+    OK(zkcoord_once_trigger(job, TIMEOUT_MS, &err));
+    OK(zkcoord_once_status(job, TIMEOUT_MS, &status, &err));
+    CHECK(zkcoord_job_status_paused(status) && zkcoord_job_status_triggered(status));
+    CHECK(zkcoord_job_status_attempts(status) == 1);
+    zkcoord_job_status_free(status);
+    OK(zkcoord_once_begin(job, TIMEOUT_MS, &turn, &err));
+    zkcoord_guard *guard = zkcoord_turn_guard(turn);
+    CHECK(zkcoord_guard_due(guard) > 0 && zkcoord_guard_due(guard) % 86400000 == 0);
+    OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
+    OK(zkcoord_once_resume(job, TIMEOUT_MS, &err));
+    OK(zkcoord_once_status(job, TIMEOUT_MS, &status, &err));
+    CHECK(zkcoord_job_status_given_up(status) && !zkcoord_job_status_paused(status));
+
+    record paused = {0}, resumed = {0}, triggered = {0};
+    COMPLETES(OK, zkcoord_once_pause_async(job, TIMEOUT_MS, CALLBACK(on_done, paused)), paused);
+    CHECK(strcmp(ask_patiently(job), "paused") == 0);
+    COMPLETES(OK, zkcoord_once_resume_async(job, TIMEOUT_MS, CALLBACK(on_done, resumed)), resumed);
+    CHECK(strcmp(ask_patiently(job), "given_up") == 0);
+    COMPLETES(OK, zkcoord_once_trigger_async(job, TIMEOUT_MS, CALLBACK(on_done, triggered)), triggered);
+    CHECK(strcmp(ask_patiently(job), "") == 0);
+    zkcoord_job_status_free(status);
+    zkcoord_guard_free(guard);
+    zkcoord_turn_free(turn);
+    zkcoord_once_free(job);
+    zkcoord_once_options_free(options);
+}
+
 int main(void) {
     set_up("singletons");
     one = new_client_named("one");
@@ -255,6 +306,7 @@ int main(void) {
     RUN(a_job_runs_once_for_each_key);
     RUN(a_failed_run_is_repeated_unless_its_start_counts);
     RUN(a_job_with_a_schedule_tells_its_status);
+    RUN(a_job_is_given_up_paused_triggered_and_resumed);
     RUN(a_damaged_record_gives_a_value_or_bad_data);
     RUN(bad_options_of_a_job);
     RUN(the_next_candidate_leads_when_the_leader_resigns);

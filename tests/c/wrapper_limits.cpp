@@ -245,6 +245,27 @@ static void a_job_runs_once_unless_it_throws() {
 #endif
 }
 
+static void a_job_is_given_up_paused_triggered_and_resumed() {
+    auto client = Client::connect(hosts);
+    auto job = client.once("/controlled", OnceOptions().schedule("0 0 29 2 *").attempts(1));
+    CHECK(throws(Status::invalid_argument, [&] { job.pause(); }));
+    const auto due = job.begin(30s).guard().due();
+    CHECK(due && due->time_since_epoch() % 24h == 0h && job.begin(30s).why() == "given_up");
+    job.pause();
+    job.trigger();
+    const auto status = job.status();
+    CHECK(status.paused && status.triggered && status.attempts == 1);
+    CHECK(job.begin(30s).guard().due() == due);
+    job.resume_async({}, use_future).get();
+    CHECK(job.begin(30s).why() == "given_up");
+    job.pause_async({}, use_future).get();
+    CHECK(job.begin(30s).why() == "paused");
+    job.trigger_async({}, use_future).get();
+    CHECK(job.run([](Guard &) {}, 30s));
+    job.resume();
+    CHECK(job.begin(30s).why() == "done" && !job.status().given_up && !client.mutex("/plain").acquire().due());
+}
+
 static void one_candidate_leads() {
     auto client = Client::connect(hosts), other = Client::connect(hosts, zkcoord::Options().identity("other"));
     auto mine = client.election("/leader", zkcoord::Scheme::kazoo), theirs = other.election("/leader");
@@ -357,6 +378,7 @@ int main() {
 #if defined(__cpp_impl_coroutine)
     RUN(a_job_that_is_suspended_does_not_count);
 #endif
+    RUN(a_job_is_given_up_paused_triggered_and_resumed);
     RUN(one_candidate_leads);
     RUN(names_arrive_in_the_metrics);
     RUN(workers_share_shards);

@@ -74,9 +74,10 @@ _Series: TypeAlias = tuple[list[tuple[str, str]], int, float, list[tuple[float, 
 # The names in OpenTelemetry and in Prometheus, the type, the unit, the description and the series.
 _Metric: TypeAlias = tuple[str, str, Literal["counter", "gauge", "histogram"], str, str, list[_Series]]
 # Why it is not the caller's turn, the identity of the client that runs or ran the job, and since when.
-_NoTurn: TypeAlias = tuple[Literal["running", "done"], str, datetime]
+_NoTurn: TypeAlias = tuple[Literal["running", "done", "paused", "backing_off", "given_up"], str, datetime]
 _JobStatus: TypeAlias = tuple[
-    datetime | None, datetime | None, float | None, str | None, bool, datetime | None, bool
+    tuple[datetime | None, datetime | None, float | None, str | None, bool, datetime | None, bool],
+    tuple[bool, bool, int, bool],
 ]
 # Count, timeouts, mean, standard deviation, median, 99th percentile of the waits; then the same, without timeouts, of
 # the holds.
@@ -106,6 +107,7 @@ class _OnceOptions(TypedDict):
     schedule: str | None
     tz: str | None
     max_delay: float | None
+    attempts: int | None
     key: str | None
     counts_from_start: bool
 
@@ -247,6 +249,7 @@ class MultiMutex:
 class Guard:
     @property
     def token(self) -> int: ...
+    def due(self) -> datetime | None: ...
     def tokens(self) -> list[tuple[str, int]]: ...
     @property
     def node(self) -> str: ...
@@ -369,6 +372,9 @@ class Once:
         schedule: str, tz: str, after: datetime, count: int
     ) -> list[tuple[datetime, int]]: ...
     def status(self, timeout: float | None) -> Op[_JobStatus]: ...
+    def pause(self, timeout: float | None) -> Op[None]: ...
+    def resume(self, timeout: float | None) -> Op[None]: ...
+    def trigger(self, timeout: float | None) -> Op[None]: ...
     def forget(self, timeout: float | None) -> Op[None]: ...
 
 @final

@@ -20,7 +20,11 @@ class JobStatus:
             schedule.
         overdue: ``True`` from when a run fails or is late until a run succeeds. Late means five minutes after
             ``next_due``, or a quarter of the time between two runs if that is less. A job that has never run is
-            overdue, unless it is waiting for its first scheduled time.
+            overdue, unless it is waiting for its first scheduled time. A paused job is never overdue.
+        paused: ``True`` if the job is paused.
+        triggered: ``True`` from a trigger until its run starts.
+        attempts: The number of attempts at the last run. 0 once it has succeeded, and without the option ``attempts``.
+        given_up: ``True`` from when the last attempt has failed until the job's next time.
     """
 
     last_success: datetime | None
@@ -30,3 +34,7 @@ class JobStatus:
     running: bool
     next_due: datetime | None
     overdue: bool
+    paused: bool = False
+    triggered: bool = False
+    attempts: int = 0
+    given_up: bool = False

@@ -17,16 +17,22 @@ class NoTurn(SkippedTurn):
     runs, so one that never examines its turn ends with a ``RuntimeWarning``.
 
     Attributes:
-        why: ``"running"`` if another client runs the job, ``"done"`` if it has been run.
-        by: The identity of that client.
-        since: The time at which that run began, by the servers' clock, in UTC.
+        why: ``"running"`` if another client runs the job, ``"done"`` if it has been run, ``"paused"``, or with
+            ``attempts`` ``"backing_off"`` or ``"given_up"``.
+        by: The identity of the client that began the last run, or that paused the job.
+        since: The time at which it did so, by the servers' clock, in UTC.
         guard: ``None``.
     """
 
-    why: Literal["running", "done"]
+    why: Literal["running", "done", "paused", "backing_off", "given_up"]
     by: str
     since: datetime
     guard: None = None
+
+    @property
+    def due(self) -> None:
+        """``None``, for code that has not asked whether it has the turn."""
+        return None
 
     def __bool__(self) -> Literal[False]:
         self._note_examined()

@@ -74,7 +74,8 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
 
         Args:
             fn: The job, which runs on this thread and should stop when ``guard.lost`` is set. If it raises, the
-                error is logged, and the run is retried after 1 to 30 seconds, except with ``on="start"``.
+                error is logged, and the run is retried after 1 to 30 seconds, or as ``attempts`` allows, except
+                with ``on="start"``.
             on_error: Gets each exception of ``fn``, which otherwise goes to stderr. If the handler raises, so does
                 this method.
 
@@ -148,7 +149,9 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         return self._status(timeout).wait()
 
     def forget(self, timeout: float | timedelta | None = None) -> None:
-        """Forgets all runs, so that the job is due at once. A run that is under way is not affected, and counts.
+        """Forgets all runs and attempts, so that the job is due at once, also for the replicas that are serving it.
+
+        A run that is under way is not affected, and counts. A paused job stays paused.
 
         Args:
             timeout: The seconds that the servers may take. ``None``: no limit; 0: try once.
@@ -162,6 +165,58 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             client.once("/jobs/migrations", key="2026-add-invoices").forget()
         """
         self._forget(timeout).wait()
+
+    def pause(self, timeout: float | timedelta | None = None) -> None:
+        """Pauses the job on all hosts, until :meth:`resume`.
+
+        Once this has returned, only :meth:`trigger` starts a run. One that is under way finishes.
+
+        Args:
+            timeout: The seconds that the servers may take. ``None``: no limit; 0: try once.
+
+        Raises:
+            InvalidArgument: No job has been run or served at this path and key. Nothing is created.
+            BadData: Another program has written the job's nodes.
+            ZkcoordError: Otherwise as for :meth:`forget`.
+
+        Example::
+
+            client.once("/jobs/report").pause()
+        """
+        self._pause(timeout).wait()
+
+    def resume(self, timeout: float | timedelta | None = None) -> None:
+        """Ends a pause, if there is one. One run then makes up for the missed times, within ``max_delay``.
+
+        Args:
+            timeout: As for :meth:`pause`.
+
+        Raises:
+            ZkcoordError: As for :meth:`pause`.
+
+        Example::
+
+            client.once("/jobs/report").resume()
+        """
+        self._resume(timeout).wait()
+
+    def trigger(self, timeout: float | timedelta | None = None) -> None:
+        """Makes one more run due, even if the job is done, paused or given up. The schedule stays as it is.
+
+        A replica that serves the job starts the run at once; otherwise the next client that asks does. This does not
+        wait for it. All triggers before that run starts count as one, and a trigger during a run asks for another.
+
+        Args:
+            timeout: As for :meth:`pause`.
+
+        Raises:
+            ZkcoordError: As for :meth:`pause`.
+
+        Example::
+
+            client.once("/jobs/report").trigger()
+        """
+        self._trigger(timeout).wait()
 
     def _acquire_for_block(self) -> Turn | NoTurn:
         return self.begin()

@@ -123,3 +123,19 @@ async def test_serve_retries_a_failure_and_finishes_its_run_after_a_leave(client
     await job.serve(fail_once, on_error=errors.put)
     assert errors.qsize() == 1
     assert not (await job.status()).overdue
+
+
+async def test_a_job_is_paused_triggered_and_resumed(client: aio.Client) -> None:
+    job = client.once("/job", every=3600, attempts=1)
+    with pytest.raises(LookupError):
+        await job.run(_fail, TIMEOUT)
+    assert (await job.begin(TIMEOUT)).why == "given_up"
+    await job.pause()
+    assert (await job.begin(TIMEOUT)).why == "paused"
+    await job.trigger()
+    async with job.begin(TIMEOUT) as turn:
+        assert turn
+        assert turn.due is not None
+        assert turn.due == turn.guard.due
+    await job.resume()
+    assert (await job.begin(TIMEOUT)).why == "done"

@@ -125,7 +125,7 @@ def test_jobs_and_counters_are_reported(sandbox: Sandbox, client: Client) -> Non
         out = call(sandbox, "metrics", "/").out
     ended = done.status().last_success
     assert ended
-    idle = {"holders": 0, "waiters": 0}
+    idle = {"holders": 0, "waiters": 0, "paused": 0, "given_up": 0}
     expected = {**idle, "overdue": 0, "last_success_timestamp_seconds": ended.timestamp()}
     assert of_object(out, "once", "/done") == expected
     assert of_object(out, "once", "/failed") == {**idle, "overdue": 1}

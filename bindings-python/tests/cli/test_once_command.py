@@ -97,6 +97,7 @@ def test_the_status_of_a_job_with_a_schedule_is_shown_until_it_is_forgotten(sand
     assert status.pop("next_due").endswith("-02-29T00:00:00+00:00")
     assert status.pop("last_success").startswith("20")
     assert status.pop("duration") >= 0
+    assert [status.pop(name) for name in ("paused", "triggered", "attempts", "given_up")] == [False, False, 0, False]
     assert status == {"path": "/job", "last_failure": None, "by": "web-1", "running": False, "overdue": False}
     text = call(sandbox, "once", "--status", "/job").out
     assert "by            web-1\n" in text
@@ -159,3 +160,43 @@ def test_invalid_jobs_are_refused(sandbox: Sandbox, options: list[str], message:
     ran = call(sandbox, "once", *options, "/job", "--", "true")
     assert (ran.code, ran.out) == (64, "")
     assert message in ran.err
+
+
+def test_an_operator_controls_a_job_that_is_given_up(sandbox: Sandbox) -> None:
+    job = ["once", "--schedule", "0 0 29 2 *", "--attempts", "1", "--identity", "web-1", "/job", "--"]
+    assert run(sandbox, *job, "false").code == 1
+    skipped = run(sandbox, *job, "true")
+    assert (skipped.code, "given up" in skipped.err) == (75, True)
+    assert re.search(r"attempts +1, given up", call(sandbox, "once", "--status", "/job").out)
+    assert "given up after 1 attempt" in call(sandbox, "ls", "/").out
+    assert 'zkcoord_object_given_up{kind="once",path="/job"} 1' in call(sandbox, "metrics", "/").out
+
+    assert call(sandbox, "once", "--pause", "--identity", "ops", "/job") == (0, "/job is paused\n", "")
+    assert "ops has paused it" in run(sandbox, *job, "true").err
+    shown = call(sandbox, "once", "--status", "/job")
+    assert (shown.code, bool(re.search(r"paused +yes", shown.out))) == (0, True)
+    assert "paused, given up" in call(sandbox, "ls", "/").out
+    assert 'zkcoord_object_paused{kind="once",path="/job"} 1' in call(sandbox, "metrics", "/").out
+
+    assert call(sandbox, "once", "--trigger", "/job").code == 0
+    assert re.fullmatch(r"20..-02-29T00:00:00Z\n", run(sandbox, *job, "printenv", "ZKCOORD_DUE").out)
+    assert call(sandbox, "once", "--resume", "/job").code == 0
+    assert "web-1 has run it" in run(sandbox, *job, "true").err
+
+
+@pytest.mark.parametrize("action", ["--pause", "--resume", "--trigger"])
+def test_only_a_job_can_be_controlled(sandbox: Sandbox, client: Client, action: str) -> None:
+    client.counter("/counter").add(1)
+    assert call(sandbox, "once", action, "/counter").code == 65
+    misspelt = call(sandbox, "once", action, "/jbo")
+    assert (misspelt.code, "no job has been run or served at /jbo" in misspelt.err) == (1, True)
+    assert client.value("/jbo").get() is None
+
+
+def test_a_command_that_is_told_to_stop_uses_no_attempt(sandbox: Sandbox) -> None:
+    job = [*JOB, "--attempts", "1", "--"]
+    running = Running(sandbox, *job, "sh", "-c", "echo began; exec sleep 60")
+    assert running.line() == "began"
+    running.signal(signal.SIGTERM)
+    assert running.finish().code != 0
+    assert run(sandbox, *job, "echo", "again") == (0, "again\n", "")

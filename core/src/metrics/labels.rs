@@ -66,7 +66,7 @@ label! {
 
 label! {
     /// The result of a turn of a job.
-    Run { Succeeded = "succeeded", Failed = "failed", Skipped = "skipped", Error = "error" }
+    Run { Succeeded = "succeeded", Failed = "failed", Skipped = "skipped", Error = "error", Paused = "paused" }
 }
 
 impl Kind {

@@ -11,7 +11,7 @@ use super::{Depth, ObjectInfo, ObjectKind};
 use crate::limits::miss_guard::is_key;
 use crate::locks::queue::inspect::Summary;
 use crate::locks::queue::node_name::Kind;
-use crate::once::{self, Progress, Record};
+use crate::once::{self, Control, Progress, Record};
 use crate::shards::WORKERS;
 
 /// The end of the name of the lock that goes with kazoo's semaphore. It is a sibling of the semaphore.
@@ -55,9 +55,10 @@ fn is_part(parent: &Node, objects: &[ObjectInfo], node: &Node) -> bool {
         || parent.queue.as_ref().is_some_and(|queue| queue.first == name)
         // A job whose only run was withdrawn has these nodes, but is not listed.
         || [once::RECORD, once::HISTORY].contains(&name) && parent.child(once::HISTORY).is_some()
+        || matches!(node.data, Data::Control(_))
         || objects.iter().any(|object| match object.kind {
             ObjectKind::Semaphore => [LEASES, LOCKS].contains(&name),
-            ObjectKind::Once => [once::LOCK, once::RECORD, once::HISTORY, once::ADOPTIONS].contains(&name),
+            ObjectKind::Once => [once::LOCK, once::RECORD, once::HISTORY, once::ADOPTIONS, once::CONTROL].contains(&name),
             ObjectKind::Shards => name == WORKERS,
             ObjectKind::MissGuard => is_key(name),
             _ => false,
@@ -73,11 +74,7 @@ fn is_gate(node: &Node, parent: &Node) -> bool {
 /// Returns the objects at this node: its data and its children may belong to different ones. `gate` is the node beside it that a
 /// semaphore of kazoo would have.
 fn identify(node: &Node, gate: Option<&Node>) -> Vec<ObjectInfo> {
-    let job = match node.child(once::RECORD).map(|record| &record.data) {
-        Some(Data::Run(run)) => Some(job(node, run)),
-        Some(Data::NewerRun(newer)) => Some(object_of(node, ObjectKind::Once, newer.clone())),
-        _ => node.child(once::ADOPTIONS).map(|_| object_of(node, ObjectKind::Once, "not run yet".into())),
-    };
+    let job = job(node);
     let lock = node.queue.as_ref().and_then(|queue| lock(node, queue));
     let others = match semaphore(node).or_else(|| kazoo_semaphore(node, gate)) {
         Some(semaphore) => [Some(semaphore), None],
@@ -130,13 +127,35 @@ fn object_of(node: &Node, kind: ObjectKind, detail: String) -> ObjectInfo {
     ObjectInfo { path: node.path.clone(), kind, holder: None, since: None, waiters: 0, detail }
 }
 
+/// Returns the job at this node, if there is one.
+fn job(node: &Node) -> Option<ObjectInfo> {
+    let control = match node.child(once::CONTROL).map(|control| &control.data) {
+        Some(Data::Control(control)) => control,
+        _ => &Control::default(),
+    };
+    let states = [(control.pause.is_some(), "paused, "), (control.is_triggered, "triggered, ")];
+    let states: String = states.iter().filter_map(|(applies, state)| applies.then_some(*state)).collect();
+    let job = match node.child(once::RECORD).map(|record| &record.data) {
+        Some(Data::Run(run)) => job_after(node, run, control),
+        Some(Data::NewerRun(newer)) => object_of(node, ObjectKind::Once, newer.clone()),
+        _ if states.is_empty() && node.child(once::ADOPTIONS).is_none() => return None,
+        _ => object_of(node, ObjectKind::Once, "not run yet".into()),
+    };
+    Some(ObjectInfo { detail: states + &job.detail, ..job })
+}
+
 /// Returns the job whose last run is `run`.
-fn job(node: &Node, run: &Record) -> ObjectInfo {
+fn job_after(node: &Node, run: &Record, control: &Control) -> ObjectInfo {
     let contenders = node.child(once::LOCK).and_then(|lock| lock.queue.as_ref()).map_or(0, length);
     let is_running = run.progress != Progress::Done && contenders > 0;
     let detail = match run.progress {
         _ if is_running => "running".to_owned(),
-        Progress::Running => format!("not finished by {}", run.by),
+        Progress::Running => match control.attempts_of(run) {
+            Some(attempts) if attempts.count >= attempts.limit => {
+                format!("given up after {}", children(attempts.count as usize, "attempt", "attempts"))
+            }
+            _ => format!("not finished by {}", run.by),
+        },
         Progress::Started | Progress::Done => format!("done by {}", run.by),
     };
     ObjectInfo {

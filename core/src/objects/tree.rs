@@ -15,7 +15,7 @@ use crate::limits::rate_limiter;
 use crate::locks::queue::identity;
 use crate::locks::queue::inspect::{GROUP, MAX_IN_FLIGHT, Summary};
 use crate::locks::queue::node_name::ContenderName;
-use crate::once::{self, Record};
+use crate::once::{self, Control, Record};
 use crate::path::name_of;
 use crate::runtime::compute;
 use crate::session::{Entry, Fault, Found, Link, Read, Refusal};
@@ -24,7 +24,7 @@ use crate::shards::{self, WORKERS};
 /// The names of the children that a semaphore, a job and shards consist of.
 pub(super) const LEASES: &str = "leases";
 pub(super) const LOCKS: &str = "locks";
-const PARTS: [&str; 6] = [LEASES, LOCKS, once::LOCK, once::RECORD, once::ADOPTIONS, WORKERS];
+const PARTS: [&str; 7] = [LEASES, LOCKS, once::LOCK, once::RECORD, once::ADOPTIONS, once::CONTROL, WORKERS];
 
 /// A node that was read, with what its data and the names of its children tell. Neither is kept: both may be large.
 #[derive(Debug)]
@@ -56,6 +56,7 @@ pub(super) enum Data {
     Run(Record),
     /// The record of a job in a newer format, with a text that says so.
     NewerRun(String),
+    Control(Control),
     Window(String),
     Limit(String),
     Shards(String),
@@ -77,6 +78,11 @@ impl Data {
         }
         if let Ok(Some(run)) = Record::decode("", data) {
             return Data::Run(run);
+        }
+        if name == once::CONTROL
+            && let Ok(control) = Control::decode("", data)
+        {
+            return Data::Control(control);
         }
         let described = window_counter::describe(data).map(Data::Window);
         let described = described.or_else(|| rate_limiter::describe(data).map(Data::Limit));

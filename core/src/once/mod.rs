@@ -3,22 +3,27 @@
 //! | file | content |
 //! | --- | --- |
 //! | `options.rs` | the options of a job |
-//! | `begin.rs` | the algorithm |
+//! | `begin.rs`, `decide.rs`, `skip.rs` | the algorithm, its steps under the mutex, and its answer to those that do not run |
 //! | `run.rs` | the turn to run the job, and its end |
-//! | `function.rs`, `serve.rs` | a function as the job, for one run or for all |
+//! | `function.rs`, `serve.rs`, `watch.rs` | a function as the job, for one run or for all |
+//! | `operator.rs` | pause, resume, trigger and forget |
 //! | `status.rs` | the past and the next run |
 //! | `policy.rs`, `recurrence.rs`, `schedule.rs`, `expression.rs`, `fields.rs` | when a run is due |
-//! | `nodes.rs`, `record_node.rs` | the requests without the mutex, and the writes under it |
-//! | `record.rs`, `history.rs`, `adoptions.rs`, `key.rs` | what is stored |
+//! | `nodes.rs`, `record_node.rs`, `control_node.rs` | the requests without the mutex, the writes under it, and those of the control |
+//! | `record.rs`, `history.rs`, `adoptions.rs`, `control.rs`, `key.rs` | what is stored |
 
 mod adoptions;
 mod begin;
+mod control;
+mod control_node;
+mod decide;
 mod expression;
 mod fields;
 mod function;
 mod history;
 mod key;
 mod nodes;
+mod operator;
 mod options;
 mod policy;
 #[cfg(any(test, fuzzing))]
@@ -29,16 +34,17 @@ mod recurrence;
 mod run;
 mod schedule;
 mod serve;
+mod skip;
 mod status;
+mod watch;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
 use tracing::Instrument;
 
 use crate::context::{Context, SharedContext};
-use crate::error::{Error, ErrorCode, Result};
+use crate::error::Result;
 use crate::locks::Mutex;
 use crate::locks::acquire::TRIES_PER_SESSION_TIMEOUT;
 use crate::locks::owner::role::Role;
@@ -52,17 +58,20 @@ use crate::work::Loops;
 use crate::work::running::{ClosedDelay, Running};
 
 use begin::Call;
+pub(crate) use control::Control;
 use expression::Expression;
 pub use expression::schedule_ambiguity;
 pub(crate) use key::is_key;
 use nodes::Nodes;
-pub(crate) use nodes::{ADOPTIONS, HISTORY, LOCK, RECORD};
+pub(crate) use nodes::{ADOPTIONS, CONTROL, HISTORY, LOCK, RECORD};
 pub use options::Counted;
 use policy::Policy;
 pub(crate) use record::{Progress, Record};
 pub use run::OnceRun;
 use schedule::Zone;
 pub use schedule::scheduled_times;
+use skip::Answer;
+pub use skip::{Skip, SkipReason};
 pub use status::JobStatus;
 
 /// A job that runs at most once per [period](Once::every), per time of a [schedule](Once::schedule), or per [key](Once::key), over all
@@ -95,6 +104,7 @@ pub struct Once {
     schedule: Option<Expression>,
     zone: Option<Zone>,
     max_delay: Option<Duration>,
+    attempts: Option<u32>,
     keyed: bool,
     asks_once: bool,
     counted: Counted,
@@ -118,6 +128,8 @@ pub enum Turn {
     },
     /// No run is due. If [`max_delay`](Once::max_delay) skips a job that has failed or never run, `by` is empty and `since` is the
     /// skipped time.
+    ///
+    /// A job that is paused, backing off or given up is not due either. [`Once::begin_or_skip`] tells these apart.
     Done {
         /// The identity of the client that ran it.
         by: String,
@@ -136,6 +148,7 @@ impl Once {
             schedule: None,
             zone: None,
             max_delay: None,
+            attempts: None,
             loops: Arc::new(ProcessBound::new(Loops::default())),
             keyed: false,
             asks_once: false,
@@ -164,7 +177,8 @@ impl Once {
     /// Asks for the turn to run the job.
     ///
     /// While another client runs it, this waits for the outcome, and takes over if that client fails or dies. With a
-    /// [timeout](Op::timeout) it then returns [`Turn::Running`]; with a timeout of 0 it does so at once.
+    /// [timeout](Op::timeout) it then returns [`Turn::Running`]; with a timeout of 0 it does so at once. It also waits for the next
+    /// of a failed job's [attempts](Once::attempts), if that is due within the timeout.
     ///
     /// A call shortly before a time of the [schedule](Once::schedule) waits for that time, because the clock of its host may be ahead:
     /// for at most a minute, or a sixtieth of the time between two runs if that is less. It does so only if the time comes within its
@@ -193,6 +207,35 @@ impl Once {
     /// # Ok(()) }
     /// ```
     pub fn begin(&self) -> Op<Turn> {
+        self.ask(Turn::of, |turn| match turn {
+            Turn::Run(run) => Some(run),
+            Turn::Running { .. } | Turn::Done { .. } => None,
+        })
+    }
+
+    /// Asks for the turn as [`begin`](Once::begin) does, and returns the exact reason if the caller is not to run the job.
+    ///
+    /// # Errors
+    /// As for [`begin`](Once::begin).
+    ///
+    /// # Cancel safety
+    /// As for [`begin`](Once::begin).
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// match client.once("/jobs/migrations").key("add-invoices").attempts(3).begin_or_skip().await? {
+    ///     Ok(run) => run.succeed().await?,
+    ///     Err(skip) if skip.why == zkcoord::SkipReason::Done => {}
+    ///     Err(skip) => eprintln!("the migration is {}", skip.why.name()),
+    /// }
+    /// # Ok(()) }
+    /// ```
+    pub fn begin_or_skip(&self) -> Op<Result<OnceRun, Skip>> {
+        self.ask(|answer| answer, |answer| answer.as_ref().ok())
+    }
+
+    fn ask<T: Send + 'static>(&self, convert: fn(Answer) -> T, run_of: fn(&T) -> Option<&OnceRun>) -> Op<T> {
         Op::attempt(|| {
             let (nodes, policy) = self.nodes()?;
             let mutex = self.mutex(&nodes);
@@ -201,25 +244,33 @@ impl Once {
             let span = tracing::Span::current();
             nodes.context.shared::<Running>().nest_job();
             let delay = ClosedDelay::new(&nodes.context);
+            let instruments = self.instruments.clone();
             let turn = move |deadline| {
                 let limit = nodes.context.bounded(deadline);
                 let mut call = Call::new(nodes, mutex, policy, counted, deadline);
                 async move {
-                    let turn = call.turn().instrument(span).await;
-                    limit.run(delay.wait(turn.as_ref().err())).await;
-                    turn
+                    let answer = call.turn().instrument(span).await;
+                    limit.run(delay.wait(answer.as_ref().err())).await;
+                    if let Ok(Err(skip)) = &answer {
+                        instruments.count_run(if skip.why == SkipReason::Paused {
+                            Run::Paused
+                        } else {
+                            Run::Skipped
+                        });
+                    }
+                    answer.map(convert)
                 }
             };
-            let asking = Op::new(&runtime, turn).observed(|outcome, _| {
-                if let Ok(Turn::Run(run)) = outcome {
+            let asking = Op::new(&runtime, turn).observed(move |outcome, _| {
+                if let Some(run) = outcome.as_ref().ok().and_then(run_of) {
                     run.deliver();
                 }
             });
-            Ok(asking.counted(&self.instruments, |counts, outcome| match outcome {
-                // It is counted at its end.
-                Ok(Turn::Run(_)) => {}
-                Ok(Turn::Running { .. } | Turn::Done { .. }) => counts.count_run(Run::Skipped),
-                Err(_) => counts.count_run(Run::Error),
+            // A run is counted at its end.
+            Ok(asking.counted(&self.instruments, |counts, outcome| {
+                if outcome.is_err() {
+                    counts.count_run(Run::Error);
+                }
             }))
         })
     }
@@ -252,45 +303,6 @@ impl Once {
                     JobStatus::read(&nodes, policy).await
                 };
                 bounded(deadline, &nodes.context).answer(reading).await
-            }))
-        })
-    }
-
-    /// Forgets all runs, so that the job is due at once. A run that is under way is not affected, and will count.
-    ///
-    /// # Errors
-    /// `TIMEOUT`, with a timeout of 0 `CONNECTION_LOST`, if there is no connection; `INDETERMINATE` if the timeout passes after the
-    /// request was sent; `INVALID_ARGUMENT`, `NOT_AUTHORIZED`, `CLOSED`, `FORKED`.
-    ///
-    /// # Cancel safety
-    /// Safe: the record is deleted or not.
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-    /// client.once("/jobs/migrations").key("2026-add-invoices").forget().await?;
-    /// # Ok(()) }
-    /// ```
-    pub fn forget(&self) -> Op<()> {
-        Op::attempt(|| {
-            let (nodes, _) = self.nodes()?;
-            Ok(Op::new(&nodes.context.runtime().clone(), move |deadline| async move {
-                let is_sent = AtomicBool::new(false);
-                let forgetting = async {
-                    nodes.context.session(deadline.retry()).await?;
-                    nodes.delete(&is_sent).await
-                };
-                match bounded(deadline, &nodes.context).answer(forgetting).await {
-                    Err(error) if error.code() == ErrorCode::Timeout && is_sent.load(Ordering::Relaxed) => {
-                        let message = format!(
-                            "{} may or may not be deleted: {}",
-                            nodes.record.as_str(),
-                            error.message()
-                        );
-                        Err(Error::new(ErrorCode::Indeterminate, message))
-                    }
-                    outcome => outcome,
-                }
             }))
         })
     }

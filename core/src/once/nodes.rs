@@ -5,10 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{join, join3};
+use futures_util::future::{join, join3, join4};
 use tokio::time::sleep;
 
 use super::adoptions::Adoptions;
+use super::control::Control;
+use super::control_node::ControlNode;
 use super::history::History;
 use super::record::Record;
 use crate::context::Context;
@@ -29,6 +31,9 @@ pub(crate) const HISTORY: &str = "record.history";
 /// The name of the node of the [`Adoptions`].
 pub(crate) const ADOPTIONS: &str = "record.schedules";
 
+/// The name of the node of the [`Control`].
+pub(crate) const CONTROL: &str = "record.control";
+
 /// The pause before a record that a sweep has pinned is deleted again.
 const PINNED_PAUSE: Duration = Duration::from_millis(50);
 
@@ -36,31 +41,34 @@ const PINNED_PAUSE: Duration = Duration::from_millis(50);
 #[derive(Clone, Debug)]
 pub(super) struct Nodes {
     pub(super) context: Arc<Context>,
+    pub(super) job: ZnodePath,
     pub(super) lock: ZnodePath,
     pub(super) record: ZnodePath,
     pub(super) history: ZnodePath,
-    adoptions: ZnodePath,
+    pub(super) adoptions: ZnodePath,
+    pub(super) control: ZnodePath,
 }
 
-/// The record and the history of a job.
+/// The record, the history and the control of a job.
 #[derive(Debug)]
 pub(super) struct Stored {
     pub(super) record: Option<Record>,
     pub(super) history: History,
     /// The version of the record's node, or `None` if it is missing.
     pub(super) version: Option<i32>,
-    /// `true` if the history's node exists.
-    pub(super) has_history: bool,
+    pub(super) control_node: ControlNode,
 }
 
 impl Nodes {
     pub(super) fn new(context: Arc<Context>, job: &ZnodePath) -> Nodes {
         Nodes {
             context,
+            job: job.clone(),
             lock: job.join(LOCK),
             record: job.join(RECORD),
             history: job.join(HISTORY),
             adoptions: job.join(ADOPTIONS),
+            control: job.join(CONTROL),
         }
     }
 
@@ -70,57 +78,60 @@ impl Nodes {
             .await
     }
 
-    /// Reads the record in one round trip. With `is_timed` it returns the leader's time too, if there is a record and the client may
-    /// write below it.
-    pub(super) async fn record(&self, is_timed: bool) -> Result<(Option<Record>, Option<i64>)> {
-        let path = self.record.as_str();
-        // The probe is committed like a fence, also if it finds no node.
-        let timed = |link: Arc<Connection>| async move {
-            let (now, entry) = join(time_below(&link, path), link.get(path)).await;
-            Ok((found(entry)?, now?))
+    /// Reads the record and the control in one round trip. With `is_timed` it returns the leader's time too, if there is a record and
+    /// the client may write below it.
+    ///
+    /// Without the mutex, the control is read before the record. A trigger then shows in one of them, even if its run starts in between.
+    pub(super) async fn record(&self, is_timed: bool) -> Result<(Stored, Option<i64>)> {
+        let read = |link: Arc<Connection>| async move {
+            let reads = join(link.get(self.control.as_str()), link.get(self.record.as_str()));
+            let (now, (control, record)) = self.behind_fence(&link, is_timed, reads).await?;
+            Ok((now, [found(record)?, None, found(control)?]))
         };
-        let (entry, now) =
-            if is_timed { self.request("reading", timed).await? } else { (self.entry().await?, None) };
-        Ok((self.decode(entry.as_ref())?, now))
+        let (now, entries) = self.request("reading", read).await?;
+        Ok((self.decode_stored(entries)?, now))
     }
 
-    /// Reads the record and the history in one round trip.
-    pub(super) async fn stored(&self) -> Result<Stored> {
+    /// Like [`record`](Nodes::record), with the history.
+    pub(super) async fn stored(&self, is_timed: bool) -> Result<(Stored, Option<i64>)> {
         let read = |link: Arc<Connection>| async move {
-            let fence = link.send_fence().await.answer();
-            let (fenced, record, history) =
-                join3(fence, link.get(self.record.as_str()), link.get(self.history.as_str())).await;
-            fenced?;
-            Ok((found(record)?, found(history)?))
+            let [control, record, history] =
+                [&self.control, &self.record, &self.history].map(|node| link.get(node.as_str()));
+            let reads = join3(control, record, history);
+            let (now, (control, record, history)) = self.behind_fence(&link, is_timed, reads).await?;
+            Ok((now, [found(record)?, found(history)?, found(control)?]))
         };
-        let (entry, history) = self.request("reading", read).await?;
-        self.decode_stored(entry, history)
+        let (now, entries) = self.request("reading", read).await?;
+        Ok((self.decode_stored(entries)?, now))
     }
 
     /// Like [`stored`](Nodes::stored) in one request, for the holder of the mutex. The server that granted it knows the writes of all
-    /// earlier holders, so only a new link needs a fence.
+    /// earlier holders, so only a new link needs a fence. A control that is out of date gets the holder's start refused.
     pub(super) async fn stored_for_holder(&self) -> Result<Stored> {
         let read = |link: Arc<Connection>| async move {
-            let paths = [self.record.as_str(), self.history.as_str()];
+            let paths = [self.record.as_str(), self.history.as_str(), self.control.as_str()];
             let (fenced, entries) = join(link.fence_once(), link.get_all(&paths)).await;
             fenced?;
-            let [record, history] = entries?.try_into().map_err(|_| Fault::Unknown)?;
-            Ok((found(record)?, found(history)?))
+            let [record, history, control] = entries?.try_into().map_err(|_| Fault::Unknown)?;
+            Ok([found(record)?, found(history)?, found(control)?])
         };
-        let (entry, history) = self.request("reading", read).await?;
-        self.decode_stored(entry, history)
+        self.decode_stored(self.request("reading", read).await?)
     }
 
-    /// Like [`stored`](Nodes::stored), with the leader's time as for [`record`](Nodes::record).
-    pub(super) async fn stored_and_time(&self) -> Result<(Stored, Option<i64>)> {
-        let path = self.record.as_str();
-        let read = |link: Arc<Connection>| async move {
-            let (now, record, history) =
-                join3(time_below(&link, path), link.get(path), link.get(self.history.as_str())).await;
-            Ok((now?, found(record)?, found(history)?))
-        };
-        let (now, entry, history) = self.request("reading", read).await?;
-        Ok((self.decode_stored(entry, history)?, now))
+    /// Sends `reads` right behind a fence, or with `is_timed` behind a probe of the leader's time. The probe is committed like a fence,
+    /// also if it finds no node.
+    async fn behind_fence<T>(
+        &self,
+        link: &Connection,
+        is_timed: bool,
+        reads: impl Future<Output = T>,
+    ) -> Result<(Option<i64>, T), Fault> {
+        if is_timed {
+            let (now, read) = join(time_below(link, self.record.as_str()), reads).await;
+            return Ok((now?, read));
+        }
+        let (fenced, read) = join(link.send_fence().await.answer(), reads).await;
+        fenced.map(|()| (None, read))
     }
 
     /// Reads the adoptions that follow a run.
@@ -147,11 +158,13 @@ impl Nodes {
         self.request("writing the schedule of", write).await.map(drop)
     }
 
-    fn decode_stored(&self, entry: Option<Entry>, history: Option<Entry>) -> Result<Stored> {
-        let (record, has_history) = (self.decode(entry.as_ref())?, history.is_some());
+    fn decode_stored(&self, [entry, history, control]: [Option<Entry>; 3]) -> Result<Stored> {
+        let record = self.decode(entry.as_ref())?;
+        let control_node =
+            ControlNode::new(self.decode_control(control.as_ref())?, control.as_ref(), history.as_ref());
         let history = history.map(|entry| History::decode(self.history.as_str(), &entry.data)).transpose()?;
         let history = history.filter(|_| record.is_some()).unwrap_or_default();
-        Ok(Stored { record, history, version: entry.map(|entry| entry.version), has_history })
+        Ok(Stored { record, history, version: entry.map(|entry| entry.version), control_node })
     }
 
     /// Returns whether somebody holds the mutex.
@@ -174,34 +187,48 @@ impl Nodes {
         Ok(None)
     }
 
-    /// Deletes the adoptions, the history and the record. Sets `is_sent` before it sends a request.
-    pub(super) async fn delete(&self, is_sent: &AtomicBool) -> Result<()> {
+    /// Deletes the adoptions, the record and the history, and returns the control's node. Sets `is_sent` before it sends a request.
+    pub(super) async fn delete(&self, is_sent: &AtomicBool) -> Result<Option<Entry>> {
         let delete = |link: Arc<Connection>| async move {
             is_sent.store(true, Ordering::Relaxed);
-            let [adoptions, history, record] =
-                [&self.adoptions, &self.history, &self.record].map(|node| link.delete(node.as_str()));
-            let (adoptions, history, record) = join3(adoptions, history, record).await;
+            // The history goes last, because that wakes the replicas that serve the job.
+            let [adoptions, record, history] =
+                [&self.adoptions, &self.record, &self.history].map(|node| link.delete(node.as_str()));
+            let (control, adoptions, record, history) =
+                join4(link.get(self.control.as_str()), adoptions, record, history).await;
             found(adoptions)?;
             found(history)?;
             if let Err(Fault::Refused(Refusal::NotEmpty)) = record {
                 let children = found(link.children(self.record.as_str()).await)?;
                 if children.iter().flatten().all(|name| name == SWEEP_PIN) {
-                    return Ok(false);
+                    return Ok(None);
                 }
             }
-            found(record).map(|_| true)
+            found(record)?;
+            found(control).map(Some)
         };
-        while !self.request("deleting", delete).await? {
-            sleep(PINNED_PAUSE).await;
+        loop {
+            match self.request("deleting", delete).await? {
+                Some(control) => return Ok(control),
+                None => sleep(PINNED_PAUSE).await,
+            }
         }
-        Ok(())
     }
 
-    fn decode(&self, entry: Option<&Entry>) -> Result<Option<Record>> {
+    pub(super) async fn delete_control(&self) -> Result<()> {
+        let delete = |link: Arc<Connection>| async move { found(link.delete(self.control.as_str()).await) };
+        self.request("deleting", delete).await.map(drop)
+    }
+
+    pub(super) fn decode_control(&self, entry: Option<&Entry>) -> Result<Control> {
+        entry.map_or(Ok(Control::default()), |entry| Control::decode(self.control.as_str(), &entry.data))
+    }
+
+    pub(super) fn decode(&self, entry: Option<&Entry>) -> Result<Option<Record>> {
         entry.map_or(Ok(None), |entry| Record::decode(self.record.as_str(), &entry.data))
     }
 
-    async fn request<T, F>(&self, verb: &str, send: impl Fn(Arc<Connection>) -> F) -> Result<T>
+    pub(super) async fn request<T, F>(&self, verb: &str, send: impl Fn(Arc<Connection>) -> F) -> Result<T>
     where
         F: Future<Output = Result<T, Fault>>,
     {
@@ -227,7 +254,7 @@ pub(super) fn first_set(written: &[Written]) -> Option<(i32, i64)> {
     })
 }
 
-fn found<T>(answer: Result<T, Fault>) -> Result<Option<T>, Fault> {
+pub(super) fn found<T>(answer: Result<T, Fault>) -> Result<Option<T>, Fault> {
     match answer {
         Err(Fault::Refused(Refusal::NoNode)) => Ok(None),
         answer => answer.map(Some),

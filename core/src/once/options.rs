@@ -122,6 +122,26 @@ impl Once {
         self
     }
 
+    /// Starts at most this many runs for one scheduled time, period or key, over all hosts. A run whose process dies counts too. By
+    /// default there is no limit.
+    ///
+    /// After a failure, all hosts wait for 10 s, doubling up to 6 minutes. After the last attempt, the job is given up until its next
+    /// time, a [`trigger`](Once::trigger) or a [`forget`](Once::forget). A turn that is withdrawn is no attempt, nor is a run that is
+    /// told to stop because its client is being closed.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(client: zkcoord::Client) {
+    /// let nightly = client.once("/jobs/report").schedule("0 2 * * *").attempts(3);
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn attempts(mut self, attempts: u32) -> Once {
+        self.accept(crate::ranges::ATTEMPTS.check(attempts));
+        self.attempts = Some(attempts);
+        self
+    }
+
     /// Sets the time zone of the [schedule](Once::schedule), by its IANA name. Default UTC. Its rules are those of the system, or
     /// else built in.
     ///
@@ -222,6 +242,8 @@ impl Once {
             return Err(Error::invalid_argument("max_delay", max_delay, "needs a schedule"));
         }
         let max_delay = self.max_delay.map(|max_delay| max_delay.as_millis() as i64);
-        Ok((path, Policy { rule, max_delay, serving_since: None, asks_once: self.asks_once }))
+        // A run that counts from its start is never retried, so there is nothing to count.
+        let attempts = self.attempts.filter(|_| self.counted == Counted::Success);
+        Ok((path, Policy { max_delay, attempts, asks_once: self.asks_once, ..Policy::of(rule) }))
     }
 }

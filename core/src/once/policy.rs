@@ -3,25 +3,48 @@
 //! - A scheduled time that is older than `max_delay` is skipped.
 //! - A new schedule counts from its adoption, which is when a client first used it. A run that the old rule owed by then is still made up.
 //! - `serve` keeps the time itself, so it needs none of the allowances for a cron that starts the job early or late.
+//! - A trigger makes one run due, whatever else holds. Otherwise a pause stops all runs.
+//! - With a limit of attempts, a failed run is retried after a back-off, and after the last attempt not until the next time.
 
+use super::control::{Attempts, Control};
 use super::history::History;
 use super::record::{Progress, Record};
-use super::recurrence::{Recurrence, tolerance};
+use super::recurrence::{MAX_CLOCK_DIFFERENCE, Recurrence, tolerance};
 use super::schedule::Schedule;
+use super::skip::SkipReason;
 use crate::util::time::Instant;
+
+/// The back-off after the first attempt, and the longest one. They are those of a Kubernetes Job.
+const FIRST_BACKOFF: i64 = 10_000;
+const MAX_BACKOFF: i64 = 360_000;
 
 /// The options of one caller that decide whether it runs the job.
 #[derive(Clone, Debug)]
 pub(super) struct Policy {
     pub(super) rule: Recurrence,
     pub(super) max_delay: Option<i64>,
+    pub(super) attempts: Option<u32>,
     /// The start of the `serve` that asks.
     pub(super) serving_since: Option<Instant>,
+    /// That `serve` has seen a run, so a job without one was forgotten, and does not wait for its first time.
+    pub(super) has_seen_run: bool,
     /// The caller will not ask again, so its timeout is extended to reach a scheduled time.
     pub(super) asks_once: bool,
 }
 
 impl Policy {
+    /// Returns the policy of a caller without further options.
+    pub(super) fn of(rule: Recurrence) -> Policy {
+        Policy {
+            rule,
+            max_delay: None,
+            attempts: None,
+            serving_since: None,
+            has_seen_run: false,
+            asks_once: false,
+        }
+    }
+
     /// Returns the caller's schedule, encoded, unless the last run had the same one, or no rule at all.
     pub(super) fn new_schedule(&self, last: Option<&Record>, history: &History) -> Option<String> {
         let own = self.rule.schedule().map(Schedule::encode)?;
@@ -50,10 +73,112 @@ impl Policy {
         let is_served = self.serving_since.is_some();
         match last {
             _ if self.is_too_late(now.max(asked)) => false,
-            None => counts || !is_served,
+            None => counts || !is_served || self.has_seen_run,
             Some(last) if last.progress == Progress::Running || self.rule.is_from_future(last, now) => true,
             Some(last) if is_served => counts && has_come(self.rule.next(last).map(|(time, _)| time)),
             Some(last) => counts && self.rule.is_due(last, asked, now),
+        }
+    }
+
+    /// Returns why the caller does not run the job if nobody else is running it, or `None` if it does. `is_due` is the result of
+    /// [`is_due`](Policy::is_due).
+    pub(super) fn skip(
+        &self,
+        is_due: bool,
+        last: Option<&Record>,
+        control: &Control,
+        asked: i64,
+        now: i64,
+    ) -> Option<SkipReason> {
+        match self.attempts.zip(self.attempts_so_far(last, control, asked, now)) {
+            _ if control.is_triggered => None,
+            _ if control.pause.is_some() => Some(SkipReason::Paused),
+            Some((limit, attempts)) if attempts.count >= limit => Some(SkipReason::GivenUp),
+            _ if !is_due => Some(SkipReason::Done),
+            Some((_, attempts)) if now < retry_time(attempts, now) => Some(SkipReason::BackingOff),
+            _ => None,
+        }
+    }
+
+    /// Like [`skip`](Policy::skip) without the leader's time. Returns `None` also if the answer depends on that.
+    pub(super) fn skip_at_any_time(&self, last: Option<&Record>, control: &Control) -> Option<SkipReason> {
+        if self.rule.is_timed() {
+            return self.skip(true, None, control, 0, 0);
+        }
+        let is_due = last.is_none_or(|last| last.progress == Progress::Running);
+        self.skip(is_due, last, control, 0, 0).filter(|why| *why != SkipReason::BackingOff)
+    }
+
+    /// Returns the record and the control with which a run starts.
+    pub(super) fn start(
+        &self,
+        last: Option<&Record>,
+        control: &Control,
+        asked: i64,
+        now: i64,
+        by: &str,
+    ) -> (Record, Control) {
+        let mut record = self.rule.run(last, asked, now, by);
+        let every = self.rule.every();
+        match last.filter(|last| self.rule.is_timed() && !self.rule.is_from_future(last, now)) {
+            Some(last) if self.is_same_time(last, asked, now) => {
+                record.scheduled = last.scheduled(every);
+                // A new leader's clock may be behind. The time of this run must not come again, and `began` tells runs apart.
+                record.began = record.began.max(last.began + 1);
+            }
+            // The hour of a period follows a cron that starts the job late. It must not follow a trigger, or the end of a pause.
+            Some(last) if every > 0 && (control.is_triggered || self.serving_since.is_some()) => {
+                let before = last.scheduled(every);
+                record.scheduled = before + ((asked - before) / every).max(1) * every;
+            }
+            _ => {}
+        }
+        let count = self.attempts_so_far(last, control, asked, now).map_or(0, |attempts| attempts.count);
+        let count = count.saturating_add(1);
+        let attempts = self.attempts.map(|limit| Attempts { run: record.began, count, limit, failed: None });
+        (record, Control { is_triggered: false, ..control.with_attempts(attempts) })
+    }
+
+    /// Returns the control with the time at which the last run failed, unless it has one. Only the holder of the mutex knows that a
+    /// run has failed, and only one that has `waited` for the run or serves the job knows when. For a call that cron makes an hour
+    /// later, the back-off counts from the start of the run.
+    pub(super) fn note_failure(
+        &self,
+        last: Option<&Record>,
+        control: &Control,
+        waited: bool,
+        now: i64,
+    ) -> Control {
+        match last.and_then(|last| control.attempts_of(last)).filter(|_| self.attempts.is_some()) {
+            Some(attempts @ Attempts { failed: None, .. }) => {
+                let failed = if waited || self.serving_since.is_some() { now } else { attempts.run };
+                control.with_attempts(Some(Attempts { failed: Some(failed), ..attempts }))
+            }
+            _ => control.clone(),
+        }
+    }
+
+    /// Returns the attempts that have been made for the scheduled time, period or key that a run would be for now.
+    fn attempts_so_far(
+        &self,
+        last: Option<&Record>,
+        control: &Control,
+        asked: i64,
+        now: i64,
+    ) -> Option<Attempts> {
+        let last = last?;
+        let is_current =
+            |_: &Attempts| self.is_same_time(last, asked, now) && !self.rule.is_from_future(last, now);
+        control.attempts_of(last).filter(is_current)
+    }
+
+    /// Returns whether a run would be for the same scheduled time, period or key as the last one.
+    fn is_same_time(&self, last: &Record, asked: i64, now: i64) -> bool {
+        let Some((next, _)) = self.rule.next(last) else { return true };
+        match self.rule {
+            Recurrence::Every(every) if self.serving_since.is_none() => asked < next - every / 4,
+            Recurrence::Every(_) => asked < next,
+            Recurrence::Never | Recurrence::Schedule(_) => now < next,
         }
     }
 
@@ -64,13 +189,39 @@ impl Policy {
         })
     }
 
-    /// Returns the time at which to ask again after a call made at `asked`.
+    /// Returns the time at which to ask again after a call made at `asked` was skipped, unless only an operator can change that.
+    pub(super) fn next_call_after(
+        &self,
+        why: SkipReason,
+        last: Option<&Record>,
+        control: &Control,
+        asked: i64,
+    ) -> Option<i64> {
+        let retry = control.attempts.filter(|_| why == SkipReason::BackingOff).map(backoff_end);
+        retry.into_iter().chain(self.next_call(last, asked)).min().filter(|_| why != SkipReason::Paused)
+    }
+
+    /// Returns the next scheduled time or period after a call made at `asked`.
     pub(super) fn next_call(&self, last: Option<&Record>, asked: i64) -> Option<i64> {
         match self.rule.schedule() {
-            Some(schedule) => schedule.next(asked.max(last.map_or(asked, |last| last.began))),
+            Some(schedule) => {
+                let last = last.filter(|last| !self.rule.is_from_future(last, asked));
+                schedule.next(asked.max(last.map_or(asked, |last| last.began)))
+            }
             None => self.rule.next(last?).map(|(time, _)| time),
         }
     }
+}
+
+/// Returns the time from which the next attempt may start. A failure that was noted by a wrong clock delays nothing.
+pub(super) fn retry_time(attempts: Attempts, now: i64) -> i64 {
+    let is_from_future = attempts.failed.unwrap_or(attempts.run) > now + MAX_CLOCK_DIFFERENCE;
+    if is_from_future || attempts.count == 0 { now } else { backoff_end(attempts) }
+}
+
+fn backoff_end(attempts: Attempts) -> i64 {
+    let backoff = FIRST_BACKOFF.saturating_mul(2_i64.saturating_pow(attempts.count.saturating_sub(1)));
+    attempts.failed.unwrap_or(attempts.run).saturating_add(backoff.min(MAX_BACKOFF))
 }
 
 /// Returns the time up to which the times of a new schedule are not missed runs, or `None` if the old rule owed a run.
@@ -79,3 +230,6 @@ pub(super) fn cutoff(last: Option<&Record>, history: &History, adopted: i64) -> 
     let owed = Recurrence::of(last, history).ok().and_then(|old| old.next(last));
     owed.is_none_or(|(time, _)| time > adopted).then_some(adopted.max(last.began))
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,12 +1,14 @@
-//! The property of the bytes of a job's record and of its history; see `parsers/`.
+//! The property of the bytes of a job's record and of the nodes beside it; see `parsers/`.
 
 use std::sync::LazyLock;
 
 use super::adoptions::Adoptions;
+use super::control::Control;
 use super::history::History;
 use super::record::Record;
 use super::recurrence::Recurrence;
 use super::schedule::Schedule;
+use super::skip::SkipReason;
 use crate::error::Result;
 
 const NOW: i64 = 1_790_000_000_000;
@@ -19,13 +21,24 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
         "runs 1 1789990000123 500 - Europe/Berlin 30 2 * * MON-FRI",
         "runs 1 - - 7 -",
         "schedules 1 5;9 UTC 0 4 * * *;7 Asia/Tokyo @daily",
+        "control 1;attempts 2 3 1789990000123 -;triggered;paused 1789990000456 ops-1:4711",
     ]
     .map(Vec::from)
     .into()
 }
 
 pub(crate) fn check(data: &[u8]) -> Result<()> {
-    check_record(data).or_else(|_| check_history(data)).or_else(|_| check_adoptions(data))
+    check_record(data)
+        .or_else(|_| check_history(data))
+        .or_else(|_| check_adoptions(data))
+        .or_else(|_| check_control(data))
+}
+
+fn check_control(data: &[u8]) -> Result<()> {
+    let control = Control::decode("/a", data)?;
+    assert_eq!(Control::decode("/a", &control.encode()).expect("read again"), control);
+    let _time = control.attempts.map(|attempts| super::policy::retry_time(attempts, NOW));
+    Ok(())
 }
 
 fn check_adoptions(data: &[u8]) -> Result<()> {
@@ -44,7 +57,7 @@ fn check_record(data: &[u8]) -> Result<()> {
         use_record(&recurrence, &record);
     }
     assert_eq!(Record::decode("/a", &record.encode()).expect("read again").as_ref(), Some(&record));
-    let _turn = record.into_done();
+    let _turn = record.into_skip(SkipReason::Done);
     Ok(())
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use super::Turn;
+use super::skip::{Skip, SkipReason};
 use crate::error::Result;
 use crate::format::{Format, Spelling};
 
@@ -82,12 +82,9 @@ impl Record {
         if self.every == every { self.scheduled } else { self.began }
     }
 
-    pub(super) fn into_running(self) -> Turn {
-        Turn::Running { since: system_time(self.began), by: self.by }
-    }
-
-    pub(super) fn into_done(self) -> Turn {
-        Turn::Done { since: system_time(self.began), by: self.by }
+    /// Returns the answer to a client that does not run the job because of this run.
+    pub(super) fn into_skip(self, why: SkipReason) -> Skip {
+        Skip { why, since: system_time(self.began), by: self.by }
     }
 
     /// Encodes the record as text, so that people can read it: `once 1 done 1764547200123 1764547200000 86400000 web-1:4711`.

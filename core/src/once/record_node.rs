@@ -1,13 +1,15 @@
 //! The node of a job's record, which only the holder of the job's mutex writes.
 //!
 //! 1. Each write is a transaction with a check of the mutex's node, on the condition of the record's version. It may write the
-//!    history too.
+//!    history too, and the control (`control_node.rs`).
 //! 2. If the reply is lost, the same write is made again. It is refused if the lost one was applied: then the node holds its data.
 //! 3. If the mutex is lost after a lost reply, the record shows whether the write was applied before.
 //! 4. If the record is missing, the job was forgotten. A run that is under way counts nevertheless, so its record is created again.
 
 use std::sync::Arc;
 
+use super::control::Control;
+use super::control_node::{ControlChange, ControlNode, is_conflict};
 use super::history::History;
 use super::nodes::{Nodes, Stored, first_set};
 use super::record::Record;
@@ -24,38 +26,96 @@ pub(super) struct RecordNode {
     pub(super) lock: Arc<Hold>,
     /// The version of the node, or `None` if it is missing.
     version: Option<i32>,
-    /// `true` if the history's node exists, as far as is known.
-    has_history: bool,
+    control_node: ControlNode,
+}
+
+/// What is written together with the record.
+#[derive(Clone, Copy)]
+enum Beside<'a> {
+    Nothing,
+    /// The history, whatever its version is.
+    History(&'a [u8]),
+    /// The history and the control, unless the control has changed.
+    Control(&'a ControlChange),
 }
 
 impl RecordNode {
     /// Returns the node that was read as `stored` while the guard was held.
     pub(super) fn new(nodes: Nodes, guard: &Guard, stored: &Stored) -> Result<RecordNode> {
         let lock = guard.hold()?.clone();
-        Ok(RecordNode { nodes, lock, version: stored.version, has_history: stored.has_history })
+        Ok(RecordNode { nodes, lock, version: stored.version, control_node: stored.control_node.clone() })
     }
 
-    /// Writes the record of a run that is under way or has succeeded, and the history.
+    /// Writes the record of a run that has succeeded, and the history. Drops the count of attempts.
     ///
     /// # Errors
     /// Those of [`write`](RecordNode::write).
-    pub(super) async fn write_run(&mut self, run: &Record, history: &History) -> Result<()> {
-        while self.write(Some(run), Some(history)).await?.is_none() {}
+    pub(super) async fn write_success(&mut self, run: &Record, history: &History) -> Result<()> {
+        while self.control_node.control.attempts.is_some() {
+            if self.try_write(Some(run), history, self.control_node.control.with_attempts(None)).await? {
+                return Ok(());
+            }
+            self.control_node = self.nodes.stored_for_holder().await?.control_node;
+        }
+        let history = history.encode();
+        while self.transact(Some(run), Beside::History(&history)).await?.is_none() {}
         Ok(())
     }
 
-    /// Writes the record, or empties it, and the history if one is given. Returns the time of the write on the leader's clock, or
-    /// `None` if the job was forgotten since the record was read or written: then there is no record, and the next write creates it.
+    /// Takes back a start that has replaced the record `last` and the control `before`, unless the job was forgotten since.
+    ///
+    /// # Errors
+    /// Those of [`write`](RecordNode::write).
+    pub(super) async fn restore(
+        &mut self,
+        last: Option<&Record>,
+        history: &History,
+        before: &Control,
+    ) -> Result<()> {
+        while self.version.is_some() {
+            let control = self.control_node.control.withdrawn(before);
+            if control == self.control_node.control {
+                return self.write(last).await.map(drop);
+            }
+            if self.try_write(last, history, control).await? {
+                break;
+            }
+            self.control_node = self.nodes.stored_for_holder().await?.control_node;
+        }
+        Ok(())
+    }
+
+    /// Writes the record, the history and the control. Returns `false` instead if an operator has changed the control or forgotten
+    /// the job since they were read or written.
+    ///
+    /// # Errors
+    /// Those of [`write`](RecordNode::write).
+    pub(super) async fn try_write(
+        &mut self,
+        record: Option<&Record>,
+        history: &History,
+        control: Control,
+    ) -> Result<bool> {
+        let change = ControlChange::new(control, history.encode());
+        let is_written = self.transact(record, Beside::Control(&change)).await?.is_some();
+        if is_written {
+            self.control_node.note_written(&change);
+        }
+        Ok(is_written)
+    }
+
+    /// Writes the record, or empties it. Returns the time of the write on the leader's clock, or `None` if the job was forgotten since
+    /// the record was read or written: then there is no record, and the next write creates it.
     ///
     /// # Errors
     /// `LOCK_LOST` if the mutex is lost, and nothing was written; `NOT_AUTHORIZED`, `QUOTA`.
-    pub(super) async fn write(
-        &mut self,
-        record: Option<&Record>,
-        history: Option<&History>,
-    ) -> Result<Option<i64>> {
+    pub(super) async fn write(&mut self, record: Option<&Record>) -> Result<Option<i64>> {
+        self.transact(record, Beside::Nothing).await
+    }
+
+    async fn transact(&mut self, record: Option<&Record>, beside: Beside<'_>) -> Result<Option<i64>> {
         const LOCK: usize = 0;
-        let (data, history) = (record.map_or_else(Vec::new, Record::encode), history.map(History::encode));
+        let data = record.map_or_else(Vec::new, Record::encode);
         let held_node = self.lock.held_node().clone();
         let path = self.nodes.record.clone();
         let lost = || {
@@ -67,14 +127,14 @@ impl RecordNode {
             let Some(link) = self.link().await else {
                 if is_reply_lost { break } else { return Err(lost()) }
             };
-            let writes = self.writes(&data, history.as_deref());
-            let of_history = history.is_some().then(|| writes.len() - 1);
+            let mut writes = self.writes(&data);
+            let first_beside = writes.len();
+            writes.extend(self.writes_beside(beside));
             let fault = match link.multi(&writes).await {
                 Ok(written) => {
                     let no_result = || Error::internal("a transaction has no result for its write");
                     let (version, mtime) = first_set(&written).ok_or_else(no_result)?;
                     self.version = Some(version);
-                    self.has_history |= history.is_some();
                     return Ok(Some(mtime));
                 }
                 Err(fault) => fault,
@@ -85,11 +145,14 @@ impl RecordNode {
                     held_node.session().wait_reconnect(&link).await;
                 }
                 (Some((Refusal::NoNode, LOCK)), _) | (_, Fault::Gone) if !is_reply_lost => return Err(lost()),
-                (Some((refusal @ (Refusal::NoNode | Refusal::NodeExists), member)), _)
-                    if Some(member) == of_history && self.has_history == (*refusal == Refusal::NoNode) =>
-                {
-                    self.has_history = !self.has_history;
-                }
+                (Some((refusal, member)), _) if member >= first_beside => match beside {
+                    Beside::Control(_) if is_conflict(refusal) => return Ok(None),
+                    Beside::Control(change) if self.control_node.note_refused(change) => {}
+                    Beside::History(_) if is_conflict(refusal) => {
+                        self.control_node.history_version = (*refusal == Refusal::NodeExists).then_some(0);
+                    }
+                    _ => return Err(fault.fault.into_error(&format!("writing {}", path.as_str()))),
+                },
                 // The write whose reply was lost has been applied, the job was forgotten, or another program writes the node.
                 (Some((Refusal::BadVersion | Refusal::NodeExists | Refusal::NoNode, _)), _)
                 | (_, Fault::Gone) => break,
@@ -119,16 +182,21 @@ impl RecordNode {
     }
 
     /// Returns the transaction of step 1.
-    fn writes<'a>(&'a self, record: &'a [u8], history: Option<&'a [u8]>) -> Vec<Write<'a>> {
+    fn writes<'a>(&'a self, record: &'a [u8]) -> Vec<Write<'a>> {
         let (path, mode) = (self.nodes.record.as_str(), NodeMode::Persistent);
         let mut writes = vec![Write::Check { path: self.lock.held_node().node() }];
         writes.extend(self.version.is_none().then_some(Write::Create { path, data: b"", mode }));
         writes.push(Write::Set { path, data: record, version: Some(self.version.unwrap_or(0)) });
-        let path = self.nodes.history.as_str();
-        writes.extend(history.map(|data| match self.has_history {
-            true => Write::Set { path, data, version: None },
-            false => Write::Create { path, data, mode },
-        }));
         writes
+    }
+
+    fn writes_beside<'a>(&'a self, beside: Beside<'a>) -> Vec<Write<'a>> {
+        let path = self.nodes.history.as_str();
+        match (beside, self.control_node.history_version) {
+            (Beside::Nothing, _) => Vec::new(),
+            (Beside::History(data), Some(_)) => vec![Write::Set { path, data, version: None }],
+            (Beside::History(data), None) => vec![Write::Create { path, data, mode: NodeMode::Persistent }],
+            (Beside::Control(change), _) => self.control_node.writes(&self.nodes, change),
+        }
     }
 }

@@ -9,7 +9,9 @@ use super::schedule::Schedule;
 use crate::error::Result;
 
 const MINUTE: i64 = 60_000;
-const DAY: i64 = 24 * 60 * MINUTE;
+
+/// The most by which the clocks of two servers are taken to differ. A stored time that is further ahead stems from a wrong clock.
+pub(super) const MAX_CLOCK_DIFFERENCE: i64 = 15 * MINUTE;
 
 /// The rule by which a job runs again.
 #[derive(Clone, Debug)]
@@ -88,13 +90,19 @@ impl Recurrence {
     pub(super) fn is_from_future(&self, last: &Record, now: i64) -> bool {
         match self.schedule() {
             Some(schedule) if last.began > now => {
-                last.is_from_future(now, schedule.interval(now).map_or(DAY, |interval| interval.max(DAY)))
+                last.is_from_future(now, schedule.interval(now).unwrap_or(0).max(MAX_CLOCK_DIFFERENCE))
             }
             _ => last.is_from_future(now, self.every()),
         }
     }
 
-    fn every(&self) -> i64 {
+    /// Returns whether the last run began so far ahead of `now` that waiting for the time after it leaves out a run.
+    pub(super) fn is_ahead(&self, last: &Record, now: i64) -> bool {
+        let interval = || self.schedule().map_or(Some(self.every()), |schedule| schedule.interval(now));
+        last.began > now && last.is_from_future(now, interval().unwrap_or(0))
+    }
+
+    pub(super) fn every(&self) -> i64 {
         match self {
             Recurrence::Every(every) => *every,
             Recurrence::Never | Recurrence::Schedule(_) => 0,
@@ -108,6 +116,7 @@ mod tests {
     use crate::once::schedule::tests::at;
 
     const HOUR: i64 = 60 * MINUTE;
+    const DAY: i64 = 24 * HOUR;
 
     fn by(schedule: &str) -> Recurrence {
         Recurrence::Schedule(Schedule::decode(schedule).unwrap())
@@ -209,6 +218,22 @@ mod tests {
             assert!(!rule.is_due(&last, now, now));
         }
         assert!(rule.is_due(&last, time - 3 * DAY, time - 3 * DAY));
+    }
+
+    #[test]
+    fn a_frequent_job_goes_on_after_a_wrong_clock_but_is_not_repeated_for_a_small_difference() {
+        let (rule, time) = (by("UTC * * * * *"), at("2027-01-09T02:00Z"));
+        let last = done(&rule, None, time);
+        for (set_back, is_due, is_ahead) in
+            [(1000, false, false), (MINUTE, false, true), (14 * MINUTE, false, true), (2 * HOUR, true, true)]
+        {
+            let now = time - set_back;
+            assert_eq!(
+                (rule.is_due(&last, now, now), rule.is_ahead(&last, now)),
+                (is_due, is_ahead),
+                "{set_back}"
+            );
+        }
     }
 
     #[test]

@@ -1,18 +1,27 @@
 //! The turn to run a job, and the report of how it has ended.
 
-use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Weak};
+use std::time::SystemTime;
 
 use tokio::sync::oneshot;
 
+use super::control::{Attempts, Control};
+use super::control_node;
 use super::history::History;
-use super::record::{Progress, Record};
+use super::nodes::Nodes;
+use super::record::{Progress, Record, system_time};
 use super::record_node::RecordNode;
+use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Guard;
+use crate::locks::held::job::JobRun;
 use crate::metrics::labels::Run;
 use crate::op::deadline::ONE_ANSWER;
 use crate::op::{Deadline, Op};
+use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
+use crate::session::{Session, Tenant};
 use crate::stats::Held;
 use crate::util::debug::debug_fields;
 use crate::util::time::BootInstant;
@@ -48,8 +57,44 @@ debug_fields!(OnceRun, guard);
 pub(super) struct Start {
     pub(super) record: Record,
     pub(super) history: History,
-    /// The record that it replaces.
+    pub(super) control: Control,
+    /// The record and the control that it replaces.
     pub(super) last: Option<Record>,
+    pub(super) last_control: Control,
+}
+
+/// The run as the node of its mutex knows it.
+struct Started {
+    due: Option<SystemTime>,
+    attempt: Option<Attempts>,
+    job: ZnodePath,
+    /// Weak, because the client keeps the node.
+    context: Weak<Context>,
+    session: Arc<Session>,
+}
+
+impl JobRun for Started {
+    fn due(&self) -> Option<SystemTime> {
+        self.due
+    }
+
+    /// Takes the attempt back, so that deploys cannot get a job given up. That needs no mutex, which the job may release first.
+    fn note_cut_short(&self) {
+        let Some((attempt, context)) = self.attempt.zip(self.context.upgrade()) else { return };
+        let (nodes, session) = (Nodes::new(context.clone(), &self.job), self.session.clone());
+        let registration = Registration::write(&context);
+        context.spawn(async move {
+            let uncounting = Box::pin(async move {
+                let is_sent = AtomicBool::new(false);
+                let updated =
+                    control_node::update(&nodes, &is_sent, |found| Ok(found.control.uncounted(attempt)));
+                if let Err(error) = updated.await {
+                    tracing::warn!(%error, "a job was told to stop, and its run counts as an attempt");
+                }
+            });
+            session.keep_while_reachable(registration, uncounting).await;
+        });
+    }
 }
 
 /// The state that the end of a run needs.
@@ -71,23 +116,34 @@ enum End {
 
 impl Report {
     async fn write(mut self, end: End) -> Result<()> {
-        let Start { record, history, last } = self.start;
+        let Start { record, history, last, last_control, .. } = self.start;
         match end {
-            End::Withdrawn => self.node.write(last.as_ref(), None).await.map(drop),
+            End::Withdrawn => self.node.restore(last.as_ref(), &history, &last_control).await,
             End::Succeeded => {
                 let duration = Some(self.began.until(BootInstant::now()).as_millis() as i64);
                 let history = History { succeeded: Some(record.began), duration, ..history };
-                self.node.write_run(&Record { progress: Progress::Done, ..record }, &history).await
+                self.node.write_success(&Record { progress: Progress::Done, ..record }, &history).await
             }
         }
     }
 }
 
 impl OnceRun {
-    /// Records the start of a run.
-    pub(super) async fn record(guard: Guard, mut node: RecordNode, start: Start) -> Result<OnceRun> {
+    /// Records the start of a run. Returns `None` if an operator has changed the job since it was read.
+    pub(super) async fn record(guard: Guard, mut node: RecordNode, start: Start) -> Result<Option<OnceRun>> {
         let undelivered = Some(Registration::write(&node.nodes.context));
-        node.write_run(&start.record, &start.history).await?;
+        if !node.try_write(Some(&start.record), &start.history, start.control.clone()).await? {
+            return Ok(None);
+        }
+        let is_timed = start.record.every > 0 || start.history.schedule.is_some();
+        let held_node = node.lock.held_node();
+        held_node.set_job_run(Arc::new(Started {
+            due: is_timed.then(|| system_time(start.record.scheduled)),
+            attempt: start.control.attempts,
+            job: node.nodes.job.clone(),
+            context: Arc::downgrade(&node.nodes.context),
+            session: held_node.session().clone(),
+        }));
         guard.with_measured(Held::start_run);
         // The write may have been applied just before the session ended.
         guard.check()?;
@@ -97,7 +153,7 @@ impl OnceRun {
             began: BootInstant::now(),
             undelivered,
         })));
-        Ok(OnceRun { guard: Arc::new(guard), report: ProcessBound::new(report) })
+        Ok(Some(OnceRun { guard: Arc::new(guard), report: ProcessBound::new(report) }))
     }
 
     /// Notes that the caller has received the turn.

@@ -4,17 +4,18 @@
 //!    if the run fails or its process dies.
 //! 2. Offer the turn to the caller (`work/`). A function that returns while it has the lock has succeeded.
 //! 3. Sleep until the next scheduled time or period. After a run, ask again sooner, with a back-off: only the record says whether it counts.
+//!    An operator's change ends the sleep (`watch.rs`).
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::fmt::Debug;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use tracing::Instrument;
 
 use super::begin::Call;
-use super::{Once, OnceRun, Turn};
+use super::watch::JobWatch;
+use super::{Once, OnceRun, SkipReason};
 use crate::context::{Context, PerClient};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Guard;
@@ -24,9 +25,6 @@ use crate::path::ZnodePath;
 use crate::util::time::{Instant, sleep_until};
 use crate::work::running::Running;
 use crate::work::{Backoff, Dispatcher, JobTurn, OnError, Recipe, RunLoop, future};
-
-/// The longest sleep. This host's timers drift from the leader's clock, and stop while the host is suspended.
-const MAX_SLEEP: Duration = Duration::from_secs(3600);
 
 /// The jobs whose loop was started on a closed client. The first start may have lost a race with the close, and ends like any other. A
 /// second one comes from code that restarts the loop, and would spin without an error.
@@ -44,8 +42,8 @@ impl Once {
     /// every replica: one of them runs the job, and another takes over if that one fails or dies.
     ///
     /// A new schedule waits for its first time; a new job with a period starts at once. An error of `job` is logged and passed to
-    /// `on_error`, and the run is [retried](OnError::Retry) unless it counts [from its start](crate::Counted::Start). The job must stop
-    /// when its guard is lost, as for [`run`](Once::run).
+    /// `on_error`, and the run is [retried](OnError::Retry) unless it counts [from its start](crate::Counted::Start). Set
+    /// [`attempts`](Once::attempts) to limit that. The job must stop when its guard is lost, as for [`run`](Once::run).
     ///
     /// # Errors
     /// Those of [`run_loop`](Once::run_loop); `BAD_DATA`, `NOT_AUTHORIZED`, `QUOTA`. An outage does not end it.
@@ -57,7 +55,7 @@ impl Once {
     /// ```no_run
     /// # async fn write_report(guard: zkcoord::Guard) -> zkcoord::Result<()> { Ok(()) }
     /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-    /// client.once("/jobs/report").schedule("0 2 * * *").serve(write_report, |error| eprintln!("{error}")).await
+    /// client.once("/jobs/report").schedule("0 2 * * *").attempts(3).serve(write_report, |error| eprintln!("{error}")).await
     /// # }
     /// ```
     pub async fn serve<F, E>(
@@ -95,7 +93,7 @@ impl Once {
         nodes.context.shared::<Running>().nest_job();
         let job = self.clone();
         Ok(self.loops.get()?.start(&nodes.context, Recipe::Job, OnError::Retry, |dispatcher| {
-            async move { dispatcher.run(job.keep_schedule(&dispatcher)).await }.in_current_span()
+            async move { dispatcher.run(Box::pin(job.keep_schedule(&dispatcher))).await }.in_current_span()
         }))
     }
 
@@ -118,28 +116,45 @@ impl Once {
     async fn keep_schedule(&self, dispatcher: &Dispatcher) -> Result<Infallible> {
         let ((nodes, mut policy), mut backoff) = (self.nodes()?, Backoff::default());
         policy.serving_since = Some(Instant::now());
+        let mut watch = JobWatch::new(nodes.clone());
         loop {
+            let watched = watch.renew().await;
             let mut call =
                 Call::new(nodes.clone(), self.mutex(&nodes), policy.clone(), self.counted, Deadline::Never);
-            let turn = call.turn().await;
-            let (soon, next) = (Instant::now() + Backoff::MIN, call.next_call(MAX_SLEEP));
+            let turn = match watched {
+                Ok(()) => call.turn().await,
+                Err(error) => Err(error),
+            };
+            policy.has_seen_run = call.policy.has_seen_run;
+            let (soon, next) = (Instant::now() + Backoff::MIN, call.next_call());
             let wake = match turn {
-                Ok(Turn::Run(run)) => match run.guard().share() {
+                Ok(Ok(run)) => match run.guard().share() {
                     Some(guard) => dispatcher.offer_turn(Box::new(run), guard, &mut backoff).await?.max(soon),
                     None => soon,
                 },
-                Ok(Turn::Done { .. }) => {
+                Ok(Err(skip)) if skip.why == SkipReason::Running => soon,
+                Ok(Err(skip)) => {
+                    if skip.why == SkipReason::Paused {
+                        self.instruments.count_run(Run::Paused);
+                    }
                     backoff = Backoff::default();
                     next
                 }
-                Ok(Turn::Running { .. }) => soon,
-                Err(error) if error.is_outage() => soon,
+                Err(error) if error.is_outage() => {
+                    // The watches may not be set, and would then end the sleep at once.
+                    sleep_until(soon).await;
+                    soon
+                }
                 Err(error) => {
                     self.instruments.count_run(Run::Error);
                     return Err(error);
                 }
             };
-            sleep_until(wake.min(next)).await;
+            tokio::select! {
+                biased;
+                () = sleep_until(wake.min(next)) => {}
+                () = watch.changed() => {}
+            }
             dispatcher.ready().await;
         }
     }

@@ -2,9 +2,10 @@
 
 use std::time::{Duration, SystemTime};
 
+use super::control::Control;
 use super::history::History;
 use super::nodes::{Nodes, Stored};
-use super::policy::{Policy, cutoff};
+use super::policy::{Policy, cutoff, retry_time};
 use super::record::{Progress, Record, system_time};
 use super::recurrence::Recurrence;
 use super::schedule::Schedule;
@@ -29,24 +30,33 @@ pub struct JobStatus {
     pub next_due: Option<SystemTime>,
     /// `true` from when a run fails or is late until a run succeeds. Late means five minutes after `next_due`, or a quarter of the time
     /// between two runs if that is less. A job that has never run is overdue, unless it is waiting for its first scheduled time.
+    /// A paused job is never overdue.
     pub overdue: bool,
+    /// `true` if the job is [paused](super::Once::pause).
+    pub paused: bool,
+    /// `true` from a [trigger](super::Once::trigger) until its run starts.
+    pub triggered: bool,
+    /// The number of [attempts](super::Once::attempts) at the last run. 0 once it has succeeded, and for a job without that option.
+    pub attempts: u32,
+    /// `true` from when the last attempt has failed until the job's next time.
+    pub given_up: bool,
 }
 
 impl JobStatus {
     /// Reads the status. With [`Recurrence::Never`] the stored rules apply.
     pub(super) async fn read(nodes: &Nodes, policy: Policy) -> Result<JobStatus> {
-        let mut stored = nodes.stored().await?;
+        let mut stored = nodes.stored(false).await?.0;
         let mut running = false;
         while stored.record.as_ref().is_some_and(|record| record.progress != Progress::Done) {
             running = nodes.is_locked().await?;
             // The mutex tells about this run only if the record has not changed meanwhile.
-            let before = std::mem::replace(&mut stored, nodes.stored().await?);
+            let before = std::mem::replace(&mut stored, nodes.stored(false).await?.0);
             if before.record == stored.record {
                 break;
             }
             running = false;
         }
-        let Stored { record: last, history, .. } = &stored;
+        let Stored { record: last, history, control_node, .. } = &stored;
         let (last, adoptions) = (last.as_ref(), nodes.adoptions(last.as_ref()).await?);
         let (mut rule, mut newer) = (policy.rule.clone(), Vec::new());
         if !rule.is_timed() {
@@ -68,7 +78,12 @@ impl JobStatus {
                 adoptions.time_of(&schedule).or(last.map(|_| policy.adopted_at(now, Instant::now())))
             });
             let cutoff = adopted.and_then(|adopted| cutoff(last, history, adopted));
-            JobStatus::of(last.cloned(), history.clone(), running, &policy, cutoff, now)
+            JobStatus::of(last.cloned(), history.clone(), running, &policy, cutoff, now).controlled(
+                last,
+                &control_node.control,
+                &policy,
+                now,
+            )
         };
         // Only the next run shows whether a new schedule has stayed or was rolled back.
         Ok(newer.into_iter().map(by_rule).find(|status| !status.overdue).unwrap_or_else(|| by_rule(rule)))
@@ -97,11 +112,15 @@ impl JobStatus {
             None => next.is_none(),
             Some(last) if running => {
                 let began_late = next.is_some_and(|(_, tolerance)| last.began - last.scheduled > tolerance);
-                history.failed > history.succeeded || (began_late && history.succeeded.is_some())
+                // A triggered run that repeats a successful one is not late.
+                let is_first = history.succeeded.is_some_and(|began| began < last.scheduled - last.every / 4);
+                history.failed > history.succeeded || (began_late && is_first)
             }
             Some(last) => last.progress != Progress::Done,
         };
-        let overdue = lacks_success || next.is_some_and(|(time, tolerance)| now - tolerance > time);
+        let is_ahead = last.as_ref().is_some_and(|last| rule.is_ahead(last, now));
+        let overdue =
+            lacks_success || is_ahead || next.is_some_and(|(time, tolerance)| now - tolerance > time);
         let history = last.iter().filter(|_| !running).fold(history, History::after);
         let ended = history.succeeded.map(|began| began.saturating_add(history.duration.unwrap_or(0)));
         JobStatus {
@@ -112,7 +131,36 @@ impl JobStatus {
             running,
             next_due: next_due.filter(|_| rule.is_timed()).map(system_time),
             overdue,
+            paused: false,
+            triggered: false,
+            attempts: 0,
+            given_up: false,
         }
+    }
+
+    /// Adds what the control says. If the caller has no limit of attempts, that of the last run counts.
+    fn controlled(
+        mut self,
+        last: Option<&Record>,
+        control: &Control,
+        policy: &Policy,
+        now: i64,
+    ) -> JobStatus {
+        (self.paused, self.triggered) = (control.pause.is_some(), control.is_triggered);
+        self.overdue &= !self.paused;
+        let Some((last, attempts)) = last.and_then(|last| Some((last, control.attempts_of(last)?))) else {
+            return self;
+        };
+        self.attempts = attempts.count;
+        let next = policy.rule.next(last).map(|(time, _)| time);
+        if !self.running && next.is_none_or(|time| now < time) {
+            self.given_up = attempts.count >= policy.attempts.unwrap_or(attempts.limit);
+            let retry = if self.given_up { i64::MAX } else { retry_time(attempts, now) };
+            if !policy.is_too_late(now) {
+                self.next_due = next.map(|time| system_time(time.min(retry)));
+            }
+        }
+        self
     }
 }
 
@@ -132,8 +180,7 @@ mod tests {
             {
                 let last = Record { progress, ..rule.run(None, began, began, "a") };
                 for (now, overdue) in [(began, false), (next + GRACE, false), (next + GRACE + 1, true)] {
-                    let policy =
-                        Policy { rule: rule.clone(), max_delay: None, serving_since: None, asks_once: false };
+                    let policy = Policy::of(rule.clone());
                     let status =
                         JobStatus::of(Some(last.clone()), History::default(), running, &policy, None, now);
                     assert_eq!((status.next_due, status.overdue), (Some(system_time(next)), overdue));

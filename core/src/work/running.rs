@@ -290,7 +290,7 @@ impl Running {
         }
         let holds: Vec<_> = chosen().map(|function| function.hold.clone()).collect();
         drop((interrupted, entries));
-        holds.iter().filter(|hold| !hold.has_ended()).for_each(|hold| hold.held_node().resign());
+        holds.iter().filter(|hold| !hold.has_ended()).for_each(|hold| cut_short(hold.held_node()));
     }
 
     /// Forgets the job that has run under `node`, which stays held while the run is recorded, unless step 2 forbids that.
@@ -299,7 +299,7 @@ impl Running {
         let key =
             self.entries.borrow().iter().find_map(|(key, it)| it.as_ref().is_some_and(is_it).then_some(*key));
         if key.is_some() && self.is_work_interrupted() {
-            node.resign();
+            cut_short(node);
             node.note_seen(&[]);
         }
         drop(key.map(|key| self.remove(key)));
@@ -365,4 +365,12 @@ impl Running {
         }
         Some(removed)
     }
+}
+
+/// Tells the code under `node` to stop. A job hears of it first, so that the close waits for what it has to record.
+fn cut_short(node: &Arc<HeldNode>) {
+    if let Some(run) = node.job_run().filter(|_| node.is_current()) {
+        run.note_cut_short();
+    }
+    node.resign();
 }

@@ -43,6 +43,7 @@ mod new_paths;
 mod newer_formats;
 mod objects;
 mod once;
+mod once_control;
 mod once_schedule;
 mod placeholders;
 mod reentrant_mutex;

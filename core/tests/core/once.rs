@@ -303,8 +303,8 @@ fn a_finished_job_is_done_for_one_round_trip_and_without_its_mutex() {
     let proxy = sandbox.proxy();
     let (client, other) = (sandbox.client_through(&proxy), sandbox.client());
     let jobs = [client.once("/a"), client.once("/b").every(HOUR), client.once("/c").schedule("0 0 29 2 *")];
-    // The history, which is read along with the record, shows whether a schedule has changed.
-    for (job, reads) in jobs.into_iter().zip([1, 1, 2]) {
+    // The control is read along with the record. So is the history, which shows whether a schedule has changed.
+    for (job, reads) in jobs.into_iter().zip([2, 2, 3]) {
         run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
         // Another client is deciding.
         let _taken = other.mutex(format!("{}/lock", job.path().unwrap())).acquire().wait().unwrap();

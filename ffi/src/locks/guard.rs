@@ -56,6 +56,14 @@ pub extern "C" fn zkcoord_guard_token(guard: Option<&zkcoord_guard>) -> u64 {
     guard.map_or(0, |guard| guard.guard.token())
 }
 
+/// Returns the scheduled time of a job's run, in milliseconds since 1970. A retry has the time of the run that failed, and a
+/// triggered run that of the run that it repeats. Returns 0 for a job without a schedule or a period, for other guards, and for
+/// NULL.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_guard_due(guard: Option<&zkcoord_guard>) -> i64 {
+    guard.and_then(|guard| guard.guard.due()).map_or(0, crate::time::since_1970)
+}
+
 /// Returns the number of the shard that the guard holds; -1 for other guards and for NULL.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_guard_shard(guard: Option<&zkcoord_guard>) -> i64 {

@@ -65,7 +65,7 @@ exported! {
     /// recorded.
     #[must_use]
     fn zkcoord_once_begin(once: Option<&zkcoord_once>, timeout_ms: i64) -> *mut zkcoord_turn {
-        timed(given("once", once)?.0.begin(), timeout_ms)
+        timed(given("once", once)?.0.begin_or_skip(), timeout_ms)
     }
     /// `done` receives the new turn.
     async fn zkcoord_once_begin_async(done: zkcoord_turn_fn);
@@ -106,8 +106,8 @@ exported! {
 }
 
 exported! {
-    /// Forgets all runs, so that the job is due at once. A run that is under way is not affected, and will count. Blocks
-    /// until the server has answered.
+    /// Forgets all runs and attempts, so that the job is due at once. A run that is under way is not affected, and will
+    /// count. A paused job stays paused. Blocks until the server has answered.
     ///
     /// Fails with ZKCOORD_STATUS_NOT_AUTHORIZED if the server refuses, and with ZKCOORD_STATUS_INDETERMINATE if `timeout_ms`
     /// expires after the request was sent.
@@ -115,6 +115,36 @@ exported! {
         timed(given("once", once)?.0.forget(), timeout_ms)
     }
     async fn zkcoord_once_forget_async(done: zkcoord_done_fn);
+}
+
+exported! {
+    /// Pauses the job on all hosts, until zkcoord_once_resume(). Once this has returned, only zkcoord_once_trigger() starts a
+    /// run. One that is under way finishes. Blocks until the server has answered.
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if no job has been run or served at this path and key, with
+    /// ZKCOORD_STATUS_BAD_DATA if another program has written its nodes, and otherwise as zkcoord_once_forget() does.
+    fn zkcoord_once_pause(once: Option<&zkcoord_once>, timeout_ms: i64) {
+        timed(given("once", once)?.0.pause(), timeout_ms)
+    }
+    async fn zkcoord_once_pause_async(done: zkcoord_done_fn);
+}
+
+exported! {
+    /// Ends a pause, if there is one. One run then makes up for the times that were missed. Blocks and fails as
+    /// zkcoord_once_pause() does.
+    fn zkcoord_once_resume(once: Option<&zkcoord_once>, timeout_ms: i64) {
+        timed(given("once", once)?.0.resume(), timeout_ms)
+    }
+    async fn zkcoord_once_resume_async(done: zkcoord_done_fn);
+}
+
+exported! {
+    /// Makes one more run due, even if the job is done, paused or given up, and leaves the schedule as it is. All triggers
+    /// before that run starts count as one. Does not wait for the run; blocks and fails as zkcoord_once_pause() does.
+    fn zkcoord_once_trigger(once: Option<&zkcoord_once>, timeout_ms: i64) {
+        timed(given("once", once)?.0.trigger(), timeout_ms)
+    }
+    async fn zkcoord_once_trigger_async(done: zkcoord_done_fn);
 }
 
 /// Takes ownership of the job and frees it. NULL is allowed. Its turns stay valid.

@@ -68,10 +68,34 @@ pub extern "C" fn zkcoord_job_status_next_due(job_status: Option<&zkcoord_job_st
 
 /// Returns true from when a run fails or is late until a run succeeds; false for NULL. Late means by five minutes, or by a
 /// quarter of the time between two runs if that is less. A job that has never run is overdue, unless it is waiting for its
-/// first scheduled time.
+/// first scheduled time. A paused job is never overdue.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_job_status_overdue(job_status: Option<&zkcoord_job_status>) -> bool {
     job_status.is_some_and(|job| job.status.overdue)
+}
+
+/// Returns whether the job is paused.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_job_status_paused(job_status: Option<&zkcoord_job_status>) -> bool {
+    job_status.is_some_and(|job| job.status.paused)
+}
+
+/// Returns true from a trigger until its run starts.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_job_status_triggered(job_status: Option<&zkcoord_job_status>) -> bool {
+    job_status.is_some_and(|job| job.status.triggered)
+}
+
+/// Returns the number of attempts at the last run; 0 once it has succeeded, and for a job without a limit of attempts.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_job_status_attempts(job_status: Option<&zkcoord_job_status>) -> u32 {
+    job_status.map_or(0, |job| job.status.attempts)
+}
+
+/// Returns true from when the last attempt has failed until the job's next time.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_job_status_given_up(job_status: Option<&zkcoord_job_status>) -> bool {
+    job_status.is_some_and(|job| job.status.given_up)
 }
 
 /// Takes ownership of the status and frees it. NULL is allowed.

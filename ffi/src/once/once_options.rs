@@ -19,6 +19,7 @@ pub struct zkcoord_once_options {
     schedule: Option<String>,
     tz: Option<String>,
     max_delay: Option<Duration>,
+    attempts: Option<u32>,
     key: Option<String>,
     counted: Counted,
     name: Option<String>,
@@ -81,6 +82,17 @@ exported! {
 }
 
 exported! {
+    /// Starts at most this many runs for one scheduled time, period or key, over all hosts; a crash counts too. After a
+    /// failure, all hosts wait for 10 s, doubling up to 6 minutes. After the last attempt, the job is given up until its next
+    /// time, zkcoord_once_trigger() or zkcoord_once_forget(). By default there is no limit.
+    ///
+    /// zkcoord_once_new_with_options() checks that it is from 1 to 1000000.
+    fn zkcoord_once_options_set_attempts(options: Option<&mut zkcoord_once_options>, attempts: u32) {
+        given("options", options)?.attempts = Some(attempts);
+    }
+}
+
+exported! {
     /// Sets the key, such as the date or the name of a release. Jobs with different keys are independent. Each key leaves
     /// a few small nodes, until zkcoord_once_forget().
     ///
@@ -128,6 +140,7 @@ impl zkcoord_once_options {
         let job = options.schedule.iter().fold(job, Once::schedule);
         let job = options.tz.iter().fold(job, Once::tz);
         let job = options.max_delay.into_iter().fold(job, Once::max_delay);
+        let job = options.attempts.into_iter().fold(job, Once::attempts);
         let job = options.name.iter().fold(job, Once::name);
         options.key.iter().fold(job, Once::key).counted(options.counted)
     }

@@ -4,7 +4,7 @@ use std::ffi::{CStr, CString, c_char, c_void};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use zkcoord_core::{Error, ErrorCode, OnceRun, Op, Turn, callback, thread_owner};
+use zkcoord_core::{Error, ErrorCode, OnceRun, Op, Skip, SkipReason, callback, thread_owner};
 
 use crate::error::zkcoord_error;
 use crate::exported::exported;
@@ -50,8 +50,9 @@ pub extern "C" fn zkcoord_turn_guard(turn: Option<&zkcoord_turn>) -> *mut zkcoor
     })
 }
 
-/// Returns why it is not the caller's turn: "running" if another client runs the job, and "done" if it has been run.
-/// Returns NULL if it is the caller's turn, and for NULL. Valid until the end of the process.
+/// Returns why it is not the caller's turn: "running" if another client runs the job, "done" if it has been run, "paused",
+/// or with a limit of attempts "backing_off" or "given_up". Returns NULL if it is the caller's turn, and for NULL. Valid
+/// until the end of the process.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_turn_why(turn: Option<&zkcoord_turn>) -> *const c_char {
     match turn {
@@ -60,8 +61,8 @@ pub extern "C" fn zkcoord_turn_why(turn: Option<&zkcoord_turn>) -> *const c_char
     }
 }
 
-/// Returns the identity of the client that runs the job or has run it; see zkcoord_options_set_identity(). Returns NULL if it
-/// is the caller's turn, and for NULL. Valid until the turn is freed.
+/// Returns the identity of the client that runs, has run or has paused the job; see zkcoord_options_set_identity(). Returns
+/// NULL if it is the caller's turn, and for NULL. Valid until the turn is freed.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_turn_by(turn: Option<&zkcoord_turn>) -> *const c_char {
     match turn {
@@ -70,7 +71,7 @@ pub extern "C" fn zkcoord_turn_by(turn: Option<&zkcoord_turn>) -> *const c_char 
     }
 }
 
-/// Returns the time at which that client began, in milliseconds since 1970 by the server's clock. Returns 0 if it is the
+/// Returns the time at which that client did so, in milliseconds since 1970 by the server's clock. Returns 0 if it is the
 /// caller's turn, and for NULL.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_turn_since(turn: Option<&zkcoord_turn>) -> i64 {
@@ -171,15 +172,24 @@ fn run_of(turn: Option<&zkcoord_turn>) -> Result<&OnceRun, Error> {
     }
 }
 
-impl IntoC for Turn {
+impl IntoC for Result<OnceRun, Skip> {
     type C = *mut zkcoord_turn;
 
     fn into_c(self) -> *mut zkcoord_turn {
-        let no_turn = |why, by: String, since| Answer::NoTurn { why, by: owned(&by), since };
         handle(zkcoord_turn(match self {
-            Turn::Run(run) => Answer::Run(Arc::new(run)),
-            Turn::Running { by, since } => no_turn(c"running", by, since),
-            Turn::Done { by, since } => no_turn(c"done", by, since),
+            Ok(run) => Answer::Run(Arc::new(run)),
+            Err(Skip { why, by, since, .. }) => Answer::NoTurn { why: name_of(why), by: owned(&by), since },
         }))
+    }
+}
+
+/// Returns [`SkipReason::name`] with a terminating NUL.
+fn name_of(why: SkipReason) -> &'static CStr {
+    match why {
+        SkipReason::Running => c"running",
+        SkipReason::Paused => c"paused",
+        SkipReason::BackingOff => c"backing_off",
+        SkipReason::GivenUp => c"given_up",
+        _ => c"done",
     }
 }

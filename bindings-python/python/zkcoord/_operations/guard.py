@@ -6,7 +6,7 @@ import sys
 import warnings
 from collections.abc import Callable
 from contextlib import suppress
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Self, TypeVar
 
 from zkcoord import _arguments, _zkcoord
@@ -36,6 +36,15 @@ class GuardOperations(PublicObject):
         Some guards of one client share a token: docs/guarantees.md lists them.
         """
         return self._native.token
+
+    @property
+    def due(self) -> datetime | None:
+        """The scheduled time of a job's run, in UTC. ``None`` without a schedule or a period, and for other guards.
+
+        A retry has the time of the run that failed, and a triggered run that of the run that it repeats. A run that
+        makes up for several missed times has the latest.
+        """
+        return self._native.due()
 
     @property
     def tokens(self) -> list[tuple[str, int]]:

@@ -39,6 +39,7 @@ class SingletonFactory(Generic[_Once, _Election]):
         schedule: str | None = None,
         tz: str | None = None,
         max_delay: float | timedelta | None = None,
+        attempts: int | None = None,
         key: str | None = None,
         on: Literal["success", "start"] = "success",
         name: str | None = None,
@@ -59,6 +60,9 @@ class SingletonFactory(Generic[_Once, _Election]):
             tz: The IANA name of the schedule's time zone, like ``"Europe/Berlin"``. Default: UTC.
             max_delay: Skips a scheduled time once it is older than this many seconds, even if the job has never
                 run or its run has failed. Default: no limit.
+            attempts: The most runs that start for one scheduled time, period or key, over all hosts; a crash counts
+                too. After a failure, all hosts wait for 10 s, doubling up to 6 minutes. After the last attempt, the
+                job is given up until its next time, a ``trigger`` or a ``forget``. Default: no limit.
             key: A text for which the job runs once, like ``"2026-11-30"`` or the name of a release.
             on: The moment from which a run counts. ``"success"``: if it fails, or its process dies, the next client
                 that asks runs the job again. ``"start"``: it counts even if it fails, so the job never starts twice.
@@ -79,6 +83,7 @@ class SingletonFactory(Generic[_Once, _Election]):
             "schedule": _arguments.optional(_arguments.text, "schedule", schedule),
             "tz": _arguments.optional(_arguments.text, "tz", tz),
             "max_delay": _arguments.optional(_arguments.seconds, "max_delay", max_delay),
+            "attempts": _arguments.optional(_arguments.count, "attempts", attempts),
             "key": _arguments.optional(_arguments.text, "key", key),
             "counts_from_start": on == "start",
         }

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Generic, Literal, TypeVar
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations import PublicObject, public_name
+from zkcoord._operations.guard import GuardOperations
 from zkcoord._operations.owner import FunctionScope
 
-_Guard = TypeVar("_Guard")
+_Guard = TypeVar("_Guard", bound=GuardOperations)
 
 
 class TurnOperations(PublicObject, Generic[_Guard]):
@@ -25,6 +26,11 @@ class TurnOperations(PublicObject, Generic[_Guard]):
         self.why: None = None
         self.by: None = None
         self.since: None = None
+
+    @property
+    def due(self) -> datetime | None:
+        """The scheduled time of this run, as :attr:`zkcoord.Guard.due`."""
+        return self.guard.due
 
     def _start(self) -> None:
         self._scope.enter()

@@ -113,6 +113,18 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         """Forgets all runs, so that the job is due at once. As :meth:`zkcoord.Once.forget`."""
         await result_of(self._forget(timeout))
 
+    async def pause(self, timeout: float | timedelta | None = None) -> None:
+        """Pauses the job on all hosts. As :meth:`zkcoord.Once.pause`."""
+        await result_of(self._pause(timeout))
+
+    async def resume(self, timeout: float | timedelta | None = None) -> None:
+        """Ends a pause, if there is one. As :meth:`zkcoord.Once.resume`."""
+        await result_of(self._resume(timeout))
+
+    async def trigger(self, timeout: float | timedelta | None = None) -> None:
+        """Makes one more run due. As :meth:`zkcoord.Once.trigger`."""
+        await result_of(self._trigger(timeout))
+
     def _acquire_for_block(self) -> Awaiting[Turn | NoTurn]:
         return self.begin()
 

@@ -76,6 +76,8 @@ class LockedCommand:
             text = f"acquired {path}, token {guard.token}"
             self._out.event("acquired", text, token=guard.token, node=guard.node)
         environment = {**os.environ, "ZKCOORD_TOKEN": str(guard.token), "ZKCOORD_LOCK": path}
+        if guard.due is not None:
+            environment["ZKCOORD_DUE"] = guard.due.isoformat().replace("+00:00", "Z")
         # The command may print its environment, or pass it on. The name of a file or a principal is no secret.
         for name in ("ZKCOORD_AUTH", "ZKCOORD_SASL", "ZKCOORD_TLS_KEY_PASSWORD"):
             value = environment.get(name, "")

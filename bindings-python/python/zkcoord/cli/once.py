@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import dataclasses
+import os
 import sys
 import time
 from contextlib import suppress
@@ -14,7 +15,7 @@ from zkcoord.cli import command, exit_codes, kinds, options
 from zkcoord.cli.console import Console, printable, seconds
 from zkcoord.cli.program import CannotRun
 from zkcoord.client import Client
-from zkcoord.errors import AcquireTimeout, BadData, ConnectionLost, NotAuthorized, ZkcoordError
+from zkcoord.errors import AcquireTimeout, BadData, ConnectionLost, InvalidArgument, NotAuthorized, ZkcoordError
 from zkcoord.job_status import JobStatus
 from zkcoord.no_turn import NoTurn
 from zkcoord.once import Once, Turn
@@ -27,7 +28,8 @@ runs the command. Pass the scheduler's times and zone to --schedule and --tz, be
 
 A run succeeds if the command exits with 0 on its own. If it fails or its host dies, the next
 host to ask runs it again. The servers' clock decides when a run is due; see docs/once.md.
-The environment and signals work as for zkcoord lock.
+The command gets its scheduled time in ZKCOORD_DUE, like 2026-01-31T02:00:00Z. The rest of
+the environment and signals work as for zkcoord lock.
 """
 _EPILOG = """\
 examples:
@@ -37,14 +39,25 @@ examples:
   zkcoord once --key 2026-add-invoices /jobs/migrations -- ./migrate
   zkcoord once --every 1h --skip-ok /jobs/cleanup -- ./clean-up        # succeeds on all hosts
   zkcoord once --status /jobs/report                                   # fails if the job is overdue
+  zkcoord once --pause /jobs/report                                    # until --resume
+  zkcoord once --trigger /jobs/report                                  # one more run
   zkcoord once --schedule '0 9 * * MON#1' --next 3                     # check an expression
 
 exit codes: 0 the command ran and succeeded; 75 not this host's turn; 76 the command exited
 with 0 after losing its lock or being told to stop, so another host may run it again; 74 its
 start or success may not have been recorded; 69 no server responds; 1 with --status, the job
-is overdue. The rest are the same as for zkcoord lock.
+is overdue; 1 with --pause, --resume or --trigger, there is no such job. The rest are the
+same as for zkcoord lock.
 """
-# The seconds that --status and --forget wait for the servers, unless --timeout is given.
+# The options that act on a job instead of running a command.
+_ACTIONS = {
+    "status": "show the last and next run, and fail if the job is overdue",
+    "pause": "start no more runs on any host; one that is under way finishes",
+    "resume": "end a pause; one run makes up for missed times",
+    "trigger": "make one more run due, even if the job is paused or given up",
+    "forget": "forget all runs, so that the job is due",
+}
+# The seconds that they wait for the servers, unless --timeout is given.
 _ANSWER_TIMEOUT = 10.0
 
 
@@ -63,7 +76,7 @@ def add_to(commands: options.Commands) -> None:
     )
     parser.usage = (
         "zkcoord once (--every PERIOD | --schedule CRON | --key KEY) [options] PATH -- CMD...\n"
-        "       zkcoord once (--status | --forget) [--key KEY] [options] PATH\n"
+        "       zkcoord once (--status | --pause | --resume | --trigger | --forget) [--key KEY] PATH\n"
         "       zkcoord once --schedule CRON [--tz ZONE] --next N"
     )
     which = parser.add_mutually_exclusive_group()
@@ -80,14 +93,18 @@ def add_to(commands: options.Commands) -> None:
     parser.add_argument(
         "--max-delay", metavar="S", type=options.period, help="skip a scheduled time older than this, like 1h"
     )
+    parser.add_argument(
+        "--attempts",
+        metavar="N",
+        type=options.count,
+        help="start at most N runs for one time or key, over all hosts, with a back-off; default: no limit",
+    )
     instead = parser.add_mutually_exclusive_group()
     instead.add_argument(
         "--next", metavar="N", type=options.count, help="print the next N scheduled times; needs no server"
     )
-    instead.add_argument(
-        "--status", action="store_true", help="show the last and next run, and fail if the job is overdue"
-    )
-    instead.add_argument("--forget", action="store_true", help="forget all runs, so that the job is due")
+    for action, meaning in _ACTIONS.items():
+        instead.add_argument(f"--{action}", dest="action", action="store_const", const=action, help=meaning)
     parser.add_argument(
         "--on",
         choices=("success", "start"),
@@ -118,7 +135,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
         return _print_next(given, out)
     if given.path is None:
         given.parser.error("the following arguments are required: PATH")
-    if given.status or given.forget:
+    if given.action is not None:
         return _administer(given, out)
     if given.every is None and given.schedule is None and given.key is None:
         given.parser.error("one of the arguments --every --schedule --key is required")
@@ -149,6 +166,7 @@ def _job(given: argparse.Namespace, client: Client) -> Once:
         schedule=given.schedule,
         tz=given.tz,
         max_delay=given.max_delay,
+        attempts=given.attempts,
         key=given.key,
         on=given.on,
     )
@@ -162,6 +180,7 @@ def _check_kind(given: argparse.Namespace, client: Client, timeout: float) -> No
 
 def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.LockedCommand, turn: Turn) -> int:
     """Runs the command. Returns the exit code, which is 0 only if the run has succeeded."""
+    os.environ.pop("ZKCOORD_DUE", None)  # a job without a time must not inherit that of the job which started it
     try:
         ended = locked.run(turn.guard)
     except CannotRun:
@@ -169,6 +188,9 @@ def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.Locked
             with suppress(ZkcoordError):  # the reason why it cannot run is the more useful error
                 turn.withdraw()
         raise
+    if ended.on_request and given.attempts is not None and given.on == "success":
+        with suppress(ZkcoordError):  # a planned stop is no attempt, if the servers can still be told
+            turn.withdraw()
     if ended.code == 0 and (ended.for_the_lock or ended.on_request):
         out.event("interrupted", f"{given.path}: the command was told to end, so the run has failed")
         return exit_codes.LOST
@@ -177,9 +199,16 @@ def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.Locked
 
 def _not_its_turn(given: argparse.Namespace, out: Console, turn: NoTurn) -> int:
     if out.json or given.verbose or not (given.skip_ok or given.quiet):
-        did = "is running it" if turn.why == "running" else "has run it"
-        text = f"{given.path}: {printable(turn.by)} {did}, since {_local(turn.since)}"
-        if not turn.by and given.max_delay is not None:
+        who, since = printable(turn.by), _local(turn.since)
+        reason = {
+            "running": f"{who} is running it, since {since}",
+            "done": f"{who} has run it, since {since}",
+            "paused": f"{who} has paused it, since {since}",
+            "backing_off": f"it has failed on {who}, and its next attempt is not due yet",
+            "given_up": f"it is given up, because its last attempt has failed on {who}; --trigger allows another",
+        }
+        text = f"{given.path}: {reason[turn.why]}"
+        if turn.why == "done" and not turn.by and given.max_delay is not None:
             text = f"{given.path}: the scheduled time {_local(turn.since)} is older than --max-delay"
         out.event("skipped", text, why=turn.why, by=turn.by, since=turn.since.isoformat())
     return exit_codes.OK if given.skip_ok else exit_codes.TIMED_OUT
@@ -197,15 +226,17 @@ def _print_next(given: argparse.Namespace, out: Console) -> int:
 
 
 def _administer(given: argparse.Namespace, out: Console) -> int:
-    """Runs ``--status`` or ``--forget``."""
+    """Runs one of the actions."""
     if given.command is not None:
-        given.parser.error(f"{'--status' if given.status else '--forget'} runs no command")
+        given.parser.error(f"--{given.action} runs no command")
     timeout = given.timeout or _ANSWER_TIMEOUT
     with options.session(given, out) as client:
         _check_kind(given, client, timeout)
-        if given.forget:
+        if given.action == "forget":
             _forget(given, client, out, timeout)
             return exit_codes.OK
+        if given.action != "status":
+            return _control(given, client, out, timeout)
         try:
             status = _job(given, client).status(timeout)
         except NotAuthorized:
@@ -215,6 +246,32 @@ def _administer(given: argparse.Namespace, out: Console) -> int:
             out.error("NOT_FOUND", f"{given.path} has never run")
             return exit_codes.PROBLEMS_FOUND
         return _print_status(given, client, out, status, timeout)
+
+
+def _control(given: argparse.Namespace, client: Client, out: Console, timeout: float) -> int:
+    """Runs ``--pause``, ``--resume`` or ``--trigger``, and says what follows from it."""
+    job = _job(given, client)
+    change, text = {
+        "pause": (job.pause, "is paused"),
+        "resume": (job.resume, "is not paused any more"),
+        "trigger": (job.trigger, "is triggered: a replica that serves it runs it now, or else the next host to ask"),
+    }[given.action]
+    try:
+        change(timeout)
+    except InvalidArgument:
+        key = "" if given.key is None else f" with the key {given.key}"
+        advice = "check the path, the chroot and --key with zkcoord ls -r"
+        out.error("NOT_FOUND", f"no job has been run or served at {given.path}{key}; {advice}")
+        return exit_codes.PROBLEMS_FOUND
+    if given.action == "pause":
+        with suppress(ZkcoordError):  # the job is paused, whether or not its status can be read
+            status = job.status(timeout)
+            if status.running:
+                text += f"; the run on {printable(status.by or '-')} goes on until it ends"
+            if status.triggered:
+                text += "; one more run will start, because it was triggered"
+    out.result({"path": given.path, "action": given.action}, f"{given.path} {text}")
+    return exit_codes.OK
 
 
 def _print_status(
@@ -257,6 +314,12 @@ def _describe(status: JobStatus, out: Console) -> str:
         "next due": _local(status.next_due),
         "overdue": out.style("yes", "red") if status.overdue else "no",
     }
+    if status.paused:
+        lines["paused"] = "yes"
+    if status.triggered:
+        lines["triggered"] = "yes"
+    if status.attempts:
+        lines["attempts"] = f"{status.attempts}{', given up' if status.given_up else ''}"
     return "\n".join(f"{name:14}{value}" for name, value in lines.items())
 
 

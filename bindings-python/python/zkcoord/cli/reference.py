@@ -113,11 +113,15 @@ value: {"path": "/config/mode", "data": "ready", "data_base64": "cmVhZHk=",
 revoke: {"path": "/locks/report", "forced": false, "holders": [...]}, with
 contenders as for inspect.
 
-once --status, where all but path, running and overdue may be null:
+once --status, where the times, duration and by may be null:
 
   {"path": "/jobs/report", "last_success": "2026-01-31T00:00:07.523000+00:00",
    "last_failure": null, "duration": 5.4, "by": "web-2:4711", "running":
-   false, "next_due": "2026-02-01T00:00:00+00:00", "overdue": false}
+   false, "next_due": "2026-02-01T00:00:00+00:00", "overdue": false,
+   "paused": false, "triggered": false, "attempts": 0, "given_up": false}
+
+once --pause, --resume and --trigger: {"path": "/jobs/report", "action":
+"pause"}.
 
 inspect and once --status add "missing": true if the path does not exist. For
 a job that has only runs with keys, once --status without --key adds their

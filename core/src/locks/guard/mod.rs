@@ -6,7 +6,7 @@ mod release;
 mod write;
 
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use futures_util::future::select_all;
 use parking_lot::Mutex;
@@ -181,6 +181,21 @@ impl Guard {
     /// ```
     pub fn token(&self) -> u64 {
         self.token
+    }
+
+    /// Returns the scheduled time of the run, if this is the guard of a [job](crate::Once) with a schedule or a period.
+    ///
+    /// A retry has the time of the run that failed, and a [triggered](crate::Once::trigger) run that of the run that it repeats. A run
+    /// that makes up for several missed times has the latest.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # fn example(run: zkcoord::OnceRun) {
+    /// println!("writing the report for {:?}", run.guard().due());
+    /// # }
+    /// ```
+    pub fn due(&self) -> Option<SystemTime> {
+        self.holds().first()?.held_node().job_run()?.due()
     }
 
     /// Returns every node of the guard with its token. Each of several locks fences its own resource: compare only tokens of one

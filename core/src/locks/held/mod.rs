@@ -13,6 +13,7 @@
 pub(crate) mod fenced_write;
 mod grace;
 pub(crate) mod hold;
+pub(crate) mod job;
 mod lapse;
 mod state;
 mod warnings;
@@ -62,6 +63,7 @@ pub(crate) struct HeldNode {
     lost_companion: OnceLock<Arc<str>>,
     /// Its position among the client's nodes for this lock, if it has one.
     position: OnceLock<Arc<OwnPosition>>,
+    job_run: OnceLock<Arc<dyn job::JobRun>>,
 }
 
 impl HeldNode {
@@ -85,6 +87,7 @@ impl HeldNode {
             companions: OnceLock::new(),
             lost_companion: OnceLock::new(),
             position: OnceLock::new(),
+            job_run: OnceLock::new(),
         });
         let hold = held_node.add_hold(&mut held_node.holds.lock());
         session.lease_keeper().hold(held_node);

@@ -8,7 +8,7 @@ use super::report::Kind;
 use crate::counters::window_counter;
 use crate::ledger;
 use crate::limits::{miss_guard, rate_limiter};
-use crate::once::{self, Record};
+use crate::once::{self, Control, Record};
 use crate::path::name_of;
 use crate::session::Entry;
 use crate::session::containers::KEPT;
@@ -38,7 +38,7 @@ enum Content {
     Empty {
         had_children: bool,
     },
-    /// The record of a job, which was written at this time.
+    /// The record of a job, or a control that holds no operator's wish, which was written at this time.
     Run(i64),
     /// The key of a job, whose record was written at this time.
     OnceKey(i64),
@@ -74,7 +74,10 @@ impl Content {
         if data.is_empty() || shards::is_plan(data) {
             return Content::Empty { had_children: entry.children.created() > 0 };
         }
-        if name == once::RECORD && Record::decode("", data).is_ok() {
+        let is_idle = |control: Control| control.pause.is_none() && !control.is_triggered;
+        if name == once::RECORD && Record::decode("", data).is_ok()
+            || name == once::CONTROL && Control::decode("", data).is_ok_and(is_idle)
+        {
             return Content::Run(entry.mtime.saturating_mul(1000));
         }
         let of = |kind, expiry: Option<i64>| expiry.map(|expiry| Content::Expires(kind, expiry));
@@ -108,8 +111,12 @@ impl Node {
         let is_part = match (self.content, name_of(&child.path), child.content) {
             _ if child.children > 0 => false,
             (Expires(Kind::RateLimiter | Kind::WindowCounter, _), KEPT, Empty { .. }) => true,
-            (Empty { .. }, once::RECORD, Run(written)) if is_key => {
+            (Empty { .. }, _, Run(written)) if is_key => {
                 self.content = OnceKey(written);
+                true
+            }
+            (OnceKey(other), _, Run(written)) => {
+                self.content = OnceKey(written.max(other));
                 true
             }
             (Empty { .. } | OnceKey(_), once::LOCK, Empty { .. }) => is_key,

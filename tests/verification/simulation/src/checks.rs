@@ -42,6 +42,9 @@ checks! {
     // reconnects.rs
     ReconnectingSettles, ReplacedLeaderLosesNothing, ShortGapNeedsNoFallback, FallbackIsImmediate,
     AttemptsAreBounded, IdleSessionOutlastsAnEmptyServer, OneConnectionIsLeft, SlowAttemptHoldsUpNoOther,
+    // controlled_jobs.rs
+    NoStartWhilePaused, TriggerIsNotDoubled, TriggerIsNotLost, TriggerWakesAReplica, AttemptsAreLimited,
+    AttemptsBackOff, RunKnowsItsTime,
     // counter.rs
     CounterIsLinearizable, WatchReportsOnlyChanges,
     // crash_loop.rs

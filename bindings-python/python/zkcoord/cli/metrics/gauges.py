@@ -21,6 +21,8 @@ class Gauge(Enum):
     HOLDER_TIME = "zkcoord_object_holder_timestamp_seconds", "The time at which the first holder queued."
     NUMBERS_USED = "zkcoord_object_sequence_numbers_used", "The used sequence numbers, of 2147483647."
     OVERDUE = "zkcoord_object_overdue", "1 if a job is overdue, otherwise 0."
+    PAUSED = "zkcoord_object_paused", "1 if a job is paused, otherwise 0."
+    GIVEN_UP = "zkcoord_object_given_up", "1 if all attempts of a job have failed, otherwise 0."
     LAST_SUCCESS = "zkcoord_object_last_success_timestamp_seconds", "The end of the last successful run."
     MEMBERS = "zkcoord_object_members", "The members of a group, or the workers of shards."
     VALUE = "zkcoord_object_value", "The value of a counter, or the sum of a striped counter."

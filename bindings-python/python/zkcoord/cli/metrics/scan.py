@@ -159,6 +159,8 @@ class Scanner:
         yield from _of_holders(int(is_running), found.waiters, found.since if is_running else None)
         status = self._client.once(found.path).status(self._time_left())
         yield Gauge.OVERDUE, int(status.overdue)
+        yield Gauge.PAUSED, int(status.paused)
+        yield Gauge.GIVEN_UP, int(status.given_up)
         if status.last_success:
             yield Gauge.LAST_SUCCESS, status.last_success.timestamp()
 

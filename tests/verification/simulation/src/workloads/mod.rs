@@ -2,6 +2,7 @@
 
 mod bursts;
 mod connections;
+mod controlled_jobs;
 mod counter;
 mod crash_loop;
 mod digits;
@@ -102,6 +103,7 @@ const ALL: &[Choice] = &[
     ("election-run", |plan| Arc::new(run_loops::RunLoops::new(run_loops::Recipe::Election, plan))),
     ("once-run", |_| Arc::new(job_outcomes::JobOutcomes::new())),
     ("once-serve", |plan| Arc::new(served_jobs::ServedJobs::new(plan))),
+    ("once-control", |plan| Arc::new(controlled_jobs::ControlledJobs::new(plan))),
 ];
 
 /// Returns the workload with a name, or all.

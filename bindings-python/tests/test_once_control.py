@@ -1,0 +1,56 @@
+"""The attempts of a job, its scheduled time, and what an operator does to it."""
+
+import subprocess
+import sys
+from datetime import UTC
+
+import pytest
+import zkcoord
+from conftest import TIMEOUT, Sandbox
+
+LEAP_DAYS = "0 0 29 2 *"
+REPLICA = """
+import os, sys, zkcoord
+job = zkcoord.connect(sys.argv[1]).once("/job", every=3600, attempts=1)
+job.serve(lambda guard: eval(sys.argv[2]))
+"""
+
+
+def test_a_job_is_given_up_paused_triggered_and_resumed(client: zkcoord.Client) -> None:
+    job = client.once("/job", schedule=LEAP_DAYS, attempts=1)
+    with pytest.raises(ZeroDivisionError):
+        job.run(lambda: 1 / 0, TIMEOUT)
+    assert job.begin(TIMEOUT).why == "given_up"
+    job.pause()
+    skipped = job.begin(TIMEOUT)
+    assert (skipped.why, skipped.due) == ("paused", None)
+    job.trigger()
+    status = job.status()
+    assert (status.paused, status.triggered, status.attempts, status.given_up) == (True, True, 1, True)
+    with job.begin(TIMEOUT) as turn:
+        assert turn
+        assert turn.due
+        assert (f"{turn.due:%m-%d %T}", turn.due.tzinfo, turn.guard.due) == ("02-29 00:00:00", UTC, turn.due)
+    job.resume()
+    assert job.begin(TIMEOUT).why == "done"
+
+
+def test_other_guards_have_no_time(client: zkcoord.Client) -> None:
+    with client.mutex("/lock") as guard, client.once("/job", key="a").begin(TIMEOUT) as turn:
+        assert turn
+        assert (guard.due, turn.due) == (None, None)
+
+
+@pytest.mark.parametrize("attempts", [0, -1, 2**32, 1.5, "3"])
+def test_bad_attempts_are_refused(client: zkcoord.Client, attempts: int) -> None:
+    with pytest.raises(zkcoord.InvalidArgument, match="attempts"):
+        client.once("/job", attempts=attempts)
+
+
+@pytest.mark.parametrize("end", ["os._exit(3)", "sys.exit(3)"])
+def test_a_job_that_ends_its_process_uses_an_attempt(sandbox: Sandbox, client: zkcoord.Client, end: str) -> None:
+    command = [sys.executable, "-c", REPLICA, sandbox.hosts, end]
+    assert subprocess.run(command, timeout=TIMEOUT, check=False).returncode == 3
+    if end.startswith("os"):
+        sandbox.expire_holder("/job/lock")
+    assert client.once("/job", every=3600, attempts=1).begin(TIMEOUT).why == "given_up"

@@ -1,0 +1,26 @@
+//! The run of a job, as the node of the job's mutex knows it.
+
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use super::HeldNode;
+
+/// What the guards of a job's mutex and a closing client need from its run.
+pub(crate) trait JobRun: Send + Sync {
+    /// Returns the scheduled time of the run.
+    fn due(&self) -> Option<SystemTime>;
+
+    /// Notes that the client is being closed, and tells the job to stop before it has finished.
+    fn note_cut_short(&self);
+}
+
+impl HeldNode {
+    pub(crate) fn set_job_run(&self, run: Arc<dyn JobRun>) {
+        drop(self.job_run.set(run));
+    }
+
+    /// Returns the run, if this is the mutex of a job that has started.
+    pub(crate) fn job_run(&self) -> Option<&dyn JobRun> {
+        self.job_run.get().map(Arc::as_ref)
+    }
+}

@@ -1,0 +1,110 @@
+//! The decision of a client that has the job's mutex: steps 3 and 4 of `begin.rs`.
+
+use tokio::sync::oneshot;
+
+use super::Counted;
+use super::begin::{Call, DECIDING_LIMIT};
+use super::history::History;
+use super::nodes::Stored;
+use super::record::Progress;
+use super::record_node::RecordNode;
+use super::run::{OnceRun, Start};
+use super::schedule::Schedule;
+use super::skip::{Answer, SkipReason};
+use crate::error::{Error, Result};
+use crate::locks::Guard;
+use crate::work::running::Running;
+
+impl Call {
+    /// Does steps 3 and 4. Returns `None` if an operator has changed the job meanwhile.
+    pub(super) async fn decide(&mut self, guard: Guard) -> Result<Option<Answer>> {
+        guard.set_in_use(false);
+        guard.hold()?.held_node().set_independent(true);
+        let (mut node, mut stored) = self.read_as_holder(&guard).await?;
+        // Measured before the write: its reply may be late, and the call must not seem to belong to the period before.
+        let waited = self.asked.elapsed();
+        let now = loop {
+            match node.write(stored.record.as_ref()).await? {
+                Some(now) => break now,
+                None => stored.record = None,
+            }
+        };
+        self.unused = None;
+        let asked = *self.asked_at.get_or_insert(now - waited.as_millis() as i64);
+        let control = &mut stored.control_node.control;
+        let noted = self.policy.note_failure(stored.record.as_ref(), control, waited > DECIDING_LIMIT, now);
+        let is_newly_failed = std::mem::replace(control, noted.clone()) != noted;
+        let (Some(why), unwritten) = self.assess(&stored, now).await? else {
+            // A new leader's clock may be behind, and a run must not seem to begin before its time.
+            let start = self.plan(stored, asked, now.max(asked));
+            return Ok(self.start(guard, node, start).await?.map(Ok));
+        };
+        if let Some(adoptions) = unwritten {
+            self.nodes.write_adoptions(&adoptions, guard.node()).await?;
+        }
+        if is_newly_failed {
+            if !node.try_write(stored.record.as_ref(), &stored.history, noted.clone()).await? {
+                return Ok(None);
+            }
+            if why == SkipReason::GivenUp {
+                tracing::warn!(
+                    job = self.nodes.job.as_str(),
+                    "the last attempt has failed, so the job is given up"
+                );
+            }
+        }
+        Ok(Some(Err(self.skip(why, stored.record, noted))))
+    }
+
+    /// Reads the job, after taking back a start that this call has recorded without running the job.
+    async fn read_as_holder(&mut self, guard: &Guard) -> Result<(RecordNode, Stored)> {
+        loop {
+            let stored = self.nodes.stored_for_holder().await?;
+            self.policy.has_seen_run |= stored.record.is_some();
+            let mut node = RecordNode::new(self.nodes.clone(), guard, &stored)?;
+            match self.unused.as_ref().filter(|unused| stored.record.as_ref() == Some(&unused.record)) {
+                Some(unused) => {
+                    node.restore(unused.last.as_ref(), &unused.history, &unused.last_control).await?;
+                }
+                None => return Ok((node, stored)),
+            }
+            self.unused = None;
+        }
+    }
+
+    /// Returns what step 4 writes.
+    fn plan(&mut self, stored: Stored, asked: i64, now: i64) -> Start {
+        let (last, last_control) = (stored.record, stored.control_node.control);
+        if last.as_ref().is_some_and(|last| self.policy.rule.is_from_future(last, now)) {
+            tracing::warn!(
+                job = self.nodes.job.as_str(),
+                "the leader's clock was set back, so the job starts anew"
+            );
+        }
+        let identity = &self.nodes.context.options().identity;
+        let (mut record, control) = self.policy.start(last.as_ref(), &last_control, asked, now, identity);
+        if self.counted == Counted::Start {
+            record.progress = Progress::Started;
+        }
+        self.next_call = self.policy.next_call(Some(&record), asked);
+        let history = last.as_ref().map(|last| stored.history.after(last)).unwrap_or_default();
+        let history = History { schedule: self.policy.rule.schedule().map(Schedule::encode), ..history };
+        Start { record, history, control, last, last_control }
+    }
+
+    /// Does step 4, in a task that outlives the call.
+    async fn start(&mut self, guard: Guard, node: RecordNode, start: Start) -> Result<Option<OnceRun>> {
+        self.nodes.context.shared::<Running>().check_open()?;
+        self.unused = Some(start.clone());
+        let (sender, started) = oneshot::channel();
+        let starting = self.nodes.context.spawn(async move {
+            // A turn that nobody receives withdraws itself.
+            drop(sender.send(OnceRun::record(guard, node, start).await));
+        });
+        starting.ok_or_else(Error::forked)?;
+        let run = started.await.map_err(|_| Error::internal("the task that starts a run ended early"))??;
+        self.policy.has_seen_run |= run.is_some();
+        self.unused.take_if(|_| run.is_none());
+        Ok(run)
+    }
+}

@@ -1,0 +1,161 @@
+//! What an operator does to a job: pause, resume, trigger and forget it.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::control::{Control, Pause};
+use super::control_node::{self, Found};
+use super::nodes::Nodes;
+use super::{Once, bounded};
+use crate::error::{Error, ErrorCode, Result};
+use crate::op::Op;
+
+impl Once {
+    /// Pauses the job on all hosts, until [`resume`](Once::resume). Once this has returned, only a [trigger](Once::trigger) starts a
+    /// run. One that is under way finishes. A paused job is not [overdue](super::JobStatus::overdue).
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if no job has been run or served at this path and key; nothing is created then. `TIMEOUT`, with a timeout of 0
+    /// `CONNECTION_LOST`, if there is no connection; `INDETERMINATE` if the timeout passes after the request was sent; `BAD_DATA`,
+    /// `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
+    ///
+    /// # Cancel safety
+    /// Safe: the job is paused or not.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// client.once("/jobs/report").pause().await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn pause(&self) -> Op<()> {
+        self.operate("paused", |nodes, is_sent| async move {
+            let since = nodes.time().await?.unwrap_or_default();
+            let pause = Pause { since, by: nodes.context.options().identity.to_string() };
+            change_job(&nodes, &is_sent, |Found { control, .. }| Control {
+                pause: control.pause.or_else(|| Some(pause.clone())),
+                ..control
+            })
+            .await
+        })
+    }
+
+    /// Ends a [pause](Once::pause), if there is one. One run then makes up for the times that were missed, within
+    /// [`max_delay`](Once::max_delay).
+    ///
+    /// # Errors
+    /// As for [`pause`](Once::pause).
+    ///
+    /// # Cancel safety
+    /// Safe: the job is resumed or not.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// client.once("/jobs/report").resume().await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn resume(&self) -> Op<()> {
+        self.operate("resumed", |nodes, is_sent| async move {
+            change_job(&nodes, &is_sent, |found| Control { pause: None, ..found.control }).await
+        })
+    }
+
+    /// Makes one more run due, even if the job is done, paused or given up. A replica that [serves](Once::serve) the job starts it at
+    /// once; otherwise the next client that asks does. This does not wait for the run, and the schedule stays as it is.
+    ///
+    /// All triggers before that run starts count as one. A trigger during a run asks for another.
+    ///
+    /// # Errors
+    /// As for [`pause`](Once::pause).
+    ///
+    /// # Cancel safety
+    /// Safe: the job is triggered or not.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// client.once("/jobs/report").trigger().await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn trigger(&self) -> Op<()> {
+        self.operate("triggered", |nodes, is_sent| async move {
+            // A run that has started since this call began satisfies it, whether or not the lost write was applied.
+            change_job(&nodes, &is_sent, |found| Control {
+                is_triggered: found.control.is_triggered || !found.has_started_since_lost_reply,
+                ..found.control
+            })
+            .await
+        })
+    }
+
+    /// Forgets all runs and attempts, so that the job is due at once, also for the replicas that are serving it. A run that is under
+    /// way is not affected, and will count. A paused job stays paused.
+    ///
+    /// # Errors
+    /// `TIMEOUT`, with a timeout of 0 `CONNECTION_LOST`, if there is no connection; `INDETERMINATE` if the timeout passes after the
+    /// request was sent; `INVALID_ARGUMENT`, `NOT_AUTHORIZED`, `CLOSED`, `FORKED`.
+    ///
+    /// # Cancel safety
+    /// Safe: the record is deleted or not.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// client.once("/jobs/migrations").key("2026-add-invoices").forget().await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn forget(&self) -> Op<()> {
+        self.operate("forgotten", |nodes, is_sent| async move {
+            let Some(entry) = nodes.delete(&is_sent).await? else { return Ok(()) };
+            // Forgetting is also the remedy for a node that cannot be read.
+            if nodes.decode_control(Some(&entry)).is_err() {
+                return nodes.delete_control().await;
+            }
+            // A replica may have started the next run already, and its attempt counts.
+            control_node::update(&nodes, &is_sent, |Found { control, has_run, .. }| {
+                Ok(if has_run || control.pause.is_some() { control } else { Control::default() })
+            })
+            .await
+        })
+    }
+
+    /// Returns an operation that changes the job's nodes. `change` sets the flag before it sends a write.
+    fn operate<F>(
+        &self,
+        outcome: &'static str,
+        change: impl FnOnce(Nodes, Arc<AtomicBool>) -> F + Send + 'static,
+    ) -> Op<()>
+    where
+        F: Future<Output = Result<()>> + Send,
+    {
+        Op::attempt(|| {
+            let (nodes, _) = self.nodes()?;
+            Ok(Op::new(&nodes.context.runtime().clone(), move |deadline| async move {
+                let is_sent = Arc::new(AtomicBool::new(false));
+                let changing = async {
+                    nodes.context.session(deadline.retry()).await?;
+                    change(nodes.clone(), is_sent.clone()).await
+                };
+                match bounded(deadline, &nodes.context).answer(changing).await {
+                    Err(error) if error.code() == ErrorCode::Timeout && is_sent.load(Ordering::Relaxed) => {
+                        let (job, why) = (nodes.job.as_str(), error.message());
+                        let message = format!("the job {job} may or may not be {outcome}: {why}");
+                        Err(Error::new(ErrorCode::Indeterminate, message))
+                    }
+                    result => result,
+                }
+            }))
+        })
+    }
+}
+
+/// Changes the control of a job that exists, so that a misspelt path does not pass for a job that is now paused.
+async fn change_job(nodes: &Nodes, is_sent: &AtomicBool, change: impl Fn(Found) -> Control) -> Result<()> {
+    const NO_JOB: &str = "no job has been run or served there; check the spelling, the chroot and the key";
+    control_node::update(nodes, is_sent, |found| match found.is_job {
+        true => Ok(change(found)),
+        false => Err(Error::invalid_argument("path", nodes.job.as_str(), NO_JOB)),
+    })
+    .await
+}

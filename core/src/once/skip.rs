@@ -1,0 +1,65 @@
+//! The reasons for which a client does not run a job.
+
+use std::time::SystemTime;
+
+use super::{OnceRun, Turn};
+
+/// The answer to a client that is not to run a job. Returned by [`Once::begin_or_skip`](super::Once::begin_or_skip).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Skip {
+    /// The reason.
+    pub why: SkipReason,
+    /// The identity of the client that began the last run, or that paused the job. Empty as for [`Turn::Done`].
+    pub by: String,
+    /// The time at which it did so.
+    pub since: SystemTime,
+}
+
+/// The reason for a [`Skip`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SkipReason {
+    /// Another client is running the job.
+    Running,
+    /// No run is due.
+    Done,
+    /// The job is [paused](super::Once::pause).
+    Paused,
+    /// The last run has failed, and the next of its [attempts](super::Once::attempts) is not due yet.
+    BackingOff,
+    /// All [attempts](super::Once::attempts) have failed.
+    GivenUp,
+}
+
+impl SkipReason {
+    /// Returns the name that the other languages use: `running`, `done`, `paused`, `backing_off` or `given_up`.
+    ///
+    /// # Examples
+    /// ```
+    /// assert_eq!(zkcoord::SkipReason::GivenUp.name(), "given_up");
+    /// ```
+    pub fn name(self) -> &'static str {
+        match self {
+            SkipReason::Running => "running",
+            SkipReason::Done => "done",
+            SkipReason::Paused => "paused",
+            SkipReason::BackingOff => "backing_off",
+            SkipReason::GivenUp => "given_up",
+        }
+    }
+}
+
+/// The outcome of a call that asks for the turn.
+pub(super) type Answer = Result<OnceRun, Skip>;
+
+impl Turn {
+    /// Programs match on all variants of `Turn`, so it cannot get one for each reason.
+    pub(super) fn of(answer: Answer) -> Turn {
+        match answer {
+            Ok(run) => Turn::Run(run),
+            Err(Skip { why: SkipReason::Running, by, since }) => Turn::Running { by, since },
+            Err(Skip { by, since, .. }) => Turn::Done { by, since },
+        }
+    }
+}

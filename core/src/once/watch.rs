@@ -1,0 +1,95 @@
+//! Wakes a serving replica when its job is paused, resumed, triggered or forgotten.
+//!
+//! The watches stay set from one ordinary run to the next, so such a run costs no request here. That is why a `forget` is noticed by a
+//! watch on the history's children: the history never has any, so the watch fires only when the node is deleted.
+
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use futures_util::future::join;
+
+use super::nodes::{Nodes, found};
+use crate::error::Result;
+use crate::session::{Connection, Fault, Watch, WatchEvent};
+
+/// The watches of one `serve`. One that has fired is `None`.
+pub(super) struct JobWatch {
+    nodes: Nodes,
+    control: Option<Watch>,
+    history: Option<Watch>,
+    /// `false` if the history was missing, so that its watch waits for its creation.
+    has_history: bool,
+}
+
+impl JobWatch {
+    pub(super) fn new(nodes: Nodes) -> JobWatch {
+        JobWatch { nodes, control: None, history: None, has_history: false }
+    }
+
+    /// Sets the watches that have fired. Call it before reading the job, so that no change is missed.
+    pub(super) async fn renew(&mut self) -> Result<()> {
+        let JobWatch { nodes, control, history, has_history } = self;
+        for watch in [&mut *control, &mut *history] {
+            watch.take_if(|watch| watch.wait().now_or_never().is_some());
+        }
+        let (control, history) =
+            join(watch_control(nodes, control), watch_history(nodes, history, has_history)).await;
+        control.and(history)
+    }
+
+    /// Waits until the job may have changed, or the connection has ended. Cancel safe.
+    pub(super) async fn changed(&mut self) {
+        loop {
+            let event = tokio::select! {
+                biased;
+                _ = fired(&mut self.control) => return,
+                event = fired(&mut self.history) => event,
+            };
+            if self.has_history || event == WatchEvent::LinkEnded {
+                return;
+            }
+            // The first run has created the history. That must not cut the back-off short if the run has failed.
+            let watched = watch_history(&self.nodes, &mut self.history, &mut self.has_history).await;
+            if watched.is_err() || !self.has_history {
+                return;
+            }
+        }
+    }
+}
+
+async fn watch_control(nodes: &Nodes, slot: &mut Option<Watch>) -> Result<()> {
+    if slot.is_none() {
+        let watch = |link: Arc<Connection>| async move { link.watch_existence(nodes.control.as_str()).await };
+        *slot = Some(nodes.request("watching", watch).await?.1);
+    }
+    Ok(())
+}
+
+async fn watch_history(nodes: &Nodes, slot: &mut Option<Watch>, exists: &mut bool) -> Result<()> {
+    if slot.is_none() {
+        let watch = |link| watch_deletion_or_creation(link, nodes.history.as_str());
+        let (is_there, watch) = nodes.request("watching", watch).await?;
+        (*exists, *slot) = (is_there, Some(watch));
+    }
+    Ok(())
+}
+
+/// Returns whether the node exists, and a watch that fires when that changes.
+async fn watch_deletion_or_creation(link: Arc<Connection>, path: &str) -> Result<(bool, Watch), Fault> {
+    loop {
+        if let Some((_, watch)) = found(link.watch_children(path).await)? {
+            return Ok((true, watch));
+        }
+        if let (false, watch) = link.watch_existence(path).await? {
+            return Ok((false, watch));
+        }
+    }
+}
+
+/// Waits until the watch fires, and removes it.
+async fn fired(slot: &mut Option<Watch>) -> WatchEvent {
+    let Some(watch) = slot else { return WatchEvent::LinkEnded };
+    let event = watch.wait().await;
+    *slot = None;
+    event
+}

@@ -1,0 +1,284 @@
+//! Replicas that `serve` a job which often fails or kills its host, while operators pause, resume and trigger it.
+//!
+//! The starts are taken from the past of the record. One that the schedule and the limit of attempts do not explain needs a call of
+//! `trigger` that no other start has used.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
+use std::time::UNIX_EPOCH;
+
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use zkcoord::{ErrorCode, Guard, Once, Op};
+use zkcoord_ensemble::{Commit, Millis};
+use zkcoord_world::{self as world, Host, sleep};
+
+use super::Workload;
+use super::run_loops::Failure;
+use super::span::{millis, value};
+use crate::caller::{Caller, Patience};
+use crate::faults::Kind;
+use crate::plan::Plan;
+use crate::random::{chance, one_of, up_to};
+
+const JOB: &str = "/controlled";
+const NEVER: Millis = Millis::MAX;
+
+pub struct ControlledJobs {
+    root: &'static str,
+    /// Without a schedule, the job has a period of 30 s.
+    schedule: Option<&'static str>,
+    attempts: u32,
+    failure_chance: f64,
+    /// The longest time between two calls of the operators.
+    operator_pause: Millis,
+    next_call: Mutex<Millis>,
+    calls: Mutex<Vec<Call>>,
+    runs: Mutex<Vec<Run>>,
+    serving: Mutex<Vec<Host>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Action {
+    Pause,
+    Resume,
+    Trigger,
+}
+
+/// A call of an operator. Unless it was acknowledged, it may take effect at any later time.
+#[derive(Clone, Copy, Debug)]
+struct Call {
+    action: Action,
+    began: Millis,
+    acknowledged: Millis,
+}
+
+/// A call of the job's function.
+struct Run {
+    due: u64,
+    ended: Millis,
+    /// The time at which its client was closed.
+    closed: Arc<OnceLock<Millis>>,
+}
+
+/// A start that the servers have recorded, and that was not withdrawn.
+#[derive(Clone, Copy, Debug)]
+struct Start {
+    commit: Commit,
+    due: u64,
+    has_succeeded: bool,
+}
+
+impl ControlledJobs {
+    pub fn new(plan: &Plan) -> ControlledJobs {
+        ControlledJobs {
+            root: plan.root(),
+            schedule: one_of(&[None, Some("*/4 * * * * *"), Some("0 * * * * *"), Some("0 0 29 2 *")]),
+            attempts: one_of(&[1, 2, 3]),
+            failure_chance: one_of(&[0.1, 0.5, 1.0]),
+            operator_pause: one_of(&[300, 3000, 30_000]),
+            next_call: Mutex::default(),
+            calls: Mutex::default(),
+            runs: Mutex::default(),
+            serving: Mutex::default(),
+        }
+    }
+
+    async fn work(&self, caller: &Caller, guard: Guard) -> Result<(), Failure> {
+        let due = guard.due().and_then(|due| due.duration_since(UNIX_EPOCH).ok()).expect("a run has a time");
+        world::note(format_args!("runs the job of {due:?}"));
+        let index = self.runs.lock().len();
+        self.runs.lock().push(Run {
+            due: due.as_millis() as u64,
+            ended: NEVER,
+            closed: caller.closed.clone(),
+        });
+        sleep(up_to(caller.plan.session_timeout)).await;
+        let fails = chance(self.failure_chance);
+        if fails
+            && caller.plan.faults.contains(&Kind::KillHost)
+            && world::now() < caller.plan.duration
+            && chance(0.3)
+        {
+            world::note("is killed by its job");
+            caller.host.kill();
+            return std::future::pending().await;
+        }
+        self.runs.lock()[index].ended = world::now();
+        guard.check()?;
+        if fails { Err(Failure::Own(guard.token())) } else { Ok(()) }
+    }
+
+    async fn operate(&self, caller: &Caller) {
+        let (action, operation): (_, fn(&Once) -> Op<()>) = match fastrand::u8(..4) {
+            0 => (Action::Pause, Once::pause),
+            1 => (Action::Resume, Once::resume),
+            _ => (Action::Trigger, Once::trigger),
+        };
+        let index = self.calls.lock().len();
+        self.calls.lock().push(Call { action, began: world::now(), acknowledged: NEVER });
+        // A call whose outcome is unknown weakens all later checks.
+        let patience = if chance(0.1) { Patience::random() } else { Patience::Unlimited };
+        let operation = operation(&caller.client.once(JOB));
+        let outcome = caller.call_with(format!("{action:?}"), operation, patience).await;
+        if matches!(&outcome, Some(Err(error)) if error.code() == ErrorCode::InvalidArgument) {
+            // The job has not been served yet, so the call has no effect.
+            self.calls.lock()[index].began = NEVER;
+        } else if value(outcome, &[ErrorCode::Indeterminate]).is_some() {
+            self.calls.lock()[index].acknowledged = world::now();
+        }
+    }
+
+    /// Returns everything that a node of the job has held. A deletion counts as an empty text.
+    fn past(&self, name: &str) -> Vec<(Commit, String)> {
+        world::observe(|ensemble| {
+            let nodes = ensemble.journal().nodes.get(&format!("{}{JOB}/{name}", self.root));
+            let mut past = Vec::new();
+            for node in nodes.into_iter().flatten() {
+                let text = |data: &[u8]| String::from_utf8_lossy(data).into_owned();
+                past.extend(node.writes.iter().map(|(commit, data)| (*commit, text(data.bytes()))));
+                past.extend(node.deleted.map(|commit| (commit, String::new())));
+            }
+            past
+        })
+    }
+
+    /// Returns the starts, and the transactions of those that were withdrawn.
+    fn starts(&self) -> (Vec<Start>, Vec<Commit>) {
+        let (mut starts, mut withdrawn) = (Vec::<Start>::new(), Vec::new());
+        // The record before the first start, and after each one.
+        let mut records = vec![String::new()];
+        for (commit, record) in self.past("record") {
+            let fields: Vec<_> = record.split(' ').collect();
+            if records.last() == Some(&record) {
+                continue;
+            } else if records.iter().rev().nth(1) == Some(&record) {
+                withdrawn.extend(starts.pop().map(|start| start.commit));
+                records.pop();
+            } else if fields[2] == "running" {
+                starts.push(Start { commit, due: fields[4].parse().expect("a time"), has_succeeded: false });
+                records.push(record);
+            } else {
+                starts.last_mut().expect("a success follows a start").has_succeeded = true;
+                *records.last_mut().expect("never empty") = record;
+            }
+        }
+        (starts, withdrawn)
+    }
+
+    /// Returns whether the job was certainly paused at a time.
+    fn was_paused(&self, time: Millis) -> bool {
+        let calls = self.calls.lock();
+        let of = |action| calls.iter().filter(move |call| call.action == action);
+        of(Action::Pause).filter(|pause| pause.acknowledged < time).any(|pause| {
+            of(Action::Resume).all(|resume| resume.began > time || resume.acknowledged < pause.began)
+        })
+    }
+
+    fn check_starts(&self, starts: &[Start], plan: &Plan) {
+        let mut triggers: Vec<_> =
+            self.calls.lock().iter().copied().filter(|it| it.action == Action::Trigger).collect();
+        triggers.sort_by_key(|trigger| trigger.acknowledged);
+        let mut cut_short = BTreeMap::<u64, u32>::new();
+        for run in
+            self.runs.lock().iter().filter(|run| run.closed.get().is_some_and(|closed| *closed <= run.ended))
+        {
+            *cut_short.entry(run.due).or_default() += 1;
+        }
+        let (mut last, mut failures) = (None::<Start>, 0);
+        for start in starts {
+            let (time, uncounted) = (start.commit.time, cut_short.get(&start.due).copied().unwrap_or(0));
+            let repeated = last.filter(|last| last.due == start.due);
+            failures = if repeated.is_some_and(|last| !last.has_succeeded) { failures + 1 } else { 0 };
+            let is_paused = self.was_paused(time);
+            let is_done = repeated.is_some_and(|last| last.has_succeeded);
+            let is_given_up = failures >= self.attempts + uncounted;
+            let is_early = failures > uncounted
+                && !plan.faults.contains(&Kind::OffsetClock)
+                && last.is_some_and(|last| time + 10 < last.commit.time + 10_000);
+            // The start before this one has taken all triggers that were acknowledged by then.
+            let since = last.map_or(0, |last| last.commit.time);
+            let trigger = triggers.iter().position(|it| it.began <= time && it.acknowledged >= since);
+            let is_triggered = trigger.is_some();
+            check!(NoStartWhilePaused, !is_paused || is_triggered, "{start:?}");
+            check!(TriggerIsNotDoubled, !is_done || is_triggered, "{start:?} after {last:?}");
+            check!(AttemptsAreLimited, !is_given_up || is_triggered, "{start:?} after {failures} failures");
+            check!(AttemptsBackOff, !is_early || is_triggered, "{start:?} after {last:?}");
+            if let Some(used) = trigger.filter(|_| is_paused || is_done || is_given_up || is_early) {
+                triggers.remove(used);
+            }
+            last = Some(*start);
+        }
+        for run in self.runs.lock().iter() {
+            check!(RunKnowsItsTime, starts.iter().any(|start| start.due == run.due), "{}", run.due);
+        }
+    }
+
+    fn check_triggers(&self, starts: &[Start], withdrawn: &[Commit]) {
+        let mut is_pending = false;
+        for (commit, control) in self.past("record.control") {
+            if std::mem::replace(&mut is_pending, control.contains(";triggered")) && !is_pending {
+                let is_start =
+                    withdrawn.contains(&commit) || starts.iter().any(|start| start.commit == commit);
+                check!(TriggerIsNotLost, is_start, "{commit:?} has removed it without a start");
+            }
+        }
+        for call in
+            self.calls.lock().iter().filter(|it| it.action == Action::Trigger && it.acknowledged != NEVER)
+        {
+            let has_started = starts.last().is_some_and(|start| start.commit.time >= call.began);
+            check!(TriggerIsNotLost, has_started || is_pending, "{call:?}");
+        }
+    }
+}
+
+impl Workload for ControlledJobs {
+    fn serve<'a>(&'a self, caller: &'a Caller) -> Option<BoxFuture<'a, ()>> {
+        Some(Box::pin(async move {
+            let job = caller.client.once(JOB).attempts(self.attempts);
+            let job = match self.schedule {
+                Some(schedule) => job.schedule(schedule),
+                None => job.every(millis(30_000)),
+            };
+            self.serving.lock().push(caller.host);
+            let mut serving = pin!(job.serve(|guard| self.work(caller, guard), drop));
+            tokio::select! {
+                end = &mut serving => check!(ServeOutlivesFaults, caller.is_closing(), "{end:?}"),
+                () = caller.retirement() => {
+                    job.leave();
+                    drop(serving.await);
+                }
+            }
+            self.serving.lock().retain(|host| *host != caller.host);
+        }))
+    }
+
+    fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if world::now() >= *self.next_call.lock() {
+                *self.next_call.lock() = world::now() + up_to(self.operator_pause);
+                self.operate(caller).await;
+            }
+            sleep(up_to(200)).await;
+        })
+    }
+
+    fn check_recovery(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if self.serving.lock().iter().any(|host| host.is_alive()) {
+                let control =
+                    self.past("record.control").pop().map(|(_, control)| control).unwrap_or_default();
+                check!(TriggerWakesAReplica, !control.contains(";triggered"), "{control}");
+            }
+        })
+    }
+
+    fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let (starts, withdrawn) = self.starts();
+            self.check_starts(&starts, &caller.plan);
+            self.check_triggers(&starts, &withdrawn);
+        })
+    }
+}
