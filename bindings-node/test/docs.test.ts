@@ -135,7 +135,7 @@ const GUIDES = {
   groups: /^web-1 10.0.0.7:8080\nroute \[\]\n$/,
   inspect: /^(write\n){20}[\d.]+ [\d.]+ [\d.]+\n[\d.e-]+\n$/,
   locks: /^(write\n){5}$/,
-  once: /^(write\n){3}\S+Z \S+Z (true|false)\n$/,
+  once: /^(write\n){3}\S+Z \S+Z (true|false) false false\n$/,
   'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\ncall\ncall\n$/s,
   values: /^db-1:5432\nroute db-1:5432\n$/,
 }

@@ -79,7 +79,7 @@ def test_the_quoted_upsert_refuses_a_late_write(sandbox: Sandbox) -> None:
 @pytest.mark.unix("signals")
 def test_the_served_job_finishes_after_sigterm(sandbox: Sandbox, client: Client) -> None:
     start = "import os, zkcoord\nclient = zkcoord.connect('localhost:2181')\n"
-    write = "def write(fence): os.kill(os.getpid(), signal.SIGTERM)\n"
+    write = "def write(due, fence): os.kill(os.getpid(), signal.SIGTERM)\n"
     serve = noted(SERVED_JOB).replace("0 2 1 * *", "* * * * * *")
     running = _run(sandbox, f"{start}{write}{serve}client.close()")
     assert running.communicate(timeout=TIMEOUT) == ("", "")
@@ -189,6 +189,8 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
     # A call just before 03:00 would wait for that time, and a loaded machine can miss a short timeout.
     snippet = noted(snippet).replace("0 3 * * *", "* * * * * *")
     snippet = re.sub(r"(\.(?:check|load|refund)\(.*timeout=)\d\b", rf"\g<1>{TIMEOUT}", snippet)
+    if "job.pause()" in snippet:
+        client.once("/jobs/report").run(lambda: None, TIMEOUT)
     code = compile(snippet, "documentation", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
     names: dict[str, Any] = {
         "call_api": lambda: None,
@@ -218,7 +220,8 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
 
 @pytest.mark.parametrize("page", ["cli", "operations", "servers"])
 @pytest.mark.unix("a shell")
-def test_the_commands_run(sandbox: Sandbox, page: str, tmp_path: Path) -> None:
+def test_the_commands_run(sandbox: Sandbox, client: Client, page: str, tmp_path: Path) -> None:
+    client.once("/jobs/report").run(lambda: None, TIMEOUT)  # the job that the runbook pauses
     report = tmp_path / "make-report"
     report.write_text("#!/bin/sh\n")
     report.chmod(0o755)

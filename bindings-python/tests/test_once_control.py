@@ -48,7 +48,9 @@ def test_bad_attempts_are_refused(client: zkcoord.Client, attempts: int) -> None
 
 
 @pytest.mark.parametrize("end", ["os._exit(3)", "sys.exit(3)"])
-def test_a_job_that_ends_its_process_uses_an_attempt(sandbox: Sandbox, client: zkcoord.Client, end: str) -> None:
+def test_a_job_that_ends_its_process_uses_an_attempt(
+    sandbox: Sandbox, client: zkcoord.Client, end: str
+) -> None:
     command = [sys.executable, "-c", REPLICA, sandbox.hosts, end]
     assert subprocess.run(command, timeout=TIMEOUT, check=False).returncode == 3
     if end.startswith("os"):

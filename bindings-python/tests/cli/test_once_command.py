@@ -97,7 +97,12 @@ def test_the_status_of_a_job_with_a_schedule_is_shown_until_it_is_forgotten(sand
     assert status.pop("next_due").endswith("-02-29T00:00:00+00:00")
     assert status.pop("last_success").startswith("20")
     assert status.pop("duration") >= 0
-    assert [status.pop(name) for name in ("paused", "triggered", "attempts", "given_up")] == [False, False, 0, False]
+    assert [status.pop(name) for name in ("paused", "triggered", "attempts", "given_up")] == [
+        False,
+        False,
+        0,
+        False,
+    ]
     assert status == {"path": "/job", "last_failure": None, "by": "web-1", "running": False, "overdue": False}
     text = call(sandbox, "once", "--status", "/job").out
     assert "by            web-1\n" in text

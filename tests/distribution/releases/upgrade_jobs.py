@@ -29,7 +29,9 @@ OF_RELEASE = {**os.environ, "PYTHONPATH": sys.argv[1]}
 def start(code: str, environment: dict[str, str] | None) -> subprocess.Popen[str]:
     """Starts a program that has a client."""
     command = [sys.executable, "-c", PREAMBLE + code, HOSTS]
-    return subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    return subprocess.Popen(
+        command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+    )
 
 
 def released(expression: str) -> str:
@@ -38,6 +40,11 @@ def released(expression: str) -> str:
     output, _ = process.communicate(timeout=TIMEOUT)
     assert process.returncode == 0, expression
     return output.strip()
+
+
+def finish(replicas: list[subprocess.Popen[str]]) -> list[str]:
+    """Stops replicas, and returns the scheduled times of their runs."""
+    return [due for replica in replicas for due in replica.communicate(timeout=TIMEOUT)[0].split()]
 
 
 def given_up(client: zkcoord.Client, key: str) -> zkcoord.Once:
@@ -65,7 +72,7 @@ def check_keys(client: zkcoord.Client) -> None:
 
 
 def check_fleet(client: zkcoord.Client) -> None:
-    """Two replicas of each build run a job once for each time, while it is paused and resumed."""
+    """Two replicas of each build run a job once for each time, while it is paused and resumed, and after the upgrade."""
     old = [start(REPLICA.format(SCHEDULE, ""), OF_RELEASE) for _ in range(2)]
     new = [start(REPLICA.format(SCHEDULE, "attempts=3"), None) for _ in range(2)]
     job = client.once("/served")
@@ -76,9 +83,16 @@ def check_fleet(client: zkcoord.Client) -> None:
     for change in (job.pause, job.resume) * 3:
         change()
         time.sleep(5)
-    runs = [[due for process in build for due in process.communicate(timeout=TIMEOUT)[0].split()] for build in (old, new)]
-    print(f"the release ran the job {len(runs[0])} times, and this build {len(runs[1])} times")
-    assert len(set(runs[0] + runs[1])) == len(runs[0] + runs[1]) > 1, runs
+    of_release = finish(old)
+    # The faster build may have won every time so far.
+    last_success, deadline = job.status().last_success, time.monotonic() + TIMEOUT
+    while job.status().last_success == last_success:
+        assert time.monotonic() < deadline, "this build has not taken over"
+        time.sleep(0.1)
+    own = finish(new)
+    print(f"the release ran the job {len(of_release)} times, and this build {len(own)} times")
+    assert of_release, "the release has not run the paused job"
+    assert len(set(of_release + own)) == len(of_release + own), (of_release, own)
 
 
 assert released("zkcoord.__file__") != zkcoord.__file__

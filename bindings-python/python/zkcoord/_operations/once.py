@@ -41,7 +41,9 @@ class OnceOperations(Recipe[_zkcoord.Once]):
         return job.begin(_arguments.timeout(timeout), enclosing_functions())
 
     def _status(self, timeout: float | timedelta | None) -> _zkcoord.Op[JobStatus]:
-        return self._native.status(_arguments.timeout(timeout)).then(lambda parts: JobStatus(*parts[0], *parts[1]))
+        return self._native.status(_arguments.timeout(timeout)).then(
+            lambda parts: JobStatus(*parts[0], *parts[1])
+        )
 
     def _forget(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         return self._native.forget(_arguments.timeout(timeout))

@@ -15,7 +15,14 @@ from zkcoord.cli import command, exit_codes, kinds, options
 from zkcoord.cli.console import Console, printable, seconds
 from zkcoord.cli.program import CannotRun
 from zkcoord.client import Client
-from zkcoord.errors import AcquireTimeout, BadData, ConnectionLost, InvalidArgument, NotAuthorized, ZkcoordError
+from zkcoord.errors import (
+    AcquireTimeout,
+    BadData,
+    ConnectionLost,
+    InvalidArgument,
+    NotAuthorized,
+    ZkcoordError,
+)
 from zkcoord.job_status import JobStatus
 from zkcoord.no_turn import NoTurn
 from zkcoord.once import Once, Turn
@@ -180,7 +187,9 @@ def _check_kind(given: argparse.Namespace, client: Client, timeout: float) -> No
 
 def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.LockedCommand, turn: Turn) -> int:
     """Runs the command. Returns the exit code, which is 0 only if the run has succeeded."""
-    os.environ.pop("ZKCOORD_DUE", None)  # a job without a time must not inherit that of the job which started it
+    os.environ.pop(
+        "ZKCOORD_DUE", None
+    )  # a job without a time must not inherit that of the job which started it
     try:
         ended = locked.run(turn.guard)
     except CannotRun:
@@ -254,7 +263,10 @@ def _control(given: argparse.Namespace, client: Client, out: Console, timeout: f
     change, text = {
         "pause": (job.pause, "is paused"),
         "resume": (job.resume, "is not paused any more"),
-        "trigger": (job.trigger, "is triggered: a replica that serves it runs it now, or else the next host to ask"),
+        "trigger": (
+            job.trigger,
+            "is triggered: a replica that serves it runs it now, or else the next host to ask",
+        ),
     }[given.action]
     try:
         change(timeout)

@@ -87,6 +87,8 @@ fn jobs() {
         _ => Ok(()),
     };
     row!("job, new key", |client, n| => run(client.once("/app/job").key(n.to_string()).begin()).await);
+    row!("job with attempts, new key", |client, n|
+        => run(client.once("/app/job").key(n.to_string()).attempts(3).begin()).await);
     row!("job, done by the first call", |client, _| => run(client.once("/app/job").every(HOUR).begin()).await);
     row!("group: join, leave", |client, _| => client.group("/app/group").join("a", "").await?.leave().await);
 }
