@@ -144,6 +144,8 @@ node_types_fit() {
     find "$package/dist" -name '*.d.ts' -exec grep -qE 'function \w+\(client: Client' {} \; -exec sed -i "s#'./client.js'#'zkcoord'#" {} +
     # A new recipe adds a kind of object, as in the other languages. CHANGELOG.md lists these.
     sed -i "s/kind: 'mutex' |/kind: 'group' | 'shards' | 'value' | 'mutex' |/" "$package"/dist/*.d.ts
+    # Only a job that is paused or has `attempts` is skipped for one of the new reasons. CHANGELOG.md says so.
+    sed -i "s/why: 'running' |/why: 'paused' | 'backing_off' | 'given_up' | 'running' |/" "$package"/dist/*.d.ts
     {
         echo "import * as ours from 'zkcoord'; import type * as released from './dist/index.js'"
         echo "ours satisfies typeof released"

@@ -89,7 +89,7 @@ def singletons(
             assert_type(turn.guard.token, int)
         else:
             assert_type(turn, zkcoord.NoTurn)
-            assert_type(turn.why, Literal["running", "done"])
+            assert_type(turn.why, Literal["running", "done", "paused", "backing_off", "given_up"])
             assert_type(turn.by, str)
     with client.group("/workers").join("web-1", b"ready") as membership:
         assert_type(membership.is_joined, bool)

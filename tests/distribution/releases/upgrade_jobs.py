@@ -72,7 +72,7 @@ def check_keys(client: zkcoord.Client) -> None:
 
 
 def check_fleet(client: zkcoord.Client) -> None:
-    """Two replicas of each build run a job once for each time, while it is paused and resumed, and after the upgrade."""
+    """Two replicas of each build run a job once for each time, through pauses and after the upgrade."""
     old = [start(REPLICA.format(SCHEDULE, ""), OF_RELEASE) for _ in range(2)]
     new = [start(REPLICA.format(SCHEDULE, "attempts=3"), None) for _ in range(2)]
     job = client.once("/served")
