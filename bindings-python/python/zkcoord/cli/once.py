@@ -58,11 +58,11 @@ same as for zkcoord lock.
 """
 # The options that act on a job instead of running a command.
 _ACTIONS = {
-    "status": "show the last and next run, and fail if the job is overdue",
-    "pause": "start no more runs on any host; one that is under way finishes",
-    "resume": "end a pause; one run makes up for missed times",
-    "trigger": "make one more run due, even if the job is paused or given up",
-    "forget": "forget all runs, so that the job is due",
+    "--status": "show the last and next run, and fail if the job is overdue",
+    "--pause": "start no more runs on any host; one that is under way finishes",
+    "--resume": "end a pause; one run makes up for missed times",
+    "--trigger": "make one more run due, even if the job is paused or given up",
+    "--forget": "forget all runs, so that the job is due",
 }
 # The seconds that they wait for the servers, unless --timeout is given.
 _ANSWER_TIMEOUT = 10.0
@@ -110,8 +110,8 @@ def add_to(commands: options.Commands) -> None:
     instead.add_argument(
         "--next", metavar="N", type=options.count, help="print the next N scheduled times; needs no server"
     )
-    for action, meaning in _ACTIONS.items():
-        instead.add_argument(f"--{action}", dest="action", action="store_const", const=action, help=meaning)
+    for flag, meaning in _ACTIONS.items():
+        instead.add_argument(flag, dest="action", action="store_const", const=flag[2:], help=meaning)
     parser.add_argument(
         "--on",
         choices=("success", "start"),

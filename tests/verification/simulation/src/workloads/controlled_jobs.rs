@@ -31,6 +31,7 @@ pub struct ControlledJobs {
     schedule: Option<&'static str>,
     attempts: u32,
     failure_chance: f64,
+    longest_run: Millis,
     /// The longest time between two calls of the operators.
     operator_pause: Millis,
     next_call: Mutex<Millis>,
@@ -77,6 +78,7 @@ impl ControlledJobs {
             schedule: one_of(&[None, Some("*/4 * * * * *"), Some("0 * * * * *"), Some("0 0 29 2 *")]),
             attempts: one_of(&[1, 2, 3]),
             failure_chance: one_of(&[0.1, 0.5, 1.0]),
+            longest_run: one_of(&[20, plan.session_timeout]),
             operator_pause: one_of(&[300, 3000, 30_000]),
             next_call: Mutex::default(),
             calls: Mutex::default(),
@@ -94,7 +96,7 @@ impl ControlledJobs {
             ended: NEVER,
             closed: caller.closed.clone(),
         });
-        sleep(up_to(caller.plan.session_timeout)).await;
+        sleep(up_to(self.longest_run)).await;
         let fails = chance(self.failure_chance);
         if fails
             && caller.plan.faults.contains(&Kind::KillHost)
@@ -176,10 +178,16 @@ impl ControlledJobs {
         })
     }
 
-    fn check_starts(&self, starts: &[Start], plan: &Plan) {
+    /// Returns the calls of `trigger` in the order of their ends, so that a search finds the one that later events need least.
+    fn triggers(&self) -> Vec<Call> {
         let mut triggers: Vec<_> =
             self.calls.lock().iter().copied().filter(|it| it.action == Action::Trigger).collect();
         triggers.sort_by_key(|trigger| trigger.acknowledged);
+        triggers
+    }
+
+    fn check_starts(&self, starts: &[Start], plan: &Plan) {
+        let mut triggers = self.triggers();
         let mut cut_short = BTreeMap::<u64, u32>::new();
         for run in
             self.runs.lock().iter().filter(|run| run.closed.get().is_some_and(|closed| *closed <= run.ended))
@@ -216,17 +224,24 @@ impl ControlledJobs {
     }
 
     fn check_triggers(&self, starts: &[Start], withdrawn: &[Commit]) {
-        let mut is_pending = false;
+        let (mut is_pending, mut unused, records) = (false, self.triggers(), self.past("record"));
         for (commit, control) in self.past("record.control") {
-            if std::mem::replace(&mut is_pending, control.contains(";triggered")) && !is_pending {
+            let was_pending = std::mem::replace(&mut is_pending, control.contains(";triggered"));
+            // A withdrawal, which writes the record too, gives a trigger back.
+            if is_pending && !was_pending && records.iter().all(|(other, _)| *other != commit) {
+                let call = unused.iter().position(|it| (it.began..=it.acknowledged).contains(&commit.time));
+                check!(TriggerIsNotDoubled, call.is_some(), "{commit:?} has no call of its own");
+                if let Some(call) = call {
+                    unused.remove(call);
+                }
+            }
+            if was_pending && !is_pending {
                 let is_start =
                     withdrawn.contains(&commit) || starts.iter().any(|start| start.commit == commit);
                 check!(TriggerIsNotLost, is_start, "{commit:?} has removed it without a start");
             }
         }
-        for call in
-            self.calls.lock().iter().filter(|it| it.action == Action::Trigger && it.acknowledged != NEVER)
-        {
+        for call in self.triggers().iter().filter(|it| it.acknowledged != NEVER) {
             let has_started = starts.last().is_some_and(|start| start.commit.time >= call.began);
             check!(TriggerIsNotLost, has_started || is_pending, "{call:?}");
         }
@@ -257,8 +272,10 @@ impl Workload for ControlledJobs {
     fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             if world::now() >= *self.next_call.lock() {
-                *self.next_call.lock() = world::now() + up_to(self.operator_pause);
+                // Calls that overlap could explain each other's mistakes, so most wait for the one before.
+                *self.next_call.lock() = world::now() + if chance(0.8) { 10_000 } else { 0 };
                 self.operate(caller).await;
+                *self.next_call.lock() = world::now() + up_to(self.operator_pause);
             }
             sleep(up_to(200)).await;
         })
