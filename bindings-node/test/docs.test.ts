@@ -136,7 +136,7 @@ const GUIDES = {
   inspect: /^(write\n){20}[\d.]+ [\d.]+ [\d.]+\n[\d.e-]+\n$/,
   locks: /^(write\n){5}$/,
   'lost-locks': /^(write\n){3}$/,
-  once: /^(write\n){3}\S+Z \S+Z (true|false)\n$/,
+  once: /^(write\n){3}\S+Z \S+Z (true|false) false false\n$/,
   'paid-apis': /^(complete\n){3}$/,
   'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\ncall\ncall\n$/s,
   values: /^db-1:5432\nroute db-1:5432\n$/,

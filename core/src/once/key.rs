@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::path::{ZnodePath, percent_encoded};
 
 /// The length above which an escaped key is no help to a reader.
-const MAX_ESCAPED: usize = 200;
+const MAX_ESCAPED_LEN: usize = 200;
 
 /// Returns the directory of the key: `key=KEY` if that is a valid name, or else `key%` and the key with percent-encoding, or else
 /// `key#` and its SHA-256.
@@ -18,8 +18,8 @@ pub(super) fn directory(job: &ZnodePath, key: &str) -> Result<ZnodePath> {
     if let Some(plain) = named(format!("key={key}")).ok().filter(|_| !key.contains('/')) {
         return Ok(plain);
     }
-    let escaped: String = percent_encoded(key).take(MAX_ESCAPED + 1).collect();
-    if escaped.len() <= MAX_ESCAPED {
+    let escaped: String = percent_encoded(key).take(MAX_ESCAPED_LEN + 1).collect();
+    if escaped.len() <= MAX_ESCAPED_LEN {
         return named(format!("key%{escaped}"));
     }
     let hash: Vec<_> = Sha256::digest(key).iter().map(|byte| format!("{byte:02x}")).collect();

@@ -13,6 +13,7 @@
 mod grace;
 pub(crate) mod guarded_write;
 pub(crate) mod hold;
+pub(crate) mod job;
 mod lapse;
 mod state;
 mod warnings;
@@ -62,6 +63,7 @@ pub(crate) struct HeldNode {
     lost_companion: OnceLock<Arc<str>>,
     /// The node's position among this client's nodes in the queue, through which it passes the lock on.
     position: OnceLock<Arc<OwnPosition>>,
+    job_run: OnceLock<Arc<dyn job::JobRun>>,
 }
 
 impl HeldNode {
@@ -85,6 +87,7 @@ impl HeldNode {
             companions: OnceLock::new(),
             lost_companion: OnceLock::new(),
             position: OnceLock::new(),
+            job_run: OnceLock::new(),
         });
         let hold = held_node.add_hold(&mut held_node.holds.lock());
         session.lease_keeper().track(held_node);
