@@ -123,7 +123,8 @@ impl Call {
         self.asked + pause.map_or(MAX_SLEEP, Duration::from_millis).min(MAX_SLEEP)
     }
 
-    /// Waits out a back-off that ends within the timeout, because a caller that stands by is there to take over. `serve` waits by itself.
+    /// Asks for the turn, and again after a back-off that ends within the timeout, since the caller is there to take over a failed run.
+    /// `serve` does its own waiting.
     async fn ask_until_retry(&mut self) -> Result<Answer> {
         loop {
             let answer = self.ask().await?;

@@ -23,7 +23,7 @@ pub(super) struct History {
 impl History {
     const FORMAT: Format = Format { name: "runs ", version: 1, spelling: Spelling::Digits };
 
-    /// Returns the history with a run that has ended. If it has not reported a success, it has failed.
+    /// Adds a run that has ended to the history. A run that never reported a success counts as failed.
     pub(super) fn after(self, run: &Record) -> History {
         match run.progress {
             Progress::Done if self.succeeded == Some(run.began) => self,

@@ -26,7 +26,7 @@ pub(super) struct Policy {
     pub(super) attempts: Option<u32>,
     /// The start of the `serve` that asks.
     pub(super) serving_since: Option<Instant>,
-    /// That `serve` has seen a run, so a job without one was forgotten, and does not wait for its first time.
+    /// Set once `serve` has seen a run. A job without one was then forgotten, and does not wait for its first time.
     pub(super) has_seen_run: bool,
     /// The caller will not ask again, so its timeout is extended to reach a scheduled time.
     pub(super) asks_once: bool,

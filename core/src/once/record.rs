@@ -33,7 +33,7 @@ pub(crate) struct Record {
     pub(crate) by: String,
 }
 
-/// Returns the scheduled time of the period to which a run belongs that a client asked for at `asked`.
+/// Returns the scheduled time of the period for a run that was requested at `asked`.
 pub(super) fn scheduled(last: Option<&Record>, asked: i64, every: i64) -> i64 {
     let Some(last) = last.filter(|_| every > 0) else { return asked };
     let before = last.scheduled(every);

@@ -39,7 +39,7 @@ impl Recurrence {
         })
     }
 
-    /// Returns whether the rule needs the time.
+    /// Returns whether the next run depends on the leader's clock.
     pub(super) fn is_timed(&self) -> bool {
         !matches!(self, Recurrence::Never)
     }

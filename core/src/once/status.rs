@@ -85,7 +85,7 @@ impl JobStatus {
                 now,
             )
         };
-        // Only the next run shows whether a new schedule has stayed or was rolled back.
+        // Report the job as overdue only if it is by every schedule, because a newer one may have been rolled back.
         Ok(newer.into_iter().map(by_rule).find(|status| !status.overdue).unwrap_or_else(|| by_rule(rule)))
     }
 
