@@ -359,9 +359,8 @@ impl<T: Send + 'static> Op<T> {
         }
     }
 
-    /// Starts the operation and calls `done` with its outcome: exactly once, never inside this call, on the thread that runs the
-    /// runtime at that moment. That may be one of the program's own threads, blocked in a wait. `done` must not block there;
-    /// [`callback::dispatch`] can run code that does.
+    /// Starts the operation and calls `done` with its outcome: exactly once, never inside this call, on the runtime's thread.
+    /// `done` must not block there; [`callback::dispatch`] can run code that does.
     ///
     /// # Examples
     /// ```no_run

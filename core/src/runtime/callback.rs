@@ -89,23 +89,6 @@ pub(crate) fn forbid_waiting() {
     NO_WAITING.set(true);
 }
 
-/// Marks the current thread as [`forbid_waiting`] does, until this is dropped.
-pub(super) struct WaitingForbidden {
-    was_forbidden: bool,
-}
-
-impl WaitingForbidden {
-    pub(super) fn new() -> WaitingForbidden {
-        WaitingForbidden { was_forbidden: NO_WAITING.replace(true) }
-    }
-}
-
-impl Drop for WaitingForbidden {
-    fn drop(&mut self) {
-        NO_WAITING.set(self.was_forbidden);
-    }
-}
-
 /// Checks that a call may wait on this thread.
 ///
 /// # Errors

@@ -1,8 +1,7 @@
 //! The private tokio runtime: one for each process, made by the first client, with one thread.
 //!
 //! There is one thread, because everything here waits for one server, and a second one would only add hand-overs between threads.
-//! A blocked caller may drive the runtime instead of that thread ([`lending`]). Only one thread drives it at a time, so the end
-//! of a link and the polls of its requests cannot overlap.
+//! With one thread, the end of a link and the polls of its requests also cannot overlap.
 //!
 //! The losses of locks are reported on another thread, which does nothing else: a worker that is busy must not delay them. That
 //! thread belongs to a second runtime, made for the first lock that is held.
@@ -13,7 +12,6 @@
 pub mod callback;
 mod computation;
 mod guarded;
-mod lending;
 pub mod log;
 mod monitor;
 mod outage_errors;
@@ -48,14 +46,12 @@ pub(crate) use owned_task::OwnedTask;
 pub(crate) use process::{Process, ProcessBound};
 pub use subscription::Subscription;
 
-use lending::Lending;
 use park::PollFn;
 
 struct Shared {
     process: Process,
     /// Never dropped: dropping a runtime joins its threads, and in a child of fork() there are none.
     tokio: Tokio,
-    lending: Lending,
     handle: OnceLock<Runtime>,
     clients: AtomicU64,
     /// The cause of each disconnected client's outage, by client number. Kept here, so that an operation needs no `Arc` of its
@@ -106,7 +102,6 @@ impl Runtime {
         let made = Arc::new(Shared {
             process: Process::current(),
             tokio: tokio.map_err(no_thread)?,
-            lending: Lending::default(),
             handle: OnceLock::new(),
             clients: AtomicU64::new(0),
             outages: Mutex::default(),
@@ -117,7 +112,7 @@ impl Runtime {
         let run = move || {
             callback::forbid_waiting();
             if let Ok(shared) = started.recv() {
-                shared.lending.run(&shared.tokio);
+                shared.tokio.block_on(std::future::pending::<()>());
             }
         };
         thread::Builder::new().name(name.into()).spawn(run).map_err(no_thread)?;
@@ -184,7 +179,7 @@ impl Runtime {
 
     /// Polls on the current thread until `poll` is ready or `until` has passed.
     pub(crate) fn wait_until(&self, until: Option<Instant>, poll: PollFn<'_>) {
-        self.0.lending.wait_until(&self.0.tokio, until, poll);
+        park::park_until(until, poll);
     }
 
     /// Spawns a task. Returns `None` in a child of fork(), where no thread would run it.

@@ -32,20 +32,60 @@ thread_local! {
 /// Polls whatever a thread is waiting for. The closure stores the outcome itself.
 pub(super) type PollFn<'a> = &'a mut dyn FnMut(&mut Context<'_>) -> Poll<()>;
 
-/// Polls on the current thread, parked in between, until `poll` is ready or `until` has passed. Returns whether it was ready.
-pub(super) fn park_until(until: Option<Instant>, poll: PollFn<'_>) -> bool {
+/// Polls on the current thread, parked in between, until `poll` is ready or `until` has passed.
+pub(super) fn park_until(until: Option<Instant>, poll: PollFn<'_>) {
     let own = OWN.try_with(|own| own.borrow_mut().get_or_insert_default().clone()).unwrap_or_default();
     let waker = Waker::from(own.clone());
     let mut cx = Context::from_waker(&waker);
     // Disable tokio's cooperative budget, or a tokio task that blocks here would get no more answers after the first 128.
     let mut polling = pin!(unconstrained(poll_fn(poll)));
-    loop {
-        if polling.as_mut().poll(&mut cx).is_ready() {
-            return true;
-        }
+    while polling.as_mut().poll(&mut cx).is_pending() {
         let mut woken = own.woken.wait_while(own.woken.lock(), until, |woken| !*woken);
         if !std::mem::take(&mut *woken) {
-            return false;
+            return;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::thread;
+
+    use crate::op::Op;
+    use crate::runtime::Runtime;
+
+    /// Waits for a task that needs more than one poll, and asserts that the runtime's thread has run it.
+    fn wait() {
+        let task = |_| async {
+            tokio::task::yield_now().await;
+            Ok(thread::current().name().map(str::to_owned))
+        };
+        assert_eq!(Op::new(&Runtime::get().unwrap(), task).wait().unwrap().as_deref(), Some("zkcoord"));
+    }
+
+    #[tokio::test]
+    async fn a_task_of_another_runtime_can_wait_more_often_than_its_budget_allows() {
+        (0..200).for_each(|_| wait());
+    }
+
+    struct WaitsWhenDropped;
+
+    impl Drop for WaitsWhenDropped {
+        fn drop(&mut self) {
+            wait();
+        }
+    }
+
+    #[test]
+    fn the_destructor_of_a_thread_local_value_may_wait() {
+        thread_local! {
+            static LAST: WaitsWhenDropped = const { WaitsWhenDropped };
+        }
+        let work = || {
+            // Made before the thread-local values of a wait, so it is destroyed after them.
+            LAST.with(|_| ());
+            wait();
+        };
+        thread::spawn(work).join().unwrap();
     }
 }

@@ -26,8 +26,8 @@ const MAX_IN_FLIGHT: usize = 16;
 /// The time within which a server with low latency answers a write.
 const LOW_LATENCY: Duration = Duration::from_millis(2);
 
-/// Replaces [`MAX_IN_FLIGHT`] at [`LOW_LATENCY`]. To wait for the next answer costs little then, and fewer requests save the server and the
-/// client more: 16 tasks with locks of their own are a tenth faster.
+/// Replaces [`MAX_IN_FLIGHT`] at [`LOW_LATENCY`]. Waiting for the next response costs little then, and fewer requests save the server and
+/// the client more. benches/README.md has the gain.
 const MAX_IN_FLIGHT_LOW_LATENCY: usize = 4;
 
 /// See step 2. With one for every eight, a thousand tasks that use locks of their own were about a fifth slower.

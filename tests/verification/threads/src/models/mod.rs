@@ -3,7 +3,6 @@
 mod hold;
 mod lapse;
 mod lease_keeper;
-mod lending;
 mod op;
 
 use std::sync::Arc;
@@ -32,8 +31,6 @@ pub(crate) const ALL: &[(&str, fn())] = named![
     op::an_outcome_is_taken_once_or_dropped,
     op::a_callback_is_called_once_and_after_the_recipe_is_dropped,
     op::a_canceller_reaches_all_its_operations,
-    lending::no_task_waits_long_for_a_thread_to_run_it,
-    lending::the_runtime_comes_back_although_threads_stall,
 ];
 
 const fn millis(count: u64) -> Duration {

@@ -39,31 +39,6 @@ impl Wake for Parker {
     }
 }
 
-#[derive(Clone, Debug, Default)]
-pub struct Thread(Arc<Parker>);
-
-impl Thread {
-    pub fn unpark(&self) {
-        switch();
-        self.0.clone().wake();
-    }
-}
-
-pub fn current() -> Thread {
-    shuttle::thread_local!(static CURRENT: Thread = Thread::default());
-    CURRENT.with(Thread::clone)
-}
-
-pub fn park() {
-    switch();
-    current().0.park(None);
-}
-
-pub fn park_timeout(time: Duration) {
-    switch();
-    current().0.park(Some(clock::now() + time));
-}
-
 pub fn sleep(time: Duration) {
     Parker::default().park(Some(clock::now() + time));
     switch();
