@@ -29,7 +29,7 @@ counts) parts=(counts) ;;
 goals) export BENCH_ROUNDS=${BENCH_ROUNDS:-19} ;;
 esac
 # Release builds of the packages too. They remain, and differ only in speed.
-if [[ $# = 0 || " $*" =~ " "(overhead|languages|others) ]]; then
+if [[ $# = 0 || " $*" =~ " "(overhead|languages|headline|others) ]]; then
     .ci/build.sh --release
     # The C library as it is installed.
     make install PREFIX="$PWD/$out/c" 2>"$out/c.log" || { cat "$out/c.log" >&2 && exit 1; }

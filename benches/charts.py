@@ -218,6 +218,9 @@ def fleet(part: Result, hot: Result) -> str:
     for workload in part["workloads"]:
         rows = by_label(workload)
         for keys in ("shared", "returning", "mixed", "new"):
+            # The server keeps the directories of locks, so their keys cost the same after any pause.
+            if keys == "returning" and workload["name"] in ("one-lock", "one-semaphore"):
+                continue
             costs = (wait_and_writes(rows.get(label, {}).get(keys)) for label in labels)
             lines.append([workload["title"], keys, *costs])
     for workload in hot["workloads"]:

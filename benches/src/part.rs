@@ -38,12 +38,15 @@ pub(crate) struct Servers {
     pub(crate) nodes: usize,
     /// ZooKeeper's `forceSync`: a write is on the disk before it is answered.
     force_sync: bool,
+    /// Whether the server deletes empty containers once a minute, as it does by default.
+    deletes_containers: bool,
     /// The time that the network adds to each request and its answer together.
     pub(crate) round_trip: Duration,
 }
 
 /// One server with its defaults, on the machine of the contestants.
-pub(crate) const NEAR: Servers = Servers { nodes: 1, force_sync: true, round_trip: Duration::ZERO };
+pub(crate) const NEAR: Servers =
+    Servers { nodes: 1, force_sync: true, deletes_containers: true, round_trip: Duration::ZERO };
 
 const fn far(microseconds: u64) -> Servers {
     Servers { round_trip: Duration::from_micros(microseconds), ..NEAR }
@@ -52,8 +55,9 @@ const fn far(microseconds: u64) -> Servers {
 /// One server that answers before a write is on the disk, so that the disk does not hide the cost of the programs.
 const NO_FSYNC: Servers = Servers { force_sync: false, ..NEAR };
 
-/// A server so far away that the time of a call counts its round trips.
-pub(crate) const FLEET: Servers = far(20_000);
+/// A server so far away that the time of a call counts its round trips. It keeps empty containers, because their deletes would count
+/// as writes of whichever calls are being measured.
+pub(crate) const FLEET: Servers = Servers { deletes_containers: false, ..far(20_000) };
 
 const FAR: &[&str] = &["far"];
 const SOME: &[&str] = &["lock-1", "lock-8", "lock-4x4", "locks-1000", "add-1", "add-16"];
@@ -63,6 +67,7 @@ pub(crate) const PARTS: &[Part] = &[
     speed("counters", "Counters and limits", NEAR, &["add", "permits"]),
     speed("paths", "Many paths", NEAR, &["paths"]),
     speed("languages", "Languages", NEAR, &["overhead"]),
+    speed("headline", "The README's table", NEAR, &["headline"]),
     speed("waiters", "Many waiters", NEAR, &["waiters"]),
     speed("scale", "Scale", NO_FSYNC, &["scale"]),
     speed("others", "Other stores", NEAR, &["others"]),
@@ -151,6 +156,10 @@ impl Servers {
         let builder = ZooKeeper::builder().nodes(self.nodes).tick_time(Duration::from_secs(2));
         let options = ["-XX:TieredStopAtLevel=4", "-XX:-UseSerialGC", "-XX:+UseG1GC", "-Xmx1g"];
         let builder = options.iter().fold(builder, |builder, option| builder.java_option(option));
+        let builder = match self.deletes_containers {
+            true => builder,
+            false => builder.java_option("-Dznode.container.checkIntervalMs=3600000"),
+        };
         let sync = if self.force_sync { "yes" } else { "no" };
         Ok(builder.java_option(&format!("-Dzookeeper.forceSync={sync}")).start()?)
     }

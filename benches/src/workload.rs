@@ -88,8 +88,8 @@ const fn variant(label: &'static str, program: Program, verb: &'static str) -> E
     Entry { label, program, verb }
 }
 
-/// A workload of zkcoord alone, whose title begins with the number that grows.
-const fn scale(
+/// A workload without goals. In the part `scale`, its title begins with the number that grows.
+const fn plain(
     name: &'static str,
     title: &'static str,
     kind: Kind,
@@ -133,6 +133,12 @@ const LANGUAGES: &[Entry] = &[
     variant("zkcoord, C", Program::C, "lock"),
     variant("Node, addon", Program::Addon, "lock"),
 ];
+
+/// The contestants of the README's table: zkcoord in three languages, and its peers.
+const fn headline(verb: &'static str) -> [Entry; 5] {
+    let python = variant("zkcoord, Python", Program::Python, verb);
+    [ours(verb), python, variant("zkcoord, Node", Program::Node, verb), curator(verb), kazoo(verb)]
+}
 
 /// Locks of other libraries and stores, in the languages for which these are made.
 const OTHERS: &[Entry] = &[
@@ -368,6 +374,10 @@ pub(crate) const WORKLOADS: &[Workload] = &[
             variant("zkcoord, C", Program::C, "add"),
         ],
     },
+    plain("headline-lock", "1 thread or task, a free mutex", Kind::Lock, (1, 1), &headline("lock")),
+    plain("headline-lock-8", "8 threads or tasks, one mutex", Kind::Lock, (1, 8), &headline("lock")),
+    plain("headline-add-16", "16 threads or tasks, one counter", Kind::Add, (1, 16), &headline("add")),
+    plain("headline-add-4x4", "the same in 4 processes", Kind::Add, (4, 4), &headline("add")),
     Workload {
         name: "readers-8",
         title: "8 threads that read, one read/write lock",
@@ -411,12 +421,12 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         processes: 1,
         entries: &[ours("lock-tasks")],
     },
-    scale("scale-waiters-4", "4 waiters on one mutex, from 4 processes", Kind::Lock, (4, 1), QUEUE),
-    scale("scale-waiters-100", "100 waiters on one mutex, from 4 processes", Kind::Lock, (4, 25), QUEUE),
-    scale("scale-waiters-1000", "1,000 waiters on one mutex, from 4 processes", Kind::Lock, (4, 250), QUEUE),
+    plain("scale-waiters-4", "4 waiters on one mutex, from 4 processes", Kind::Lock, (4, 1), QUEUE),
+    plain("scale-waiters-100", "100 waiters on one mutex, from 4 processes", Kind::Lock, (4, 25), QUEUE),
+    plain("scale-waiters-1000", "1,000 waiters on one mutex, from 4 processes", Kind::Lock, (4, 250), QUEUE),
     Workload {
         goals: &[Scale("zkcoord", 0.83, "scale-waiters-100")],
-        ..scale(
+        ..plain(
             "scale-waiters-10000",
             "10,000 waiters on one mutex, from 4 processes",
             Kind::Lock,
@@ -424,13 +434,13 @@ pub(crate) const WORKLOADS: &[Workload] = &[
             QUEUE,
         )
     },
-    scale("scale-mutexes-1", "1 free mutexes of one client", Kind::Locks, (1, 1), MUTEXES),
-    scale("scale-mutexes-100", "100 free mutexes of one client", Kind::Locks, (1, 100), MUTEXES),
-    scale("scale-mutexes-1000", "1,000 free mutexes of one client", Kind::Locks, (1, 1000), MUTEXES),
-    scale("scale-mutexes-100000", "100,000 free mutexes of one client", Kind::Locks, (1, 100_000), MUTEXES),
-    scale("scale-clients-1", "1 clients that want one mutex", Kind::Lock, (1, 1), CLIENTS),
-    scale("scale-clients-32", "32 clients that want one mutex", Kind::Lock, (4, 8), CLIENTS),
-    scale("scale-clients-1024", "1,024 clients that want one mutex", Kind::Lock, (4, 256), CLIENTS),
+    plain("scale-mutexes-1", "1 free mutexes of one client", Kind::Locks, (1, 1), MUTEXES),
+    plain("scale-mutexes-100", "100 free mutexes of one client", Kind::Locks, (1, 100), MUTEXES),
+    plain("scale-mutexes-1000", "1,000 free mutexes of one client", Kind::Locks, (1, 1000), MUTEXES),
+    plain("scale-mutexes-100000", "100,000 free mutexes of one client", Kind::Locks, (1, 100_000), MUTEXES),
+    plain("scale-clients-1", "1 clients that want one mutex", Kind::Lock, (1, 1), CLIENTS),
+    plain("scale-clients-32", "32 clients that want one mutex", Kind::Lock, (4, 8), CLIENTS),
+    plain("scale-clients-1024", "1,024 clients that want one mutex", Kind::Lock, (4, 256), CLIENTS),
     Workload {
         name: "far-lock-1",
         title: "1 thread, a free mutex",
