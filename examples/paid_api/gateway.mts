@@ -11,7 +11,7 @@ import { AcquireTimeoutError, connect, keyPath, type PermitReservation, type Rat
 
 const UPSTREAM_URL = new URL(process.env.UPSTREAM_URL ?? '')
 const PERIOD = 60_000
-const WAIT = 5_000 // the milliseconds for which a request may wait at each limit
+const WAIT = 5_000 // the milliseconds for which a request may wait at its tenant's limit
 
 const client = await connect(process.env.ZKCOORD_HOSTS ?? 'localhost:2181')
 
@@ -27,7 +27,10 @@ const requests = limiter('/paid-api/requests', 60)
 async function reserveAll<T extends [RateLimiter, number][]>(...wanted: T) {
   const reservations: PermitReservation[] = []
   try {
-    for (const [limit, permits] of wanted) reservations.push(await limit.reserve(permits, { timeout: WAIT }))
+    for (const [limit, permits] of wanted) {
+      // Only the first may wait, or the earlier permits would age before the call is made.
+      reservations.push(await limit.reserve(permits, { timeout: reservations.length ? 0 : WAIT }))
+    }
   } catch (error) {
     await Promise.all(reservations.map((reservation) => reservation.settle(0)))
     throw error

@@ -16,7 +16,7 @@ import zkcoord
 
 UPSTREAM_URL = os.environ["UPSTREAM_URL"]
 PERIOD = 60
-WAIT = 5  # the seconds for which a request may wait at each limit
+WAIT = 5  # the seconds for which a request may wait at its tenant's limit
 
 client = zkcoord.connect(os.environ.get("ZKCOORD_HOSTS", "localhost:2181"))
 
@@ -35,7 +35,8 @@ def reserve_all(*wanted: tuple[zkcoord.RateLimiter, int]) -> list[zkcoord.Permit
     reservations: list[zkcoord.PermitReservation] = []
     try:
         for limit, permits in wanted:
-            reservations.append(limit.reserve(permits, timeout=WAIT))
+            # Only the first may wait, or the earlier permits would age before the call is made.
+            reservations.append(limit.reserve(permits, timeout=0 if reservations else WAIT))
     except zkcoord.ZkcoordError:
         for reservation in reservations:
             reservation.settle(0)

@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { after, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Kit } from '../kit/node/testkit.mjs'
 import { startUpstream } from './paid_api/upstream.mjs'
@@ -99,10 +100,12 @@ for (const [language, program] of Object.entries(programs)) {
   test(`${language}: all processes obey a 429`, async (context) => {
     const { seen, call } = await startFleet(context, program)
     assert.deepEqual(await call('ada', { retryAfter: 2 }), { status: 429, retryAfter: 2 })
-    assert.equal((await call('grace')).status, 200)
-    assert(seen.times[1] - seen.times[0] >= 2_000, 'the next call waited')
-    assert.deepEqual(await call('ada', { retryAfter: 3_000 }), { status: 429, retryAfter: 3_000 })
-    await untilRefused(() => call('grace'))
+    while ((await call('grace')).status === 429) await sleep(500)
+    assert(seen.times[1] - seen.times[0] >= 2_000, 'the next call went out after the pause')
+    // This pause is shorter than WAIT. A call that waited for its end would do so with permits of the other limits.
+    assert.deepEqual(await call('ada', { retryAfter: 29 }), { status: 429, retryAfter: 29 })
+    const refused = await call('grace')
+    assert(refused.status === 429 && refused.retryAfter > 0, JSON.stringify(refused))
     assert.equal(seen.requests, 3)
   })
 }
