@@ -103,7 +103,7 @@ for (const [language, program] of Object.entries(programs)) {
     while ((await call('grace')).status === 429) await sleep(500)
     assert(seen.times[1] - seen.times[0] >= 2_000, 'the next call went out after the pause')
     // This pause is shorter than WAIT. A call that waited for its end would do so with permits of the other limits.
-    assert.deepEqual(await call('ada', { retryAfter: 29 }), { status: 429, retryAfter: 29 })
+    assert.deepEqual(await call('ada', { retryAfter: 15 }), { status: 429, retryAfter: 15 })
     const refused = await call('grace')
     assert(refused.status === 429 && refused.retryAfter > 0, JSON.stringify(refused))
     assert.equal(seen.requests, 3)
