@@ -2,6 +2,7 @@
 
 import asyncio
 import dataclasses
+import itertools
 import pickle
 import time
 
@@ -48,7 +49,7 @@ async def test_busy_work_between_the_calls_suspends_every_other_one(spent):
     for _ in range(20):
         time.sleep(0.002)
         suspended.append(await suspends(spent.check()))
-    assert all(one or other for one, other in zip(suspended, suspended[1:], strict=False))
+    assert all(one or other for one, other in itertools.pairwise(suspended))
 
 
 async def test_a_timeout_ends_a_loop_of_lingering_locks_and_leaves_the_lock_free(client):

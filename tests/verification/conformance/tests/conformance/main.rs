@@ -99,9 +99,16 @@ fn a_node_that_replaces_a_listed_container_is_deleted() {
         [create(&path, Mode::Container), create(&child, Mode::Persistent), delete(&child)]
     });
     let writes = [create("/top", Mode::Persistent)].into_iter().chain(emptied).collect();
-    for step in [CONNECT, Step::Send(0, vec![Request::Multi(writes)])] {
-        assert_eq!(model.run(&step), real.run(&step));
-    }
+    assert_eq!(model.run(&CONNECT), real.run(&CONNECT));
+    // Empty the containers in the second for which the server sleeps after another delete. A search beside the multi could list only
+    // the first of them, and no listed container would be left to replace.
+    let first =
+        [create("/first", Mode::Container), create("/first/child", Mode::Persistent), delete("/first/child")];
+    let first = Step::Send(0, vec![Request::Multi(first.into())]);
+    assert_eq!(model.run(&first), real.run(&first));
+    assert!(eventually(TIMEOUT, || observer.exists("/first").unwrap().is_none()));
+    let empty = Step::Send(0, vec![Request::Multi(writes)]);
+    assert_eq!(model.run(&empty), real.run(&empty));
     let replacements = paths().flat_map(|path| [delete(&path), create(&path, Mode::Persistent)]);
     let replace = Step::Send(0, replacements.map(Request::Write).collect());
 
