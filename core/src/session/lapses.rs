@@ -1,4 +1,4 @@
-//! What a session remembers of the lapses of its lease: the nodes that were held then, and who has seen a loss since.
+//! Records which nodes were held when the session's lease lapsed, and which threads and tasks have observed a loss since.
 //!
 //! `locks/held/lapse.rs` has the rules that use this. Nothing is recorded before the first lapse.
 
@@ -59,14 +59,16 @@ impl Session {
         }
     }
 
-    /// Returns whether `requester` has seen a loss caused by a lapse since `time`. `None` stands for any code.
+    /// Returns whether the thread or task `requester` has observed a loss caused by a lapse since `time`. With `None`, returns
+    /// whether anyone has.
     pub(crate) fn is_loss_seen_since(&self, requester: Option<u64>, time: Instant) -> bool {
         let record = self.lapses.0.lock();
         requester.map_or(record.seen, |requester| record.requesters.get(&requester).copied().flatten())
             >= Some(time)
     }
 
-    /// Tells the nodes in `directory` that were held during a lapse that a call of this client is about to wait there.
+    /// Call this before `requester` waits in the lock queue at `directory`. It notifies this client's nodes in that queue that
+    /// were held during a lapse.
     pub(crate) fn note_waiter_in(&self, directory: &ZnodePath, requester: Option<u64>) {
         let record = self.lapses.0.lock();
         let nodes: Vec<_> = children_in(&record.nodes, directory.as_str())

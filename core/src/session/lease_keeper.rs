@@ -2,18 +2,18 @@
 //!
 //! Its tasks are:
 //! 1. **Heartbeats.** It sends a write that changes nothing when the last write that extended the lease is an eighth of the
-//!    session timeout old (`link/lease.rs`). Waiters further back need no lease, because they [confirm](Session::confirm) the
-//!    session before their grant. For them it only checks that the server reaches the leader, so that the session does not expire
-//!    and cost them their places.
+//!    session timeout old (`link/lease.rs`). Waiters that are not next in line need no lease, because they
+//!    [confirm](Session::confirm) the session before their grant. If there are only such waiters, it just checks that the
+//!    server reaches the leader, so that the session does not expire and cost them their places.
 //! 2. **Watches.** It watches every node that has been held for longer than [`WATCH_AFTER`], because another client may delete
 //!    it. A node with a listener is watched much earlier.
 //! 3. **Losses.** It declares every node lost when the session ends. When only the lease ends, each node
 //!    [decides](TrackedNode::check_lease) whether that is a loss. This runs on a thread of its own ([`Runtime::for_losses`]), so
 //!    that a busy worker cannot delay it.
 //!
-//! A node that a call holds while it still waits, such as the gate of a semaphore, is
-//! [provisional](LeaseKeeper::set_provisional). No work depends on it, so it is not lost when the lease ends, and the call keeps
-//! its place.
+//! A node is [provisional](LeaseKeeper::set_provisional) if an acquire holds it only as a step towards its grant, like the
+//! internal lock (the gate) of a semaphore. No user code relies on that node yet, so it is not lost when the lease ends, and
+//! the acquire keeps its place.
 
 use std::fmt;
 use std::sync::Arc;
@@ -58,10 +58,11 @@ pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
     /// Returns whether the node is held: neither released nor lost.
     fn is_current(&self) -> bool;
 
-    /// Returns whether the node is lost, but stays because the block that runs under it does not know that.
+    /// Returns whether the lock is lost but its node is being kept, because the code that runs under the guard has not noticed
+    /// the loss yet.
     fn is_retained(&self) -> bool;
 
-    /// Returns whether any guard of the node has not been released, also after a loss.
+    /// Returns whether the node still has unreleased guards, even if the lock is lost.
     fn has_guards(&self) -> bool;
 
     /// Notes that the node is being watched. Returns `false` if it was already.
@@ -133,7 +134,8 @@ impl LeaseKeeper {
             self.wake.notify_one();
             self.start_to_report(tracked.session());
         }
-        // Wake the loss task for every node, not only the first, because it also sleeps during a lapse.
+        // Wake `report_losses` for every new node, not only for the first, because during a lapse it is idle even though nodes
+        // are held.
         self.held_again.notify_one();
         // Report the loss here if the session has ended, because the loss task may have exited already.
         if tracked.session().is_gone() {
@@ -159,7 +161,7 @@ impl LeaseKeeper {
         }
     }
 
-    /// Gives up the provisional nodes. Their calls start over.
+    /// Declares all provisional nodes lost, which makes the acquires that hold them start over.
     pub(super) fn give_up_provisional(&self) {
         let provisional = std::mem::take(&mut self.held.lock().provisional);
         in_order(provisional.into_values()).into_iter().for_each(|tracked| tracked.lose(Loss::Resigned));
@@ -278,7 +280,8 @@ async fn report_losses(session: Arc<Session>) {
         } else {
             session.note_lapse();
             lease_keeper.leased().into_iter().for_each(TrackedNode::check_lease);
-            // Sleep until the lease is renewed. Check it again first, because a renewal before `note_lapse` sends no wake-up.
+            // Go idle until the lease is renewed. Check the lease once more, because a renewal just before `note_lapse` does
+            // not wake this task.
             is_idle = !lease.is_valid();
         }
     }
@@ -311,10 +314,12 @@ pub(super) async fn renew_lease(session: Arc<Session>) {
             () = tokio::time::sleep(interval), if !idle => {}
         }
         if let Some(link) = session.linked_now().filter(|_| !lease_keeper.is_idle()) {
-            // A heartbeat goes out even if the last one is unanswered, so that the client is never silent for longer (`lease.rs`).
+            // Time the next heartbeat from when the last one was sent, even if it is still unanswered, so that the client is
+            // never silent for more than one period (`lease.rs`).
             let last = last_heartbeat.filter(|(number, _)| *number == link.number()).map(|(_, sent)| sent);
             if !lease_keeper.needs_lease() {
-                // Ping the leader even if the client is reading, because a server answers reads without its leader.
+                // Ping the leader even if reads are succeeding. A server answers reads locally, so they do not show that it can
+                // reach the leader.
                 if session.lease.needs_heartbeat(last_ping, 2 * period) {
                     last_ping = Some(BootInstant::now());
                     spawn(Arc::<Link>::clone(&link).ping_leader());
@@ -337,8 +342,8 @@ async fn send_heartbeat(link: Arc<BatchedLink>) {
     }
 }
 
-/// Watches a held node, and declares it lost when another client deletes it. Starts with `watch`, which may be left from
-/// the time when the node waited in its queue.
+/// Watches a held node, and declares it lost when another client deletes it. `watch` is an existing watch on the node, if one
+/// was set while the node waited in its queue.
 ///
 /// Setting the watch is boxed to keep this future small, because thousands of nodes may be held.
 pub(crate) async fn watch_held_node(tracked: Arc<dyn TrackedNode>, mut watch: Option<Watch>) {

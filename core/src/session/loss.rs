@@ -43,7 +43,8 @@ impl Loss {
         !matches!(self, Loss::SessionGone | Loss::NodeDeleted)
     }
 
-    /// Returns its reason in metrics, or `None` if the holder asked for it, which no alert should report.
+    /// Returns the label under which the metrics count this loss. A resignation has none, because it is intentional and should
+    /// not trigger alerts.
     pub(crate) fn reason(self) -> Option<Reason> {
         match self {
             Loss::LeaseEnded => Some(Reason::LeaseEnded),
@@ -67,8 +68,9 @@ impl fmt::Display for Loss {
     }
 }
 
-/// Counts the loss handlers of one node, which delay its deletion. A handler counts from its registration, so that a loss cannot
-/// overtake it, until it has returned or is dropped uncalled.
+/// Counts the unfinished loss handlers of one node. The deletion of a lost node waits for them. A handler is counted from its
+/// registration rather than from its call, so that the node is not deleted before the handler starts. It stops counting when it
+/// returns or is dropped.
 #[derive(Debug, Default)]
 pub(crate) struct LossHandlers {
     count: AtomicUsize,

@@ -56,8 +56,8 @@ pub(super) fn children_in<'a, T>(
     })
 }
 
-/// How long after it was given up a create may still be applied. This exceeds any usual `syncLimit`, which is 10 seconds in
-/// ZooKeeper's sample configuration.
+/// The longest time for which a paused server may still apply a create that the client has given up. It exceeds any usual
+/// `syncLimit`, which is 10 seconds in ZooKeeper's sample configuration.
 pub(crate) const MAX_CREATE_DELAY: Duration = Duration::from_secs(600);
 
 /// The creates of a session that were given up, by directory. There can be thousands after an outage, so only the uuids in the
@@ -88,7 +88,7 @@ impl LateCreates {
         directories.keys().cloned().collect()
     }
 
-    /// Returns those of `names` that belong to creates that were given up.
+    /// Returns the entries of `names` that stem from a create which this session has given up.
     pub(super) fn filter_late(&self, directory: &ZnodePath, names: &[String]) -> Vec<String> {
         let directories = self.0.lock();
         let Some(creates) = directories.get(directory) else { return Vec::new() };
@@ -98,8 +98,8 @@ impl LateCreates {
     }
 }
 
-/// Returns the uuid in the name of a node that a client of zkcoord creates in the queue of a lock: `_c_`, the uuid with or without
-/// hyphens, and the kind of node.
+/// Extracts the uuid from the name of a lock node. zkcoord's names consist of `_c_`, a uuid with or without hyphens, and the
+/// kind of node.
 fn uuid_in(name: &str) -> Option<Uuid> {
     let name = name.strip_prefix("_c_")?;
     [36, 32].into_iter().find_map(|length| Uuid::try_parse(name.get(..length)?).ok())

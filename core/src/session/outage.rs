@@ -1,4 +1,4 @@
-//! The time for which a client has had no connection, and the reason, which goes into the log and into the errors of its calls.
+//! Tracks how long a client has been disconnected and why. The cause is logged, and added to the errors of the client's calls.
 
 use std::future::pending;
 use std::time::Duration;

@@ -1,8 +1,9 @@
-//! Keeps a client whose server is too slow for a lease from blocking other clients.
+//! Keeps a client from blocking others when its server commits heartbeats too slowly to maintain a lease.
 //!
-//! Such a client can still read, write and release, but no lock can be granted to it (`link/lease.rs`). So once heartbeats have failed to
-//! confirm the session for a whole session timeout, its callers *step aside*: they give up the first place in a queue, their provisional
-//! nodes (`lease_keeper.rs`) and their groups, which may assign work to them. They return when the session is confirmed.
+//! That client can still read, write and release, but it cannot be granted a lock (`link/lease.rs`). So once heartbeats have
+//! been too slow for a whole session timeout, its waiting calls *step aside*. They give up the first place in a queue and their
+//! provisional nodes (`lease_keeper.rs`), and leave their groups, which might assign work to them. They rejoin when a heartbeat
+//! confirms the session.
 
 use std::ops::Range;
 
@@ -36,8 +37,8 @@ impl Session {
         }
     }
 
-    /// Waits until heartbeats have been too slow for a whole session timeout, so that the caller must step aside. Only a
-    /// concurrent [`confirm`](Session::confirm) sends those heartbeats.
+    /// Waits until heartbeats have been too slow for a whole session timeout. The caller should then give up its place to other
+    /// clients. This sends no heartbeats itself, so run it concurrently with [`confirm`](Session::confirm).
     pub(crate) async fn too_slow(&self) {
         self.slow_period.is_long.notified().await;
     }

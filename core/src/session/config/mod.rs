@@ -1,4 +1,4 @@
-//! The options that a client connects with, checked.
+//! Parses and validates the options that a client connects with.
 
 mod connect_string;
 mod options;

@@ -40,7 +40,8 @@ impl std::fmt::Debug for ClientOptions {
 impl ClientOptions {
     const MAX_IDENTITY_BYTES: usize = 1024;
 
-    /// A server closes the connection if a request exceeds `jute.maxbuffer`, which would look like an outage.
+    /// The size limit of one `auth` entry. It is checked up front, because a server closes the connection if a request exceeds
+    /// `jute.maxbuffer`, which would look like an outage.
     const MAX_AUTH_BYTES: usize = 1_000_000;
 
     /// Validates the options.
@@ -68,7 +69,8 @@ impl ClientOptions {
             let problem = format!("must be at most {} bytes long", Self::MAX_AUTH_BYTES);
             return Err(Error::invalid_argument("auth", "...", problem));
         }
-        // The scheme is sent to the servers, which log it.
+        // Reject a scheme that looks like `user:password`. The arguments are probably swapped, and the servers would log the
+        // password.
         if self.auth.iter().any(|(scheme, _)| scheme.contains(':')) {
             let problem = "must be a name like \"digest\", without \":\"; give the scheme first and the credentials second";
             return Err(Error::invalid_argument("auth (scheme)", "...", problem));
@@ -87,8 +89,8 @@ impl ClientOptions {
     /// Validates the identity of a client or of a lock.
     pub(crate) fn check_identity(identity: &str) -> Result<()> {
         let problem = match identity {
-            // In a lock's node these texts are requests to release the lock, by Curator's `Revoker` and by the recipe in
-            // ZooKeeper's manual.
+            // Reject these two values because the identity is stored in lock nodes, where they mean "please release the lock"
+            // to Curator's `Revoker` and to the recipe in ZooKeeper's manual.
             "__REVOKE__" | "unlock" => "is reserved; choose another one",
             _ if identity.len() > Self::MAX_IDENTITY_BYTES => "must be at most 1024 bytes long",
             _ => return Ok(()),

@@ -1,6 +1,7 @@
-//! Tells an operator's ACL from the one that a client gives its own nodes.
+//! Distinguishes an ACL that an operator has set from the ACL that this client gives its own nodes.
 //!
-//! A node that is deleted comes back with the ACL of whoever uses it next, so cleanups must leave a node with any other ACL alone.
+//! A cleanup must not delete a node with an operator's ACL. The next client to use the path would recreate the node with its
+//! own ACL, and the operator's protection would be lost.
 
 use super::options::ClientOptions;
 use crate::session::protocol::{Acl, NodeAcl};
@@ -10,11 +11,11 @@ const READ: i32 = 1;
 const ALL: i32 = 31;
 
 impl Acl {
-    /// Returns whether it gives anonymous clients the same rights as the ACL of a node.
+    /// Returns whether `self` gives anonymous clients the same permissions as `acl` does.
     fn is_as_open_as(self, acl: &NodeAcl) -> bool {
         let world = acl.entries.iter().filter(|entry| entry.scheme == "world");
         let world = world.map(|entry| entry.permissions).reduce(|all, more| all | more);
-        // ClickHouse Keeper stores no entry for an open node.
+        // Treat an empty ACL as open, because ClickHouse Keeper stores no entry for an open node.
         let world = if acl.entries.is_empty() { Some(ALL) } else { world };
         matches!((self, world), (Acl::Open, Some(ALL)) | (Acl::Read, Some(READ)) | (Acl::Creator, None))
     }
@@ -32,7 +33,7 @@ impl ClientOptions {
         let mut found: Vec<_> =
             others.iter().map(|entry| identity(&entry.scheme, entry.id.as_bytes())).collect();
         found.sort_unstable();
-        // Servers ignore a client's certificate unless they ask for one.
+        // Compare both with and without the certificate's identity, because servers add it only if they ask for client certificates.
         let has_own_identities = [true, false].into_iter().any(|x509| found == self.identities(x509));
         is_like_own && has_own_identities && !acl.was_changed && others.iter().all(|it| it.permissions == ALL)
     }
@@ -50,7 +51,8 @@ impl ClientOptions {
     }
 }
 
-/// Returns the scheme, and the user of a digest. In other schemes, the servers' configuration decides what a client is called.
+/// Returns the parts of an identity that can be compared: the scheme and, for `digest`, the user name. For other schemes the
+/// name is left empty, because it depends on the servers' configuration.
 fn identity<'a>(scheme: &'a str, id: &'a [u8]) -> (&'a str, &'a [u8]) {
     let user = id.split(|byte| *byte == b':').next().filter(|_| scheme == "digest");
     (scheme, user.unwrap_or_default())

@@ -83,7 +83,8 @@ impl Sasl {
                 let problem =
                     "must be a host name, without a port and without the realm, which krb5.conf sets";
                 require(host.as_deref().is_none_or(is_name), "sasl.host", problem)?;
-                // Windows and macOS would look for the library in the working directory too.
+                // Don't load the Kerberos library on Windows or macOS. Their loaders also search the working directory, which
+                // may be untrusted.
                 if cfg!(any(windows, target_os = "macos")) {
                     return Err(Error::new(ErrorCode::Unsupported, "sasl: Kerberos needs Linux"));
                 }
@@ -106,7 +107,7 @@ fn consists_of(text: &str, is_allowed: impl Fn(u8) -> bool) -> bool {
 impl fmt::Debug for Sasl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            // Without the user too, in case the arguments are swapped.
+            // Omit the user as well as the password, in case the caller has swapped the two arguments.
             Mechanism::Digest { .. } => f.debug_struct("Digest").finish_non_exhaustive(),
             Mechanism::Kerberos { service, host } => {
                 f.debug_struct("Kerberos").field("service", service).field("host", host).finish()

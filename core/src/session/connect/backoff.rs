@@ -21,7 +21,8 @@ impl Backoff {
         Backoff { failures: 0, max: (session_timeout / 10).min(Duration::from_millis(500)) }
     }
 
-    /// Returns a back-off without the first pause, for attempts that are spread out already.
+    /// Returns a back-off that skips the initial random pause. That pause spreads clients out, which is not needed again after
+    /// a failed attempt.
     pub(super) fn after_failure(session_timeout: Duration) -> Backoff {
         Backoff { failures: 1, ..Backoff::new(session_timeout) }
     }

@@ -1,4 +1,4 @@
-//! Keeps the commit of an earlier connection's write from answering a request of a new connection.
+//! Prevents a server from answering a request on a new connection with the result of a write from an earlier connection.
 //!
 //! zookeeper-client numbers the requests of each connection from 1. A server matches a commit with a waiting write by the session and
 //! this number alone (`CommitProcessor`). So at a server that lags, an applied write could count as refused, and a refused one as
@@ -11,9 +11,9 @@
 //! 4. From the handshake on, the leader refuses what other servers still forward for the session (`SessionMovedException`). If such a
 //!    refusal answers a new request, the outcome of that request counts as unknown.
 //!
-//! Step 4 has one exception. A server that was paused can take the session back, by a handshake that the client has given up, and forward
-//! an old write (`late_creates.rs`). If a write with the same number waits at that moment, it gets the old one's answer, and is itself
-//! refused. Only other numbers prevent that.
+//! Step 4 has one exception. A paused server can wake up, process a handshake that the client has abandoned, take the session
+//! back, and forward an old write (`late_creates.rs`). A new write with the same request number then gets the old write's
+//! response, although the new write is refused. Only distinct request numbers for each connection prevent that.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -23,8 +23,8 @@ use crate::session::protocol::Fault;
 use crate::session::protocol::limits::MISSING_PATH;
 use crate::session::wire::{self, Client, ErrorKind};
 
-/// How many request numbers are reserved for quorum syncs. To confuse two of them, a server would have to lag by this many
-/// connections.
+/// How many request numbers are reserved for quorum syncs. Connections use them in rotation, so a server could confuse two
+/// quorum syncs only if it lagged by this many connections.
 const RESERVED: usize = 32;
 
 /// The barrier that the connections of one client pass before they become links.

@@ -22,8 +22,8 @@ use crate::session::wire::{Client, Error, ErrorKind};
 /// The node that lists the members of an ensemble. Everyone may read it, and it is empty on a standalone server.
 const MEMBERS: &str = "/zookeeper/config";
 
-/// The zxids of `zkcoord dev` and the in-memory server, which start at the time in microseconds. An ensemble would need 400,000
-/// elections to get there.
+/// The range of zxids that identifies `zkcoord dev` and the in-memory server, whose first zxid is the Unix time in
+/// microseconds. A real ensemble would need 400,000 elections to reach this range.
 const DEV_SERVER_ZXIDS: Range<i64> = 1_700_000_000_000_000..4_000_000_000_000_000;
 
 /// The likely reason why a server is behind.
@@ -37,7 +37,7 @@ pub(in crate::session) enum Behind {
     Restored,
 }
 
-/// The comparison of a new connection's server with what the client has seen.
+/// Checks that the server of a new connection has every change that this client has seen.
 pub(super) struct CatchUp<'a> {
     pub(super) high_water: &'a HighWater,
     /// The connection, without its chroot.
@@ -45,12 +45,13 @@ pub(super) struct CatchUp<'a> {
     pub(super) last_zxid: &'a AtomicI64,
     /// The chroot, or an empty string.
     pub(super) chroot: &'a str,
-    /// `true` for ClickHouse Keeper. The witness is not checked there, because Keeper does not set `pzxid` reliably.
+    /// `true` for ClickHouse Keeper. The check of the witness node (`link/high_water.rs`) is skipped there, because it relies
+    /// on `pzxid`, which Keeper does not set reliably.
     pub(super) is_keeper: bool,
 }
 
 impl CatchUp<'_> {
-    /// Returns whether the server has the client's history.
+    /// Returns whether the server has every change that this client has seen. A server that lags gets one quorum sync to catch up.
     pub(super) async fn wait(&self) -> Result<bool, Error> {
         let last_zxid = || self.last_zxid.load(Ordering::Relaxed);
         if self.has_witness().await? && last_zxid() >= self.high_water.last_zxid() {
@@ -71,12 +72,13 @@ impl CatchUp<'_> {
         }
     }
 
-    /// Returns why a server lacks the client's history.
+    /// Returns the most likely reason why the server lacks changes that this client has seen.
     pub(super) fn explain(&self, is_alone: bool) -> Behind {
         let high_water = self.high_water.last_zxid().max(self.high_water.witness().zxid);
         // Exclude 0, which means that the server's zxid is unknown, as it always is without our transport.
         let is_older = (1..high_water).contains(&self.last_zxid.load(Ordering::Relaxed));
-        // The upper half of a zxid is the epoch, so a nonzero one suggests that the history comes from an ensemble.
+        // The upper 32 bits of a zxid are the leader's epoch. A nonzero epoch suggests that the client was connected to an
+        // ensemble before.
         match is_alone && high_water >> 32 > 0 {
             true if DEV_SERVER_ZXIDS.contains(&high_water) && !is_older => Behind::DevServer,
             true => Behind::Standalone,
@@ -95,7 +97,8 @@ impl CatchUp<'_> {
             match outcome {
                 Ok(None) => {}
                 Ok(Some(zxid)) => return Ok(zxid >= witness.zxid),
-                // Accept the server if an ACL or throttling hides the witness, since nothing shows that it is behind.
+                // Accept the server if it refuses the read because of an ACL or throttling, since there is then no evidence
+                // that it is behind.
                 Err(error) if matches!(Fault::from(error.clone()), Fault::Refused(_)) => break,
                 Err(error) => return Err(error),
             }

@@ -1,10 +1,10 @@
 //! Finds out why no server accepts a connection. zookeeper-client reports only that no server did, and its logs do not say
 //! why either.
 //!
-//! So each server gets the four-letter command `srvr`, which servers answer without a session and without
-//! authentication. The step at which this fails tells the user what is wrong. The answer also tells servers apart that lack
-//! operations (`support.rs`). A client that reconnects asks only now and then, to spare servers that are coming back.
-//! A server that is merely slow is asked once, and only by a first connect, because the command costs it as much as a handshake.
+//! So this module sends each server the four-letter command `srvr`, which needs neither a session nor authentication. The step
+//! at which the command fails tells the user what is wrong. The response also identifies servers that lack operations
+//! (`support.rs`). The command costs a server as much as a handshake, so it is used sparingly. A reconnecting client sends it
+//! only now and then. A server that is merely slow gets it once, and only during the client's first connect.
 //!
 //! A command has no time limit of its own, because a busy server may take seconds for a TLS handshake. A server's finding is kept
 //! until a newer one replaces it.
@@ -21,11 +21,11 @@ use super::Connector;
 use crate::session::config::{ClientOptions, Server};
 use crate::session::wire::{Socket, open_socket};
 
-/// The connect timeout divided by this is how long the diagnosis waits for a failed attempt before it asks a server anyway.
-/// Waiting for an attempt at a slow server would leave too little time.
+/// A server is diagnosed when an attempt at it fails, or at the latest after the connect timeout divided by this number. An
+/// attempt at a slow server may fail too late to leave time for a diagnosis.
 const DIAGNOSIS_DELAY_DIVISOR: u32 = 4;
 
-/// The command that is sent. It ends with a line break, because a server that expects TLS needs five bytes to decide.
+/// The status command. The line break pads it to five bytes, which a TLS port needs before it rejects the input as plain text.
 const COMMAND: &[u8] = b"srvr\n";
 
 /// The first byte of the TLS alert with which a server that expects TLS answers plain text.
@@ -88,7 +88,7 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Asks each server that has failed once, and returns what is wrong as one text.
+    /// Sends one `srvr` to each server that could not be connected to, and returns a summary of the problems found within `limit`.
     pub(crate) async fn once(self, limit: Duration) -> String {
         let servers = 0..self.connector.options.hosts.servers.len();
         let servers = servers.filter(|index| self.connector.addresses.lock().has_error(*index));
@@ -174,7 +174,7 @@ async fn status(server: &Server, options: &ClientOptions) -> Result<String, Stri
     }
 }
 
-/// Returns why a server that answers `srvr` like this opened no session.
+/// Explains why a server opened no session, given its response to `srvr`.
 fn explain_status(status: &str) -> String {
     if status.starts_with("This ZooKeeper instance is not") {
         return "is running, but serves no requests at the moment; check that its ensemble has a quorum"
@@ -190,7 +190,7 @@ fn explain_status(status: &str) -> String {
     SLOW.into()
 }
 
-/// Returns what to do about a server that answers `srvr` like this, if it is too old.
+/// Returns advice to upgrade if the response to `srvr` shows a ZooKeeper version that is too old.
 fn explain_old_version(status: &str) -> Option<String> {
     /// The oldest version that has what locks and counters need: containers, and creates that return a stat.
     const OLDEST: (u32, u32) = (3, 5);

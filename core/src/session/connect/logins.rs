@@ -1,8 +1,8 @@
 //! Prepares the SASL login of each connection, and explains why a server did not accept it.
 //!
 //! 1. Kerberos blocks for as long as a KDC is silent, so a ticket is requested on another thread, before the connection is opened.
-//! 2. Such a call cannot be cancelled. The next one for the same principal waits for it, so that an outage takes a bounded number of
-//!    threads. Other principals do not wait, because their tickets may be in the cache.
+//! 2. A ticket request cannot be cancelled. So the next request for the same principal waits for the previous one, which bounds
+//!    the number of blocked threads during an outage. Other principals do not wait, because their tickets may be in the cache.
 //! 3. With a keytab, Kerberos asks the KDC as soon as half of a ticket's life is over. If that is slow, the cached ticket is used.
 //! 4. A connection counts only if its login is complete. Servers without SASL, and those with `allowSaslFailedClients`, would serve the
 //!    client as an anonymous one.
@@ -99,7 +99,8 @@ impl Logins {
     }
 }
 
-/// Fails if the login is the reason why a connection is of no use. `error` is that of the connection, if it has one.
+/// Fails with `NotAuthorized` if the server rejected the SASL login or did not complete it. `error` is the connection's error,
+/// if any. An error that is unrelated to the login is left to the caller.
 pub(super) fn check(
     login: &Login,
     error: Option<&wire::Error>,
@@ -128,8 +129,8 @@ pub(super) fn check(
     Err(ConnectFault::NotAuthorized(format!("{server} {problem}")))
 }
 
-/// Explains the refusal of a connection whose login, if it has one, is complete. zookeeper-client does not tell a server that demands
-/// authentication (-124) from one that refuses credentials (-115).
+/// Returns the fault for an `AuthFailed` error that was not caused by a failed SASL login. The cause is guessed from the options,
+/// because zookeeper-client reports "authentication required" (-124) and "credentials refused" (-115) as the same error.
 pub(super) fn refusal(options: &ClientOptions) -> ConnectFault {
     let problem = match (options.auth.is_empty(), options.sasl.is_some()) {
         (true, false) => {

@@ -6,9 +6,9 @@
 //!
 //! 1. ZooKeeper is asked for containers, once. If it does not know them, it is too old, and the client does not connect. Otherwise it has
 //!    all [operations](Operation) but perhaps the multi-read, which is tried when it is needed (`link/multi_read.rs`).
-//! 2. A server is *like Keeper* if its answer to the handshake does not say whether it is read-only, which our transport reports, if the
-//!    command `srvr` says so, or if it lacks an operation. Nothing follows from one operation for another there, nor from one server for
-//!    the next. So every connection asks for each operation that is not known to be lacking, one after the other.
+//! 2. A server is *like Keeper* if its handshake response lacks the read-only flag (our transport reports that), if its response to
+//!    `srvr` names Keeper, or if it lacks an operation. These servers may support any subset of the operations, and may differ from
+//!    each other. So every new connection tests each operation in turn, except those already known to be lacking.
 //! 3. An operation counts as lacking after [`MAX_CLOSED`] consecutive connections have ended at its test request. For a server
 //!    like Keeper one is enough, except for the multi-read. A lacking operation is never sent again: parents are persistent
 //!    nodes, creates go out with the probe that reports their `czxid` (`group_commit/write.rs`), reads go out one by one, and the
@@ -38,7 +38,7 @@ const MAX_CLOSED: u8 = 3;
 /// The knowledge of one client about its servers. The connections of the client share it.
 #[derive(Debug, Default)]
 pub(super) struct Support {
-    /// True if the servers are like Keeper (step 2). The transport shares it.
+    /// True if the servers behave like ClickHouse Keeper (step 2). The flag is shared with the transport.
     pub(super) is_keeper: Arc<AtomicBool>,
     known: Mutex<Known>,
 }
@@ -134,7 +134,8 @@ impl Support {
                 ServerKind::Unknown => {}
             }
         }
-        // Demand more evidence for the multi-read: few Keepers lack it, and striped counters cannot be summed without it.
+        // On Keeper, one closed connection is enough to conclude that an operation is unsupported. The multi-read is an exception,
+        // because few Keepers lack it and a wrong conclusion is costly: striped counters cannot be summed without it.
         let is_likely =
             self.is_keeper() && operation != Operation::MultiRead && !known.answered.contains(operation);
         if !(is_unknown || is_likely || closed >= MAX_CLOSED) {
@@ -178,7 +179,8 @@ async fn send_test_request(client: &Client, operation: Operation) -> Result<(), 
         Operation::Create2 => client.create_open(MISSING_PATH, NodeMode::Persistent).await,
         Operation::MultiRead => client.multi_read(&[Read::Data(MISSING_PATH)]).await.map(drop),
         Operation::RemoveWatches => {
-            // Dropping the watch makes zookeeper-client remove it. The next response shows that the server has survived that.
+            // Drop the watch to make zookeeper-client send `removeWatches`. The `exists` then checks that the server has not
+            // closed the connection in response.
             drop(client.watch_existence(MISSING_PATH).await?);
             client.exists(MISSING_PATH).await.map(drop)
         }

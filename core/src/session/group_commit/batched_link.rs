@@ -28,8 +28,8 @@ pub(crate) struct BatchedLink {
     callers: AtomicUsize,
 }
 
-/// Counts a task that waits for a transaction or for reads. If it is the only one, it bypasses the group commit, which saves a
-/// copy and two task switches.
+/// A guard that counts a task as waiting for a transaction or a read. A task that is the only caller bypasses the group commit,
+/// which saves a copy and two task switches.
 pub(crate) struct Caller<'a> {
     callers: &'a AtomicUsize,
     pub(crate) is_alone: bool,

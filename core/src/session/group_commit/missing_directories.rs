@@ -1,13 +1,13 @@
 //! Finds and creates the missing directories of the nodes that a [group commit](super) creates.
 //!
-//! A `multi` fails as a whole at the first create whose directory is missing, and tells nothing of the creates behind it. So
-//! new names, like those of a lock for each order, would cost a round trip each. Instead:
+//! A `multi` fails as a whole at the first create whose directory is missing, and says nothing about the later creates. A
+//! program that locks many new paths, such as one for each order, would therefore pay a round trip for each path. Instead:
 //!
-//! 1. One multi-read behind the refused `multi` tells which directories, and which nodes above them, are missing. It is at
-//!    least as new as the refusal, because a server answers in order.
-//! 2. The creates whose directories exist go out again. The others go out behind them, each group together with the missing
-//!    directories, as containers like those of `parents.rs`. A directory that several groups need is created by the first:
-//!    the others go out behind it, and the server answers in order.
+//! 1. After the `multi` is refused, one multi-read finds out which directories and ancestors are missing. Its result is at
+//!    least as recent as the refusal, because a server answers in order.
+//! 2. The creates whose directories exist are sent again. The remaining creates follow in groups, each of which also creates
+//!    its missing directories as containers (like `parents.rs`). If several groups need the same directory, only the first
+//!    creates it. That is enough, because the server applies the groups in order.
 //! 3. If another client has created one of the directories meanwhile, or a server has deleted one, nothing of that group was
 //!    applied. It starts again at step 1, a few times.
 //! 4. A create whose directory cannot be created in this way is answered with [`Refusal::NoNode`]. Its caller creates the
@@ -32,12 +32,13 @@ const MAX_LOOKUPS: u8 = 4;
 /// The number of times that a single create is sent again before its directories are looked up.
 const MAX_GUESSES: u8 = 3;
 
-/// One create's search for its missing directories. Levels are counted upwards from the new node.
+/// Tracks the search for the missing ancestors of one node to be created. Level 1 is the node's parent, level 2 its
+/// grandparent, and so on.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Search {
-    /// How many levels belong to the recipe. They are usually all missing or all present.
+    /// The number of ancestors that belong to the recipe itself. They are usually all missing or all present.
     own: u8,
-    /// The levels that are assumed to be missing.
+    /// The number of ancestors that are assumed to be missing, and are therefore created together with the node.
     pub(super) guess: u8,
     guesses: u8,
     pub(super) lookups: u8,
@@ -58,7 +59,7 @@ impl Search {
         std::mem::replace(self, Search::new(self.own))
     }
 
-    /// Corrects the guess after a refusal. Returns whether to try it.
+    /// Adjusts the number of ancestors that are assumed to be missing after a refusal. Returns whether to retry with the new guess.
     fn guess_again(&mut self, refusal: &Refusal) -> bool {
         if self.lookups > 0 || self.guesses == MAX_GUESSES {
             return false;
@@ -100,7 +101,7 @@ pub(super) async fn find_missing(link: Arc<BatchedLink>, parent_unknown: Vec<Mem
     FollowUp { groups: groups(with, HashSet::new()), parent_missing, missing, ..FollowUp::default() }
 }
 
-/// Returns what remains of a group whose container at `index` was refused (steps 3 and 4).
+/// Decides how to retry a group after the server refused to create its directory `group.containers[index]` (steps 3 and 4).
 pub(super) async fn without_container(
     link: &BatchedLink,
     group: Group,
@@ -131,8 +132,8 @@ pub(super) async fn without_container(
     FollowUp { parent_unknown, ..FollowUp::default() }
 }
 
-/// Regroups a refused group whose directories were only guessed to be missing. No member fails, because the guess may be the
-/// cause.
+/// Decides how to retry a refused group that also tried to create directories which were only guessed to be missing. No caller
+/// gets an error, because a wrong guess may have caused the refusal.
 pub(super) fn without_guesses(mut group: Group, index: Option<usize>, refusal: &Refusal) -> FollowUp {
     if group.members.len() == 1 {
         return guess_again(group.members.remove(0), refusal);

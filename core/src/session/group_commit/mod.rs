@@ -3,22 +3,23 @@
 //! A server answers a thousand small requests far more slowly than one request with a thousand members, because every write
 //! is a proposal, a log record and a reply of its own. So the creates, deletes and listings of lock queues go through here:
 //!
-//! 1. Requests are collected while the tasks that are ready now have their turn. A single write goes out as it is, and so does a create
-//!    that was deferred (step 7). Two or more other writes go out as one `multi`, and the listings behind them as one multi-read, in which
-//!    each directory occurs once.
-//! 2. While more than `MAX_IN_FLIGHT` members are under way, or fewer if the latency is low, new requests wait. They go out
-//!    together when there is one of them for every `SHARE` members under way, which are in `MAX_PIPELINED` requests at most. So
-//!    the server has work while the client deals with its answers, and the requests of a thousand tasks remain few. Thousands of
-//!    creates in one directory cannot be combined, except those of readers. No more than `MAX_REQUESTS` go out before the first are
-//!    answered: otherwise heartbeats would wait behind them, and the connection would look stuck.
-//! 3. A `multi` with a refused member is not applied. That member gets its refusal, and the others go out again: those before
-//!    it in one request, because nothing was wrong with them, and those behind it in two, so that the number of round trips
-//!    grows with the logarithm of the number of members, and not with the number of refused members.
-//!    A delete of a node that another member before it deletes is not refused yet: it goes out again behind that one.
-//! 4. If the refused member is a create whose directory is missing, it has no error yet. It and the creates behind it go
-//!    through `missing_directories.rs`: one multi-read tells which of their directories are missing, and the next `multi`
-//!    creates these directories and the nodes in them. The other members do not wait for that. A create that went out alone
-//!    is sent again with its directory, without the multi-read.
+//! 1. Requests are collected until all tasks that are currently runnable have run. A single write is sent as it is, and so is a
+//!    deferred create (step 7). Two or more other writes are sent as one `multi`, whose operations are called its *members*.
+//!    The listings follow as one multi-read, in which each directory occurs once.
+//! 2. New requests wait while more than `MAX_IN_FLIGHT` members are in flight, or fewer if the latency is low. They are sent anyway
+//!    once one request is waiting for every `SHARE` members in flight, unless more than `MAX_PIPELINED` requests are in flight. This
+//!    keeps the server busy while the client handles responses, yet a thousand tasks need only a few requests. Creates in the same
+//!    directory cannot be combined, except those of readers, so there may still be thousands of requests. At most `MAX_REQUESTS` are
+//!    in flight at once. Otherwise heartbeats would wait behind them, and the connection would look stuck.
+//! 3. If the server refuses one member, it applies nothing of the `multi`. That member's caller gets the refusal, and the other
+//!    members are sent again. The earlier members go in one request, because the server found nothing wrong with them. The
+//!    later members are split into two requests, so that the number of round trips stays logarithmic however many of them are
+//!    refused. A delete that was refused only because an earlier member deletes the same node does not fail, but is sent again
+//!    after that member.
+//! 4. A create that was refused because its directory is missing does not fail yet. It goes through `missing_directories.rs`,
+//!    together with the later creates: one multi-read finds their missing directories, and the next `multi` creates the
+//!    directories and the nodes. The other members do not wait for that. A create that was sent alone is retried together with
+//!    its directory, without the multi-read.
 //! 5. A `multi` whose reply is lost is [`Fault::Unknown`] for every member. Each caller finds out the outcome of its own
 //!    member by the name of its node.
 //! 6. A create or a listing whose caller no longer waits is left out.
@@ -27,8 +28,8 @@
 //! 8. A directory that is probably missing is created together with its first node (`new_directories.rs`).
 //! 9. The reads and transactions of ledgers wait in the same way, and go out in requests of their own (`transaction.rs`).
 //!
-//! Requests that go out again do not count as being under way in step 2: nothing new waits for them. This file keeps the requests that wait;
-//! `batched_link.rs` adds them, and `sender.rs` sends them and has the limits of step 2.
+//! Retries do not count as members in flight in step 2, so they do not hold up new requests. This file stores the waiting
+//! requests, `batched_link.rs` adds them, and `sender.rs` sends them and defines the limits of step 2.
 
 mod batched_link;
 mod missing_directories;
@@ -56,8 +57,8 @@ pub(crate) use missing_directories::Search;
 pub(crate) use pending_create::PendingCreate;
 pub(crate) use write::Grouping;
 
-/// The longest time for which a create is deferred. It spans several releases on a fast disk, and one on a slow disk. With half
-/// of it, a lock that four processes contend for was acquired a tenth less often.
+/// The longest time for which a create is deferred. It spans several lock releases if the servers' disks are fast, and one if
+/// they are slow. Halving it lowers the throughput of a lock with four contending processes by 10%.
 const MAX_DEFERRAL: Duration = Duration::from_millis(6);
 
 /// The largest capacity that is allocated in advance for waiting requests.
@@ -65,7 +66,7 @@ const MAX_PREALLOCATED: usize = 128;
 
 type Reply<T> = oneshot::Sender<Result<T, Fault>>;
 
-/// A directory, and a caller who waits for its names.
+/// A directory to list, and the channel that receives the names of its children.
 type PendingListing = (ZnodePath, Reply<Names>);
 
 /// A node, and a caller who waits for its content.
@@ -91,7 +92,8 @@ struct Waiting {
     writes: Vec<Member>,
     /// The creates that are deferred, and since when.
     deferred: Vec<(Instant, Member)>,
-    /// `true` while the sender has a timer for the oldest deferred create. Newer ones are due later, so they need not wake it.
+    /// `true` while the sender has a timer set for the oldest deferred create. Deferring another create then need not wake the
+    /// sender, because the new create is due later.
     has_timer: bool,
     listings: Vec<PendingListing>,
     transactions: Vec<Transaction>,
@@ -119,7 +121,7 @@ impl Waiting {
 }
 
 impl GroupCommit {
-    /// Adds a create, behind the deferred ones of its directory.
+    /// Queues a create. Any deferred creates in the same directory are queued first, to preserve their order.
     fn create(&self, create: Member) {
         self.add(|waiting| {
             create.directory().inspect(|directory| waiting.flush_deferred(directory));
@@ -191,7 +193,7 @@ impl GroupCommit {
         (!overtakes).then(|| waiting.deferred.remove(index).1)
     }
 
-    /// Waits until a create was deferred for long enough. Does not return if there is none now.
+    /// Waits until the oldest deferred create is due. Never completes if no create is deferred at the time of the call.
     async fn deferral_ended(&self) {
         let since = self.waiting.lock().set_timer();
         match since {
@@ -210,7 +212,7 @@ mod tests {
     use super::*;
     use crate::session::protocol::Created;
 
-    /// Makes creates whose callers wait for as long as this lives.
+    /// Builds test creates and keeps their reply channels open, so that the creates do not count as cancelled.
     #[derive(Default)]
     struct Callers(Vec<oneshot::Receiver<Result<Created, Fault>>>);
 

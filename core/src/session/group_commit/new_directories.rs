@@ -10,21 +10,21 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 /// The most levels that are predicted to be missing. `/orders/8231/lock` has two.
 const MAX_LEVELS: usize = 3;
 
-/// The score from which new directories are predicted. Scores are capped at twice this.
+/// The `Trend::score` at or above which the next directory is predicted to be missing. Scores are capped at twice this value.
 const PREDICTION_SCORE: u8 = 4;
 
 /// The maximum number of nodes with a score. When it is reached, all scores are dropped and learned again.
 const MAX_TRENDS: usize = 128;
 
-/// The number of directories whose use can be remembered.
+/// The number of slots in `DirectoryPredictor::used`.
 const MAX_USED: u16 = 1 << 14;
 
 /// Predicts which lock directories are missing, from the creates of one link.
 #[derive(Debug, Default)]
 pub(super) struct DirectoryPredictor {
     trends: Trends,
-    /// The directories that were used before, and so exist whatever the trend says. Only parts of their hashes are kept, because
-    /// a collision merely causes a wrong guess.
+    /// The directories that this link has used before, which are never predicted to be missing. Each is stored as two 16-bit
+    /// parts of its path's hash, because a collision merely causes a wrong guess.
     used: HashMap<u16, u16>,
 }
 
@@ -35,7 +35,8 @@ impl DirectoryPredictor {
         if levels > 0 && self.was_used(directory) { 0 } else { levels }
     }
 
-    /// Notes that a contender was created in `directory`, of which so many levels were `missing`.
+    /// Records that a lock node was created in `directory`. `missing` is the number of directory levels that had to be created
+    /// with it.
     pub(super) fn note(&mut self, directory: &str, missing: usize) {
         if missing > 0 || !self.was_used(directory) {
             self.trends.learn(directory, missing);
@@ -60,7 +61,7 @@ struct Trends(BTreeMap<Box<str>, Trend>);
 
 #[derive(Debug)]
 struct Trend {
-    /// The depth of the directories below the node.
+    /// How many levels below this ancestor the new directories are: 2 for `/orders/8231/lock` below `/orders`.
     levels: usize,
     /// Rises by one for each new directory. Falls by two for each existing one, because a wrong guess costs two round trips.
     score: u8,

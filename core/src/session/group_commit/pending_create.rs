@@ -19,7 +19,7 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    /// Returns whether the create is to be left out from the next request on.
+    /// Returns whether the caller has cancelled the create, so that it must not be sent or retried.
     pub(super) fn is_given_up(&self) -> bool {
         self.given_up.load(Ordering::Relaxed)
     }
@@ -30,7 +30,7 @@ impl Progress {
         self.on_sent.notify_one();
     }
 
-    /// Notes how many directories were created in one transaction with the node. Must be called before the answer.
+    /// Records how many directories were created in the same transaction as the node. Call it before replying to the caller.
     pub(super) fn note_made_levels(&self, levels: usize) {
         self.made_levels.store(levels, Ordering::Release);
     }
@@ -63,7 +63,8 @@ impl PendingCreate {
         self.expects_new_directory
     }
 
-    /// Returns how many directories were created in one transaction with the node. If any was, the node is its first child.
+    /// Returns how many directories were created in the same transaction as the node. If this is not zero, the node is the
+    /// first child of its directory.
     pub(crate) fn made_levels(&self) -> usize {
         self.progress.made_levels.load(Ordering::Acquire)
     }

@@ -20,39 +20,44 @@ use crate::session::protocol::Listing;
 use crate::session::protocol::limits::MAX_MEMBERS;
 use crate::util::time::Instant;
 
-/// The number of members under way above which new requests wait for answers.
+/// New requests wait while more than this many operations are in flight. Each member of a `multi` counts as one operation.
 const MAX_IN_FLIGHT: usize = 16;
 
-/// The time within which a server with low latency answers a write.
+/// A link has low latency if its last write took less than this.
 const LOW_LATENCY: Duration = Duration::from_millis(2);
 
-/// Replaces [`MAX_IN_FLIGHT`] at [`LOW_LATENCY`]. Waiting for the next response costs little then, and fewer requests save the server and
-/// the client more. benches/README.md has the gain.
+/// Replaces [`MAX_IN_FLIGHT`] if the latency is below [`LOW_LATENCY`]. Waiting for the next response is cheap then, and the
+/// larger batches save work for both the server and the client. benches/README.md has the measurements.
 const MAX_IN_FLIGHT_LOW_LATENCY: usize = 4;
 
-/// See step 2. With one for every eight, a thousand tasks that use locks of their own were about a fifth slower.
+/// Waiting requests are sent despite [`MAX_IN_FLIGHT`] once at most this many operations are in flight for each of them
+/// (step 2). With a value of 8, a thousand tasks that each use their own lock are about 20% slower.
 const SHARE: usize = 2;
 
-/// See step 2: two multis, and the two multi-reads behind them. With more, other requests would wait longer.
+/// [`SHARE`] applies only while at most this many requests are in flight: two multis, each followed by a multi-read (step 2). A
+/// deeper pipeline would make other requests wait longer.
 const MAX_PIPELINED: usize = 4;
 
-/// The number of requests under way above which no write goes out. A server answers so many within a fraction of a second.
+/// No more groups of writes are sent while this many requests are in flight. A server answers them all within a fraction of a
+/// second.
 const MAX_REQUESTS: usize = 500;
 
 /// The number of nodes that one request reads. It keeps the response small even if the nodes are large.
 const MAX_READS: usize = 128;
 
-/// Sends the requests of a link until it ends (steps 1 and 2). Requests that still wait then are dropped unsent. Only the
-/// caller of a create can tell that from a lost reply.
+/// Sends the queued requests until the link ends (steps 1 and 2). Requests that are still queued then are dropped. To their
+/// callers that looks like a lost response, except for creates, which record whether they were sent.
 pub(super) async fn run(link: Arc<BatchedLink>) {
     let mut sender = Sender::new(&link);
-    // Dropped before the requests, also after a panic: their callers then find that the link has ended.
+    // Declare this guard after `sender`, so that it is dropped first, even in a panic. A caller whose request is dropped then
+    // always finds that the link has ended.
     let _end = End(&link);
     let ended = link.ended();
     tokio::pin!(ended);
     loop {
         tokio::select! {
-            // Answers come first: the end of the link may follow at once, and would drop an answer that has arrived.
+            // Handle responses first. If the link ends right after a response has arrived, leaving the loop would discard that
+            // response.
             biased;
             Some(answered) = sender.in_flight.next(), if !sender.in_flight.is_empty() => {
                 sender.settle(answered).await;
@@ -88,15 +93,15 @@ impl Drop for End<'_> {
     }
 }
 
-/// A request under way. It yields what remains to be done once it is answered.
+/// A request in flight. Its output says what has to be retried.
 ///
-/// It is smaller than 1 KB, and so are the other futures of a lock cycle, because `malloc` takes several times as long for more. That is why
-/// rare steps are boxed.
+/// This future and the others in an acquire and release are kept below 1 KB, because `malloc` is several times slower for
+/// larger blocks. That is why rare steps are boxed.
 type GroupRequest = Pin<Box<dyn Future<Output = Answered> + Send>>;
 
 /// An answered request.
 struct Answered {
-    /// The number of its members that counted as being under way (step 2).
+    /// The number of operations that this request added to `Sender::under_way`.
     counted: usize,
     /// The directories that it created, or tried to.
     containers: Vec<String>,
@@ -111,7 +116,7 @@ struct Load {
 }
 
 impl Load {
-    /// Returns whether so many waiting requests may be added (step 2).
+    /// Returns whether a batch of `waiting` requests may be sent under this load (step 2).
     fn admits(&self, waiting: usize) -> bool {
         let joins = self.requests <= MAX_PIPELINED && self.members <= waiting * SHARE;
         let is_low = self.latency.is_some_and(|latency| latency < LOW_LATENCY);
@@ -119,20 +124,20 @@ impl Load {
     }
 }
 
-/// The requests of a link that are under way.
+/// Sends the batches of one link, and tracks the requests in flight.
 struct Sender<'a> {
     link: &'a Arc<BatchedLink>,
     in_flight: FuturesUnordered<GroupRequest>,
-    /// The number of members that count as being under way (step 2).
+    /// The number of operations in flight, not counting retries (step 2).
     under_way: usize,
-    /// The directories that requests under way create.
+    /// The directories that are being created by requests in flight.
     containers: HashSet<String>,
     /// The creates whose directories may be missing.
     parent_unknown: Vec<Member>,
-    /// The writes that go out next, and the listings that go out behind them, sorted by their directories.
+    /// The groups of writes to send next. `listings`, which is sorted by directory, is sent after them.
     writes: VecDeque<Group>,
     listings: Vec<PendingListing>,
-    /// The requests of step 9 that go out next.
+    /// The ledgers' transactions to send next (step 9).
     transactions: Vec<Transaction>,
     reads: Vec<PendingRead>,
 }
@@ -152,7 +157,7 @@ impl<'a> Sender<'a> {
         }
     }
 
-    /// Returns whether so many waiting requests may go out now.
+    /// Returns whether a batch of `waiting` requests may be sent now.
     fn is_ready(&self, waiting: usize) -> bool {
         let load = Load {
             requests: self.in_flight.len(),
@@ -181,9 +186,9 @@ impl<'a> Sender<'a> {
         self.listings.sort_by(|(one, _), (other, _)| one.cmp(other));
     }
 
-    /// Sends the combined requests, or as many as may be under way. The listings go behind the last write.
+    /// Sends the combined requests, as far as [`MAX_REQUESTS`] allows. The listings are sent only after the last write.
     async fn send_next(&mut self) {
-        // Reads first: behind a write, they would wait for the server's disk.
+        // Send the reads first. A server answers in order, so a read that follows a write would wait for the server's disk.
         while !self.reads.is_empty() {
             let reads = self.reads.split_off(self.reads.len().saturating_sub(MAX_READS));
             self.send(reads.len(), Vec::new(), read(self.link.clone(), reads)).await;
@@ -209,7 +214,7 @@ impl<'a> Sender<'a> {
         }
     }
 
-    /// Sends what an answered request has left (steps 3 and 4).
+    /// Removes an answered request from the counts, and resends those of its members that need a retry (steps 3 and 4).
     async fn settle(&mut self, Answered { counted, containers, mut follow_up }: Answered) {
         self.under_way -= counted;
         for path in &containers {
@@ -232,7 +237,7 @@ impl<'a> Sender<'a> {
         self.send(counted, containers, write(self.link.clone(), group)).await;
     }
 
-    /// Looks for the directories of the creates that were refused for want of one.
+    /// Starts a lookup of the missing directories for the creates in `parent_unknown`.
     async fn find_directories(&mut self) {
         if !self.parent_unknown.is_empty() {
             let parent_unknown = std::mem::take(&mut self.parent_unknown);

@@ -1,8 +1,8 @@
 //! Releases a lock to the next attempt of the same client, and queues another attempt with the same request.
 //!
-//! When threads of one client take turns, each release is soon followed by a new acquire that has to wait anyway. The create of
-//! that acquire is deferred ([`MAX_DEFERRAL`](super::MAX_DEFERRAL)) and sent with the next release, which makes one transaction
-//! of two. It is also deferred if the lock will soon return to another thread of the client.
+//! When threads of one client take turns on a lock, each release is soon followed by a new acquire that has to wait anyway. The
+//! create of that acquire is deferred ([`MAX_DEFERRAL`](super::MAX_DEFERRAL)) and sent with the next release, so that the two
+//! share one transaction. A create is also deferred if the lock will soon return to another thread of the client.
 
 use super::batched_link::BatchedLink;
 use crate::path::directory_of;

@@ -22,14 +22,14 @@ use crate::util::uuids;
 /// The size of a create in a `multi` without its path and its data.
 const OVERHEAD: usize = 64;
 
-/// Whether a create may share a transaction with other creates in its directory.
+/// Whether a create may share a transaction with other creates in the same directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Grouping {
-    /// Never, so that its node has a `czxid` of its own.
+    /// The create shares no transaction with another create in its directory, so its `czxid` is unique there.
     Separate,
-    /// Never, and it may be delayed by up to [`MAX_DEFERRAL`](super::MAX_DEFERRAL).
+    /// Like `Separate`, but the create may also be delayed by up to [`MAX_DEFERRAL`](super::MAX_DEFERRAL).
     Deferred,
-    /// Yes, with other `Shared` creates. Their nodes then have the same `czxid`.
+    /// The create may share a transaction with other `Shared` creates. Their nodes then have the same `czxid`.
     Shared,
 }
 
@@ -165,7 +165,7 @@ async fn write_alone(link: &BatchedLink, member: Member) -> FollowUp {
         .map_or_else(FollowUp::default, |create| guess_again(create, &Refusal::NoNode))
 }
 
-/// Returns what remains of a refused group without the member that was refused.
+/// Handles the refusal of the member at `index`, and decides how to retry the rest of the group.
 fn without_member(group: Group, index: usize, refusal: Refusal) -> FollowUp {
     let mut before = group.members;
     let mut behind = before.split_off(index.min(before.len() - 1));
@@ -205,10 +205,11 @@ fn halves(mut members: Vec<Member>) -> Vec<Group> {
     vec![Group::of(members), Group::of(half)]
 }
 
-/// The node whose write reports the transaction number of a group that creates any node.
+/// A temporary node that a `multi` creates, writes and deletes. The response to the write reveals the transaction's zxid, which
+/// is the fencing token of the nodes that the `multi` creates.
 struct ZxidProbe {
     path: String,
-    /// The index of the member that the probe's own writes follow. `None` if the group needs no probe.
+    /// The index of the member after which the probe's writes are inserted, or `None` if the group needs no probe.
     behind: Option<usize>,
 }
 
@@ -246,7 +247,8 @@ impl ZxidProbe {
         writes
     }
 
-    /// Returns the index of the member that the write at `index` behind the containers belongs to.
+    /// Converts the `index` of a write in the `multi`, not counting the containers, to the index of a group member. The probe's
+    /// writes are attributed to the member that precedes them.
     fn member_at(&self, index: usize) -> usize {
         match self.behind {
             Some(behind) if index > behind => index.saturating_sub(ZxidProbe::WRITES).max(behind),
@@ -279,15 +281,15 @@ impl Group {
         self.containers.len() + self.members.len()
     }
 
-    /// Returns whether its containers are only assumed to be missing.
+    /// Returns whether the group creates directories that were only guessed to be missing, rather than looked up.
     fn is_guess(&self) -> bool {
         let is_first_try =
             |member: &Member| matches!(member, Member::Create { search, .. } if search.lookups == 0);
         !self.containers.is_empty() && self.members.iter().any(is_first_try)
     }
 
-    /// Drops the creates that nobody waits for, and their directories. Most servers never delete a container that has had no
-    /// child.
+    /// Drops the cancelled creates, and the directories that only they needed. Those directories would leak, because most
+    /// servers never delete a container that has had no child.
     fn drop_unwanted(&mut self) {
         self.members.retain(|member| !member.is_unwanted());
         if !self.containers.is_empty() {
@@ -297,8 +299,9 @@ impl Group {
         }
     }
 
-    /// Splits off a deferred create, to be sent alone. In a group it would need a probe, whose node uses up a sequence number,
-    /// and succession needs consecutive numbers.
+    /// Splits off a deferred create, to be sent alone. In a group it would need a [`ZxidProbe`], whose node uses up a sequence
+    /// number. That gap would keep the lock from passing directly between this client's nodes (`locks/succession.rs`), which
+    /// needs consecutive numbers.
     pub(super) fn take_deferred_create(&mut self, link: &BatchedLink) -> Option<Group> {
         let is_deferred =
             |member: &Member| matches!(member, Member::Create { grouping: Grouping::Deferred, .. });
@@ -377,7 +380,8 @@ impl Member {
         }
     }
 
-    /// Returns whether only the probe can tell the `czxid` of this create.
+    /// Returns whether this is a create that needs a [`ZxidProbe`] even when sent alone, because the server lacks `create2` and
+    /// so does not report the `czxid`.
     fn needs_probe(&self, link: &BatchedLink) -> bool {
         matches!(self, Member::Create { .. }) && !link.has_create2()
     }
@@ -392,7 +396,8 @@ impl Member {
         }
     }
 
-    /// Answers the member with the outcome of that request. Returns it instead if it is a create whose directory is missing.
+    /// Sends the outcome of `send_alone` to the member's caller. A create whose directory is missing is returned for a retry
+    /// instead.
     fn answer_alone(self, written: Result<Option<Created>, Fault>) -> Option<Member> {
         match (self, written) {
             (create @ Member::Create { .. }, Err(Fault::Refused(Refusal::NoNode))) => return Some(create),
@@ -417,7 +422,7 @@ impl Member {
                 drop(reply.send(Ok(created)));
             }
             (Member::Delete { reply, .. }, _) => drop(reply.send(Ok(()))),
-            // The answer does not match the request, so the caller has to look for its node.
+            // The response does not match the request. Report an unknown outcome, so that the caller checks whether its node exists.
             (create, _) => create.fail(Fault::Unknown),
         }
     }

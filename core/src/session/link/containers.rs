@@ -1,13 +1,15 @@
 //! Keeps the servers from deleting data along with empty directories.
 //!
-//! The leader lists the containers that have lost their last child, and then deletes one path after another, for minutes if the list is
-//! long. It spares only a node that has children or is ephemeral, whatever has become of the container (`ContainerManager`,
-//! `PrepRequestProcessor`). Clients see neither the list, nor whether a node is a container. So:
+//! The leader lists the containers that have lost their last child, and then deletes them one by one by path, which can take
+//! minutes. It deletes whatever node is at the path by then, even one with data, unless that node has children or is ephemeral
+//! (`ContainerManager`, `PrepRequestProcessor`). Clients can see neither the list, nor whether a node is a container. So:
 //!
-//! 1. A *directory* is a node that is empty, was never written and has had children, and so may be a container. Data in a directory gets
-//!    the child [`KEPT`], the *marker*, before it is acknowledged.
-//! 2. The path of a deleted directory or marked node may still be on the list. The client that deleted it remembers the path
-//!    (`deleted_paths.rs`), and adds the marker if it creates data there. Empty data gets none, because it may be another library's queue.
+//! 1. A *directory* is a node that is empty, was never written and has had children, and so may be a container. When data is
+//!    written to a directory, the client adds the child [`KEPT`], the *marker*, before it reports success. The child keeps the
+//!    leader from deleting the node.
+//! 2. After a client deletes a directory or a marked node, the path may still be on the leader's list. So the client remembers
+//!    the path (`deleted_paths.rs`), and adds the marker if it creates a node with data there. An empty node gets no marker,
+//!    because another library may use it as a lock queue.
 //! 3. Releases 0.1.2 and 0.1.3 replace a container that they delete with a [`Placeholder`]. It reads as missing until it gets data or a child.
 //!
 //! Containers must not be identified by an ACL of their own. An ACL that only short-lived nodes have can be missing from a snapshot, and the
@@ -20,7 +22,8 @@ use crate::session::protocol::limits::MAX_MEMBERS;
 use crate::session::protocol::{Fault, NodeMode, Refusal, Stat, Write};
 use crate::util::time::BootInstant;
 
-/// The name of the marker (step 1). It looks like a ledger's record, so that a counter deletes it together with its node.
+/// The name of the marker child, which keeps the leader from deleting its parent (step 1). It is named like a ledger's dedupe
+/// record, so that deleting a counter deletes the marker too.
 pub(crate) const KEPT: &str = "_zkcoord-00000000000000000000000000000002-0";
 
 /// The name of a child that one transaction creates and deletes.
@@ -49,7 +52,8 @@ impl Stat {
 pub(crate) struct Placeholder<'a> {
     path: &'a str,
     child: String,
-    /// The path that a sequential `child` gets if the node is a placeholder.
+    /// The path that the server assigns when `child` is created as a sequential node, provided that the parent has had exactly
+    /// one child.
     second_child: String,
 }
 
@@ -59,8 +63,9 @@ impl<'a> Placeholder<'a> {
         Placeholder { path, second_child: format!("{child}0000000001"), child }
     }
 
-    /// Returns a transaction that deletes the node only if it is still a placeholder. The version cannot show that, so it tests
-    /// the next sequence number.
+    /// Returns a transaction that deletes the node only if it is still a placeholder. The node's version does not show whether
+    /// it has had more children. So the transaction creates a sequential child and deletes it by its expected name, which fails
+    /// if the number has advanced.
     pub(crate) fn delete(&self) -> [Write<'_>; 3] {
         [
             Write::Create { path: &self.child, data: b"", mode: NodeMode::PersistentSequential },
@@ -71,8 +76,9 @@ impl<'a> Placeholder<'a> {
 }
 
 impl Link {
-    /// Returns whether any client may have created containers. `has_containers` is not enough, because a few lost connections can
-    /// make it wrongly false (`connect/support.rs`). Servers that really lack containers also resume no sessions.
+    /// Returns whether any client may have created containers. `has_containers` alone is unreliable, because a few lost
+    /// connections can make it wrongly false (`connect/support.rs`). So a server that resumes sessions is assumed to have
+    /// containers too: the servers that really lack containers cannot resume sessions either.
     pub(crate) fn may_have_containers(&self) -> bool {
         self.has_containers() || self.resumes_sessions()
     }

@@ -9,7 +9,7 @@ use crate::util::time::BootInstant;
 /// How long a path is remembered. By default, a leader deletes 100,000 containers in this time.
 const RETENTION: Duration = Duration::from_secs(600);
 
-/// The size of one generation. Two full ones take about 2 MB.
+/// The maximum number of paths in each of the two maps of [`DeletedPaths`]. Together, the full maps take about 2 MB.
 const GENERATION: usize = 50_000;
 
 /// Maps the hash of each path to its expiry. A collision only causes a needless marker.

@@ -8,8 +8,9 @@
 //!
 //! All writes of a session pass through here (`requests.rs`), so no recipe can forget to count:
 //!
-//! 1. Before a create is sent, its node is *expected*, and counts from then on. If there is no room, the request is not sent. A
-//!    lock [claims](Link::claim) the room even earlier, so that no directory is created for a node that has none.
+//! 1. Just before a create is sent, its node becomes *expected*, and counts towards the limit. If that would exceed the limit,
+//!    the request is not sent. A lock [reserves](Link::claim) the bytes even earlier, so that it does not create a directory
+//!    for a node that is then refused.
 //! 2. If the server refuses the create, the node is expected no more. If it applies the create, the node *exists*.
 //! 3. Without an answer the node stays expected, until the recipe has looked for it ([`Session::find`](crate::session::Session::find)) or
 //!    deleted it. Every recipe does so, because the node would block others.
@@ -36,7 +37,7 @@ const LENGTH: usize = 4;
 /// The bytes that a server appends to the name of a sequential node.
 const SEQUENCE: usize = 10;
 
-/// The number of nodes for which a table keeps its memory when they are gone.
+/// The hash tables are never shrunk below this capacity.
 const MIN_CAPACITY: usize = 64;
 
 /// The hash of a path. Hashes save memory, because a client may have many thousands of nodes.
@@ -47,7 +48,7 @@ type Key = u64;
 #[cfg_attr(threads, derive(Default))]
 pub(crate) struct Ephemerals {
     max_bytes: usize,
-    /// The bytes that the transaction has for each node beside its path: the length, and the chroot.
+    /// The bytes that each node adds to the session's closing transaction in addition to its path: the length prefix and the chroot.
     overhead: usize,
     nodes: Mutex<Nodes>,
 }
@@ -57,7 +58,8 @@ struct Nodes {
     /// The total size of the existing and the expected nodes.
     bytes: usize,
     existing: FastSet<Key>,
-    /// The expected nodes, by path without the number. Semaphore permits that are created together share an entry.
+    /// The nodes whose creates are planned or unanswered, keyed by path without the sequence number. Semaphore permits that are
+    /// created together share an entry.
     expected: FastMap<Key, Expected>,
     /// The paths of the existing nodes, and of the expected ones whose creates were sent.
     known: FastMap<Key, KnownNode>,
@@ -67,25 +69,25 @@ struct Nodes {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct KnownNode {
     pub(crate) path: Box<str>,
-    /// True if the server appends a number to the path, which is not known.
+    /// True if `path` is only a prefix, because the node is sequential and its sequence number is not known yet.
     pub(crate) lacks_number: bool,
 }
 
 #[derive(Debug)]
 struct Expected {
     bytes: usize,
-    /// The number of claims and unrefused creates for this node. At zero, the node is no longer expected.
+    /// The number of [`Claim`]s and unanswered creates that refer to this entry. The entry is removed when this drops to zero.
     reasons: usize,
 }
 
-/// The room that the creates of one path need.
+/// The number of bytes that the creates of one path count towards the session's limit.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Need {
     key: Key,
     bytes: usize,
 }
 
-/// A reservation of room for a node that is about to be created. Dropping it frees the room.
+/// Reserves part of the session's byte limit for a node that is about to be created. Dropping it cancels the reservation.
 #[derive(Debug)]
 pub(crate) struct Claim<'a>(&'a Ephemerals, Need);
 
@@ -99,7 +101,7 @@ fn overhead(options: &ClientOptions) -> usize {
 }
 
 impl Link {
-    /// Keeps room for the sequential node `name_prefix` in `directory`, until the result is dropped (step 1).
+    /// Reserves bytes for the sequential node `name_prefix` in `directory`, until the returned guard is dropped (step 1).
     pub(crate) fn claim(&self, directory: &ZnodePath, name_prefix: &str) -> Result<Claim<'_>, Refusal> {
         let need = self.ephemerals.need(directory.as_str(), name_prefix, NodeMode::EphemeralSequential);
         self.ephemerals.nodes.lock().expect(&[need], self.ephemerals.max_bytes)?;
@@ -122,7 +124,8 @@ impl Ephemerals {
         }
     }
 
-    /// Expects the nodes that a transaction is about to create, all or none (step 1).
+    /// Reserves bytes for the ephemeral nodes that `writes` is about to create. Fails without reserving any if they do not all
+    /// fit (step 1).
     pub(super) fn expect(&self, writes: &[Write<'_>]) -> Result<Vec<Need>, Fault> {
         let mut needs: Vec<Need> = Vec::new();
         for (path, mode) in lasting_creates(writes) {
@@ -138,7 +141,8 @@ impl Ephemerals {
         for (path, mode) in lasting_creates(writes) {
             let (directory, name) = split(path);
             let node = KnownNode { path: path.into(), lacks_number: mode.is_sequential() };
-            // Key other nodes by their whole path, because trailing digits are part of a group member's name.
+            // Key a non-sequential node by its whole path. Its name may end in digits that are not a sequence number, as a
+            // group member's can.
             let key = if node.lacks_number { key_without_number(directory, name) } else { hash_of(path) };
             nodes.known.insert(key, node);
         }
@@ -165,7 +169,8 @@ impl Ephemerals {
                 self.note_failed(needs, fault);
                 if let (Fault::Refused(Refusal::NoNode), Some(member)) = (fault, *member)
                     && let Some(Write::Delete { path, .. }) = writes.get(member)
-                    // If an earlier member deleted the node, it still exists, because the transaction failed.
+                    // Ignore a `NoNode` that an earlier delete in the same transaction caused. The transaction was not applied,
+                    // so the node still exists.
                     && !deletes(&writes[..member], path)
                 {
                     self.note_gone(path);
@@ -185,8 +190,8 @@ impl Ephemerals {
         }
     }
 
-    /// Stops expecting the nodes of a request if the server refused it (step 2). If its outcome is unknown, they stay expected
-    /// (step 3).
+    /// Frees the bytes reserved for a request if the server refused it (step 2). If the outcome is unknown, the nodes may
+    /// exist, so the bytes stay reserved (step 3).
     pub(super) fn note_failed(&self, needs: &[Need], fault: &Fault) {
         if let Fault::Refused(_) = fault {
             let mut nodes = self.nodes.lock();
@@ -206,8 +211,8 @@ impl Ephemerals {
         names.iter().for_each(|name| self.add(&mut nodes, &directory.child(name)));
     }
 
-    /// Notes that a node does not exist (step 4). A recipe calls this if it learns that in another way than by the answer to a
-    /// delete, and therefore sends none. The node need not be one of this session.
+    /// Records that a node no longer exists (step 4). A recipe must call this when it skips a delete because it knows that the
+    /// node is gone. It is harmless to pass a node of another session.
     pub(crate) fn note_gone(&self, path: &str) {
         self.remove(&mut self.nodes.lock(), path);
     }
@@ -255,7 +260,7 @@ fn key_without_number(directory: &str, name: &str) -> Key {
 }
 
 impl Nodes {
-    /// Counts one more claim or create for each node. Fails if there is no room for those that are not expected yet.
+    /// Adds a reference to the reservation of each node. Fails if the nodes that have no reservation yet would exceed `max_bytes`.
     fn expect(&mut self, needs: &[Need], max_bytes: usize) -> Result<(), Refusal> {
         let new = needs.iter().filter(|need| !self.expected.contains_key(&need.key));
         let more: usize = new.map(|need| need.bytes).sum();
@@ -272,7 +277,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Withdraws one claim or create of a node, and stops expecting the node after the last.
+    /// Drops one reference to a node's reservation, and removes the reservation if that was the last reference.
     fn withdraw(&mut self, need: Need) {
         let Some(expected) = self.expected.get_mut(&need.key) else { return };
         expected.reasons -= 1;
@@ -288,7 +293,7 @@ impl Nodes {
         }
     }
 
-    /// Stops expecting a node, because it is now known whether it exists.
+    /// Removes a node's reservation, because it is now known whether the node exists.
     fn settle(&mut self, key: Key) {
         let Some(expected) = self.expected.remove(&key) else { return };
         self.bytes -= expected.bytes;

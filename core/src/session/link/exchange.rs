@@ -15,11 +15,11 @@ use crate::session::wire::Client;
 /// The kinds of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A write, which a quorum commits unless the server refuses it by itself.
+    /// A write. It is committed by a quorum, unless the connected server refuses it without involving the leader.
     Write,
-    /// A request that proves no commit, such as a `sync`, which a deposed leader may answer alone.
+    /// A request whose response does not prove that a quorum is reachable, such as a `sync`, which even a deposed leader answers.
     Sync,
-    /// A read, which the server answers alone, even without a leader. It can safely be repeated.
+    /// A read, which the connected server answers locally, even if it has no leader. It can safely be retried.
     Read,
     /// A link's first multi-read, which is sent while all other requests wait.
     Alone,
@@ -47,12 +47,12 @@ impl<'a> Exchange<'a> {
         Exchange { link, kind, in_flight: None, repeat: None }
     }
 
-    /// Returns the client over which the request must be sent at once. Waits only while the first multi-read is under way, and
-    /// before a read also while a request is being repeated.
+    /// Registers the request as in flight, and returns the client on which the caller must send it immediately. This waits
+    /// while the link's first multi-read is in flight. A read also waits while a throttled request is being retried.
     pub(super) async fn begin(&mut self) -> Result<Arc<Client>, Fault> {
         let link = self.link;
         if self.kind == Kind::Read && self.repeat.is_none() && link.throttling.is_repeating() {
-            // Hold the read back, because the throttled request may be a quorum sync that it must follow.
+            // Don't let this read overtake the throttled request. That request may be a quorum sync on which the read depends.
             link.throttling.pause(false, &mut None).await;
         }
         let permit = match link.multi_read.try_permit() {
@@ -67,9 +67,9 @@ impl<'a> Exchange<'a> {
         Ok(client)
     }
 
-    /// Ends the request, which succeeded or failed with `fault`. A write that a quorum has committed extends the lease, counted
-    /// from the moment just before it was sent. Returns `None` if the outcome counts, or the wait after which the request must be
-    /// made again; see `throttling.rs`.
+    /// Records the request's outcome, where `fault` is `None` for a success. A committed write extends the lease, counted from
+    /// just before it was sent. Returns `None` if the outcome is final. Otherwise the caller must await the returned future and
+    /// send the request again (`throttling.rs`).
     pub(super) fn finish(
         &mut self,
         fault: Option<&Fault>,
@@ -94,7 +94,8 @@ impl<'a> Exchange<'a> {
         }
         let is_outdated = self.kind == Kind::Read && throttling.answers() != throttled_before;
         if !throttled {
-            // Stop counting as a retry, or throttled reads would wait for each other forever.
+            // This request is no longer throttled, so drop its retry guard before waiting for other retries. Otherwise two
+            // reads could wait for each other forever.
             self.repeat = None;
         }
         (throttled || is_outdated).then(|| throttling.pause(throttled, &mut self.repeat))

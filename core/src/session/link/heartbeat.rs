@@ -1,8 +1,9 @@
 //! The requests that a client sends only to prove that it is alive and connected.
 //!
-//! A heartbeat is a `multi` with one `check` of the root. The leader checks the session for it, and a quorum commits it like any
-//! transaction (`PrepRequestProcessor`), but the audit log ignores it (`AuditHelper`). A failing delete, which that log reports as an
-//! error, takes its place in two cases: if the check is refused, and on ClickHouse Keeper, which may treat a check as a read.
+//! A heartbeat is a `multi` with a single `check` of the root node. The leader validates the session and a quorum commits it
+//! like any transaction (`PrepRequestProcessor`), but it does not appear in the audit log (`AuditHelper`). The fallback is to
+//! delete a missing node, which the audit log reports as an error. It is used if the check is refused, and on ClickHouse
+//! Keeper, which may treat a check as a read.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -25,7 +26,8 @@ impl Link {
         self.delete_missing(HEARTBEAT_PATH).await
     }
 
-    /// Sends a `sync`, which is not logged. A follower that has lost its leader leaves it unanswered, and the link then counts as slow.
+    /// Checks that the server can reach its leader, with a `sync`, which adds nothing to the transaction log. A follower that
+    /// has lost its leader does not respond, and the link is then reported as slow.
     pub(crate) async fn ping_leader(self: Arc<Link>) {
         drop(self.sync(HEARTBEAT_PATH).await);
     }

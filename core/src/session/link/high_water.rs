@@ -1,12 +1,14 @@
-//! The newest state of the ensemble that a client has seen, with which it recognizes a server that is behind.
+//! Remembers the newest change that a client has seen, so that it can recognize a server that lacks this change.
 //!
 //! There are two kinds of evidence:
 //!
 //! - **The last zxid** in the header of any response. Only our transport can read it.
-//! - **A witness**: the node of the newest change seen. In any later state of the same history, that node has a zxid at least as high.
-//!   If it is gone, its nearest remaining ancestor has, because a delete sets the parent's `pzxid`.
+//! - **A witness**: the node with the newest change that the client has seen. On an up-to-date server, that node's zxid is at
+//!   least as high. If the node was deleted, the same holds for its nearest remaining ancestor, because a delete sets the
+//!   parent's `pzxid`.
 //!
-//! The witness needs no patch. It also exposes a restored ensemble whose last zxid is ahead again, as after its first election.
+//! The witness works without our transport. It also detects a restored ensemble whose last zxid has overtaken the client's, as
+//! it can after its first election.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -23,7 +25,8 @@ pub(crate) struct HighWater {
     last_zxid: Mutex<Arc<AtomicI64>>,
 }
 
-/// A node below the chroot, and a lower bound for the zxid of its last change. The bound is 0 if nothing has been seen.
+/// The node with the newest change that the client has seen. `path` is relative to the chroot. `zxid` is a lower bound for the
+/// zxid of that change, or 0 if nothing has been seen.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Witness {
     pub(crate) path: String,
@@ -44,13 +47,14 @@ impl HighWater {
         *self.last_zxid.lock() = last_zxid;
     }
 
-    /// Forgets a history that the servers have lost.
+    /// Forgets everything that the client has seen, after it has accepted that the servers were rolled back.
     pub(crate) fn reset(&self) {
         *self.witness.lock() = Witness::default();
         self.follow(Arc::default());
     }
 
-    /// Returns a lower bound for the zxid of a write that is sent now. Writes whose responses have no zxid use it.
+    /// Returns a lower bound for the zxid of a write that is sent now. It is used for writes whose responses contain no zxid,
+    /// such as deletes.
     pub(super) fn next_zxid(&self) -> i64 {
         self.witness.lock().zxid.saturating_add(1)
     }
@@ -68,7 +72,8 @@ impl HighWater {
         self.note(path, entry.mzxid.max(entry.children.pzxid));
     }
 
-    /// Makes the last change of a transaction the witness. That is often a node that no other client writes.
+    /// Makes the last node that a transaction changed the new witness. The last node is chosen because often no other client
+    /// writes to it, so others' writes to a restored server cannot raise its zxid.
     pub(super) fn note_multi(&self, writes: &[Write<'_>], written: &[Written], lower_bound: i64) {
         let changes = writes.iter().zip(written).filter_map(|change| match change {
             (_, Written::Created { path, czxid }) => Some((path.as_str(), *czxid)),

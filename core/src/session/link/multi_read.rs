@@ -6,12 +6,13 @@
 //!
 //! 1. Until the answer is known, every request holds a [permit](MultiRead::try_permit) while it is under way.
 //! 2. The first multi-read waits until all permits are returned, and holds back later requests until it is answered.
-//! 3. On a server like ClickHouse Keeper, that would cost the session. There the answer is known beforehand (`connect/support.rs`).
-//! 4. A refusal is remembered for the session, whose later links send no multi-read. The other answer is remembered for the
-//!    link only, because the next link may lead to an older server.
-//! 5. The first multi-read costs time, and on an older server it ends the connection and every try in flight. So reads that [can
-//!    do without it](MultiRead::should_batch) are sent one by one until there have been [`MAX_UNBATCHED_READS`]. A program that takes one
-//!    lock and exits never sends a multi-read.
+//! 3. On a server like ClickHouse Keeper, a closed connection would lose the session. So support is tested there while
+//!    connecting (`connect/support.rs`).
+//! 4. A refusal is remembered for the whole session, whose later links send no multi-read. A success is remembered only for the
+//!    link, because the next link may lead to an older server.
+//! 5. The first multi-read stalls other requests, and on an older server it ends the connection, which fails every non-waiting
+//!    call in flight. So reads that [need not be batched](MultiRead::should_batch) are sent one by one until there have been
+//!    [`MAX_UNBATCHED_READS`] of them. A program that takes one lock and exits never sends a multi-read.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -24,19 +25,19 @@ use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 /// The number of reads that go out one by one, although they could share a request, before a link tries a multi-read.
 const MAX_UNBATCHED_READS: usize = 12;
 
-/// The session whose servers refused a multi-read, if any did. The links of a client share it.
+/// The id of the session in which a server refused a multi-read, or 0. All links of a client share this value.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RefusedIn(Arc<AtomicI64>);
 
-/// Knowledge about the multi-reads of one link.
+/// Tracks whether the server of one link supports multi-reads.
 #[derive(Debug)]
 pub(super) struct MultiRead {
-    /// `true` if the server answers them, `false` if it refuses them. Empty until that is known.
+    /// Whether the server supports multi-reads. Empty until that is known.
     works: OnceLock<bool>,
     permits: RwLock<()>,
     session_id: i64,
     refused_in: RefusedIn,
-    /// The number of reads that could have shared a request while the answer was not known.
+    /// The number of reads that could have been batched while support for multi-reads was still unknown.
     unbatched_reads: AtomicUsize,
 }
 
@@ -49,8 +50,8 @@ pub(super) struct Busy<'a>(&'a MultiRead);
 impl<'a> Busy<'a> {
     /// Waits for a permit.
     pub(super) fn wait(self) -> Pin<Box<dyn Future<Output = Option<RequestPermit<'a>>> + Send + 'a>> {
-        // Without `unconstrained`, the wait would now and then give way to other tasks. Requests must be sent in the order of
-        // their first polls.
+        // Opt out of tokio's cooperative scheduling. A forced yield here would let other requests overtake this one, and
+        // requests must be sent in the order in which they were first polled.
         Box::pin(tokio::task::unconstrained(async move { Some(self.0.permits.read().await) }))
     }
 }
@@ -108,14 +109,14 @@ impl MultiRead {
 
     /// Waits until no request is in flight, and holds back all others until the result is dropped (step 2).
     ///
-    /// Returns `None` at once if it is known whether multi-reads work. It also gives up after `limit`, because a request keeps
-    /// its permit until its task takes the response.
+    /// Returns `None` at once if it is already known whether multi-reads work. Also returns `None` after `limit`, because a
+    /// request keeps its permit until its task polls it again, which may take arbitrarily long.
     pub(super) async fn alone(&self, limit: Duration) -> Option<RwLockWriteGuard<'_, ()>> {
         if self.works().is_some() {
             return None;
         }
         let alone = Box::pin(tokio::time::timeout(limit, self.permits.write())).await.ok();
-        // Another multi-read may have been answered meanwhile.
+        // Release the lock again if another multi-read has found out during the wait whether they are supported.
         alone.filter(|_| self.works().is_none())
     }
 }

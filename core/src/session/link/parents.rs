@@ -32,9 +32,9 @@ impl ParentsError {
     }
 }
 
-/// Creates `path` and every missing node above it, as container nodes, as Curator does for its parents. Each briefly gets a child, so
-/// the server deletes it even if the caller's own create is refused or never sent. On a server without containers the nodes are
-/// persistent. Nodes that already exist are left as they are. A chroot that has been deleted is created again.
+/// Creates `path` and its missing ancestors as container nodes, as Curator does, or as persistent nodes if the server has no
+/// containers. Each container gets a temporary child, because a server only cleans up containers that have had a child, and the
+/// caller's own create may never succeed. Existing nodes are left unchanged. A deleted chroot is created again.
 pub(crate) async fn make_directory(link: &Link, path: &ZnodePath) -> Result<(), ParentsError> {
     let chain: Vec<&str> = path.ancestors().chain([path.as_str()]).collect();
     make_chain(link, &chain, NodeMode::Container).await
@@ -82,7 +82,7 @@ pub(crate) async fn make_parents(link: &Link, path: &ZnodePath) -> Result<(), Pa
     }
 }
 
-/// Creates the chroot of a running client again, after a request was refused for want of it.
+/// Recreates the chroot of a running client, after a request failed because the chroot was deleted.
 pub(crate) async fn make_chroot(link: &Link) -> Result<(), ParentsError> {
     let created = link.compound(async |client: Arc<Client>| match Client::clone(&client).with_chroot("/") {
         Some(unrooted) if client.chroot() != "/" => create_chroot(&unrooted, client.chroot()).await,
@@ -122,7 +122,8 @@ async fn create_chroot(client: &Client, chroot: &str) -> Result<bool, wire::Erro
     match error.kind() {
         ErrorKind::NodeExists => Ok(false),
         ErrorKind::NoNode => client.create_with_parents(chroot).await.map(|()| true),
-        // The chroot may exist all the same, because the server checks the permission first.
+        // Check whether the chroot exists anyway. The server checks permissions first, so it returns `NoAuth` even for an
+        // existing node.
         ErrorKind::NoAuth => {
             client.sync(chroot).await?;
             if last_change(client, chroot).await?.is_some() { Ok(false) } else { Err(error) }
@@ -133,7 +134,8 @@ async fn create_chroot(client: &Client, chroot: &str) -> Result<bool, wire::Erro
 
 async fn last_change(client: &Client, path: &str) -> Result<Option<i64>, wire::Error> {
     match client.last_change(path).await {
-        // From 3.8.4 and 3.9.2, the server says this of a node that exists and that this client may not read.
+        // Treat the node as existing, with an unknown zxid. Since 3.8.4 and 3.9.2, `exists` returns `NoAuth` for an existing
+        // node that this client may not read.
         Err(error) if error.kind() == ErrorKind::NoAuth => Ok(Some(0)),
         found => found,
     }

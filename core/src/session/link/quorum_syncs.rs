@@ -1,12 +1,12 @@
 //! Lets concurrent reads share one quorum sync. See [`Link::quorum_sync`] for what that proves.
 //!
-//! 1. The first caller opens a group. The group waits until the tasks that are ready have run, and until fewer than
-//!    [`MAX_IN_FLIGHT`] quorum syncs are in flight. A quorum sync is a write, so each read should not cost one.
+//! 1. The first caller opens a group. The group waits until all runnable tasks have run, and until fewer than [`MAX_IN_FLIGHT`]
+//!    quorum syncs are in flight. The wait pays off because a quorum sync is a write, which is too expensive to send for every read.
 //! 2. Callers that come meanwhile join the group.
 //! 3. The group is closed, and its quorum sync is sent. It is thus later than the start of every call that shares it.
 //! 4. Each caller then sends its read, without waiting for the response. So the quorum sync and the reads cost one round trip.
 //!
-//! The callers drive the group together, and any of them may stop waiting.
+//! A group is a shared future that any of its callers can poll, so cancelling one caller does not affect the others.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -67,7 +67,7 @@ impl Link {
         group.await
     }
 
-    /// Reads a node behind a quorum sync.
+    /// Sends a quorum sync and then reads the node, so that the result is up to date.
     pub(crate) async fn get_quorum_synced(self: &Arc<Link>, path: &str) -> Result<Entry, Fault> {
         let (quorum_synced, entry) = join(self.send_quorum_sync().await.answer(), self.get(path)).await;
         quorum_synced.and(entry)

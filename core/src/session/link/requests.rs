@@ -26,7 +26,8 @@ fn check_size(bytes: impl Iterator<Item = usize>) -> Result<(), Fault> {
 }
 
 impl Link {
-    /// Runs a sequence of requests as one exchange. It never extends the lease, because `request` may have hidden a refusal.
+    /// Runs a closure that sends several requests, and tracks them as a single request. Success never extends the lease,
+    /// because the closure may have swallowed an error and so does not prove that a write was committed.
     pub(super) async fn compound<T, F, R>(&self, request: R) -> Result<T, Fault>
     where
         F: Future<Output = Result<T, wire::Error>>,
@@ -54,8 +55,8 @@ impl Link {
         }
     }
 
-    /// Creates a node. For a sequential node, `path` is the prefix of its path. The `czxid` is invalid if the servers have plain
-    /// creates only.
+    /// Creates a node. For a sequential node, `path` is the prefix of its path. The returned `czxid` is invalid if the servers
+    /// lack `create2`.
     pub(crate) async fn create(&self, path: &str, data: &[u8], mode: NodeMode) -> Result<Created, Fault> {
         let needs = self.ephemerals.expect(&[Write::Create { path, data, mode }])?;
         let request =
@@ -89,8 +90,8 @@ impl Link {
         names
     }
 
-    /// Lists a node, and sends `reads` right behind that. Returns their outcome only if they cannot have overtaken the listing, as they
-    /// may if it is delayed or repeated.
+    /// Lists the children of `path`, and sends `reads` immediately afterwards. The result of `reads` is `None` if they may have
+    /// reached the server first, which can happen when the listing is delayed or retried.
     pub(crate) async fn children_before<T>(
         &self,
         path: &str,
@@ -102,7 +103,8 @@ impl Link {
         (names, (!is_delayed && self.throttling.answers() == throttled).then_some(read))
     }
 
-    /// Checks that a node does not have too many children to list them, after listings with an unknown outcome.
+    /// Fails if the node has too many children to list. Called after a listing lost its connection, which an oversized response
+    /// may have caused.
     async fn check_listable(&self, path: &str) -> Result<(), Fault> {
         let stat = self.request(Kind::Read, async |client: Arc<Client>| client.exists(path).await);
         let children = stat.await?.map_or(0, |children| children.count);
@@ -116,7 +118,8 @@ impl Link {
     pub(crate) async fn children_of_all(&self, paths: &[&str]) -> Vec<Result<Vec<String>, Fault>> {
         let reads: Vec<_> = paths.iter().map(|path| Read::Children(path)).collect();
         let one_by_one = || join_all(paths.iter().map(|path| self.children(path)));
-        // List separately if one directory has failed before, because an unlistable one would fail the whole request.
+        // Send separate requests if listing any of these directories has failed before. That directory may be too large to
+        // list, and would then fail the whole multi-read.
         let has_failed = paths.iter().any(|path| self.failed_listings.failures(path) > 0);
         if has_failed || !self.multi_read.should_batch(paths.len()) {
             return one_by_one().await;
@@ -161,7 +164,7 @@ impl Link {
             for (path, found) in paths.iter().zip(found?) {
                 match found {
                     Err(Fault::Refused(Refusal::NoNode)) => drop(missing.insert((*path).to_owned())),
-                    // A node that may not be read exists too.
+                    // Treat any other refusal as "exists": an ACL, for example, can only refuse the read of an existing node.
                     Ok(_) | Err(Fault::Refused(_)) => {}
                     Err(fault) => return Err(fault),
                 }
@@ -175,7 +178,8 @@ impl Link {
     pub(crate) async fn read_all(&self, reads: &[Read<'_>]) -> Result<Vec<Result<Found, Fault>>, Fault> {
         check_size(reads.iter().map(Read::bytes))?;
         let request = async |client: Arc<Client>| client.multi_read(reads).await;
-        // The first one goes out alone; see `multi_read.rs`.
+        // Send a link's first multi-read while nothing else is in flight, because an old server would close the connection
+        // (`multi_read.rs`).
         let alone = self.multi_read.alone(self.session_timeout / 8).await;
         let kind = match self.multi_read.works() {
             Some(true) => Kind::Read,
@@ -208,7 +212,8 @@ impl Link {
     pub(crate) async fn next_number(&self, path: &str) -> Result<Option<u32>, Fault> {
         let stat = self.request(Kind::Read, async |client: Arc<Client>| client.exists(path).await);
         match stat.await {
-            // From 3.8.4 and 3.9.2 (ZOOKEEPER-2590), the server says this of a node that exists and that this client may not read.
+            // Treat the node as existing, with no children. Since 3.8.4 and 3.9.2 (ZOOKEEPER-2590), `exists` returns this error
+            // for an existing node that this client may not read.
             Err(Fault::Refused(Refusal::NotAuthorized)) => Ok(Some(0)),
             stat => Ok(stat?.map(|children| children.created())),
         }
@@ -260,7 +265,8 @@ impl Link {
 
     pub(super) async fn delete_missing(&self, path: &str) -> Result<(), Fault> {
         match self.delete(path).await {
-            // Only `NoNode` proves a commit. A follower can send any other refusal by itself.
+            // `NoNode` is the expected result, and proves that a quorum has committed the delete. Other refusals stay errors,
+            // because a follower can send them without the leader.
             Err(Fault::Refused(Refusal::NoNode)) => Ok(()),
             outcome => outcome,
         }
@@ -274,15 +280,17 @@ impl Link {
     /// Sends ZooKeeper's `sync`, which waits until the server has applied the writes that the leader had accepted. It is not a
     /// write.
     ///
-    /// A leader that was deposed while it was paused answers too, until it notices. So nothing about the fate of a write or the
-    /// current content of a node follows from a `sync`, and it extends no lease. A [`quorum_sync`](Link::quorum_sync) proves all that.
+    /// A leader that was deposed while it was paused keeps answering `sync` until it notices. So a `sync` neither settles the
+    /// outcome of an earlier write, nor makes a read up to date, nor extends the lease. Use [`quorum_sync`](Link::quorum_sync)
+    /// for those purposes.
     pub(crate) async fn sync(&self, path: &str) -> Result<(), Fault> {
         self.request(Kind::Sync, async |client: Arc<Client>| client.sync(path).await).await
     }
 
     /// Applies all writes in one transaction, or none of them.
     ///
-    /// A request that is too large for a server, or for whose ephemeral nodes the session has no room, is refused without being sent.
+    /// The request is refused without being sent if it is too large for a server, or if its ephemeral nodes would exceed
+    /// `max_ephemeral_bytes`.
     pub(crate) async fn multi(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
         // Return early, because zookeeper-client answers an empty multi by itself, and that must not extend the lease.
         if writes.is_empty() {
@@ -313,9 +321,9 @@ impl Link {
         }
     }
 
-    /// Finds out why a member of a multi was refused with "session expired". A follower with local sessions that are not upgraded
-    /// says so of an ephemeral create, although the session lives. It names the real cause only for a single create
-    /// (`QuorumZooKeeperServer.checkUpgradeSession`).
+    /// Finds out whether the session has really expired, after a member of a multi was refused with "session expired". A
+    /// follower that uses local sessions without upgrading them gives the same error for an ephemeral create in a live session.
+    /// It reports the real cause only for a single create, so this sends one (`QuorumZooKeeperServer.checkUpgradeSession`).
     async fn explain_session_refusal(&self) -> Fault {
         let create = async |client: Arc<Client>| client.create_open(MISSING_PATH, NodeMode::Ephemeral).await;
         match self.compound(create).await {

@@ -4,10 +4,10 @@
 //! answered at *r* and stamped *m* was stamped somewhere between *s* and *r*. So at any later local time *t* the leader's
 //! clock shows at least *m + (t - r)* and at most *m + 1 ms + (t - s)*. Every further write narrows that range.
 //!
-//! A new leader has a clock of its own. A server whose leader changes drops its clients (`closeAllConnections` in ZooKeeper's
-//! `Learner.shutdown` and `Leader.shutdown`), so an observation is valid for as long as the link over which it was made. If
-//! the leader's clock is set meanwhile, the range of the next write does not overlap the known range, and the new one counts.
-//! A leader whose clock is off by a second therefore moves all windows by a second.
+//! An estimate is valid only for the link on which it was made. A new leader has a different clock, and a server drops its
+//! clients when its leader changes (`closeAllConnections` in ZooKeeper's `Learner.shutdown` and `Leader.shutdown`). If the
+//! leader's clock is stepped, the next write's range does not overlap the known range, and replaces it. So a leader whose clock
+//! is off by a second shifts all windows by a second.
 
 use std::time::Duration;
 
@@ -17,8 +17,8 @@ use super::Link;
 use crate::session::protocol::{NodeMode, Write, Written};
 use crate::util::time::BootInstant;
 
-/// Returns writes that create, write and delete a node. In one transaction no client sees the node, and the answer tells the
-/// leader's time.
+/// Returns a transaction that reveals the leader's time. It creates, writes and deletes a node, so no client ever sees the
+/// node, and the response to the write contains the `mtime`.
 pub(crate) fn time_probe(path: &str) -> [Write<'_>; 3] {
     [
         Write::Create { path, data: b"", mode: NodeMode::Ephemeral },
@@ -50,14 +50,14 @@ const MAX_AGE: Duration = Duration::from_secs(60);
 /// The drift between two clocks, in microseconds per second: the fastest that ntpd slews a clock.
 const DRIFT: u64 = 500;
 
-/// The knowledge of the leader's clock that this client has from its writes.
+/// This client's estimate of the leader's clock.
 #[derive(Debug, Default)]
 pub(crate) struct ServerClock {
     offset: Mutex<Option<Offset>>,
 }
 
 impl ServerClock {
-    /// Learns from a write over this link that was stamped `mtime`, in milliseconds since 1970.
+    /// Updates the estimate from a write that the leader stamped with `mtime`, in milliseconds since 1970.
     fn observe(&self, link: u64, mtime: i64, sent: BootInstant, answered: BootInstant) {
         let low = mtime * 1000 - answered.as_micros();
         let high = mtime * 1000 + 1000 - sent.as_micros();
@@ -72,9 +72,9 @@ impl ServerClock {
         *offset = Some(Offset { low, high, observed: answered, link });
     }
 
-    /// Learns from a transaction over this link that was sent at `sent` and has just been answered.
+    /// Updates the estimate from the response to a transaction that was sent at `sent`. Call it as soon as the response arrives.
     pub(crate) fn note(&self, link: &Link, written: &[Written], sent: BootInstant) {
-        // All members of a transaction have the same `mtime`.
+        // Use the first `mtime` in the response, since all members of a transaction have the same one.
         let mtime = written.iter().find_map(|written| match written {
             Written::Set { mtime, .. } => Some(*mtime),
             Written::Created { .. } | Written::Other => None,
@@ -109,7 +109,7 @@ impl Offset {
 }
 
 impl Moment {
-    /// The range of a time of which nothing is known.
+    /// An unknown time, represented as the widest possible range.
     pub(crate) const UNKNOWN: Moment = Moment { earliest: i64::MIN, latest: i64::MAX };
 }
 

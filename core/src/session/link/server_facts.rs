@@ -11,7 +11,7 @@ use super::unlistable::FailedListings;
 use crate::metrics::RequestDurations;
 use crate::session::protocol::Operations;
 
-/// The facts that links find out, and that outlast them. All clones share them.
+/// What a client has learned about its servers, kept from one link to the next. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ServerFacts {
     pub(super) multi_read_refused: RefusedIn,
@@ -21,13 +21,13 @@ pub(crate) struct ServerFacts {
     pub(crate) high_water: Arc<HighWater>,
 }
 
-/// The facts that are known before a link is made (`connect/support.rs`).
+/// What the server supports, as determined while connecting (`connect/support.rs`).
 #[derive(Debug)]
 pub(crate) struct Features {
     pub(crate) lacking: Operations,
     /// Whether the server answers multi-reads. `None` if the first multi-read has to find that out.
     pub(crate) has_multi_read: Option<bool>,
-    /// False if the session is of no use once this link has ended.
+    /// Whether a new connection can resume the session after this link has ended.
     pub(crate) resumes_sessions: bool,
     pub(crate) is_keeper: bool,
 }

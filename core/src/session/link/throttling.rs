@@ -1,8 +1,8 @@
 //! Retries the requests that an overloaded server throttles.
 //!
-//! A server with `throttled_op_wait_time` answers a request that has waited too long with "throttled" (-127), and does not apply
-//! it. That request is sent again after a pause. A later read may be answered meanwhile, although it depends on the request, such
-//! as a `sync`. So such a read is repeated too, once no retry is pending.
+//! A server with `throttled_op_wait_time` answers a request that has waited too long with "throttled" (-127), and does not
+//! apply it. That request is sent again after a pause. Meanwhile the server may answer a later read that was meant to follow
+//! the request, as a read follows a `sync`. So that read is retried too, once no other retry is pending.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -32,8 +32,8 @@ impl Throttling {
         self.repeating.load(Ordering::Acquire) != 0
     }
 
-    /// Waits before a request is made again: for a pause if it was `throttled` itself, and otherwise until no other request is
-    /// being repeated. `repeat` belongs to the request.
+    /// Returns the wait before a request is sent again. A `throttled` request waits for [`PAUSE`], and gets a guard in `repeat`
+    /// that counts it as being retried. Any other request waits until all retries have finished.
     pub(super) fn pause<'a>(
         &'a self,
         throttled: bool,
@@ -54,7 +54,7 @@ impl Throttling {
     }
 }
 
-/// A request that is being repeated. It counts as done when this is dropped.
+/// A guard that counts one throttled request as being retried, until it is dropped.
 pub(super) struct Repeat<'a>(&'a Throttling);
 
 impl<'a> Repeat<'a> {

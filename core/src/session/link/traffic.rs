@@ -3,8 +3,8 @@
 //! A server can leave a request unanswered while it still answers pings. Every request gets a number when it is sent. Answers
 //! come in the order of the requests, so the answer to one request proves that all requests before it have been answered.
 //!
-//! A request whose caller stops waiting is still unanswered. Nobody is told of its answer, so it counts as answered only
-//! when a later request is. If there is none, the link sends a probe, whose caller does not stop waiting.
+//! Nobody sees the response to a cancelled request, so it counts as answered only once a later request is answered. If no later
+//! request follows, the link sends a `sync` of its own and waits for that response.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -31,7 +31,7 @@ pub(super) struct Traffic {
     write_latency: AtomicU64,
 }
 
-/// The numbers of the latest requests at the last checks, oldest first.
+/// The value of `Traffic::sent` at each of the last few checks, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Checks([u64; MAX_CHECKS]);
 
@@ -39,7 +39,7 @@ pub(super) struct Checks([u64; MAX_CHECKS]);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flow {
     Normal,
-    /// A request whose caller stopped waiting may be unanswered. Only a later request can tell.
+    /// A cancelled request may still be unanswered. The link has to send another request to find out.
     Unknown,
     /// A request is overdue.
     Stuck,
@@ -73,8 +73,9 @@ impl Traffic {
         checks.0.rotate_left(1);
         checks.0[MAX_CHECKS - 1] = sent;
         let answered = self.answered.load(Ordering::Acquire);
-        // Also report a caller that still waits although nothing was sent since. Threads can send requests out of the order of
-        // their numbers, so `answered` can be ahead of an unanswered one.
+        // The link is also stuck if a caller is still waiting although nothing was sent during the last `MAX_CHECKS` checks.
+        // Comparing the numbers alone can miss that: threads may send requests out of numeric order, so `answered` can pass an
+        // unanswered request.
         let is_stuck = answered < due || (sent == due && self.waiting.load(Ordering::Acquire) > 0);
         match is_stuck {
             true => Flow::Stuck,

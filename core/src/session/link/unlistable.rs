@@ -1,8 +1,8 @@
-//! Finds directories whose listing always ends the connection, so that listing them ends as an error and not as a loop.
+//! Detects directories that are too large to list, so that the caller gets an error instead of an endless loop of reconnects.
 //!
-//! Our transport refuses an answer with more names than [`MAX_NAMES`], or longer than 16 MiB, and the link ends. A later link would
-//! end in the same way. So after a listing whose outcome is unknown, the number of children is read before the next one. This
-//! costs a request only after a lost connection.
+//! Our transport ends the link if a response has more than [`MAX_NAMES`] names or exceeds 16 MiB, and a retry would end the
+//! next link too. So after a listing has lost its connection, the client checks the number of children before it lists that
+//! directory again. This costs an extra request only after a lost connection.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,8 +18,7 @@ const MAX_FAILURES: u32 = 3;
 /// The number of directories that are remembered.
 const MAX_DIRECTORIES: usize = 1000;
 
-/// The directories whose last listing had an unknown outcome, with the number of such listings in succession. The links of a
-/// client share them.
+/// For each directory, the number of consecutive listings that ended in a lost connection. All links of a client share this map.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FailedListings(Arc<Mutex<HashMap<String, u32>>>);
 
@@ -47,7 +46,7 @@ impl FailedListings {
     }
 }
 
-/// Returns whether a directory with so many children cannot be listed, after so many failures.
+/// Returns whether to give up listing a directory, given its number of `children` and of consecutive `failures`.
 pub(super) fn is_unlistable(children: usize, failures: u32) -> bool {
     children > MAX_NAMES || (children > MANY && failures >= MAX_FAILURES)
 }

@@ -1,18 +1,17 @@
 //! Deletes nodes that a server creates late.
 //!
-//! A server can be paused while it has a create in its buffers. The client moves its session to another server, finds no node
-//! behind a quorum sync, and gives the create up. From then on the leader refuses it, because the session belongs to the other
-//! server (`SessionMovedException`). But the session can return to the first server just when that one continues. The leader
-//! may then note the return before it looks at the create, and creates the node. Every contender of a lock would wait for it
-//! for as long as the session lives. So:
+//! A server can be paused while a create is still in its buffers. The client moves its session to another server, sends a
+//! quorum sync, finds no node, and gives the create up. Normally the leader refuses the delayed create, because the session now
+//! belongs to the other server (`SessionMovedException`). But if the session returns to the first server just as that server
+//! wakes up, the leader may accept the create. The resulting node would block its lock for as long as the session lives. So:
 //!
 //! 1. A create that was given up is remembered, with its directory.
-//! 2. After each further connection, the directory is listed behind a quorum sync, and the node is deleted if it is there. By then it
-//!    is there or never will be: a server closes the older connections of a session in the handshake, and handles what came
-//!    over them first.
-//! 3. The session can also return unnoticed: the paused server may find a handshake in its buffers that the client has given up. The leader
-//!    then refuses the next write of the client, but a client that waits makes none. So a quorum sync is sent in every session timeout
-//!    while creates are remembered. If it is refused, the client connects again, and step 2 follows.
+//! 2. After each reconnect, the client sends a quorum sync, lists the directory, and deletes the node if it exists. This server
+//!    cannot create it later, because a server closes a session's older connections during the handshake, and processes their
+//!    requests first.
+//! 3. The session can also return to the paused server unnoticed, if that server finds an abandoned handshake in its buffers.
+//!    The leader then refuses the client's next write, but a waiting client does not write. So while any create is remembered,
+//!    the client sends a quorum sync once per session timeout. If that fails, the client reconnects, and step 2 follows.
 //! 4. A create is forgotten after [`MAX_CREATE_DELAY`](crate::session::MAX_CREATE_DELAY). By then the leader has dropped a server
 //!    that was silent for `syncLimit` ticks, and that server has closed its connections.
 

@@ -1,16 +1,16 @@
 //! Deletes the nodes of a session that cannot be resumed.
 //!
-//! ClickHouse Keeper opens a new session at every handshake, but keeps the old one until its timeout. Its nodes would block their locks for
-//! so long, also after a release. So:
+//! ClickHouse Keeper opens a new session at every handshake, but keeps the old session until it times out. Until then the old
+//! session's nodes would block their locks, even after the guards are released. So:
 //!
 //! 1. When the connection is lost, the session ends for the client, and its locks are lost. Its ephemeral nodes are noted, also those
 //!    whose creates have no answer (`link/ephemerals.rs`).
-//! 2. The node of a lock that was held stays until its guards are released or the lease has ended, so that the client breaks no promise
-//!    of `lease_remaining` by itself. It also stays while handlers of the loss run, as in `lost_nodes.rs`.
+//! 2. The node of a held lock stays until its guards are released or the lease has ended, because `lease_remaining` has
+//!    promised the holder that time. It also stays while loss handlers run, as in `lost_nodes.rs`.
 //! 3. The next session sends a quorum sync, looks for the nodes, and deletes those that belong to the old session.
 //! 4. A client that is being closed deletes them all, as the end of a session would.
 //!
-//! A create that is still on its way behind the quorum sync is not found. Its node goes with the old session.
+//! A create that reaches the servers only after the quorum sync is missed. Its node stays until the old session expires.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -111,7 +111,8 @@ impl Leftovers {
     }
 }
 
-/// Returns the paths that a node may have. Each directory is listed once, and its sorted names are kept in `listings`.
+/// Returns the full paths that `node` may have. If its sequence number is unknown, this searches its directory. `listings`
+/// caches the sorted names, so that each directory is listed only once.
 async fn find<'a>(
     link: &Link,
     node: &'a KnownNode,
@@ -143,7 +144,8 @@ async fn delete_owned(link: &Link, path: String, session_id: i64) -> Result<(), 
     Ok(())
 }
 
-/// Returns `None` for a refusal: the node is gone, or stays until the servers end its session.
+/// Turns a refusal into `Ok(None)`. Refusals can be ignored here: the node is either gone already, or will go when its session
+/// expires.
 fn unless_refused<T>(outcome: Result<T, Fault>) -> Result<Option<T>, Fault> {
     match outcome {
         Err(Fault::Refused(_)) => Ok(None),

@@ -1,13 +1,13 @@
 //! Deletes the nodes of locks that were lost while their session may live on.
 //!
-//! No client holds such a lock, but all of them would wait for its node for as long as the session lives, its own client included. So:
+//! Nobody holds a lost lock, but its node would block every contender, including this client, for as long as the session lives. So:
 //!
 //! 1. The loss is reported. The node stays until the handlers of the loss have returned, but not beyond its grace period
 //!    (`locks/held/grace.rs`). It also stays while it is retained for a block that is still running (`locks/held/lapse.rs`).
 //! 2. Then the node is deleted, as soon as there is a connection. The token fences off the work that the former
 //!    holder still does.
-//! 3. An attempt of the same client waits for the handlers like any other contender, but not for step 2. It sends the delete
-//!    itself, ahead of its own requests.
+//! 3. A new acquire by the same client waits for the loss handlers like any other contender. But it does not wait for the
+//!    background delete of step 2: it sends the delete itself, ahead of its own requests.
 
 use std::sync::Arc;
 

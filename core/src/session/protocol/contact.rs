@@ -1,8 +1,8 @@
-//! When a connection last sent and received anything, and when it must ping. Only our transport reports that.
+//! Tracks when a connection last sent and received data, and when it must ping next. Only our transport supplies these times.
 //!
-//! A ping is due after 7/64 of the session timeout without a message, whether or not earlier ones were answered. So the session lives
-//! for as long as messages reach the server, however late it responds. The margin to T/8 (`link/lease.rs`) is for a late timer.
-//! The transport sends none before the handshake is answered.
+//! A ping is due when nothing has been sent for 7/64 of the session timeout T, even if earlier pings are unanswered. So the
+//! session lives for as long as messages reach the server, however late it responds. The interval is slightly below the T/8
+//! that the lease assumes (`link/lease.rs`), to allow for a late timer. No ping is sent before the handshake is answered.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -21,7 +21,7 @@ type PingListener = Box<dyn Fn(Duration) + Send + Sync>;
 
 pub(crate) struct Contact {
     times: Mutex<Times>,
-    /// Notified when the server ends an unusual silence.
+    /// Notified when the server sends something after being silent for more than 3/16 of the session timeout.
     silence_ended: Notify,
     on_ping_answer: OnceLock<PingListener>,
 }
@@ -32,7 +32,7 @@ struct Times {
     sent: Instant,
     has_sent: bool,
     heard: Instant,
-    /// For each unanswered ping, the time of the message before it.
+    /// For each unanswered ping, the time at which the preceding message was sent.
     pings: VecDeque<Instant>,
 }
 
@@ -49,13 +49,13 @@ impl Contact {
         Contact { times, silence_ended: Notify::new(), on_ping_answer: OnceLock::new() }
     }
 
-    /// Notes the session timeout that counts from now on.
+    /// Sets the session timeout from which the ping interval is computed.
     pub(crate) fn set_timeout(&self, session_timeout: Duration) {
         self.times.lock().session_timeout = session_timeout;
     }
 
-    /// Calls `listener` at each answer to a ping, with the time since the message before that ping. The runtime has one thread, so it
-    /// runs before the caller of any later request gets its response.
+    /// Registers `listener` to be called for each ping response, with the time since the message before that ping was sent. The
+    /// runtime has only one thread, so the listener runs before any later response is handled.
     pub(crate) fn on_ping_answer(&self, listener: PingListener) {
         drop(self.on_ping_answer.set(listener));
     }

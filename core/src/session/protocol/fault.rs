@@ -1,4 +1,5 @@
-//! The outcome of a request as far as its effect is concerned. All recipes decide on these three cases alone.
+//! Classifies failed requests by whether they may have been applied. Recipes base their decisions only on the three cases of
+//! [`Fault`].
 
 use super::limits::MAX_NAMES;
 use crate::error::{Error, ErrorCode};
@@ -16,7 +17,8 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
-    /// Returns whether a server has certainly answered the request. Some requests are refused without being sent.
+    /// Returns whether this fault certainly came from a server's response. Some refusals are made locally, without sending the
+    /// request.
     pub(crate) fn is_answer(&self) -> bool {
         use Refusal::{Other, SessionFull, TooLarge, TooManyChildren};
         matches!(self, Fault::Refused(refusal) if !matches!(refusal, Other(_) | TooLarge(_) | TooManyChildren(_) | SessionFull(_)))
@@ -53,7 +55,7 @@ pub(crate) enum Refusal {
     TooLarge(usize),
     /// The node has so many children that they cannot be listed.
     TooManyChildren(usize),
-    /// The paths of the session's ephemeral nodes would have more than so many bytes (`ephemerals.rs`). It was not sent.
+    /// The session's ephemeral paths would exceed the given limit in bytes (`ephemerals.rs`). The request was not sent.
     SessionFull(usize),
     Other(String),
 }
@@ -99,7 +101,7 @@ impl Refusal {
     }
 }
 
-/// The reason why a multi was not applied, or not certainly.
+/// The error of a multi: its fault, and the member that caused it.
 #[derive(Clone, Debug)]
 pub(crate) struct MultiFault {
     pub(crate) fault: Fault,
@@ -108,7 +110,7 @@ pub(crate) struct MultiFault {
 }
 
 impl MultiFault {
-    /// Makes the fault of a multi as a whole.
+    /// Creates an error that is not attributed to any single member of the multi.
     pub(crate) fn whole(fault: Fault) -> MultiFault {
         MultiFault { fault, member: None }
     }

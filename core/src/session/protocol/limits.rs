@@ -2,11 +2,11 @@
 
 use crate::error::{Error, Result};
 
-/// The size of the largest request. A server closes the connection for one that is larger than `jute.maxbuffer`, 1 MiB by
-/// default, and the client would make the same request again.
+/// The size limit of a request, which is checked before sending. A server closes the connection if a request exceeds
+/// `jute.maxbuffer` (1 MiB by default), and the client would then keep retrying the same request.
 pub(crate) const MAX_REQUEST: usize = (1 << 20) - 1;
 
-/// The largest number of members of a request that combines others.
+/// The maximum number of operations that are batched into one `multi` or multi-read.
 pub(crate) const MAX_MEMBERS: usize = 480;
 
 /// The maximum size of a combined request, well below [`MAX_REQUEST`].

@@ -1,4 +1,4 @@
-//! The names that one listing returned, and what follows from them.
+//! The result of listing a node's children, shared between callers together with its parsed form.
 
 use std::any::Any;
 use std::fmt;
@@ -9,7 +9,7 @@ use tokio::sync::OnceCell;
 
 use super::fault::Fault;
 
-/// A listing, shared by all its callers. With a copy each, a thousand waiters would hold a million names.
+/// A listing that all its callers share. If each had a copy, a thousand waiters in one queue would store a million names.
 pub(crate) type Names = Arc<Listing>;
 
 /// The listing that the waiters of a directory share after a reconnect. It lives for as long as any of them keeps it.

@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Operation {
     CreateContainer,
-    /// The create whose answer has a Stat, and so the fencing token.
+    /// The variant of `create` whose response includes the node's Stat, and therefore the `czxid` that serves as the fencing token.
     Create2,
     MultiRead,
     RemoveWatches,

@@ -43,7 +43,7 @@ pub(crate) struct Entry {
     pub(crate) mzxid: i64,
     /// The time at which the node was created: milliseconds since 1970, by the server's clock.
     pub(crate) ctime: i64,
-    /// The time of its last change, likewise.
+    /// The time of the node's last write: milliseconds since 1970, by the server's clock.
     pub(crate) mtime: i64,
     /// The session that an ephemeral node belongs to, or 0 for other nodes.
     pub(crate) owner: i64,
@@ -69,12 +69,13 @@ pub(crate) struct Stat {
     pub(crate) children: Children,
 }
 
-/// The children of a node.
+/// What a node's Stat says about its children.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Children {
     /// The number of children now.
     pub(crate) count: usize,
-    /// The number of children that were deleted so far, in 31 bits. On ClickHouse Keeper, two writes to children count as one more.
+    /// The number of children that have ever been deleted, modulo 2^31. On ClickHouse Keeper, every two writes to children also
+    /// add one.
     pub(crate) deleted: u32,
     /// `true` if a child was created or deleted after the last write of the node itself.
     pub(crate) changed_last: bool,
@@ -83,7 +84,7 @@ pub(crate) struct Children {
 }
 
 impl Children {
-    /// Returns the number of children that were created so far, in 31 bits. The next sequential child gets it.
+    /// Returns the number of children that have ever been created, modulo 2^31. This is also the next sequence number.
     pub(crate) fn created(self) -> u32 {
         self.deleted.wrapping_add(self.count as u32) & (u32::MAX >> 1)
     }
@@ -97,7 +98,7 @@ pub(crate) enum Read<'a> {
 }
 
 impl Read<'_> {
-    /// Returns how many bytes it takes in a request, or a few more.
+    /// Returns an upper bound for the encoded size of this read.
     pub(crate) fn bytes(&self) -> usize {
         let (Read::Data(path) | Read::Children(path)) = self;
         path.len() + 16
@@ -150,9 +151,9 @@ pub(crate) enum Write<'a> {
 }
 
 impl Write<'_> {
-    /// Returns how many bytes it takes in a request, or a few more.
+    /// Returns an upper bound for the encoded size of this write.
     pub(crate) fn bytes(&self) -> usize {
-        // The rest of a create, with an ACL for everyone or for the creator, has 53 bytes.
+        // An upper bound for everything but the path and the data. A create with an open or a creator ACL needs 53 bytes.
         const REST: usize = 64;
         match self {
             Write::Create { path, data, .. } | Write::Set { path, data, .. } => {

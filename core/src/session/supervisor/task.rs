@@ -47,7 +47,7 @@ impl Supervisor {
         if first.is_none() {
             self.set_state(State::Suspended);
         }
-        // Created outside the task, so that a restart after a panic keeps the leftovers.
+        // Create the list of old sessions' nodes outside the task, so that it survives when the task is restarted after a panic.
         let leftovers = Arc::<Leftovers>::default();
         let supervisor = self.clone();
         spawn(restarted(Box::new(move || Box::pin(supervisor.clone().run(leftovers.clone(), first.take())))));
@@ -157,7 +157,8 @@ impl Supervisor {
                     LinkEnd::Expired | LinkEnd::Closed => return SessionEnd::Expired,
                 },
                 () = self.close_requested() => {
-                    // Set first, so that no waiter mistakes the end of this session's own locks for its turn.
+                    // Mark the session as closed before sending the request. The close deletes this session's nodes, and a
+                    // waiter of this client must not mistake that for a grant.
                     session.set_closed();
                     close_last(&link, leftovers).await;
                     return SessionEnd::Closed;
@@ -217,8 +218,8 @@ impl Supervisor {
     /// Resumes the session of `last` on a new link, once `last` has ended or a faster server is found. Returns `None` if the
     /// servers say that the session has expired.
     ///
-    /// It never gives up by its own clock, as zookeeper-client does after 1.4 session timeouts. After an outage of the whole
-    /// ensemble, the session is still alive.
+    /// Unlike zookeeper-client, which gives up after 1.4 session timeouts, this keeps trying, because a session survives an
+    /// outage of the whole ensemble however long it lasts.
     async fn reconnect(&self, last: &Link, backoff: &mut Backoff) -> Option<Arc<Link>> {
         let (mut linked_at, mut refused_since) = (Some(Instant::now()), None);
         loop {
@@ -246,8 +247,8 @@ impl Supervisor {
                         tracing::warn!(why, "could not reconnect; trying again");
                         Instant::now()
                     });
-                    // Pause long enough for the session to expire. Each handshake renews it even if the login is refused, so its
-                    // nodes would block their locks forever.
+                    // The login keeps being refused, so stop trying for long enough to let the session expire. Even a refused login
+                    // renews the session through its handshake, so constant retries would keep its lock nodes alive forever.
                     if since.elapsed() > last.session_timeout() {
                         tokio::time::sleep(last.session_timeout() * 2).await;
                     }
@@ -293,7 +294,7 @@ impl Supervisor {
     }
 }
 
-/// Ends the last session of the client, and deletes what earlier ones have left.
+/// Deletes the nodes that earlier sessions have left behind, and then closes the client's last session.
 async fn close_last(link: &Link, leftovers: &Leftovers) {
     if !leftovers.is_empty() {
         let _bounded = tokio::time::timeout(CLOSE_TIMEOUT, leftovers.delete_all(link)).await;

@@ -56,7 +56,8 @@ impl Client {
         Some(Client { zk: self.zk.chroot(chroot).ok()?, ..self })
     }
 
-    /// Returns a future that waits until the connection has ended, from this call on. It does not keep the session open.
+    /// Returns a future that completes when the connection ends. It observes state changes from the time of this call, and
+    /// holds no handle that would keep the session open.
     pub(crate) fn ended(&self, task: OwnedTask) -> impl Future<Output = LinkEnd> + use<> {
         let mut states = self.zk.state_watcher();
         async move {
@@ -79,8 +80,8 @@ impl Client {
         Ok(Created { path: [path, &number].concat().into(), czxid: stat.czxid })
     }
 
-    /// Creates an empty node with an open ACL, which every server accepts. Unlike the others, this request is sent at the call, also if
-    /// the future is dropped.
+    /// Creates an empty node with an open ACL, which every server accepts. Unlike the other methods, this sends the request
+    /// immediately, even if the future is never polled.
     pub(crate) fn create_open<'a>(
         &'a self,
         path: &'a str,

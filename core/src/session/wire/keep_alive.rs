@@ -1,4 +1,4 @@
-//! Takes the pings and the timeouts of a connection over from zookeeper-client, if the transport is ours.
+//! With our transport, disables zookeeper-client's own pings and timeouts, and sends the pings from here instead.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};

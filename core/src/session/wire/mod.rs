@@ -5,10 +5,10 @@
 //! `tests/verification/simulation/seam/wire.rs` does. It has to keep these rules:
 //!
 //! - A request is sent at the first poll of its future, and the responses come in the order of the requests.
-//! - With our transport, a connection pings when its `Contact` says so, reports to that, and never times out.
+//! - With our transport, a connection pings when its `Contact` says so, reports its traffic to that `Contact`, and never times out.
 //! - The session is closed when the last [`Client`] of a connection is dropped.
 //! - When the task of a connection is aborted, the connection ends, its requests fail, and its watches wake their tasks.
-//! - A [`Socket`] is read and written with tokio's traits. Only TLS needs more of it.
+//! - A [`Socket`] implements tokio's `AsyncRead` and `AsyncWrite`. Only the TLS code uses its other methods.
 
 mod client;
 mod connect;

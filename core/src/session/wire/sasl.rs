@@ -10,8 +10,8 @@ pub(super) fn ask_for_login(connector: zk::Connector) -> zk::Connector {
     connector.with_sasl(zk::SaslOptions::digest_md5("", ""))
 }
 
-/// Runs work of zookeeper-client, whose SASL exchange is `login`. Only one connection can use a login, so zookeeper-client cannot
-/// connect again by itself.
+/// Polls a future of zookeeper-client with `login` installed as its SASL exchange. A login can be used for only one connection,
+/// so zookeeper-client cannot reconnect by itself.
 pub(super) async fn with_login<F: Future + Unpin>(login: Option<Login>, mut work: F) -> F::Output {
     let Some(login) = login else { return work.await };
     poll_fn(|cx| login.scope(|| std::pin::Pin::new(&mut work).poll(cx))).await

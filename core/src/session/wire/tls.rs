@@ -16,7 +16,8 @@ pub(crate) struct TlsOptions {
 
 #[cfg(feature = "tls")]
 impl TlsOptions {
-    /// True if connections use the core's configuration of rustls. zookeeper-client takes none, so that needs our transport.
+    /// True if connections use the core's rustls configuration. That needs our transport, because zookeeper-client has no way
+    /// to pass one in.
     pub(crate) const USES_CONFIG: bool = super::transport::HAS_OUR_TLS;
 
     /// Makes options that trust the authorities in this PEM text.
@@ -40,7 +41,8 @@ impl TlsOptions {
         connector.with_tls(self.options.clone())
     }
 
-    /// Runs a step of connecting, in which zookeeper-client may set TLS up.
+    /// Runs `step`, one poll of the connect future. If zookeeper-client sets up TLS during this poll, our transport substitutes
+    /// `self.config`.
     pub(super) fn scope<T>(&self, step: impl FnOnce() -> T) -> T {
         futures_rustls::TlsConnector::with_config(&self.config, step)
     }

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 /// The advice of an error about a feature that needs our transport.
 pub(crate) const ADD_THE_PATCH: &str = "add the [patch.crates-io] of zkcoord's README to your Cargo.toml";
 
-/// Returns whether the sockets are ours, which give the requests of each connection other numbers, and can replace those that a
-/// server lacks.
+/// Returns whether zookeeper-client uses our transport's sockets. They give each connection distinct request numbers, and can
+/// replace operations that a server does not support.
 pub(crate) fn has_our_sockets() -> bool {
     HAS_OUR_SOCKETS
 }
@@ -69,7 +69,8 @@ pub(crate) fn check_transport(uses_tls: bool) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns whether this is the process that asked first, and not a child of its fork(). It takes no lock, which a child could inherit.
+/// Returns whether this process made the first call to this function, rather than being a fork of the process that did. It uses
+/// an atomic, because a child of fork() could inherit a mutex in the locked state.
 fn is_first_process() -> bool {
     static FIRST: AtomicU32 = AtomicU32::new(0);
     let current = std::process::id();

@@ -17,13 +17,14 @@ use spelling::misspelling;
 
 pub(crate) use secrets::without_credentials;
 
-/// The suffix with which a user confirms an odd-looking chroot. It is unambiguous, because no valid path ends with it.
+/// A suffix that a user appends to `hosts` to confirm that a chroot which looks like a typo is intended. No valid path ends
+/// with it, so it cannot be part of the chroot.
 const LITERAL: &str = "/.";
 
 /// The longest `hosts`: room for the longest chroot and hundreds of servers.
 const MAX_BYTES: usize = 16_384;
 
-/// The problem of a server without TLS among others with TLS.
+/// The error text for a server that is listed without TLS although the client uses TLS.
 const NOT_ENCRYPTED: &str =
     "is not for TLS, although tls or another server asks for it; use TLS for all servers or for none";
 
@@ -74,7 +75,8 @@ impl ConnectString {
         if (parsed.is_err() && hosts.contains('@')) || doubtful.is_some_and(names_server) {
             return Err(refuse("must not contain credentials like user:password@; pass them as auth"));
         }
-        // Report an error in the servers first, because the advice about the chroot repeats them.
+        // Give advice about the chroot only if the list of servers is valid, because the advice quotes that list as the correct
+        // spelling.
         let are_valid = || ConnectString::parse_parts(listed, None, tls, &refuse).is_ok();
         match doubtful.and_then(|chroot| misspelling(listed, chroot)) {
             Some(advice) if are_valid() => Err(refuse(&advice)),
@@ -94,7 +96,8 @@ impl ConnectString {
         let listed: Vec<_> = listed.split(',').map(|server| Scheme::split_off(server.trim())).collect();
         let is_encrypted = |scheme: &Option<Scheme>| scheme.map_or(tls, |scheme| scheme == Scheme::Tls);
         let any_encrypted = tls || listed.iter().any(|(scheme, _)| is_encrypted(scheme));
-        // A server with a stray character in its name cannot be reached, but the others can.
+        // Reject stray characters, such as an unexpanded variable, only if every server has some. Otherwise the client can
+        // still connect to the remaining servers.
         let are_all_stray = listed.iter().all(|(_, server)| stray_in_server(server).is_some());
         let servers = listed.iter().map(|(scheme, server)| {
             let problem = match parse_server(server, any_encrypted) {
@@ -165,8 +168,8 @@ impl Scheme {
     }
 }
 
-/// Returns whether a chroot is the rest of credentials with a slash, and of the servers behind them, as in
-/// `user:12/34@zk1:2181`. An "@" in the name of a node is valid.
+/// Returns whether the supposed chroot contains `@` followed by a server. That happens when a password contains a slash:
+/// `user:12/34@zk1:2181` parses as the chroot `/34@zk1:2181`. An `@` alone is not enough, because it is valid in node names.
 fn names_server(chroot: &str) -> bool {
     let host = chroot.rsplit_once('@').and_then(|(_, rest)| rest.split('/').next());
     host.is_some_and(|host| host.contains([':', ',']))
@@ -193,7 +196,7 @@ fn parse_server(server: &str, tls: bool) -> Result<Server, &'static str> {
 /// Splits a server into its host and its port.
 fn split_server(server: &str) -> Result<(&str, u16), &'static str> {
     const DEFAULT_PORT: u16 = 2181;
-    // Otherwise they would be taken for a part of the host's name, which messages show.
+    // Reject URL-style settings such as `?password=x`. They would otherwise become part of the host name, and so appear in messages.
     if server.contains('=') && server.contains(['?', '#', ';', '&']) {
         return Err("has settings; pass them as options");
     }

@@ -1,14 +1,15 @@
-//! Reads the list of servers as people paste it from the configuration of other programs, or as a file has it.
+//! Normalizes a list of servers that was pasted from another program's configuration, or read from a file.
 //!
-//! No rule here changes the root of a string with which a client could connect without the rule (`spelling.rs` says why).
+//! If a client could connect with the string as it is, normalizing must not change its chroot (`spelling.rs` explains why).
 
 use super::spelling::{QUOTES, SEPARATORS, is_invisible};
 use super::{Scheme, split_chroot, split_server};
 
-/// Returns `hosts` as `host:port,host:port/chroot` as far as its meaning is certain, and otherwise as it is.
+/// Rewrites `hosts` into the form `host:port,host:port/chroot`. Ambiguous parts are left unchanged.
 pub(super) fn tidy(hosts: &str) -> String {
     let line = without_line_end(without_setting(hosts.trim_start_matches(is_blank)));
-    // In `"a,b/app"` only the first server is spoiled by its quote. The others lead to the root `/app"`.
+    // Keep the quotes around a string with several servers and a chroot, because removing them would change the chroot. In
+    // `"a,b/app"` the opening quote only breaks the name `a`, so a client could connect to `b` and use the chroot `/app"`.
     let keeps_root = |inner: &&str| {
         let (listed, _) = split_chroot(inner);
         listed.len() == inner.len() || !listed.contains(',')
@@ -24,7 +25,7 @@ pub(super) fn tidy(hosts: &str) -> String {
     listed.split(',').flat_map(servers_in).collect::<Vec<_>>().join(",") + chroot
 }
 
-/// Returns why this cannot be a server, worded to follow its name in a message.
+/// Describes the characters in `server` that do not belong in an address, if any. The text follows the server's name in a message.
 pub(super) fn stray_in_server(server: &str) -> Option<&'static str> {
     if server.starts_with("server.") && server.contains('=') {
         Some("is a line of zoo.cfg; write the host with its clientPort, as in \"zk1:2181\"")
@@ -57,13 +58,13 @@ fn without_setting(text: &str) -> &str {
     if is_setting { value.trim_start() } else { text }
 }
 
-/// Removes the end of the line. A blank before it stays, because the name of a node may end with one.
+/// Removes a trailing line break. Spaces before the line break are kept, because a node name may end with a space.
 fn without_line_end(text: &str) -> &str {
     let end = text.trim_end().len();
     text[end..].find(char::is_control).map_or(text, |at| &text[..end + at])
 }
 
-/// Returns what stands between two quotes, if the text has no others.
+/// Returns `text` without its enclosing quotes, or `None` if it is not quoted or contains further quotes.
 fn unquoted(text: &str) -> Option<&str> {
     let is_quote = |c| QUOTES.contains(c);
     text.strip_prefix(is_quote)?.strip_suffix(is_quote).filter(|inner| !inner.contains(is_quote))
@@ -77,7 +78,7 @@ fn without_brackets(listed: &str) -> &str {
     listed.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).filter(is_list).unwrap_or(listed)
 }
 
-/// Returns the servers of HBase's cluster key, `zk1,zk2:2181:/hbase`, whose one port is that of all servers.
+/// Expands an HBase cluster key such as `zk1,zk2:2181:/hbase` into a list of servers. The final port is the default for all of them.
 fn cluster_key(listed: &str) -> Option<String> {
     let (servers, port) = listed.strip_suffix(':')?.rsplit_once(':')?;
     port.parse::<u16>().ok()?;
@@ -86,7 +87,8 @@ fn cluster_key(listed: &str) -> Option<String> {
     Some(servers.split(',').map(with_port).collect::<Vec<_>>().join(","))
 }
 
-/// Returns the servers between two commas. Other separators count only if each word has a port: `zk1 2181` is not two servers.
+/// Splits one comma-separated item further, at spaces and other separators. The item is split only if every part has a port, so
+/// that `zk1 2181` is not read as two servers.
 fn servers_in(text: &str) -> Vec<&str> {
     let text = text.trim_matches(is_blank);
     let text = unquoted(text).unwrap_or(text);
@@ -149,7 +151,7 @@ mod tests {
             // Mesos and Dubbo.
             ("zk://a:1,b:2/mesos", "a:1,b:2/mesos"),
             ("zookeeper://a:1", "a:1"),
-            // One server that can be reached is enough.
+            // An unexpanded variable is tolerated as long as another server is valid.
             ("${A}:1,b:2", "${A}:1,b:2"),
         ];
         for (hosts, expected) in cases {

@@ -1,14 +1,14 @@
-//! Keeps passwords out of messages. Callers put them into the argument `hosts` as the URLs of other systems have them.
+//! Keeps passwords out of messages. Users sometimes put a password into `hosts`, as they would into a database URL.
 
 /// Stands for text that is left out.
 const HIDDEN: &str = "...";
 
-/// Returns what may be shown of `hosts` or of a part of it: the text behind the last "@", up to the first thing that may be a secret.
-/// Nothing behind that is shown, because a password may contain any separator.
+/// Redacts `hosts`, or a part of it, for use in a message. Keeps the text from the last "@" up to the first possible secret.
+/// Everything after that is hidden too, because a password may contain any separator, so its end cannot be found.
 pub(crate) fn without_credentials(hosts: &str) -> String {
     let (user, rest) = hosts.rsplit_once('@').unwrap_or(("", hosts));
     if secret_setting(user).is_some() {
-        // The "@" may be part of that secret.
+        // Hide everything. The "@" may be inside the secret setting's value, and the text after it would then be secret too.
         return HIDDEN.to_owned();
     }
     match secret_setting(rest).into_iter().chain(secret_behind_colon(rest)).min() {
@@ -17,8 +17,8 @@ pub(crate) fn without_credentials(hosts: &str) -> String {
     }
 }
 
-/// Returns where the first value like those of `?password=...` or `#token` begins. Timeouts, switches and names
-/// like `/env=prod` are no secrets.
+/// Returns the offset of the first setting value that may be a secret, as in `?password=...` or `#token`. Timeouts, booleans
+/// and node names like `/env=prod` are not treated as secrets.
 fn secret_setting(text: &str) -> Option<usize> {
     let is_secret = |&(at, sign): &(usize, &str)| {
         let word = first_word(&text[at + 1..]);
@@ -37,8 +37,8 @@ fn secret_setting(text: &str) -> Option<usize> {
     text.match_indices(['=', '?', '#']).find(is_secret).map(|(at, _)| at + 1)
 }
 
-/// Returns where a password like that of `zk1/app user:password` begins: behind a colon that no port follows, after the first
-/// server.
+/// Returns the offset of a possible password, as in `zk1/app user:password`. After the first server, any text that follows a
+/// colon and is not a port is treated as a password.
 fn secret_behind_colon(text: &str) -> Option<usize> {
     let is_of_scheme =
         |at: usize| text[..at].ends_with(":/") || text[..at].ends_with(':') && text[at..].starts_with("//");

@@ -1,10 +1,10 @@
 //! Detects chroots that are probably typing mistakes.
 //!
-//! The chroot is all behind the first slash, and ZooKeeper allows nearly every character in a path. So `zk1/app,zk2/app` is one server
-//! with the root `/app,zk2/app`, whose clients do not see the locks of those with the root `/app`.
+//! The chroot is everything from the first slash on, and ZooKeeper allows nearly every character in a path. So `zk1/app,zk2/app`
+//! means one server with the chroot `/app,zk2/app`. A client that used it would not see the locks of clients that use `/app`.
 //!
-//! Such a spelling is refused and not corrected. Earlier versions have used the odd root, so a correction would let the old and the
-//! new processes of one program hold a lock at once during an upgrade.
+//! A likely typo is rejected rather than corrected. Processes that run an older release use the mistyped chroot literally, so a
+//! correction would let an old and a new process hold the same lock during an upgrade.
 
 use super::secrets::without_credentials;
 use super::{LITERAL, split_server};
@@ -17,7 +17,7 @@ pub(super) const QUOTES: &str = "\"'`\u{ab}\u{bb}\u{2018}\u{2019}\u{201c}\u{201d
 
 const BRACKETS: [(char, char); 4] = [('(', ')'), ('[', ']'), ('{', '}'), ('<', '>')];
 
-/// The first thing in a chroot that is no part of a name.
+/// A kind of text in a chroot that was probably not meant as part of a node name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stray {
     Separator,
@@ -43,15 +43,16 @@ impl Stray {
     }
 }
 
-/// Returns what is wrong with `chroot`, which follows the servers that are `listed`, and what to do. Returns `None` if it looks as
-/// if it was meant.
+/// Returns a message that explains the likely typo in `chroot` and how to fix it, or `None` if the chroot looks intentional.
+/// `listed` is the list of servers that precedes the chroot.
 pub(super) fn misspelling(listed: &str, chroot: &str) -> Option<String> {
     let has_port = listed.rsplit_once(':').is_some_and(|(_, port)| port.trim().parse::<u16>().is_ok());
     let (at, stray) = chroot.char_indices().find_map(|(at, c)| {
         let stray = stray(&chroot[..at], c, &chroot[at + c.len_utf8()..], has_port)?;
         Some((at, stray))
     })?;
-    // Don't quote text that may be a password, as before an "@", or that is long enough to bury the advice.
+    // Show a generic example instead of the user's text if that text may contain a password (it has an "@"), or is so long that
+    // it would bury the advice.
     let (right, root) = match chroot.contains('@') || listed.len() + chroot.len() > 500 {
         true => ("zk1:2181,zk2:2181/app".to_owned(), "/...".to_owned()),
         false => (right_spelling(listed, &chroot[..at], &chroot[at..], stray), without_credentials(chroot)),
@@ -60,7 +61,8 @@ pub(super) fn misspelling(listed: &str, chroot: &str) -> Option<String> {
         "the chroot has {}; write one chroot after the last server and nothing after it, as in {right:?}",
         stray.description()
     );
-    // Other spellings have always been refused.
+    // Warn about existing data only if the mistyped chroot is a valid path. No release accepts an invalid path, so none has
+    // data there.
     if ZnodePath::parse("chroot", chroot).is_ok() {
         advice += &format!(
             ". Earlier versions took all from the first \"/\" on as the root, so their locks and data are below {root:?}: stop \
@@ -70,7 +72,8 @@ pub(super) fn misspelling(listed: &str, chroot: &str) -> Option<String> {
     Some(advice)
 }
 
-/// Returns what the character `c` begins, unless it is part of a name. `has_port` is true if the server before the chroot has one.
+/// Classifies the character `c` of a chroot, given the text around it. Returns `None` if `c` is plausible in a node name.
+/// `has_port` is true if the last server before the chroot has a port.
 fn stray(before: &str, c: char, behind: &str, has_port: bool) -> Option<Stray> {
     let follows_word = before.ends_with(char::is_alphanumeric);
     let word = behind.split(char::is_whitespace).next().unwrap_or_default();
@@ -96,23 +99,24 @@ fn stray(before: &str, c: char, behind: &str, has_port: bool) -> Option<Stray> {
     }
 }
 
-/// Returns whether a name that begins with `open` and goes on with `rest` is all a placeholder, such as `{env}`, `%APP%` or `%s`.
+/// Returns whether the node name that starts with `open` and continues in `rest` is a template placeholder, such as `{env}`,
+/// `%APP%` or `%s`.
 fn is_placeholder(open: char, rest: &str) -> bool {
     let name = rest.split('/').next().unwrap_or_default();
     matches!((open, name.chars().last()), ('{', Some('}')) | ('<', Some('>')) | ('%', Some('%')))
         || (open, name) == ('%', "s")
 }
 
-/// Returns whether `text` is a server with its port and the same `root` again, and perhaps more.
+/// Returns whether `text` starts with `host:port` followed by `root`, as when the chroot is repeated after each server.
 fn is_server_with_root(text: &str, root: &str) -> bool {
     let server = text.find('/').filter(|at| text[*at..].starts_with(root)).map(|at| &text[..at]);
     server.and_then(|server| server.rsplit_once(':')).is_some_and(|(_, port)| port.parse::<u16>().is_ok())
 }
 
-/// Returns whether a word behind a blank belongs to the name, as in `/my app`, and is neither a server nor an option.
+/// Returns whether the `word` after a space continues the node name, as in `/my app`, rather than being a server or an option.
 fn continues_name(root: &str, word: &str, has_port: bool) -> bool {
     let host = word.split('/').next().unwrap_or_default();
-    // In a list whose servers have no ports, only the look of a name tells a server.
+    // Guess from its shape whether the word is a host name, because servers may be listed without ports.
     let is_domain = host.matches('.').count() > 1 && host.ends_with(char::is_alphabetic);
     let is_host =
         is_domain || !has_port && (host.contains('.') || host.ends_with(|c: char| c.is_ascii_digit()));
@@ -120,7 +124,7 @@ fn continues_name(root: &str, word: &str, has_port: bool) -> bool {
     is_word && !is_host && !host.contains([':', '=']) && !word.ends_with(root)
 }
 
-/// Returns whether text that is copied from a page or a file may have this character without showing it.
+/// Returns whether `c` is an invisible character that is easily copied by accident from a web page or a file.
 pub(super) fn is_invisible(c: char) -> bool {
     matches!(c, '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
 }
@@ -131,7 +135,8 @@ fn leading_port(text: &str) -> Option<&str> {
     word.parse::<u16>().is_ok_and(|port| port >= 1024).then_some(word)
 }
 
-/// Returns the connect string that was probably meant: all servers, and the `root` before the stray `rest`.
+/// Returns the connect string that the user probably meant. `root` is the chroot up to the stray character, and `rest` is the
+/// remainder, which may name more servers.
 fn right_spelling(listed: &str, root: &str, rest: &str, stray: Stray) -> String {
     let root = root.trim_end_matches('/');
     let more = match stray {
@@ -141,7 +146,7 @@ fn right_spelling(listed: &str, root: &str, rest: &str, stray: Stray) -> String 
         Stray::Blank | Stray::Quote | Stray::Port => without_credentials(&[root, rest].concat()),
         Stray::Punctuation | Stray::Settings | Stray::Variable => String::new(),
     };
-    // Without the root, `zk1/app:2181,zk2/app:2181` is a list of servers.
+    // Remove the repeated chroot to recover the servers: `zk1/app:2181,zk2/app:2181` becomes `zk1:2181,zk2:2181`.
     let more = more.strip_prefix(root).unwrap_or_default().split(['?', '#', '\\']).next().unwrap_or_default();
     let all = without_credentials(listed) + &more.replace(&format!("{root}:"), ":");
     let is_gap =

@@ -11,10 +11,12 @@ use crate::error::Result;
 pub(super) struct Authorities {
     pub(super) roots: RootCertStore,
     pub(super) certificates: Vec<CertificateDer<'static>>,
-    /// The certificates that the file marks as not for servers. No other certificate of the file may vouch for them.
+    /// The certificates that the file marks as untrusted for server authentication. They are rejected even if a trusted
+    /// authority has signed them.
     pub(super) rejected: Vec<CertificateDer<'static>>,
     pub(super) revocation_lists: Vec<CertificateRevocationListDer<'static>>,
-    /// The certificates of the file that are not trusted, each with the reason. One of them must not make a system's bundle useless.
+    /// The reason for each certificate that was skipped. These are not errors, so that one bad certificate does not make a
+    /// whole system bundle unusable.
     pub(super) skipped: Vec<String>,
 }
 
@@ -61,7 +63,7 @@ impl Authorities {
         }
     }
 
-    /// Returns them in the form that zookeeper-client reads.
+    /// Encodes the certificates and revocation lists as PEM for zookeeper-client.
     pub(super) fn encode(&self) -> String {
         let certificates = self.certificates.iter().map(|der| pem::encode(pem::CERTIFICATE, der));
         let lists = self.revocation_lists.iter().map(|der| pem::encode(pem::REVOCATION_LIST, der));

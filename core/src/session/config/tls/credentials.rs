@@ -127,13 +127,14 @@ impl Files {
     }
 }
 
-/// Files with usable contents.
+/// The validated contents of the TLS files, and the configuration built from them.
 #[derive(Debug)]
 pub(in crate::session) struct LoadedCredentials {
     files: Files,
     /// The options for the connections of zookeeper-client.
     options: TlsOptions,
-    /// The configuration for the handshake that finds out what is wrong (`handshake.rs`), and for all others with our transport.
+    /// The rustls configuration. The diagnostic handshake (`handshake.rs`) always uses it, and regular connections use it when
+    /// they run on our transport.
     config: Arc<ClientConfig>,
     /// The blocks of the authorities' file that are not trusted, each with the reason.
     pub(super) skipped: Vec<String>,
@@ -225,7 +226,9 @@ fn verifier(
         .with_crls(authorities.revocation_lists.clone())
         .build()
         .map_err(|error| ca.refuse(format!("cannot be used: {error}")))?;
-    // Nothing would look a trusted certificate up in the lists. And a diagnosis must fail where zookeeper-client's own verifier does.
+    // Let a server present a trusted CA certificate as its own, except in two cases. If there are revocation lists, the
+    // certificate would bypass them. Without our transport, zookeeper-client's own verifier rejects the certificate, and the
+    // diagnostic handshake must reproduce that failure.
     let may_be_shown = authorities.revocation_lists.is_empty() && TlsOptions::USES_CONFIG;
     let trusted = if may_be_shown { authorities.certificates.clone() } else { Vec::new() };
     Ok(Verifier {

@@ -1,4 +1,4 @@
-//! Looks into certificates and keys, for the few things that rustls does not tell.
+//! A minimal DER reader for the few fields of certificates and keys that rustls does not expose.
 
 use pkcs8::der::asn1::AnyRef;
 use pkcs8::der::{Decode, Reader, SliceReader};
@@ -22,7 +22,7 @@ fn elements(bytes: &[u8]) -> Option<Vec<&[u8]>> {
     Some(found)
 }
 
-/// Returns the elements within one element.
+/// Returns the children of a constructed DER element, such as a `SEQUENCE`.
 pub(super) fn members(element: &[u8]) -> Option<Vec<&[u8]>> {
     elements(AnyRef::from_der(element).ok()?.value())
 }
@@ -44,8 +44,8 @@ pub(super) fn is_for_servers(certificate: &[u8]) -> Option<bool> {
     Some(true)
 }
 
-/// Splits OpenSSL's `TRUSTED CERTIFICATE` into the certificate, and whether the settings behind it let it vouch for servers. They are
-/// `X509_CERT_AUX` of OpenSSL's `x_x509a.c`.
+/// Parses OpenSSL's `TRUSTED CERTIFICATE` format, which is a certificate followed by trust settings (`X509_CERT_AUX` in
+/// OpenSSL's `x_x509a.c`). Returns the certificate, and whether the settings trust it for server authentication.
 pub(super) fn split_trusted(bytes: &[u8]) -> Option<(&[u8], bool)> {
     const REJECTED: u8 = 0xa0;
     let (certificate, settings) = match elements(bytes)?[..] {

@@ -16,7 +16,7 @@ pub(super) struct File {
 }
 
 impl File {
-    /// More than any bundle of certificates has.
+    /// The size limit of a file, well above the size of any real certificate bundle.
     const MAX_BYTES: u64 = 16 << 20;
 
     pub(super) fn read(argument: &'static str, path: &Path) -> Result<File> {
@@ -47,7 +47,8 @@ impl File {
         block.der().map_err(|problem| self.refuse(problem))
     }
 
-    /// Returns the error for a file that holds no `wanted`, with what it is instead.
+    /// Returns the error for a file that does not contain the `wanted` item. If possible, the message says what the file
+    /// contains instead.
     pub(super) fn lacks(&self, wanted: &str) -> Error {
         match pem::identify(&self.bytes) {
             Some(found) => self.refuse(format!("holds no {wanted}: {found}")),

@@ -1,4 +1,4 @@
-//! A TLS handshake of our own, which finds out why zookeeper-client's fail. The crate does not report that.
+//! A diagnostic TLS handshake. zookeeper-client does not report why its handshake failed, so this module repeats it to find out.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -176,7 +176,8 @@ impl TlsConnection<'_> {
                 Err(error) => return Err(HandshakeError::Io(error)),
                 Ok(length) => {
                     if let Err(error) = self.tls.process_new_packets() {
-                        // Sends the alert to the server. If that fails, the error stays the same.
+                        // Try to send the TLS alert to the server. Ignore a failure to send, because the TLS error is the one
+                        // to report.
                         drop(self.send().await);
                         return Err(HandshakeError::Tls(error));
                     }

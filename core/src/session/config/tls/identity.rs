@@ -13,7 +13,7 @@ use crate::error::Result;
 const UNUSABLE_KEY: &str = "holds no key that can be used: it must be an intact key for RSA with 2048 to 8192 bits, for ECDSA with \
                             P-256, P-384 or P-521, or for Ed25519";
 
-/// The certificates that a client shows, and the key of the first.
+/// The client's certificate chain, and the private key of its leaf certificate.
 pub(super) struct Identity {
     pub(super) certified: CertifiedKey,
     key: PrivateKeyDer<'static>,
@@ -35,7 +35,7 @@ impl Identity {
         let signer = signer.map_err(|_| key.refuse(UNUSABLE_KEY))?;
         if let Some(public) = signer.public_key() {
             let is_own = |certificate| public_key(certificate).is_some_and(|found| public.ends_with(&found));
-            // Some tools write the authority first.
+            // Move the certificate that matches the key to the front, as TLS requires. Some tools write the CA certificate first.
             match chain.iter().position(is_own) {
                 Some(own) => chain[..=own].rotate_right(1),
                 None if public_key(&chain[0]).is_none() => return Err(cert.refuse("holds a bad certificate")),
@@ -47,8 +47,8 @@ impl Identity {
         Ok(Identity { certified: CertifiedKey::new(chain, signer), key: der })
     }
 
-    /// Returns the certificates and the key in the form that zookeeper-client reads. Returns `None` if it would refuse them, as it does
-    /// with a certificate of version 1, although only the server has to judge that.
+    /// Encodes the chain and the key as PEM for zookeeper-client. Returns `None` if zookeeper-client would reject the
+    /// certificate, as it does with X.509 version 1, even though a server may accept it.
     pub(super) fn encode(&self) -> Option<(String, String)> {
         ParsedCertificate::try_from(self.certified.cert.first()?).ok()?;
         let chain = self.certified.cert.iter().map(|der| pem::encode(pem::CERTIFICATE, der));
@@ -72,7 +72,8 @@ fn certificates(file: &File) -> Result<Vec<CertificateDer<'static>>> {
     if found.is_empty() { Err(file.lacks("certificate")) } else { Ok(found) }
 }
 
-/// Returns the contents of a certificate's `SubjectPublicKeyInfo`. Only as an authority does rustls read one of version 1.
+/// Returns the contents of a certificate's `SubjectPublicKeyInfo`. The certificate is parsed as a trust anchor, because that is
+/// the only way to make rustls read an X.509 version 1 certificate.
 fn public_key(certificate: &CertificateDer<'_>) -> Option<Vec<u8>> {
     let mut store = RootCertStore::empty();
     store.add(certificate.clone()).ok()?;

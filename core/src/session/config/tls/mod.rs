@@ -153,7 +153,8 @@ fn shown(path: &Path) -> String {
     const EXTENSIONS: [&str; 9] = ["pem", "key", "crt", "cer", "cert", "der", "p12", "pfx", "jks"];
     let has_extension = path.extension().is_some_and(|found| EXTENSIONS.iter().any(|known| found == *known));
     let is_in_folder = || path.parent().is_some_and(|folder| folder.file_name().is_some() && folder.is_dir());
-    // One random password in 64 begins with a slash, but hardly any is without a capital letter.
+    // Trust a leading slash only if the rest looks like a plain lower-case path. One random Base64 password in 64 begins with a
+    // slash too, but nearly all of them contain a capital letter.
     let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "/._-".contains(c);
     let is_absolute = path.is_absolute() && path.to_string_lossy().chars().all(is_plain);
     match !is_contents(path) && (has_extension || is_absolute || path.exists() || is_in_folder()) {

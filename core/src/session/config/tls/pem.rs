@@ -1,7 +1,8 @@
 //! Splits a file into its certificates, keys and revocation lists, however it was saved: with a byte order mark, in UTF-16, indented,
 //! on one line, or as DER.
 //!
-//! No error message here shows the contents, which may be a key. The parser of rustls would, and it skips what it does not know.
+//! The PEM parser of rustls is not used, because it silently skips unknown blocks, and its errors may quote part of a private
+//! key. No error message here shows a file's contents.
 
 use base64ct::{Base64, Base64Unpadded, Encoding};
 
@@ -15,21 +16,22 @@ pub(super) const ENCRYPTED_KEY: &str = "ENCRYPTED PRIVATE KEY";
 const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";
 
-/// One item of a file.
+/// One PEM block: a certificate, a key or a revocation list, for example.
 pub(super) struct Block {
     pub(super) label: String,
     /// The line on which it begins.
     pub(super) line: usize,
     /// The header `DEK-Info` of a key in OpenSSL's traditional encryption: the cipher and its initialization vector.
     pub(super) encryption: Option<String>,
-    /// `None` if it is damaged, or commented out.
+    /// The decoded contents, or `None` if the block is damaged or commented out.
     der: Option<Vec<u8>>,
-    /// True if other text stands before it on its line. OpenSSL ignores such a block, so people disable certificates that way.
+    /// True if other text precedes `-----BEGIN` on the same line. OpenSSL ignores the block then, so people disable
+    /// certificates that way.
     pub(super) is_commented_out: bool,
 }
 
 impl Block {
-    /// Returns the contents, or the problem as a text that continues the name of the file.
+    /// Returns the decoded contents. The error text is worded to follow the file's name in a message.
     pub(super) fn der(&self) -> Result<&[u8], String> {
         let damaged = || format!("is not valid PEM: the block on line {} is damaged or cut off", self.line);
         self.der.as_deref().ok_or_else(damaged)
@@ -42,7 +44,7 @@ pub(super) fn blocks(bytes: &[u8]) -> Vec<Block> {
         let der = Some(bytes.to_vec());
         return vec![Block { label: label.into(), line: 1, encryption: None, der, is_commented_out: false }];
     }
-    // JSON and environment variables spell line breaks out.
+    // Accept a literal `\n` as a line break, because PEM that has passed through JSON or an environment variable is often escaped.
     let text = text(bytes).replace("\\r", " ").replace("\\n", "\r").replace('\u{feff}', "");
     let mut pieces = text.split(BEGIN);
     let mut before = pieces.next().unwrap_or_default();
@@ -69,11 +71,12 @@ pub(super) fn encode(label: &str, der: &[u8]) -> String {
     format!("{BEGIN}{label}{DASHES}\n{}\n-----END {label}{DASHES}\n", Base64::encode_string(der))
 }
 
-/// Returns what a file is that lacks the wanted block, and what to do with it.
+/// Guesses what kind of file the user has supplied by mistake, and returns a description with advice for the error message.
 pub(super) fn identify(bytes: &[u8]) -> Option<&'static str> {
     let blocks = blocks(bytes);
     let has = |part: &str| blocks.iter().any(|block| block.label.contains(part));
-    // The version 3, and then the contents. Key stores need not be DER, so `members` would not do.
+    // Recognize PKCS12 by its first bytes: the version number 3, followed by a `SEQUENCE`. `der::members` cannot be used,
+    // because a key store need not be strict DER.
     let is_pkcs12 = bytes.first() == Some(&SEQUENCE)
         && bytes.windows(4).take(8).any(|start| start == [INTEGER, 1, 3, SEQUENCE]);
     Some(if bytes.trim_ascii().is_empty() {

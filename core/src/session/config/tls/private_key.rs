@@ -22,8 +22,8 @@ const WRONG_PASSWORD: &str = "holds an encrypted private key that tls.key_passwo
 const UNKNOWN_CIPHER: &str = "holds a private key that is damaged, or encrypted by an outdated method; encrypt it again with \
                               `openssl pkcs8 -topk8 -v2 aes256 -in FILE -out new.key`";
 
-/// Returns the key of a block, or the problem as a text that continues the name of the file. The password of a key that is not encrypted
-/// is ignored, as OpenSSL does.
+/// Returns the private key in `block`, decrypted if necessary. Like OpenSSL, it ignores the password if the key is not
+/// encrypted. The error text is worded to follow the file's name in a message.
 pub(super) fn read(block: &Block, password: Option<&[u8]>) -> Result<PrivateKeyDer<'static>, String> {
     let mut bytes = block.der()?.to_vec();
     if block.label == pem::ENCRYPTED_KEY || block.encryption.is_some() {
@@ -56,7 +56,7 @@ fn decrypt(block: &Block, bytes: &[u8], password: &[u8]) -> Result<Vec<u8>, &'st
             let info = EncryptedPrivateKeyInfoRef::from_der(bytes).map_err(|_| UNKNOWN_CIPHER)?;
             match info.encryption_algorithm.decrypt(password, info.encrypted_data.as_bytes()) {
                 Ok(decrypted) => Some(decrypted),
-                // The crate reports wrong padding as either of them.
+                // Treat both errors as a wrong password, because the `pkcs5` crate reports invalid padding as either one.
                 Err(pkcs5::Error::DecryptFailed | pkcs5::Error::EncryptFailed) => None,
                 Err(_) => return Err(UNKNOWN_CIPHER),
             }

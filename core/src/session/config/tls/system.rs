@@ -1,6 +1,7 @@
 //! The authorities that the system trusts, for a client without `tls.ca`.
 //!
-//! openssl-probe knows neither macOS nor Windows, and falls back to Debian's path there. On Windows, any user can create that file.
+//! openssl-probe is not used on macOS or Windows, where it would fall back to Debian's path. On Windows, any user could create
+//! a file at that path.
 
 use std::env;
 use std::path::PathBuf;
@@ -8,7 +9,7 @@ use std::path::PathBuf;
 use super::file::File;
 use crate::error::{Error, ErrorCode, Result};
 
-/// Reads them as the default of `argument`.
+/// Reads the system's trusted authorities, or the file in `SSL_CERT_FILE`. `argument` is the option that error messages name.
 pub(super) fn authorities(argument: &'static str) -> Result<File> {
     let named = env::var_os("SSL_CERT_FILE").map(PathBuf::from).filter(|path| path.exists());
     named.map(|path| File::read(argument, &path)).or_else(|| installed(argument)).unwrap_or_else(|| {
@@ -20,7 +21,7 @@ pub(super) fn authorities(argument: &'static str) -> Result<File> {
 
 #[cfg(not(windows))]
 fn installed(argument: &'static str) -> Option<Result<File>> {
-    // Reading the keychain would need Apple's SDK at link time.
+    // On macOS, use the system's PEM bundle, because reading the keychain would need Apple's SDK at link time.
     let path = if cfg!(target_os = "macos") {
         "/etc/ssl/cert.pem".into()
     } else {
@@ -35,7 +36,7 @@ fn installed(argument: &'static str) -> Option<Result<File>> {
 
     let certificates = rustls_native_certs::load_native_certs().certs;
     let text: String = certificates.iter().map(|der| pem::encode(pem::CERTIFICATE, der)).collect();
-    // Messages call the store by its name in PowerShell.
+    // The certificate store is not a file, so use its PowerShell name as the path in error messages.
     (!text.is_empty())
         .then(|| Ok(File { argument, path: r"Cert:\CurrentUser\Root".into(), bytes: text.into() }))
 }

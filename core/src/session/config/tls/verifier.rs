@@ -14,14 +14,14 @@ use super::der;
 #[derive(Debug)]
 pub(super) struct Verifier {
     pub(super) standard: Arc<WebPkiServerVerifier>,
-    /// The certificates that a server may show although they are those of an authority. `openssl req -x509` makes such self-signed ones,
-    /// and OpenSSL and Java accept them.
+    /// The CA certificates that a server may present as its own certificate. `openssl req -x509` marks self-signed certificates
+    /// as CAs, and OpenSSL and Java accept them from a server.
     pub(super) trusted: Vec<CertificateDer<'static>>,
     pub(super) rejected: Vec<CertificateDer<'static>>,
     pub(super) verify_hostname: bool,
 }
 
-/// Returns whether an error is one that rustls passes on from webpki, by its name there.
+/// Returns whether `error` wraps the webpki error called `name`.
 pub(super) fn is_of_webpki(error: &Error, name: &str) -> bool {
     matches!(error, Error::InvalidCertificate(CertificateError::Other(cause)) if format!("{cause:?}").contains(name))
 }
@@ -48,7 +48,8 @@ impl ServerCertVerifier for Verifier {
             ocsp_response,
             now,
         ) {
-            // webpki has checked the period of validity by then, but neither the purpose nor the name.
+            // Accept a trusted CA certificate as the server's own, but check its purpose and host name here. When webpki
+            // returns this error, it has checked only the validity period.
             Err(error) if is_of_webpki(&error, "CaUsedAsEndEntity") && self.trusted.contains(end_entity) => {
                 if der::is_for_servers(end_entity) != Some(true) {
                     return Err(InvalidPurpose.into());
