@@ -19,8 +19,8 @@ macro_rules! defaults {
 defaults! {
     connect(SESSION_TIMEOUT): Duration = Duration::from_secs(10);
     connect(CONNECT_TIMEOUT): Duration = Duration::from_secs(10);
-    /// Servers with the default settings bear 2,097,102 bytes (`ephemerals.rs`). The difference is room for a thousand nodes that a
-    /// server creates after their creates were given up (`late_creates.rs`).
+    /// Servers with default settings can handle 2,097,102 bytes (`ephemerals.rs`). The margin leaves room for a thousand
+    /// uncounted nodes, which a paused server may create after the client has given them up (`late_creates.rs`).
     connect(MAX_EPHEMERAL_BYTES): usize = 2_000_000;
     connect(WAIT): bool = true;
     mutex(HANDOFF): u32 = 0;

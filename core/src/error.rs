@@ -1,6 +1,6 @@
-//! The error table of all languages, and the error type of this one.
+//! The error codes that all languages share, and the Rust error type.
 //!
-//! C statuses, Python classes and JavaScript codes are derived from [`ErrorCode`]; `docs/troubleshooting.md` is its text.
+//! C statuses, Python classes and JavaScript codes are derived from [`ErrorCode`]. `docs/troubleshooting.md` explains each code.
 
 mod argument;
 mod units;
@@ -150,7 +150,8 @@ pub struct Error {
     message: Arc<str>,
     argument: Option<Arc<Argument>>,
     is_unreachable: bool,
-    /// In milliseconds, so that it fits into the padding and no `Result` grows.
+    /// Stored as milliseconds rather than as a `Duration`, so that it fits in the struct's padding and does not enlarge every
+    /// `Result`.
     retry_after: Option<NonZeroU32>,
 }
 
@@ -296,14 +297,14 @@ impl Error {
     pub(crate) fn during(self, outage: Option<String>) -> Error {
         match outage.filter(|_| matches!(self.code, ErrorCode::Timeout | ErrorCode::ConnectionLost)) {
             None => self,
-            // An operation may be a part of another.
+            // Don't add the cause twice. If the error comes from a nested operation, that operation has already added it.
             Some(cause) if self.message.contains(&cause) => self.unreachable_if(true),
             Some(cause) => Error::new(self.code, format!("{} ({cause})", self.message)).unreachable_if(true),
         }
     }
 
-    /// Returns the error of a failed call of the operating system. If the process has no file descriptors left, that is no mistake of
-    /// the caller and may pass, so the code is `CONNECTION_LOST`, and else it is `code`.
+    /// Wraps an error of the operating system in an error with `code`. Running out of file descriptors gives `CONNECTION_LOST`
+    /// instead, because that is not the caller's mistake and may be temporary.
     pub(crate) fn of_system(code: ErrorCode, what: impl fmt::Display, error: &io::Error) -> Error {
         #[cfg(unix)]
         let is_out_of_files = matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE));

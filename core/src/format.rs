@@ -33,7 +33,7 @@ impl Format {
         }
     }
 
-    /// Returns a text for people if `data` has a newer version of this format.
+    /// Returns a message that advises an upgrade if `data` is in a newer version of this format than this build can read.
     pub(crate) fn describe_newer(self, data: &[u8]) -> Option<String> {
         let (found, known) = (self.version_of(data)?, self.version);
         (found > u64::from(known)).then(|| {
@@ -41,12 +41,13 @@ impl Format {
         })
     }
 
-    /// Returns the `BAD_DATA` for a newer version of this format, if `data` has one. `node` names the node.
+    /// Returns a `BAD_DATA` error if `data` is in a newer version of this format. `node` describes the node in the message.
     pub(crate) fn refuse_newer(self, node: &str, data: &[u8]) -> Option<Error> {
         self.describe_newer(data).map(|newer| Error::new(ErrorCode::BadData, format!("{node} was {newer}")))
     }
 
-    /// Returns the `BAD_DATA` for bytes that cannot be read. `problem` ends the message unless they have a newer version.
+    /// Returns a `BAD_DATA` error for `data` that cannot be decoded. The message advises an upgrade if the data is in a newer
+    /// version, and otherwise quotes the data and ends with `problem`.
     pub(crate) fn refuse(self, node: &str, data: &[u8], problem: &str) -> Error {
         self.refuse_newer(node, data).unwrap_or_else(|| {
             let found = format!("{node} holds {} bytes, {}", data.len(), data.escape_ascii());

@@ -18,12 +18,12 @@ impl std::fmt::Debug for ZnodePath {
     }
 }
 
-/// The maximal length of a path. ZooKeeper itself has no limit but its packet size. A path that long is a mistake, and
-/// every watch of it would cost as much memory on client and server.
+/// The maximum length of a path. ZooKeeper's only limit is its packet size, but a longer path is almost certainly a mistake,
+/// and every watch stores its path on both the client and the server.
 pub(crate) const MAX_BYTES: usize = 4096;
 
 impl ZnodePath {
-    /// Checks `path`, which the caller passed as the argument of that name.
+    /// Validates `path`. `argument` is the name of the user's argument, for the error message.
     ///
     /// The rules are those of `PathUtils.validatePath` in ZooKeeper, except that the root is refused too, because
     /// ZooKeeper itself owns that node.
@@ -31,11 +31,11 @@ impl ZnodePath {
         ZnodePath::parse_made_of(argument, path, path)
     }
 
-    /// Checks `path`, which was made of the value that the caller passed as the argument of that name.
+    /// Validates a `path` that was derived from user input. An error names `argument` and shows `value` instead of `path`.
     pub(crate) fn parse_made_of(argument: &str, value: &str, path: &str) -> Result<ZnodePath> {
         match problem(path) {
             None => Ok(ZnodePath(path.into())),
-            // A name from outside the program is the likely cause.
+            // Suggest `key_path`, because the likely cause is an unescaped name from outside the program, such as a user name.
             Some(problem)
                 if argument.starts_with("path")
                     && path.starts_with('/')
@@ -125,7 +125,7 @@ pub(crate) fn percent_encoded(text: &str) -> impl Iterator<Item = char> {
 
 /// Returns what precedes the last slash of a path, and what follows it.
 pub(crate) fn split(path: &str) -> (&str, &str) {
-    // `str::rsplit_once` takes several times as long, and a lock cycle splits a path nine times.
+    // Use `memrchr`, because `str::rsplit_once` is several times slower, and one acquire and release splits paths nine times.
     memchr::memrchr(b'/', path.as_bytes()).map_or(("", path), |slash| (&path[..slash], &path[slash + 1..]))
 }
 

@@ -25,7 +25,8 @@ impl<T: PartialOrd + Into<ArgumentValue>> Range<T> {
     }
 }
 
-/// Returns the name of the argument in a key. A key is that name, with a prefix and a dot if arguments of that name differ in range.
+/// Returns the argument name in `key`. A key is usually just the name. It has a prefix, as in `semaphore.permits`, if several
+/// arguments share a name but have different ranges.
 pub fn argument(key: &str) -> &str {
     key.split_once('.').map_or(key, |(_, name)| name)
 }
@@ -58,12 +59,13 @@ ranges! {
     SESSION_TIMEOUT: Duration = "session_timeout", Duration::from_millis(100), days(1), "from 100 ms to 24 h";
     CONNECT_TIMEOUT: Duration = "connect_timeout", NANOSECOND, Duration::MAX, "greater than 0";
     GRACE_PERIOD: Duration = "grace_period", Duration::ZERO, days(1), "from 0 to 24 h";
-    /// A smaller number was meant as a number of locks, or in another unit. No setting lets a server read a longer transaction.
+    /// The minimum catches values that were meant as a number of locks or in another unit. The maximum is the largest
+    /// transaction that a server can be configured to read.
     MAX_EPHEMERAL_BYTES: usize = "max_ephemeral_bytes", 1024, i32::MAX as usize, "from 1024 to 2147483647";
 
     MAX_HOLD: Duration = "max_hold", NANOSECOND, Duration::MAX, "positive";
     LINGER: Duration = "linger", Duration::ZERO, days(1), "from 0 to 24 h";
-    /// Curator counts them in an `int`.
+    /// The maximum is `i32::MAX`, because Curator counts permits in a Java `int`.
     SEMAPHORE_PERMITS: usize = "semaphore.permits", 1, i32::MAX as usize, "from 1 to 2147483647";
     /// The permits of one call. The semaphore or the limiter narrows the range further.
     PERMITS: u64 = "permits", 1, u64::MAX, "at least 1, and no more than can be granted at once";
@@ -73,17 +75,19 @@ ranges! {
     EVERY: Duration = "every", MILLISECOND, days(100 * 365), "from a millisecond to a century";
 
     COUNTER_WINDOW: Duration = "window_counter.window", MILLISECOND, days(100 * 365), "from 1 ms to 100 years";
-    /// With more, the node could exceed 100 KB, and each add writes it. A short window narrows the range further.
+    /// The maximum keeps the node below about 100 KB, which matters because every add rewrites it. A short window allows fewer
+    /// buckets.
     BUCKETS: u32 = "buckets", 1, 10_000, "from 1 to 10000";
 
-    /// A fraction stands for whole permits in a longer period. Released clients refuse a node with a larger limit.
+    /// The message says "above 0" because a fractional rate is converted to whole permits over a longer period. The maximum
+    /// cannot be raised, because released clients reject a node with a larger limit.
     LIMITER_PERMITS: u64 = "rate_limiter.permits", 1, 1_000_000,
         "above 0, and at most 1000000; count a larger quota in larger units, such as thousands";
     BURST: u64 = "burst", 1, LIMITER_PERMITS.max, "from 1 to 1000000";
     PER: Duration = "per", MILLISECOND, days(31), "from 1 ms to 31 days";
     PAUSE: Duration = "pause.duration", Duration::ZERO, days(31), "from 0 to 31 days";
 
-    /// A record holds one time per miss, 8 bytes each, and every lookup reads it.
+    /// The maximum keeps a miss guard's record small: it stores an 8-byte timestamp for each miss, and every lookup reads it.
     THRESHOLD: u32 = "threshold", 1, 1000, "from 1 to 1000";
     MISS_WINDOW: Duration = "miss_guard.window", MILLISECOND, days(1), "from 1 ms to 24 h";
     HOLD: Duration = "hold", MILLISECOND, days(1), "from 1 ms to 24 h";

@@ -1,4 +1,4 @@
-//! The permissions of a client at a path, tried without changing anything.
+//! Tests a client's permissions at a path, without changing anything.
 //!
 //! 1. Find the directory, or the nearest existing node above it: the first node would be created there.
 //! 2. List it. Then test creating a node in it, and creating and deleting one, each in a `multi` whose last member checks a node

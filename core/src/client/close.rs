@@ -38,7 +38,8 @@ debug_fields!(WeakClient);
 #[derive(Debug)]
 struct Parts {
     context: Weak<Context>,
-    /// Outlives the context until the session is closed, which takes a round trip after the client's last use.
+    /// The supervisor outlives the context of a dropped client until its session is closed, so this reference can still wait
+    /// for that close.
     supervisor: Weak<Supervisor>,
 }
 
@@ -117,9 +118,9 @@ pub fn close_all(clients: impl IntoIterator<Item = WeakClient>) -> Op<()> {
 }
 
 impl Client {
-    /// Like [`close`](Client::close), for a caller that may have interrupted a running function, as Python's signal handlers do.
-    /// It does not wait for other code, which would use up that function's grace period. An interrupted job is told to stop at
-    /// once, since the handler may make it return early.
+    /// Like [`close`](Client::close), for a caller that may have interrupted a user's function on the same thread, as a Python
+    /// signal handler does. It does not wait for other running code, because the interrupted function's grace period would pass
+    /// meanwhile. An interrupted job is told to stop at once, since the handler may make it return early.
     #[doc(hidden)]
     pub fn close_interrupting(&self) -> Op<()> {
         let owners = current_owners();
@@ -144,8 +145,9 @@ impl Client {
     }
 }
 
-/// Closes a client. If one of `callers` is a running function, the future waits at most for other running code, and the close
-/// finishes in the background once that function has returned.
+/// Closes a client. `callers` are the owner ids of the calling thread or task. If the call comes from a user's function that
+/// this client runs, waiting for the whole close would mean waiting for itself. The future then waits at most for other running
+/// code, and the close finishes in the background once the function has returned.
 pub(super) fn closing(
     context: Arc<Context>,
     callers: &[u64],
@@ -179,7 +181,8 @@ pub(super) fn closing(
     })
 }
 
-/// Flushes for a caller who may end the process before the close finishes. The wait uses up that caller's grace period, so it is short.
+/// Flushes the striped counters for a close that finishes in the background, in case the caller exits the process before that.
+/// The wait is short, because it counts against the caller's grace period.
 async fn flush_early(context: &Context, deadline: Deadline) -> Result<()> {
     let adders = context.shared::<Adders>();
     let flush = tokio::time::timeout(grace(context) / 3, adders.flush());
@@ -194,7 +197,8 @@ fn finishing(context: Arc<Context>, deadline: Deadline) -> impl Future<Output = 
     let begun = (!context.supervisor().is_closing()).then(|| BeginOnDrop(context.clone()));
     async move {
         let deadline = deadline.once_within(ONE_ANSWER);
-        // Give the drain three quarters of the time, and leave the rest for the flush and the end of the session.
+        // Let the user's running functions use up to three quarters of the time. The rest is for the flush and for closing the
+        // session.
         let time = deadline.remaining().map_or(Duration::MAX, |remaining| remaining * 3 / 4);
         drain(&context, grace(&context).min(time)).await;
         let flushed = if begun.is_some() {
@@ -223,7 +227,7 @@ pub(super) fn grace(context: &Context) -> Duration {
     context.supervisor().session_now().map_or(Duration::ZERO, |session| session.grace())
 }
 
-/// Waits for the running functions, unless another close has stopped waiting for them.
+/// Waits up to `grace` for the user's running functions. Returns early if a concurrent close has already begun to end the session.
 pub(super) async fn drain(context: &Context, grace: Duration) {
     let running = context.shared::<Running>();
     tokio::select! {

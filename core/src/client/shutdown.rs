@@ -5,8 +5,8 @@
 //! 3. Running functions get their grace period (`work/running.rs`), except those of the exiting thread, which will never continue,
 //!    and those that have lost their lock, which must not.
 //! 4. All clients are closed at the same time, including dropped ones whose close is still under way.
-//! 5. The process waits for that, but no longer than half a second. Half of this time is left for the release of the locks if the
-//!    flush of striped counters takes longer.
+//! 5. The process waits at most half a second for the clients to close. The flush of striped counters gets at most half of that
+//!    time, so that the locks can still be released.
 //! 6. Other threads keep running meanwhile. Their calls block rather than fail because of the close, since an exception would
 //!    abort the process.
 //!
@@ -31,8 +31,8 @@ use crate::work::running::{EXIT_DELAY, Function, Kind, Running};
 /// How long an exiting process waits for the servers to release its locks.
 const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The clients of this process, and perhaps some of its parent. Lock-free, so that a fork by one thread cannot leave the child
-/// with a lock that another thread held.
+/// The clients of this process, and after a fork possibly some of its parent's. The list is not behind a mutex, because a child
+/// of fork() could inherit the mutex in the locked state.
 pub(super) static CLIENTS: ArcSwapOption<Vec<WeakClient>> = ArcSwapOption::const_empty();
 
 static EXIT: ArcSwapOption<Exit> = ArcSwapOption::const_empty();
@@ -41,7 +41,7 @@ static EXIT: ArcSwapOption<Exit> = ArcSwapOption::const_empty();
 struct Exit {
     thread: u64,
     running: Vec<Arc<Running>>,
-    /// When errors are no longer held back.
+    /// The time until which `hold_back_at_exit` blocks the failing calls of other threads (step 6).
     until: Instant,
 }
 
@@ -78,7 +78,8 @@ pub(super) fn register(client: WeakClient) {
 /// }
 /// ```
 pub fn shutdown() -> Op<()> {
-    // Leave the clients registered, because if the caller is a running function, the exit may have to finish their close.
+    // Leave the clients registered. If a user's running function is the caller, its client closes in the background, and the
+    // exit handler may have to finish that close.
     close_all(CLIENTS.load().iter().flat_map(|clients| clients.iter()).filter(|it| it.is_open()).cloned())
 }
 
@@ -97,7 +98,8 @@ pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
         let _bounded = draining.wait_anywhere(grace + EXIT_TIMEOUT);
     }
     let half = EXIT_TIMEOUT / 2;
-    // Call it twice: if the first call times out, the second waits for the close that the first has begun.
+    // Try twice, with half of the time each. If the first close times out, for example in its flush, it still begins to end the
+    // session, and the second close waits for that.
     for _ in 0..2 {
         if clients.is_empty()
             || close_all(clients.clone())
@@ -113,8 +115,9 @@ pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
     );
 }
 
-/// Gives the running functions of all clients their grace period, except those of these owners or threads. For exit handlers that
-/// handle signals or run greenlets while they wait. Returns `None` if none is running.
+/// Returns an operation that gives the running functions of all clients their grace period, or `None` if none is running.
+/// Functions that belong to `owners` (owner or thread ids) are not waited for. This is for exit handlers that must handle
+/// signals or run greenlets while they wait.
 #[doc(hidden)]
 pub fn drain_at_exit(owners: &[u64]) -> Option<Op<()>> {
     let is_blocked =
@@ -123,11 +126,12 @@ pub fn drain_at_exit(owners: &[u64]) -> Option<Op<()>> {
     Some(draining)
 }
 
-/// Starts the grace period (step 3). Returns an operation that waits for it and its longest duration, or `None` if nothing is
-/// running.
+/// Starts the grace period of each client (step 3). Returns an operation that waits for the running functions, together with
+/// the longest grace period, or `None` if nothing is running.
 fn draining(clients: &[WeakClient], is_blocked: impl Fn(&Function) -> bool) -> Option<(Op<()>, Duration)> {
     let mut busy: Vec<_> = clients.iter().filter_map(WeakClient::context).collect();
-    // Don't wait for a bare guard that an earlier close has granted, because it may belong to the exiting thread.
+    // Also skip `Kind::Bare`, a guard that was granted during an earlier close and is not tied to a block. It may belong to the
+    // exiting thread, which will never release it.
     let is_exempt = |it: &Function| is_blocked(it) || it.has_lost_its_lock() || it.kind == Kind::Bare;
     busy.retain(|context| context.shared::<Running>().begin_drain(context, is_exempt));
     let slowest = busy.iter().max_by_key(|context| grace(context))?.clone();

@@ -25,7 +25,7 @@ use crate::util::time::{BootInstant, Instant};
 use crate::util::uuids::Uuids;
 pub(crate) use retry::Attempt;
 
-/// A shared reference to the context, as handles keep it. In a child of fork() it cannot be used.
+/// The reference to the context that each public handle holds. It fails with `FORKED` in a child of fork().
 pub(crate) type SharedContext = Arc<ProcessBound<Arc<Context>>>;
 
 impl ProcessBound<Arc<Context>> {
@@ -65,8 +65,8 @@ pub(crate) struct Context {
     created: BootInstant,
     uuids: Uuids,
     registry: Registry,
-    /// The reference that all handles share (the client, its clones, and the recipes made from them), and how often it was handed
-    /// out.
+    /// A weak copy of the reference that all public handles share (the client, its clones, and the recipes made from them), and
+    /// the number of calls to `for_handle`. `disuse` reads both to tell whether the program still uses the client.
     handles: Mutex<(Weak<ProcessBound<Arc<Context>>>, u64)>,
     /// One slot for each kind of state. There are few, so a linear search is fast, and reads take no lock.
     slots: ArcSwap<Vec<(TypeId, Slot)>>,
@@ -148,8 +148,9 @@ impl Context {
         self.cleanup_hooks.lock().push(Box::new(move |end| Box::pin(hook(end))));
     }
 
-    /// Does the work registered for the close, or waits for the close that does it. `flushed` gets the outcome of the flush as soon as
-    /// that is known, because the caller may not wait for the rest.
+    /// Runs the hooks that were registered for the close. If another close is already running them, waits for that close
+    /// instead. The result of the flush is stored in `flushed` as soon as it is known, so that the caller has it even if it
+    /// times out during the cleanups.
     pub(crate) async fn run_close_hooks(&self, deadline: Deadline, flushed: &mut Option<Result<()>>) {
         let Some(flushes) = self.flush_hooks.lock().take() else {
             *flushed = Some(Ok(()));
@@ -169,7 +170,8 @@ impl Context {
         &self.supervisor
     }
 
-    /// Bounds a timeout of 0 by the session timeout, because an overloaded server can throttle a request indefinitely.
+    /// Limits a call with a timeout of 0 to one session timeout. The call tries only once, but an overloaded server could keep
+    /// throttling its request forever.
     pub(crate) fn bounded(&self, deadline: Deadline) -> Deadline {
         deadline.once_within(self.options().session_timeout)
     }
@@ -195,13 +197,13 @@ impl Context {
         &self.registry
     }
 
-    /// Returns the time of the leader behind the session's link. `None` without a link, or if no write of this client
-    /// has been answered over that link.
+    /// Returns an estimate of the leader's current time. Returns `None` if the session is disconnected, or no recent write on
+    /// its link has revealed the time.
     pub(crate) fn server_time(&self, session: &Session) -> Option<Moment> {
         self.clock.now_over(session.linked_now()?.number())
     }
 
-    /// Returns the time of the leader behind the current session's link.
+    /// Like `server_time`, for the client's current session.
     pub(crate) fn server_time_now(&self) -> Option<Moment> {
         self.server_time(&*self.supervisor.session_now()?)
     }
@@ -257,7 +259,7 @@ impl Drop for Context {
     fn drop(&mut self) {
         let flushes = self.flush_hooks.get_mut().take().unwrap_or_default();
         let cleanups = std::mem::take(self.cleanup_hooks.get_mut());
-        // A client that is dropped without a close does the same work in the background.
+        // If the client is dropped without a close, run the flushes and cleanups in the background, and then close the session.
         let closing = Closing(self.supervisor.clone());
         if !flushes.is_empty() || !cleanups.is_empty() {
             let limit = self.options().session_timeout;
@@ -278,8 +280,8 @@ impl Drop for Context {
     }
 }
 
-/// Runs the cleanups of a close, within a short limit: the client keeps its locks meanwhile, and ending the session takes time
-/// too.
+/// Runs the cleanup hooks of a close. They get at most a quarter of the session timeout, because the client keeps its locks
+/// meanwhile, and at most half of the remaining time, because the session still has to be closed.
 async fn clean_up(hooks: Vec<CleanupHook>, options: &ClientOptions, deadline: Deadline) {
     let time = (options.session_timeout / 4).min(deadline.remaining().unwrap_or(Duration::MAX) / 2);
     let end = Instant::now() + time;

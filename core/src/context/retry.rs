@@ -1,4 +1,4 @@
-//! The retry loop for requests that are safe to repeat, in whichever session.
+//! The retry loop for idempotent requests that are not tied to a particular session.
 //!
 //! Writes that must find out what became of a lost response, and requests that are bound to one session, have their own loops.
 
@@ -41,7 +41,8 @@ impl Context {
                 Ok(response) => return Ok(response),
                 Err(Fault::Refused(refusal)) => return Err(refusal.into_error(&action())),
                 Err(Fault::Unknown) if retry.is_never() => {
-                    // Check before cutting the link, because a client that is being closed still needs it.
+                    // If the client is closing, fail before cutting the link, because the close request still has to be sent
+                    // over it.
                     self.check_open()?;
                     link.cut();
                     let message = format!("{}: the connection was lost before the server answered", action());

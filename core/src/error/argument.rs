@@ -131,7 +131,7 @@ from! {
     String => ArgumentValue::Text;
     &str => |text: &str| ArgumentValue::Text(text.to_owned());
     &String => |text: &String| ArgumentValue::Text(text.clone());
-    // No length or number of things is larger than 64 bits.
+    // These casts are lossless, because `usize` and `isize` have at most 64 bits.
     usize => |number| ArgumentValue::Integer(number as i128);
     isize => |number| ArgumentValue::Integer(number as i128);
     i128 => ArgumentValue::Integer;
@@ -147,8 +147,8 @@ macro_rules! from_each {
 
 from_each!(i8, i16, i32, i64, u8, u16, u32, u64 => |number| ArgumentValue::Integer(i128::from(number)));
 
-// The first release took every `Display` as a value. A blanket conversion would conflict with those above, so these are the types of the
-// standard library that programs pass.
+// Accept the standard library's common `Display` types as text, because callers of the public `Error::invalid_argument` rely on
+// passing them. A blanket impl for `Display` would conflict with the impls above.
 from_each!(bool, char, f32, f64, u128, Box<str>, Cow<'_, str>, fmt::Arguments<'_>, path::Display<'_>, &dyn fmt::Display => text);
 from_each!(&i32, &i64, &u32, &u64, &usize, &&str => text);
 

@@ -51,7 +51,7 @@ pub(super) fn in_unit(time: Duration, unit: TimeUnit) -> String {
     match unit {
         TimeUnit::Any => format!("{time:?}"),
         TimeUnit::Seconds => format!("{} s", time.as_secs_f64()),
-        // From the integer, because a product of floating-point numbers would show their error.
+        // Divide the integer nanoseconds. Multiplying `as_secs_f64()` by 1000 would show rounding errors in the message.
         TimeUnit::Milliseconds => format!("{} ms", time.as_nanos() as f64 / 1e6),
     }
 }

@@ -123,7 +123,7 @@ impl<M: Model> Batch<M> {
         written.then_some(state)
     }
 
-    /// Sends each caller the outcome that was planned last for its request.
+    /// Sends each caller the outcome that the last call to `plan` computed for its request.
     pub(super) fn complete(self) {
         for (request, outcome) in self.requests.into_iter().zip(self.outcomes) {
             request.reply.send(outcome);

@@ -3,8 +3,8 @@
 //! Such threads get their answers together, and send their next requests in quick succession. If the writer wrote as soon as the
 //! first request arrived, the others would have to wait for two writes. So it waits between writes:
 //!
-//! 1. The wait ends once the queue has grown by as many requests as were just answered. It is limited to a fraction of the last
-//!    write's duration. The first request after that limit ends it, or else a timer, which may be two milliseconds late.
+//! 1. The writer waits until as many new requests have arrived as it has just answered, but only for a fraction of the last write's
+//!    duration. After that limit, the next request ends the wait. If none arrives, a timer ends it, up to two milliseconds late.
 //! 2. The more often the callers miss the limit, the less often the writer waits.
 //! 3. The writer does not wait for a single caller, or for so many that they keep the client busy during a write. Nor does it
 //!    wait before its [third](STEADY) consecutive write, or while other clients are writing too.
@@ -19,13 +19,14 @@ const CALLERS: RangeInclusive<usize> = 2..=64;
 /// After this many consecutive writes, the callers are assumed to be threads that call in a loop.
 const STEADY: u32 = 3;
 
-/// The wait is limited to the duration of the last write divided by this. 16 threads on two processors need a tenth.
+/// The wait is limited to the duration of the last write divided by this number. For comparison, 16 threads on two processors
+/// need a tenth of a write's duration to send their next requests.
 const SHARE: u32 = 4;
 
 const MAX_WAIT: Duration = Duration::from_millis(5);
 
-/// The upper bound of *n*, where the writer waits after one in 2^*n* writes. A failed wait raises *n*, and a successful one
-/// lowers it.
+/// The cap on the back-off exponent *n*. The writer waits for more requests after only one in 2^*n* writes. A wait that fails
+/// to collect the requests raises *n*, and a successful wait lowers it.
 const MAX_IN_VAIN: u8 = 10;
 
 /// Decides whether, and for how long, a ledger's writer waits for more requests.

@@ -1,4 +1,5 @@
-//! Removes what killed processes have left below a node: records here, and stripes in `counters/`.
+//! Removes the children that killed processes have left below a node. This file removes dedupe records, and `counters/` uses
+//! the same steps for stripes.
 //!
 //! 1. When a client creates its own child and finds other children there, it lists them and reads them in pages, in random order.
 //! 2. It removes the expired children of each page, and stops at the first page that has none. So a pass with nothing to do costs
@@ -67,7 +68,8 @@ pub(crate) async fn clean_up(
     }
 }
 
-/// Returns the number of children of a node that one transaction handles. Two writes for each fit in half of the largest request.
+/// Returns how many children of `node` to clean up in one transaction. Even with two writes per child, the request stays within
+/// half of the size limit.
 pub(crate) fn page_size(node: &str) -> usize {
     (256 * 1024 / (node.len() + 128)).min(500)
 }

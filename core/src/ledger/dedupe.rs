@@ -41,7 +41,8 @@ impl<M: Model> Ledger<M> {
             Err(Fault::Refused(Refusal::NoNode)) => {}
             Err(Fault::Refused(refusal)) => return Err(self.write_error(&refusal, true)),
             Err(Fault::Unknown) => {
-                // Give up the record's name, because the create may still arrive, even below a recreated node.
+                // Never use this record name again. The lost create may still be applied later, even after the ledger's node
+                // has been recreated.
                 self.give_up_dedupe(context, memory);
                 session.wait_reconnect(&link).await;
             }
@@ -89,7 +90,8 @@ impl<M: Model> Ledger<M> {
                 self.name()
             )));
         };
-        // Without a record, forget the node and read it again after creating one. Until then the node could be deleted.
+        // If there is no dedupe record yet, drop the cached node and read it again after the record is created. Until the node
+        // has that child, another client could delete and recreate it unnoticed.
         memory.node = Some(node).filter(|_| memory.dedupe_version().is_some());
         let Ok(link) = session.link().await else { return Ok(()) };
         memory.number += 1;

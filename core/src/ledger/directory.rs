@@ -23,13 +23,13 @@ impl Deletions {
 }
 
 impl<M: Model> Ledger<M> {
-    /// Returns whether a delete could erase all evidence of a write on top of `node`. Timed models are exempt, because their
-    /// nodes are deleted only after the write has expired.
+    /// Returns whether the write would create the node, in which case a later delete could erase all evidence of it. This does
+    /// not matter for [timed](Model::TIMED) models, whose nodes are deleted only once the write's effect has expired.
     pub(super) fn may_be_erased(node: &Node<M>) -> bool {
         !M::TIMED && matches!(node, Node::Absent)
     }
 
-    /// Reads the directory above the node.
+    /// Reads how many children have been deleted from the node's parent.
     pub(super) async fn deletions(&self, link: &Link) -> Result<Deletions, Fault> {
         link.get(self.directory()).await.map(Deletions::of)
     }

@@ -29,13 +29,13 @@ use crate::util::time::{BootInstant, Instant};
 /// The number of nodes that are deleted at the same time.
 const PARALLEL: usize = 500;
 
-/// A node that this client wrote last, as far as it knows.
+/// A node that this client must delete when it expires, because this client is its last known writer.
 #[derive(Debug)]
 pub(super) struct Expiring {
     /// When the node can be deleted, in microseconds since 1970 by the leader's clock.
     expiry: i64,
     path: Arc<str>,
-    /// The hash of its bytes, which determine the expiry.
+    /// The hash of the data that this client wrote. If the data has changed since, `expiry` no longer applies.
     hash: u64,
     /// How many attempts to delete the node have failed because it had children.
     tries: u8,
@@ -64,7 +64,7 @@ pub(super) struct ExpiringNodes(Mutex<Queue>);
 
 #[derive(Debug, Default)]
 struct Queue {
-    /// The hash and the tries of each node, by its expiry and path.
+    /// Maps each node's expiry and path to its data hash and its number of failed deletes, ordered by expiry.
     nodes: BTreeMap<(i64, Arc<str>), (u64, u8)>,
     /// The expiry of each node, by its path.
     expiries: BTreeMap<Arc<str>, i64>,
@@ -147,8 +147,8 @@ impl Queue {
         self.nodes.keys().next().map(|(expiry, _)| *expiry)
     }
 
-    /// Takes out some of the nodes that have expired. If there are none, notes when the next one expires. `now` and `instant` are
-    /// the same time on the leader's clock and on this one.
+    /// Removes and returns the next batch of expired nodes. If there are none, records when the next node expires. `now` is the
+    /// current time on the leader's clock, and `instant` on the local clock.
     fn take_expired(&mut self, now: Moment, instant: Instant) -> Vec<Expiring> {
         let mut expired = Vec::new();
         while expired.len() < PARALLEL && self.first_expiry().is_some_and(|first| first <= now.earliest) {
@@ -192,7 +192,7 @@ async fn delete_unchanged(
     link: &Arc<BatchedLink>,
     node: &Expiring,
 ) -> Result<(), Fault> {
-    // Read before pinning, so that a node that others still use gets no pin.
+    // Check the node before creating the [`NodePin`], to avoid adding a child to a node that other clients still use.
     let entry = link.get(&node.path).await?;
     if !node.matches(&entry) {
         return Ok(());

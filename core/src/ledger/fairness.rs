@@ -3,7 +3,8 @@
 //! Of several clients that write at the same time one succeeds, and the others get `BadVersion`. The server answers the
 //! successful client first, so its next write would succeed again, and it would never learn of the others. Therefore:
 //!
-//! 1. A client whose write was refused tries again at once. While others write too, the node was already read behind the refused write.
+//! 1. A client whose write was refused retries at once. Under contention it already has the node's new state, because it sends
+//!    a read right after each write.
 //! 2. A client that was refused recently yields after each successful write: it reads the node once or twice, at random, before
 //!    it writes again. The reads give the other clients time to write, return their results, and let this client's next batch
 //!    grow. A nearby server answers reads too fast for that, so a client that is refused repeatedly [sleeps](Fairness::rest) and
@@ -23,9 +24,9 @@
 //! for a turn:
 //!
 //! 7. The client creates and deletes a child of the node *k* times in one transaction, so the child is never visible, and a crash
-//!    leaves nothing to clean up. The others see the changed child counts in the Stat of their next write, and pause for 2^*k*
-//!    ms. Meanwhile the client reads the node and writes it, twice if one of the others noticed late. A client that writes rarely
-//!    has no recent Stat to compare with, and pauses if nobody has written since the child was deleted.
+//!    leaves nothing to clean up. The other clients see the changed child counts in the Stat of their next write, and pause for
+//!    2^*k* ms. That is long enough for the client to read and write the node twice, in case another client noticed late. A client
+//!    that writes rarely has no recent Stat to compare with, so it pauses only if nobody has written since the child was deleted.
 //! 8. These pauses take at most a quarter of the time. Each client tracks the pauses that it sees, including its own, and does
 //!    not ask until three times their length has passed.
 //!
@@ -39,37 +40,42 @@ use crate::util::time::BootInstant;
 /// The number of successful writes in a row after which no other client is assumed to write.
 const UNCONTENDED_AFTER: u64 = 64;
 
-/// If the node has records of other clients, expect refusals for this many writes only, because those clients may be dead.
+/// If the node has dedupe records of other clients, assume contention for this many writes, even without a conflict. The number
+/// is small because the records may belong to dead clients.
 const TRIAL_WRITES: u64 = 4;
 
-/// After two refusals in a row, a client rests for this many successful writes. The number is fixed so that all competitors rest
-/// equally: scaling it by each client's own refusals lets some write twice as often as others.
+/// After two refusals in a row, a client sleeps briefly after each of this many successful writes, to let others write. The
+/// number is the same for all clients: scaling it by a client's own refusals would let some write twice as often as others.
 const RESTS: u8 = 16;
 
-/// The longest rest, in round trips. With this value, 4 processes of 4 threads gain about 5 % throughput and send a third fewer
-/// requests.
+/// The longest sleep between two writes, in round trips (step 2). With this value, 4 processes of 4 threads gain about 5%
+/// throughput and send a third fewer requests.
 const MAX_REST: u32 = 2;
 
-/// A client rests only if its writes are at least this fast. A slower client may be far away, where its reads yield long enough.
+/// A client sleeps between writes only if its round trip is at most this long. With a longer round trip, its extra reads
+/// already leave the other clients enough time.
 const LOW_LATENCY: Duration = Duration::from_millis(4);
 
-/// The pause, in round trips, after which step 5 applies to a counter. A busier client skips the read, because others could write during it.
+/// A contended counter is read before a write only if the client has not seen it for this many round trips (step 5). A busier
+/// client skips the read, because that would give others another chance to write first.
 const QUIET: u32 = 4;
 
 /// The time by which a timer may be late.
 const TIMER_GRAIN: Duration = Duration::from_millis(1);
 
-/// A client asks for a turn once each competitor may have written this many times since its first refusal.
+/// A client asks the others to pause (step 7) once the node has been written this many times per competitor since the client's
+/// first refusal.
 const LOST_TURNS: u32 = 4;
 
-/// Asking for a turn also takes this many refusals in a row. A client that was merely short of CPU time succeeds sooner.
+/// A client asks the others to pause (step 7) only after this many refusals in a row. A client that was merely short of CPU
+/// time usually succeeds before that.
 const LOSSES: u32 = 3;
 
 /// The bounds for the estimated number of competitors. The estimate is the node's child count, which may include unrelated
 /// children.
 const COMPETITORS: (u32, u32) = (4, 16);
 
-/// The largest *k* in step 7: a pause of half a second.
+/// The largest exponent *k* in a request to pause for 2^*k* ms (step 7), which gives about half a second.
 const MAX_DOUBLINGS: u32 = 9;
 
 /// The least time allowed for the other clients to notice a request for a turn and finish their writes.
@@ -79,27 +85,29 @@ const MIN_NOTICE: Duration = Duration::from_millis(2);
 const MAX_WAIT_FOR_ONE: Duration = Duration::from_millis(20);
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
-/// The cap on the count of recent refusals. Each one doubles the number of competitors that step 6 allows for.
+/// The cap on `Fairness::refused`. The back-off of step 6 assumes up to 2^`refused` competitors.
 const MAX_REFUSED: u32 = 10;
 
-/// A Stat younger than this is assumed to differ from the next one by at most one request for a turn.
+/// If the previous Stat is younger than this, any change in the child counts is assumed to come from a single request for a
+/// turn (step 7).
 const RECENT: Duration = Duration::from_secs(1);
 
-/// The cap on *k* when comparing with an older Stat, where the difference may add up several requests.
+/// A lower cap on the pause exponent *k*, used if the previous Stat is older than [`RECENT`]. The change in the child counts
+/// may then be the sum of several requests.
 const MAX_OLD_DOUBLINGS: u32 = 7;
 
-/// A request for a turn.
+/// A request that the other clients pause, so that this client gets a turn to write (step 7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ask {
-    /// The *k* of step 7.
+    /// The other clients are asked to pause for 2^`doublings` ms.
     pub(super) doublings: u32,
     /// How long to wait before reading the node, so that the other clients can notice the request.
     pub(super) notice: Duration,
 }
 
 impl Ask {
-    /// Makes a request that lasts for two writes of a client whose round trip takes this long. The others need about `notice` to
-    /// finish their writes.
+    /// Creates a request for a pause that covers `notice` plus two of this client's round trips. `notice` estimates how long
+    /// the other clients need to see the request and finish their writes.
     fn new(round_trip: Duration, notice: Duration) -> Ask {
         let notice = notice.clamp(round_trip / 4, round_trip).max(MIN_NOTICE);
         let needed = (notice + round_trip * 2).as_millis() as u64;
@@ -122,20 +130,20 @@ fn pause_of(doublings: u32) -> Duration {
     Duration::from_millis(1 << doublings.min(MAX_DOUBLINGS))
 }
 
-/// The results of this client's latest writes.
+/// Tracks the conflicts of this client's recent writes to one node, and decides when to let other clients write first.
 #[derive(Debug)]
 pub(super) struct Fairness {
     successes_in_a_row: u64,
     /// The number of writes that were refused lately. Each success halves it.
     refused: u32,
-    /// The number of successful writes after which the client will still rest.
+    /// Counts down with each successful write. While it is above zero, the client sleeps between writes (step 2).
     rests: u8,
     /// Whether another client had changed the node before this client's last write.
     expects_change: bool,
     last_success: Option<BootInstant>,
     /// The round-trip time of the last write.
     round_trip: Duration,
-    /// The children of the node when they were seen last.
+    /// The node's child counts when this client last saw them, and the time of that.
     seen: Option<(Children, BootInstant)>,
     /// The end of the latest pause that another client has asked for.
     pause_until: Option<BootInstant>,
@@ -194,8 +202,8 @@ impl Fairness {
     /// Records the node's child counts, and schedules a pause if they show that another client has asked for a turn.
     pub(super) fn see(&mut self, children: Children, now: BootInstant) {
         let before = self.seen.replace((children, now));
-        // Require a changed `pzxid`, because ClickHouse Keeper's counts also change when a child, such as a dedupe record, is
-        // written.
+        // Ignore the counts unless `pzxid` has changed too. On ClickHouse Keeper, they also change when a child such as a
+        // dedupe record is merely written, which would look like a request for a turn.
         let Some((before, at)) = before.filter(|(before, _)| before.pzxid != children.pzxid) else { return };
         let longest = match at.until(now) < RECENT {
             true => MAX_DOUBLINGS,
@@ -205,7 +213,8 @@ impl Fairness {
         };
         let deleted = children.deleted.wrapping_sub(before.deleted) as usize;
         let created = (deleted + children.count).saturating_sub(before.count);
-        // Treat each create and delete pair as part of a request, since other children rarely come and go this quickly.
+        // Decode the requested pause: each child that was both created and deleted doubles it (step 7). Ordinary children
+        // rarely come and go this quickly.
         let doublings = (deleted.min(created) as u32).min(longest);
         if doublings > 0 {
             let pause = pause_of(doublings);
@@ -225,7 +234,8 @@ impl Fairness {
         self.successes_in_a_row < UNCONTENDED_AFTER
     }
 
-    /// Returns how to let the others write first: steps 2 to 5, and 7. `backs_off` is [that of the model](super::Model::BACKS_OFF).
+    /// Returns what to do before the next write so that other clients get their turn (steps 2 to 5, and 7). `backs_off` is the
+    /// model's [`BACKS_OFF`](super::Model::BACKS_OFF).
     pub(super) fn before_write(&self, backs_off: bool, now: BootInstant, random: f64) -> Yield {
         let pause = self.pause_before_write(now);
         if !pause.is_zero() {
@@ -277,7 +287,8 @@ impl Fairness {
         self.pause_until.map_or(Duration::ZERO, |until| now.until(until))
     }
 
-    /// Returns the request for a turn to be made now, if any. `version` is that of the node, read behind a refused write.
+    /// Decides after a refused write whether to ask the other clients to pause (step 7). `version` is the node's version as
+    /// read after that write.
     pub(super) fn ask(&mut self, version: i32, now: BootInstant) -> Option<Ask> {
         if self.successes_in_a_row > 0 {
             return None;
@@ -314,7 +325,8 @@ mod tests {
         Children { count, deleted, changed_last: false, pzxid: 2 * i64::from(deleted) + count as i64 }
     }
 
-    /// Returns one of so many clients, whose writes were refused so many times, each after `round_trip` milliseconds.
+    /// Returns the state of a client that is one of `clients` writers, after `refusals` refused writes that took `round_trip`
+    /// milliseconds each.
     fn refused(clients: usize, refusals: u32, round_trip: u64) -> Fairness {
         let mut fairness = Fairness::default();
         fairness.see(seen(clients, 0), at(0));

@@ -7,7 +7,8 @@
 //! 2. In a directory where ledger nodes were found lately (`known_directories.rs`), the record is created along with that first
 //!    read, so the write is the second round trip. No quorum sync is needed, because the ensemble commits the create even if it
 //!    refuses it for a missing parent.
-//! 3. If that read shows foreign data, the record is deleted before any caller is answered, and the directory is no longer known.
+//! 3. If that read shows another program's data, the record is deleted before any caller is answered, and the directory goes
+//!    back to step 1.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,8 +40,8 @@ pub(super) struct FirstRead {
 type Entries = Vec<Result<Entry, Fault>>;
 
 impl<M: Model> Ledger<M> {
-    /// Reads the node into `memory`, whose dedupe record has a name but does not exist yet. May give up that record. Returns
-    /// `None` if the node has to be read again.
+    /// Reads the node into `memory` before the first write. On entry, the dedupe record has a name but does not exist yet. This
+    /// may create the record, or discard its name. Returns `None` if the caller has to read the node again.
     pub(super) async fn read_first(
         &self,
         context: &Context,
@@ -55,7 +56,8 @@ impl<M: Model> Ledger<M> {
         let (entries, is_stale) = if known.guess(self.directory()) {
             (self.read_behind_record(context, &link, paths, lacks_time, memory).await, false)
         } else {
-            // `learn_time` must not start from a stale read.
+            // Skip the quorum sync only if the leader's time is already known or not needed. Otherwise `learn_time` runs next,
+            // and it needs an up-to-date read.
             let is_stale =
                 M::STARTS_STALE && !lacks_time && link.was_quorum_synced_within(RECENT_QUORUM_SYNC);
             (link.get_grouped(paths, !is_stale).await, is_stale)
@@ -71,7 +73,7 @@ impl<M: Model> Ledger<M> {
         let record = memory.dedupe_version().and(memory.dedupe_path());
         if let Some(record) = record.clone().filter(|_| !is_ours) {
             self.give_up_dedupe(context, memory);
-            // If this fails, the record is deleted later, with the others that were given up.
+            // Ignore a failure: `give_up_dedupe` has already scheduled the record for deletion in the background.
             if link.delete_grouped(record.clone()).await.is_ok() {
                 context.shared::<Records>().forget(&record);
             }
@@ -82,8 +84,8 @@ impl<M: Model> Ledger<M> {
                 Self::clean_up_beside(context, session, record, memory).await;
             }
             (Ok(Ok(node)), _) => memory.node = Some(node),
-            // Fail here if the record was created and given up, because the caller would start over and could create another.
-            // Without a record, the caller just reads again.
+            // If a record was created and deleted again above, return the error now. Otherwise the caller would start over, and
+            // could create another record. If no record was created, the caller's next read reports the error.
             (Ok(Err(bad_data)), Some(_)) => return Err(bad_data),
             (Err(refused @ Fault::Refused(_)), Some(_)) => return Err(self.read_error(refused)),
             (Err(Fault::Unknown), _) if memory.dedupe.is_none() => {
@@ -96,8 +98,8 @@ impl<M: Model> Ledger<M> {
         Ok(Some(FirstRead { is_stale, deletions }))
     }
 
-    /// Creates the record and reads `paths` in one round trip (step 2). Returns no entries unless the create proves that they are
-    /// current.
+    /// Creates the dedupe record and reads `paths` in one round trip (step 2). The create stands in for a quorum sync, so the
+    /// entries are returned only if it was committed: it succeeded, or failed with `NoNode`.
     async fn read_behind_record(
         &self,
         context: &Context,
@@ -118,7 +120,8 @@ impl<M: Model> Ledger<M> {
             }
             Err(Fault::Refused(Refusal::NoNode)) => {}
             Err(Fault::Unknown) => {
-                // Give up the record's name, because the create may still arrive, even below a recreated node.
+                // Never use this record name again. The lost create may still be applied later, even after the ledger's node
+                // has been recreated.
                 self.give_up_dedupe(context, memory);
                 return Entries::new();
             }

@@ -1,4 +1,4 @@
-//! The directories in which this client has lately found the nodes of ledgers, such as one with a counter for each user.
+//! Remembers the directories in which this client has recently found ledger nodes, such as a directory with a counter for each user.
 //!
 //! In these directories, a first write guesses that its node exists and belongs to a ledger (`first_read.rs`). A wrong guess
 //! costs requests that cannot be batched with those of other tasks. So each node found allows only a few guesses, and a burst of
@@ -10,16 +10,16 @@ use parking_lot::Mutex;
 
 use crate::context::{Context, PerClient};
 
-/// The number of guesses that each found node adds.
+/// Each ledger node found in a directory allows this many further first writes there to guess that their node exists.
 const GUESSES_PER_NODE: u8 = 4;
 
-/// The most guesses that a directory can save up.
+/// The cap on a directory's budget of guesses.
 const MAX_GUESSES: u8 = 64;
 
 /// The number of directories to remember. Exceeding it clears the map, which is cheap: one call relearns a busy directory.
 const MAX_DIRECTORIES: usize = 128;
 
-/// The number of guesses that are left in each directory.
+/// For each directory, how many more first writes may guess that their node exists.
 #[derive(Debug, Default)]
 pub(super) struct KnownDirectories(Mutex<BTreeMap<Box<str>, u8>>);
 

@@ -107,7 +107,7 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
 
     fn encode(&self, state: &Self::State) -> Vec<u8>;
 
-    /// Returns whether the state stands for bytes of another format, which this model keeps instead of refusing them.
+    /// Returns whether `state` represents data in an unknown format. Some models preserve such data instead of failing in `decode`.
     fn is_foreign(_: &Self::State) -> bool {
         false
     }
@@ -209,8 +209,8 @@ impl<M: Model> Owner for Ledger<M> {
         let mut pending = self.pending.lock();
         let is_idle = !pending.writer.is_running() && pending.writer.number() == number;
         if is_idle {
-            // Drop the whole memory. The cached node is unsafe without a record (see `Writer::stop`), and the next record
-            // restarts the numbering.
+            // Drop everything that the writer remembers. Without the dedupe record, a write based on the cached node could hit a
+            // recreated node (see `Writer::stop`). The write numbers can go too, because a new record starts its own numbering.
             pending.writer = Writer::Stopped(None);
         }
         is_idle

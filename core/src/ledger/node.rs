@@ -14,10 +14,10 @@ pub(super) enum Node<M: Model> {
     Present {
         state: M::State,
         version: i32,
-        /// The transaction that created the node; it changes if the node is deleted and created again. `None` just after this
-        /// client created the node: see [`Written::Created`].
+        /// The zxid that created the node, which changes if the node is deleted and recreated. `None` right after this client
+        /// created the node, because older servers do not report it then (see [`Written::Created`]).
         czxid: Option<i64>,
-        /// The children at that time. `None` just after this client created the node, or if the reply to its write was lost.
+        /// The node's child counts. `None` right after this client created the node, or if the response to its write was lost.
         children: Option<Children>,
         /// The node was empty when it was read, so it may be a container, which the server deletes after its last child.
         may_be_container: bool,
@@ -26,7 +26,7 @@ pub(super) enum Node<M: Model> {
     },
 }
 
-/// The dedupe record as this client, its only writer, left it.
+/// The path and the last known version of this client's dedupe record. No other client writes the record.
 #[derive(Debug)]
 pub(super) struct Dedupe {
     pub(super) path: Arc<str>,
@@ -38,12 +38,13 @@ pub(super) struct Dedupe {
 #[derive(Debug)]
 pub(super) struct Memory<M: Model> {
     pub(super) node: Option<Node<M>>,
-    /// `None` if no record has been named.
+    /// The dedupe record, or `None` if no name has been chosen for it yet.
     pub(super) dedupe: Option<Dedupe>,
-    /// The last number written into a dedupe record.
+    /// The sequence number of the latest write. Each write stores its number in the dedupe record.
     pub(super) number: u64,
     pub(super) fairness: Fairness,
-    /// The supervisor's count of possible rollbacks at the time the node was seen.
+    /// The value of `Supervisor::rollbacks` when `node` was cached. If it has changed, the servers may have been restored from
+    /// a backup.
     pub(super) rollbacks: u64,
 }
 
@@ -88,11 +89,11 @@ impl<M: Model> Memory<M> {
     }
 }
 
-/// Returns the writes of `data` to a node that are conditional on `version`, or `None` if no write can be: in a request, the
-/// version -1 means "any".
+/// Returns the writes that set `data` only if the node is at `version`. Returns `None` for version -1, which cannot be checked
+/// because ZooKeeper reads it as "any version".
 ///
-/// At version -2 this adds a second write that steps over -1, because versions wrap around and a server without ZOOKEEPER-4743
-/// does not skip it.
+/// Versions wrap around, and a server without ZOOKEEPER-4743 does not skip -1. So at version -2 this adds a second write, which
+/// moves the node past -1 in the same transaction.
 pub(super) fn conditional_writes<'a>(path: &'a str, data: &'a [u8], version: i32) -> Option<Vec<Write<'a>>> {
     let write = |version| Write::Set { path, data, version };
     match version {
@@ -146,8 +147,8 @@ impl<M: Model> Node<M> {
         }
     }
 
-    /// Returns the node after a write of `state` that was conditional on this one. `written` is the server's answer to the write
-    /// of the node; it is empty if the reply was lost.
+    /// Returns what the node looks like after `state` was successfully written on top of `self`. `written` is the server's
+    /// response to that write, and is empty if the response was lost.
     pub(super) fn after(&self, state: M::State, written: &[Written]) -> Node<M> {
         let answered = written.iter().rev().find_map(|written| match written {
             Written::Set { version, czxid, children, .. } => Some((*version, *czxid, *children)),
@@ -162,7 +163,7 @@ impl<M: Model> Node<M> {
         Node::Present { state, version, czxid, children, may_be_container: false, is_placeholder: false }
     }
 
-    /// Returns whether this node proves that none of its children was ever deleted.
+    /// Returns whether it is known that no child of this node has ever been deleted.
     pub(super) fn lost_no_child(&self) -> bool {
         self.children().is_some_and(|children| children.deleted == 0)
     }

@@ -11,9 +11,9 @@
 //! - The node still has this version, in the same incarnation (`czxid`): nothing was written since. A node that was missing
 //!   and is missing counts as unchanged, too.
 //! - The node has the next version, and its bytes are not those of the write: another client wrote that version.
-//! - The write would have created the node and the record, which was missing at step 4. Another client has created the node, because
-//!   none of its children was ever deleted, because it still has its first bytes and they are not those of the write, or because it
-//!   began as a directory: its marker is younger than the node (`session/link/containers.rs`).
+//! - The write would have created both the node and the record, the record was missing at step 4, and the node was evidently created
+//!   by another client. Any of these shows that: no child of the node was ever deleted; the node still has its initial data, which
+//!   differs from the write's; or it began as a directory, since its marker is younger than the node (`session/link/containers.rs`).
 //!
 //! The first and the last proof only hold once the lost write can no longer be applied. A quorum sync does not ensure that: a
 //! paused server may still have the write, and the session may return to that server (`session/orphans/late_creates.rs`). So
@@ -53,11 +53,12 @@ pub(super) struct Sent<M: Model> {
     pub(super) dedupe: Option<Arc<str>>,
     /// The version of the dedupe record that the write was conditional on. `None` if the write created it.
     pub(super) dedupe_version: Option<i32>,
-    /// The directory before a write that was to create the node, if it could be read.
+    /// The parent's count of deleted children before the write. Set only if the write creates the node and the parent could be read.
     pub(super) deletions: Option<Deletions>,
 }
 
-/// The result of the write in step 4, and the nodes as read after it.
+/// The result of the write that invalidates a lost write (step 4 of `writer.rs`), with the dedupe record and the node as read
+/// afterwards.
 struct Probe {
     written: Result<(), Fault>,
     /// `None` if the ledger has no dedupe record.
@@ -88,7 +89,8 @@ impl<M: Model> Ledger<M> {
         memory: &mut Memory<M>,
     ) -> Result<WriteOutcome<M>> {
         let unchanged = self.model.encode(&self.state_of(&sent.before));
-        // Rewrite the node itself only if there is no other way to invalidate the lost write.
+        // The lost write must be kept from being applied later. Rewriting the dedupe record normally does that, so start with
+        // rewriting the node itself only if there is no record.
         let mut writes_node = sent.dedupe.is_none();
         loop {
             let session = context.session(Retry::UntilDone).await;
@@ -136,8 +138,9 @@ impl<M: Model> Ledger<M> {
                 matches!((&marker, &probe.node), (Some(Ok(marker)), Ok(node)) if marker.czxid > node.czxid);
             let now = self.node(probe.node);
             let may_be_deleted = deletions.is_some_and(|now| now.is_err() || now.ok() != sent.deletions);
-            // If the record could not be created because its parent is missing, a lost write that creates both may still arrive.
-            // That is impossible once the record exists, for example from an earlier attempt.
+            // A lost write that creates the record can still be applied for as long as the record does not exist. That is the
+            // case if our own create has just failed because the node is missing. Once the record exists, perhaps from an
+            // earlier pass of this loop, the lost write must fail.
             let record_exists = is_written || matches!(probe.dedupe, Some(Ok(_)));
             let may_come = sent.dedupe_version.is_none() && !record_exists;
             if verdict == Verdict::Missing && may_come && !may_be_deleted {
@@ -242,18 +245,19 @@ fn judge(
     let Some(number) = number_in(&dedupe.data) else { return Verdict::Unreadable };
     match dedupe_version {
         _ if number == sent_number => Verdict::Applied,
-        // Another write changed the record first: an earlier attempt at step 4, or an older write that arrived late.
+        // The lost write can no longer succeed, because another write changed the record first: an earlier attempt to
+        // invalidate it, or an older write that arrived late.
         Some(version) if number > sent_number || dedupe.version != version => Verdict::NotApplied,
-        // The write of step 4 was refused for another reason.
+        // The record is unchanged, so the invalidating write was refused for a reason other than its version. That proves nothing.
         Some(_) => Verdict::Unreadable,
         // The record already existed, so the lost write, which was to create it, was refused.
         None if number < sent_number => Verdict::NotApplied,
-        // Step 4 created the record, so it was missing until then.
+        // The invalidating write created the record, so the record was missing until then.
         None => Verdict::Missing,
     }
 }
 
-/// Separates a lost link or session from the answers of the server.
+/// Moves a lost connection or session to the outer `Result`. The inner `Result` is the server's response, which may be a refusal.
 fn not_lost<T>(outcome: Result<T, Fault>) -> Result<Result<T, Fault>, Fault> {
     match outcome {
         Err(fault @ (Fault::Unknown | Fault::Gone)) => Err(fault),

@@ -7,7 +7,7 @@ use super::batch::{Batch, Request};
 use super::node::Memory;
 use crate::util::time::Instant;
 
-/// The largest number of changes that share a write. With more, the callers would mostly wait for the changes to be computed.
+/// The maximum number of changes that share a write. In a larger batch, computing the changes would dominate the callers' wait.
 const MAX_BATCH: usize = 10_000;
 
 #[derive(Debug)]
@@ -25,12 +25,12 @@ pub(super) enum Writer<M: Model> {
     Running(Option<Box<Wanted>>),
 }
 
-/// The requests for which a writer waits.
+/// The condition that ends a writer's wait for more requests: the queue has `requests` entries, or a request arrives after `until`.
 #[derive(Debug)]
 pub(super) struct Wanted {
     requests: usize,
     until: Instant,
-    /// Dropped when the wait ends.
+    /// Dropping this sender wakes the writer.
     _waits: oneshot::Sender<()>,
 }
 
@@ -41,8 +41,8 @@ impl<M: Model> Default for Pending<M> {
 }
 
 impl<M: Model> Pending<M> {
-    /// Queues a request. If no writer runs, returns the memory for the next one, which then counts as running. The clock `now`
-    /// is read only while the writer waits.
+    /// Queues a request. If no writer is running, marks one as running and returns its [`Memory`]; the caller must then spawn
+    /// the writer. `now` is called only if the writer is waiting for more requests.
     pub(super) fn push(
         &mut self,
         request: Request<M>,
@@ -87,18 +87,18 @@ impl<M: Model> Writer<M> {
         self.memory().map_or(0, |memory| memory.number)
     }
 
-    /// Keeps the memory for the next writer.
+    /// Marks the writer as stopped, and saves its cached state for the next writer.
     pub(super) fn stop(&mut self, mut memory: Box<Memory<M>>) {
-        // Forget the node unless there is a dedupe record. If the node is recreated, the missing record makes the next write
-        // fail, whereas the version alone could match by chance.
+        // Keep the cached node only if a dedupe record exists. If the node is deleted and recreated, the record is gone, so the
+        // next write fails safely. Without a record, the new node's version could match the cached version by chance.
         if memory.dedupe_version().is_none() {
             memory.node = None;
         }
         *self = Writer::Stopped(Some(memory));
     }
 
-    /// Handles a new request, which makes `queued` in all: ends the writer's wait if it is due, or returns the memory for a new
-    /// writer.
+    /// Handles a new request, with which the queue has `queued` entries. Wakes a waiting writer if its condition is met. If no
+    /// writer is running, returns the [`Memory`] with which to start one.
     fn notice(&mut self, queued: usize, now: impl FnOnce() -> Instant) -> Option<Box<Memory<M>>> {
         match self {
             Writer::Stopped(memory) => {
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
     use crate::ledger::batch::tests::Sum;
 
-    /// Queues so many requests. Returns whether one of them needs a new writer.
+    /// Queues `count` requests. Returns whether any of them had to start a new writer.
     fn push(pending: &mut Pending<Sum>, count: u64, now: Instant) -> bool {
         let push = |change| pending.push(Request::new(change, oneshot::channel().0, None), || now).is_some();
         (0..count).map(push).filter(|needs| *needs).count() > 0

@@ -1,13 +1,13 @@
-//! Ties one transaction to the node that was read.
+//! Makes sure that a transaction applies to the node that was read, and not to a node that has replaced it.
 //!
-//! A version does not identify a node: one that is deleted and created again may reach the same version, and ZooKeeper has no
-//! condition on the `czxid`. A ledger's writes are tied to the node by its record. Other writes use a *pin*:
+//! A version check is not enough: a node that is deleted and recreated may reach the same version, and ZooKeeper cannot check
+//! the `czxid`. A ledger's writes are protected by its dedupe record. Other writes use a temporary child, a *pin*:
 //!
 //! 1. Create a child whose name is never reused, then read the node. The node cannot be deleted while the child exists.
 //! 2. Delete the child in the transaction, which therefore fails if the node has been replaced.
 //!
-//! A pin is a record without an owner (`record.rs`), so other clients recognize it and eventually clean it up. Deleting it early
-//! is safe, and only makes the transaction fail.
+//! A pin is stored as a dedupe record that belongs to no ledger (`record.rs`), so other clients recognize it and eventually
+//! clean it up. Deleting a pin early is safe, and only makes the transaction fail.
 
 use std::sync::Arc;
 
@@ -17,7 +17,8 @@ use super::record::Records;
 use crate::context::Context;
 use crate::session::{BatchedLink, Entry, Fault, NodeMode, Write};
 
-/// A pin that may exist. Dropping it deletes it in the background.
+/// A temporary child that keeps its parent from being deleted and recreated. Dropping this value deletes the child in the
+/// background.
 pub(crate) struct NodePin {
     records: Arc<Records>,
     link: Arc<BatchedLink>,
@@ -55,7 +56,7 @@ impl NodePin {
         Write::Delete { path: &self.path, version: None }
     }
 
-    /// Notes that the pin does not exist.
+    /// Drops the pin without sending a delete, because its node is known not to exist.
     pub(crate) fn forget(mut self) {
         self.may_exist = false;
         self.records.forget(&self.path);
@@ -65,7 +66,7 @@ impl NodePin {
 impl Drop for NodePin {
     fn drop(&mut self) {
         if self.may_exist {
-            // If this fails, it is deleted with the other records that have no owner.
+            // Don't wait for the result. If the delete fails, the periodic cleanup of unused records (`record.rs`) retries it.
             drop(self.link.queue_delete(self.path.clone()));
         }
     }

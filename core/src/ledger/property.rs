@@ -1,4 +1,4 @@
-//! The property that the bytes of all ledgers share; see `parsers/`.
+//! A round-trip property test for the encoding of any ledger model; see `parsers/`.
 
 use super::Model;
 use crate::error::{ErrorCode, Result};
@@ -7,7 +7,8 @@ use crate::session::Moment;
 /// A time in the year 2026.
 pub(crate) const NOW: Moment = Moment { earliest: 1_790_000_000_000_000, latest: 1_790_000_000_002_000 };
 
-/// Decodes a node, and applies the changes at times that also go back. Every state on the way must be read as it is written.
+/// Decodes `data` and applies `changes` at the present, a later and an earlier time. Asserts that every intermediate state
+/// survives encoding and decoding.
 pub(crate) fn check<M: Model>(model: &M, data: &[u8], changes: &[M::Change]) -> Result<()> {
     let decoded = model.decode("/a", data)?;
     for later in [0, 3_600_000_000, -3_600_000_000] {

@@ -10,7 +10,7 @@ use crate::op::Retry;
 use crate::session::{Entry, Fault, Link, Refusal};
 
 impl<M: Model> Ledger<M> {
-    /// Returns the current state. Sends a quorum sync, shared by all callers of this moment, and a read behind it: one round trip.
+    /// Returns the up-to-date state, in one round trip. The read follows a quorum sync, which concurrent callers share.
     pub(crate) async fn read(&self, context: &Context, retry: Retry) -> Result<M::State> {
         Ok(self.read_versioned(context, retry).await?.0)
     }
@@ -37,12 +37,13 @@ impl<M: Model> Ledger<M> {
         context.request(retry, || format!("reading {}", self.name()), read).await?
     }
 
-    /// Reads the node as it is now. The inner result is an error if its bytes are not those of the model.
+    /// Reads the node after a quorum sync, so that the result is up to date. The inner result is an error if the model cannot
+    /// decode the data.
     pub(super) async fn read_latest_node(&self, link: &Arc<Link>) -> Result<Result<Node<M>>, Fault> {
         self.node(link.get_quorum_synced(self.path.as_str()).await)
     }
 
-    /// Reads the node as the connected server has it. The results are those of `read_latest_node`.
+    /// Like `read_latest_node`, but without the quorum sync, so the result is stale if the connected server lags.
     pub(super) async fn read_stale_node(&self, link: &Link) -> Result<Result<Node<M>>, Fault> {
         self.node(link.get(self.path.as_str()).await)
     }
@@ -54,7 +55,8 @@ impl<M: Model> Ledger<M> {
         }
     }
 
-    /// Returns the node that an answer to a read shows.
+    /// Decodes the response to a read, where `NoNode` becomes [`Node::Absent`]. The outer error is a failed request, and the
+    /// inner error is data that the model cannot decode.
     pub(super) fn node(&self, entry: Result<Entry, Fault>) -> Result<Result<Node<M>>, Fault> {
         match entry {
             Ok(entry) => {

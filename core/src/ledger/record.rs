@@ -6,8 +6,8 @@
 //!
 //! 1. Only this client writes a record, and its name is never used again: the client gives up the name before it deletes the
 //!    record, so a delete that arrives late deletes nothing else.
-//! 2. A ledger that has written nothing for [`IDLE_TIMEOUTS`] session timeouts gives up its record. So do all when the client is
-//!    closed, or dropped.
+//! 2. A ledger that has written nothing for [`IDLE_TIMEOUTS`] session timeouts gives up its record, which is then deleted. All
+//!    ledgers do so when the client is closed or dropped.
 //! 3. A killed process leaves its records behind. Each record states how long it must be kept after its last change. The next
 //!    client that creates a record below the same node deletes the expired ones, each on condition that it is unchanged
 //!    (`cleanup.rs`). It measures their age against the `mtime` of its own record, so no clocks are compared, and repeats this
@@ -15,7 +15,8 @@
 //!
 //! The node of an idle ledger may expire too, and `expired.rs` then deletes it.
 //!
-//! An owner that is cut off for longer than [`KEEP`] with an unanswered write finds its record missing, and cannot know the outcome.
+//! If a client loses the response to a write and stays disconnected for longer than [`KEEP`], another client may delete its
+//! record. The record then cannot tell it whether the write was applied.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -37,7 +38,8 @@ use crate::util::uuids;
 /// The number of session timeouts without a write after which a ledger gives up its record.
 pub(crate) const IDLE_TIMEOUTS: u32 = 4;
 
-/// The shortest time for which a record is kept after its last change. It is longer than an outage that callers wait for.
+/// How long other clients must at least leave a dedupe record alone after its last write. It is longer than any outage that a
+/// caller is likely to wait out.
 pub(crate) const KEEP: Duration = Duration::from_secs(3600);
 
 /// The number of records that are deleted at the same time.
@@ -46,8 +48,9 @@ const MAX_DELETES: usize = 1000;
 /// The prefix of a record's name. The UUID of the client and a number follow.
 const PREFIX: &str = "_zkcoord-";
 
-/// The name of a child that distinguishes a striped counter from a plain one when all its stripes have been merged. It looks like a
-/// record, so that a plain counter deletes it with its node. As it is empty, it never expires.
+/// The name of a child that marks a node as a striped counter, even after all its stripes have been merged. It is named like a
+/// dedupe record, so that deleting the node as a plain counter removes it too. It has no data, so cleanups never treat it as
+/// expired.
 pub(crate) const STRIPED: &str = "_zkcoord-00000000000000000000000000000001-0";
 
 /// The ledger that a record belongs to.
@@ -55,19 +58,20 @@ pub(super) trait Owner: Debug + Send + Sync {
     /// Returns the number of the last write, or `None` while writes are under way.
     fn last_number(&self) -> Option<u64>;
 
-    /// Returns the node as this client wrote it last, if it is to be deleted some time.
+    /// Returns what is needed to delete the ledger's node when it expires, or `None` if its state is unknown or never expires.
     fn expiring(&self) -> Option<Expiring>;
 
     /// Gives up the record if no write was made since the one with `number`. Returns whether it did.
     fn give_up(&self, number: u64) -> bool;
 }
 
-/// A record that may exist.
+/// The bookkeeping for one dedupe record that this client may have created.
 #[derive(Debug)]
 struct Tracked {
-    /// `None` if the record is given up, and only has to be deleted.
+    /// The ledger that uses the record, or `None` if the record is unused and waiting to be deleted.
     owner: Option<Arc<dyn Owner>>,
-    /// The number of the owner's last write, as of the previous inspection.
+    /// The number of the ledger's last write at the previous periodic check. If the next check finds the same number, the
+    /// ledger is idle.
     number: Option<u64>,
     /// When this client last looked for expired records beside this one.
     swept: Instant,
@@ -79,7 +83,7 @@ pub(super) struct Records {
     named: AtomicU64,
     /// How many seconds other clients must keep a record. Stored in each record, after its number.
     keep: u32,
-    /// Ordered, so that requests for the records go out in the same order in each run.
+    /// The records by path. The map is ordered, so that a simulation sends their requests in the same order in each run.
     tracked: Mutex<BTreeMap<Arc<str>, Tracked>>,
     /// `true` while [`tidy`] runs.
     is_tidied: AtomicBool,
@@ -119,8 +123,8 @@ impl Records {
         self.forget.lock().push(forget);
     }
 
-    /// Chooses the path of a new record for the node at `node`. The caller may create it from now on. Without an owner it is
-    /// deleted at the next opportunity.
+    /// Chooses the path of a new record below `node` and starts tracking it, so that the caller can create it. A record without
+    /// an `owner` is deleted by the next periodic cleanup.
     pub(super) fn begin(
         self: &Arc<Self>,
         context: &Arc<Context>,
@@ -144,7 +148,7 @@ impl Records {
         path
     }
 
-    /// Returns the content of a record with this number.
+    /// Encodes the data of a record: the write's sequence `number`, followed by the number of seconds for which to keep the record.
     pub(super) fn content(&self, number: u64) -> [u8; 12] {
         let mut content = [0; 12];
         content[..8].copy_from_slice(&number.to_be_bytes());
@@ -189,7 +193,8 @@ impl Records {
         (unused, unswept)
     }
 
-    /// Returns whether there is nothing left to do. The next record starts another [`tidy`].
+    /// Returns whether the [`tidy`] task should exit because no records or expiring nodes are left. If so, the next new record
+    /// restarts it.
     fn stop_if_empty(&self) -> bool {
         let tracked = self.tracked.lock();
         let is_empty = tracked.is_empty() && self.expiring.is_empty();
@@ -213,7 +218,7 @@ impl Records {
     }
 }
 
-/// Returns the number in a record.
+/// Decodes the sequence number of the last write from a record's data.
 pub(super) fn number_in(content: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(*content.first_chunk()?))
 }
@@ -245,8 +250,8 @@ async fn tidy(records: Arc<Records>, context: Weak<Context>, period: Duration) {
     }
 }
 
-/// Deletes the records and expired nodes of a closing client, if it is connected. Expired nodes are left to sweeps once `end` has
-/// passed, or if the client was dropped, since the leader's time is then unknown.
+/// Deletes the records and the expired nodes of a closing client, if it is connected. It stops deleting expired nodes at `end`, and
+/// skips them if the client was dropped, because its estimate of the leader's clock is gone then. A later sweep can delete the rest.
 async fn delete_all(
     records: Arc<Records>,
     supervisor: Arc<Supervisor>,
@@ -259,7 +264,7 @@ async fn delete_all(
         let expiring = |tracked: &Tracked| tracked.owner.as_ref().and_then(|owner| owner.expiring());
         tracked.iter().map(|(path, tracked)| (path.clone(), expiring(tracked))).unzip()
     };
-    // Wait for the cleanups before choosing the link, because on ZooKeeper 3.5 a cleanup drops the connection.
+    // Wait for the running cleanups before choosing the link. ZooKeeper 3.5 closes the connection when a cleanup tries a multi-read.
     records.cleanups.finish().await;
     if let Some(link) = supervisor.session_now().and_then(|session| session.linked_now()) {
         records.delete(&link, &paths).await;
@@ -267,7 +272,8 @@ async fn delete_all(
             expiring.into_iter().flatten().for_each(|node| records.expiring.add(node));
             let _alone = records.deleting.lock().await;
             records.expiring.delete_expired(&context, &link, KEEP, || Instant::now() < end).await;
-            // Delete the pins of the remaining nodes now, because the session would end before their background deletes.
+            // A node that could not be deleted may still have a `NodePin`. Delete those pins here, because the session would be
+            // closed before their background deletes are sent.
             let pins: Vec<_> = records.tracked.lock().keys().cloned().collect();
             records.delete(&link, &pins).await;
         }

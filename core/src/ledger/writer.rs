@@ -62,16 +62,18 @@ pub(super) enum WriteOutcome<M: Model> {
     NotApplied(Option<Node<M>>),
 }
 
-/// A running writer. If it panics, its drop fails what is queued, and lets the next request start another writer.
+/// A guard held by the running writer task. If the task panics, dropping the guard fails the queued requests, and lets the next
+/// request start a new writer.
 struct Writing<'a, M: Model> {
     ledger: &'a Ledger<M>,
-    /// `None` once the writer has stopped: another one may be running already.
+    /// The writer's cached state, or `None` once the writer has stopped and handed it back. A new writer may already be running
+    /// then.
     memory: Option<Box<Memory<M>>>,
 }
 
 impl<M: Model> Writing<'_, M> {
-    /// Returns the memory if there is something to write. Otherwise stops the writer: the next request starts another one, which takes
-    /// over the memory.
+    /// Returns the writer's cached state if more requests are queued. Otherwise marks the writer as stopped, saves the state
+    /// for the next writer, and returns `None`.
     fn go_on(&mut self) -> Option<&mut Memory<M>> {
         let mut pending = self.ledger.pending.lock();
         if pending.queue.is_empty() {
@@ -84,7 +86,8 @@ impl<M: Model> Writing<'_, M> {
 impl<M: Model> Drop for Writing<'_, M> {
     fn drop(&mut self) {
         let Some(mut memory) = self.memory.take() else { return };
-        // Keep the number, because no number may be written twice. Keep the record too, but forget its version.
+        // After a panic, distrust the cached node and the dedupe record's version. Keep the record's path, and keep
+        // `memory.number`, because a write number must never be reused.
         memory.note_dedupe(None);
         (memory.node, memory.fairness) = (None, Fairness::default());
         let mut pending = self.ledger.pending.lock();
@@ -164,7 +167,7 @@ impl<M: Model> Ledger<M> {
         self.wait_and_read(&session, memory, pause).await;
     }
 
-    /// Waits and reads the node, until no other client has asked for a turn.
+    /// Sleeps for `wait` and reads the node. Repeats that for as long as the read shows that another client has asked for a pause.
     async fn wait_and_read(&self, session: &Session, memory: &mut Memory<M>, mut wait: Duration) {
         while !wait.is_zero() {
             sleep(wait).await;
@@ -182,8 +185,8 @@ impl<M: Model> Ledger<M> {
         }
     }
 
-    /// Prepares another attempt after a refused write. Asks the other clients for a turn if this one has lost too often, and reads the
-    /// node when they pause: step 7 of `fairness.rs`. Otherwise waits as in step 6.
+    /// Prepares the retry of a refused write. If this client has been refused too often, it asks the other clients to pause and
+    /// reads the node again (step 7 of `fairness.rs`). Otherwise it backs off, if its model uses back-off (step 6).
     async fn prepare_retry(&self, session: &Session, memory: &mut Memory<M>) {
         let version = memory.node.as_ref().and_then(Node::version).filter(|_| self.is_deduped);
         let Some(ask) = version.and_then(|version| memory.fairness.ask(version, BootInstant::now())) else {
@@ -209,7 +212,8 @@ impl<M: Model> Ledger<M> {
         memory: &mut Memory<M>,
     ) -> Result<()> {
         loop {
-            // Add new requests only here, where no write is in doubt and any read that could answer them is still to be sent.
+            // This is the only safe place to add new requests to the batch. No write has an unknown outcome here, and any read
+            // whose result could be returned to the new callers has yet to be sent.
             self.pending.lock().fill(batch);
             let session = context.session(Retry::UntilDone).await?;
             // Wait for a connection before marking the requests in flight, so that callers can still withdraw them.
@@ -231,7 +235,8 @@ impl<M: Model> Ledger<M> {
                     }
                 }
             }
-            // Without a record, reread a node whose `czxid` is unknown, because resolving a lost write would need it.
+            // A ledger without a dedupe record must know the node's `czxid` to determine the outcome of a lost write. So read
+            // the node again if the cached copy lacks it.
             let is_usable =
                 |node: &Node<M>| self.is_deduped || !matches!(node, Node::Present { czxid: None, .. });
             let (node, fresh) = match memory.node.take().filter(is_usable) {
@@ -242,7 +247,7 @@ impl<M: Model> Ledger<M> {
                 },
             };
             if node.version().is_none() && memory.dedupe_version().is_some() {
-                // The record was deleted with the node.
+                // The node was deleted, so its dedupe record is gone too. Start over with a new record name.
                 self.give_up_dedupe(context, memory);
                 memory.node = Some(node);
                 continue;
@@ -261,7 +266,8 @@ impl<M: Model> Ledger<M> {
             }
             let Some(state) = batch.plan(&self.model, self.state_of(&node), now) else {
                 if fresh {
-                    // The state was read after the requests were made, so it can answer them.
+                    // There is nothing to write, so answer from the read. That is safe only for a `fresh` read, which was sent
+                    // after the requests were made.
                     memory.node = Some(node);
                     return Ok(());
                 }
@@ -281,7 +287,8 @@ impl<M: Model> Ledger<M> {
                 |error: &Error| matches!(error.code(), ErrorCode::NotAuthorized | ErrorCode::Quota);
             let deletions = first_read.and_then(|read| read.deletions);
             let outcome = match self.try_write(context, &session, node, state, deletions, memory).await {
-                // Retry with a fresh read, since the node may exist after all: servers check permissions before existence.
+                // The write was based on a stale read, so retry with an up-to-date read before reporting the denial. It may
+                // have tried to create a node that already exists, and servers check permissions before existence.
                 Err(error) if first_read.is_some_and(|read| read.is_stale) && is_denied(&error) => {
                     WriteOutcome::NotApplied(None)
                 }
@@ -313,8 +320,8 @@ impl<M: Model> Ledger<M> {
         if !link.may_have_containers() {
             return Ok(true);
         }
-        // Without a record, check that this is still the same node. The servers may have deleted the container, and a new counter
-        // at its path could have the same version.
+        // Without a dedupe record, nothing has kept the node from being deleted, so check that it is still the node that was
+        // read. The servers may have deleted the container, and a new counter at its path could have the same version.
         let is_same = async {
             self.is_deduped || link.get(self.path.as_str()).await.is_ok_and(|entry| node.is(&entry))
         };
@@ -478,7 +485,7 @@ impl<M: Model> Ledger<M> {
             }
             // Somebody has deleted the record, so the next attempt needs a new one.
             Refusal::NoNode if on_dedupe => self.give_up_dedupe(context, memory),
-            // The node was believed to be absent, and its parent is absent too.
+            // The node's parent may be missing, so create it before the retry.
             Refusal::NoNode if !on_dedupe => self.make_parents(link).await?,
             Refusal::NodeExists | Refusal::BadVersion => {}
             refusal => return Err(self.write_error(refusal, on_dedupe)),

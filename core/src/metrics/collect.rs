@@ -9,7 +9,7 @@ use super::registry::Registry;
 use super::snapshot::MetricType::{Counter, Gauge, Histogram as Durations};
 use super::snapshot::{Metric, MetricType, Metrics, Series};
 
-/// The figures that the session layer keeps.
+/// The values that the session layer contributes to the metrics.
 pub(crate) struct SessionFigures<'a> {
     /// The name of each state, and whether the client is in it.
     pub(crate) states: [(&'static str, bool); 4],
@@ -56,7 +56,7 @@ const HEADINGS: [Heading; 14] = [
 type Labels = Vec<(&'static str, String)>;
 
 impl Registry {
-    /// Reads all figures.
+    /// Returns a snapshot of all metrics.
     pub(crate) fn collect(&self, session: &SessionFigures<'_>) -> Metrics {
         let mut series: [Vec<Series>; HEADINGS.len()] = Default::default();
         let [of_handles @ .., states, expirations, requests] = &mut series;

@@ -4,7 +4,8 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// The upper bounds of the buckets in microseconds: from one round trip to the hold of a long job.
+/// The upper bounds of the buckets, in microseconds. They range from a single round trip to the time for which a long job holds
+/// its lock.
 const BOUNDS: [u64; 17] = [
     1_000,
     2_500,

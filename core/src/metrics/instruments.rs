@@ -12,12 +12,12 @@ use super::labels::{Acquire, Change, Decision, End, Kind, Reason, Run};
 use crate::error::Result;
 use crate::util::time::Instant;
 
-/// The counts of all handles of one kind and name. Each kind uses some of them.
+/// The metric counters shared by all handles of the same kind and name. Each kind of handle uses only the counters that apply to it.
 pub(crate) struct Instruments {
     pub(crate) kind: Kind,
     pub(crate) name: Arc<str>,
     pub(super) counts: Counts,
-    /// When these handles last warned of a degraded decision.
+    /// When a warning was last logged that one of these handles made a decision without a server.
     pub(crate) warned: Mutex<Option<Instant>>,
 }
 
@@ -76,8 +76,8 @@ impl Instruments {
         increment(&self.counts.runs[run as usize]);
     }
 
-    /// Returns whether to report the gauges and histograms. Unused, unnamed instruments are hidden: every handle starts with
-    /// those, and an election that nobody uses must not appear to lack a leader.
+    /// Returns whether to export the gauges and histograms. Unnamed instruments are hidden until they are used, because they
+    /// exist for every kind. Otherwise a program without any unnamed election would seem to have an election without a leader.
     pub(super) fn is_in_use(&self) -> bool {
         !self.name.is_empty()
             || self.counts.waiting.load(Ordering::Relaxed) > 0

@@ -2,7 +2,8 @@
 
 use crate::error::{ErrorCode, Result};
 
-/// Declares the values of a label. A value is also its index in `ALL`, and among the counts.
+/// Declares an enum with the values of one metric label. A variant's discriminant is its index in `ALL` and in the arrays of
+/// `Counts`.
 macro_rules! label {
     ($(#[$doc:meta])* $label:ident { $($value:ident = $text:literal),* $(,)? }) => {
         $(#[$doc])*

@@ -1,6 +1,7 @@
 //! The metrics of a client, for Prometheus and OpenTelemetry.
 //!
-//! A handle finds its instruments when it is made or named. From then on an event costs a few relaxed atomic additions.
+//! A handle looks up its counters (`Instruments`) once, when it is created or named. After that, recording an event costs a few
+//! relaxed atomic additions.
 //!
 //! | file | content |
 //! | --- | --- |

@@ -87,8 +87,8 @@ impl AcquireOptions {
         self
     }
 
-    /// For the spans of the bindings: calls `listener` with the positions that the call learns anyway, before the call returns. It runs on
-    /// any thread, and must neither block nor call the client.
+    /// Sets a `listener` for the call's queue position, which the bindings record in their tracing spans. It causes no extra
+    /// requests, and is called before the acquire returns. It may run on any thread, and must neither block nor call the client.
     #[doc(hidden)]
     pub fn on_position(mut self, listener: impl Fn(usize) + Send + Sync + 'static) -> AcquireOptions {
         self.on_position = Some(Arc::new(listener));
@@ -157,7 +157,8 @@ impl OneAcquire {
         self.options.max_waiters.is_some() || self.options.on_queued.is_some()
     }
 
-    /// Checks and reports that `waiters` callers are ahead of this one. `subject` names the lock in errors, such as `lock /a`.
+    /// Checks the number of `waiters` ahead of this call against `max_waiters`, and reports the call's position to its
+    /// callbacks. `subject` names the lock in errors, such as `lock /a`.
     ///
     /// # Errors
     /// `TIMEOUT` if they exceed `max_waiters`.

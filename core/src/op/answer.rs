@@ -1,4 +1,4 @@
-//! The answer of a running operation.
+//! Runs an operation's future in a task, and returns its outcome through a channel.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -15,7 +15,7 @@ pub(crate) type Answer<T> = oneshot::Receiver<Result<T>>;
 /// The future that does an operation's work. Boxed, because async code that passes a future on by value stores it twice.
 pub(super) type Recipe<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 
-/// Spawns a task that runs `recipe` and returns its answer. Dropping the answer drops the recipe.
+/// Spawns a task that runs `recipe`, and returns the receiver of its outcome. Dropping the receiver cancels the task.
 pub(crate) fn spawned<T, F>(runtime: &Runtime, recipe: F) -> Answer<T>
 where
     T: Send + 'static,
@@ -31,15 +31,15 @@ pub(super) fn spawned_boxed<T: Send + 'static>(runtime: &Runtime, recipe: Recipe
     answer
 }
 
-/// Returns an answer that is complete already.
+/// Returns a receiver that already holds `outcome`.
 pub(crate) fn answered<T>(outcome: Result<T>) -> Answer<T> {
     let (sender, answer) = oneshot::channel();
     drop(sender.send(outcome));
     answer
 }
 
-/// Runs the recipe for as long as its answer is awaited. Not an `async fn`, which would double the size of a future that every
-/// waiting acquire has.
+/// Runs `recipe` and sends its outcome to `answer`, or stops early if the receiver is dropped. This is not an `async fn`,
+/// because that would double the size of the future, and every waiting acquire has one.
 fn run<T>(mut recipe: Recipe<T>, answer: oneshot::Sender<Result<T>>) -> impl Future<Output = ()> {
     let mut answer = Some(answer);
     poll_fn(move |cx| match recipe.as_mut().poll(cx) {

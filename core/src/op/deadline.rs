@@ -12,7 +12,7 @@ use crate::error::{Error, Result};
 use crate::runtime::Runtime;
 use crate::util::time::{Instant, timeout_at};
 
-/// How long a call that does nothing but wait, such as a close or a release, waits for its response with a timeout of 0.
+/// The time for which a close, a release or a similar call waits for the server's response if its timeout is 0.
 pub(crate) const ONE_ANSWER: Duration = Duration::from_millis(250);
 
 const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
@@ -100,8 +100,8 @@ impl Deadline {
         timeout_at(end, future).map(Result::ok)
     }
 
-    /// Returns an answer that is `answer`, or the error made by `timed_out` if the deadline passes first. `answer` is dropped
-    /// then, and also when the returned answer is dropped.
+    /// Applies the deadline to `answer`. The returned receiver gets the outcome of `answer`, or the error from `timed_out` if
+    /// the deadline passes first. `answer` is dropped at the deadline, or when the returned receiver is dropped.
     pub(crate) fn race<T: Send + 'static>(
         self,
         runtime: &Runtime,

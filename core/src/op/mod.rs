@@ -69,12 +69,12 @@ struct Observer<T> {
 
 type Start<T> = Box<dyn FnOnce(Deadline, CallOptions) -> Result<Work<T>> + Send>;
 
-/// The place where a recipe is polled.
+/// Where an operation's future is polled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PollSite {
     /// In a task of its own.
     OwnTask,
-    /// Directly by the operation's own poll, which already runs in a task of our runtime.
+    /// Inline, when the `Op` itself is polled. This is used if the `Op` will be polled by a task of our runtime anyway.
     Here,
 }
 
@@ -110,7 +110,8 @@ impl<T: Send + 'static> Op<T> {
         Op::ready(runtime, move |deadline, options| Ok(Work::Recipe(Box::pin(recipe(deadline, options)))))
     }
 
-    /// Returns an operation whose answer comes from `start`.
+    /// Returns an operation that needs no task of its own. When the operation starts, it calls `start` and waits on the
+    /// returned receiver.
     pub(crate) fn starting(
         runtime: &Runtime,
         start: impl FnOnce(Deadline) -> Result<Answer<T>> + Send + 'static,
@@ -118,7 +119,7 @@ impl<T: Send + 'static> Op<T> {
         Op::starting_with_options(runtime, move |deadline, _| start(deadline))
     }
 
-    /// Returns an operation as [`starting`](Op::starting) does, which first waits for `event`, if there is one, until its deadline.
+    /// Like [`starting`](Op::starting), but if there is an `event`, waits for it or for the deadline before calling `start`.
     pub(crate) fn starting_after(
         runtime: &Runtime,
         event: Option<impl Future<Output = ()> + Send + 'static>,
@@ -416,7 +417,7 @@ impl<T: Send + 'static> Future for Op<T> {
     }
 }
 
-// An operation may be moved at any stage, because it holds only a channel's receiver or boxed code.
+// An `Op` is `Unpin` at every stage, because it holds only a channel's receiver or a boxed future or closure.
 impl<T> Unpin for Op<T> {}
 
 impl<T> fmt::Debug for Op<T> {

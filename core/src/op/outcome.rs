@@ -1,4 +1,4 @@
-//! The outcome of an operation on its way to the caller, who may be gone.
+//! An outcome that has been computed but not yet taken by the caller, who may have stopped waiting.
 
 use std::fmt;
 use std::time::Duration;

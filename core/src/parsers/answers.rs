@@ -1,6 +1,8 @@
-//! The property of the transport's checker of answers. The input is all that a server sends in answer to a fixed series of requests.
+//! A property test for the transport's response checker. The input is the byte stream that a server sends in response to a
+//! fixed series of requests.
 //!
-//! The frames that pass arrive unchanged, and are the same in whatever pieces the bytes come. Nothing passes after a refusal.
+//! Accepted frames must pass through unchanged, however the stream is split into chunks. After a frame is rejected, nothing
+//! more may pass.
 
 use std::ops::Range;
 
@@ -20,13 +22,15 @@ pub(super) fn check(input: &[u8]) -> Result<()> {
     if is_refused { Err(Error::new(ErrorCode::ConnectionLost, "refused")) } else { Ok(()) }
 }
 
-/// Returns the number of whole frames that pass, and whether the connection is cut.
+/// Feeds `input` to the checker in chunks of `piece` bytes. Returns the number of complete frames that it accepts, and whether
+/// it rejects any.
 fn receive(input: &[u8], piece: usize) -> (usize, bool) {
     let (mut checker, mut sent) = (Checker::default(), Vec::new());
     for (request, _) in conversation() {
         checker.send(&request, &mut sent).expect("a valid request");
     }
-    // The first request has the number 0, so it goes out with the mask of the connection.
+    // The transport XORs request numbers with a mask for each connection, so the responses need the same mask. Read it from the
+    // first request after the handshake, whose number is 0.
     let mask = &sent[frames(&sent)[1].clone()][..4];
     let mut bytes = input.to_vec();
     for frame in frames(input).into_iter().skip(1) {
@@ -46,7 +50,7 @@ fn receive(input: &[u8], piece: usize) -> (usize, bool) {
     (frames(&passed).iter().filter(|frame| frame.end <= passed.len()).count(), is_refused)
 }
 
-/// Returns the places of the frames, without their lengths. The last may end behind the bytes.
+/// Returns the byte range of each frame, without its length prefix. The last range may extend past the end of `bytes`.
 fn frames(bytes: &[u8]) -> Vec<Range<usize>> {
     let at = |start: usize| {
         let length = u32::from_be_bytes(*bytes.get(start..)?.first_chunk()?);
@@ -55,7 +59,7 @@ fn frames(bytes: &[u8]) -> Vec<Range<usize>> {
     std::iter::successors(at(0), |frame| at(frame.end)).collect()
 }
 
-/// Returns requests of each kind, with what an honest server sends.
+/// Returns a request of each kind, paired with a valid response.
 fn conversation() -> Vec<(Vec<u8>, Vec<u8>)> {
     let int = |number: i32| number.to_be_bytes().to_vec();
     let long = |number: i64| number.to_be_bytes().to_vec();

@@ -50,7 +50,7 @@ pub(crate) fn damaged(samples: &[Vec<u8>], random: &mut Rng) -> Vec<u8> {
     bytes
 }
 
-/// Returns a number next to 0 or to a power of two, often to the end of a type's range.
+/// Returns a boundary value: a number near 0 or near a power of two, often at the limit of an integer type.
 fn extreme(random: &mut Rng) -> i64 {
     let power = [0, 31, 32, 63, 63, random.u32(..64)][random.usize(..6)];
     let number = (1_i64 << power).wrapping_add(random.i64(-2..=1));
@@ -62,7 +62,7 @@ fn piece(bytes: &[u8], random: &mut Rng) -> Vec<u8> {
     bytes[start..random.usize(start..=bytes.len())].to_vec()
 }
 
-/// Returns the place of the first whole number in digits that ends behind `at`.
+/// Returns the range of the first run of decimal digits that ends after `at`.
 fn next_number(bytes: &[u8], at: usize) -> std::ops::Range<usize> {
     let digit = at + bytes[at..].iter().take_while(|byte| !byte.is_ascii_digit()).count();
     let is_digit = |byte: &&u8| byte.is_ascii_digit();

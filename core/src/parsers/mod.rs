@@ -1,7 +1,7 @@
 //! One property for each parser. It is only built for the seeded tests (`tests.rs`) and for the fuzz targets (`tests/verification/fuzz`).
 //!
-//! A property takes any bytes, and returns the parser's error if they are refused. Otherwise it checks that the value encodes to bytes
-//! that decode alike, and uses the value as its recipe would. It panics if something is wrong; an overflow does so too.
+//! A property takes arbitrary bytes, and returns the parser's error if the parser rejects them. Otherwise it checks that the value
+//! survives encoding and decoding, and uses the value as its recipe would. A violation or an arithmetic overflow causes a panic.
 //!
 //! The properties that need the private parts of a recipe are in its folder, as `property.rs`.
 
@@ -57,7 +57,7 @@ impl Parser {
     pub fn check(&self, input: &[u8]) -> bool {
         let Err(error) = (self.property)(input) else { return true };
         assert_eq!(error.code(), self.refusal, "{error}");
-        // A node may hold a megabyte.
+        // The message must not quote all of the bad data, because a node may hold a megabyte.
         assert!(self.refusal != ErrorCode::BadData || error.message().len() < 400, "{error}");
         false
     }

@@ -1,4 +1,4 @@
-//! The properties of the texts that callers pass.
+//! Property tests for the strings that users pass: connect strings and paths.
 
 pub(super) mod connect_string {
     use crate::error::Result;
@@ -21,7 +21,8 @@ pub(super) mod connect_string {
     }
 
     fn parses_alike(parsed: &ConnectString) {
-        // A host with other characters is accepted and never reached, so its spelling does not matter.
+        // Skip the round trip if a host name has unusual characters. The parser accepts that name, but it can never be reached,
+        // so its exact spelling does not matter.
         let is_of_host = |c: char| c.is_ascii_alphanumeric() || ".-_:".contains(c);
         if !parsed.servers.iter().all(|server| server.host.chars().all(is_of_host)) {
             return;

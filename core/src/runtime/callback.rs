@@ -45,12 +45,12 @@ pub fn dispatch(callback: impl FnOnce() + Send + 'static) {
     }
 }
 
-/// Runs `callback` as [`dispatch`] does. Returns whether there is a thread for it.
+/// Like [`dispatch`], but returns `false` if the callback thread cannot be started.
 pub(crate) fn try_dispatch(callback: impl FnOnce() + Send + 'static) -> bool {
     queue().is_some_and(|queue| queue.callbacks.send(Box::new(callback)).is_ok())
 }
 
-/// Runs a callback on the current thread, unless the process ends. A panic in it is logged and goes no further.
+/// Runs a callback on the current thread, unless the process is exiting. A panic in the callback is caught and logged.
 pub(super) fn call(callback: Callback) {
     if HAS_STOPPED.load(Ordering::Acquire) {
         // Leak the callback, because dropping it could run the caller's code too.

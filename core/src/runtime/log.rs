@@ -3,8 +3,8 @@
 //! zkcoord logs through the `tracing` crate. A Rust program installs its own subscriber; for other programs, the first call of
 //! [`set`] installs one.
 //!
-//! Lines are passed on by the callback thread, so a sink that writes them to a slow disk delays no connection. If too many
-//! lines wait there, further ones are left out, and the next line says how many.
+//! Lines are delivered on the callback thread, so a sink that writes to a slow disk does not delay any connection. If too many
+//! lines are queued, further lines are dropped, and a warning later says how many.
 
 use std::fmt::{Debug, Write};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -180,7 +180,7 @@ impl Sink {
 fn escaped(line: &str) -> String {
     let mut escaped = String::with_capacity(line.len());
     for c in line.chars() {
-        // The ranges are Unicode's line separators and changes of direction.
+        // Besides control characters, escape Unicode's line separators and bidirectional controls.
         match c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
             true => escaped.extend(c.escape_default()),
             false => escaped.push(c),
@@ -215,7 +215,7 @@ mod tests {
     use super::*;
     use std::sync::mpsc;
 
-    /// There is one sink in a process, so this is one test.
+    /// Checks all cases in one test, because the sink is global and parallel tests would replace each other's.
     #[test]
     fn lines_of_the_level_are_passed_on_and_a_flood_is_cut() {
         let (sender, receiver) = mpsc::channel();

@@ -1,10 +1,10 @@
 //! The private tokio runtime: one for each process, made by the first client, with one thread.
 //!
-//! There is one thread, because everything here waits for one server, and a second one would only add hand-overs between threads.
-//! With one thread, the end of a link and the polls of its requests also cannot overlap.
+//! One thread is enough, because the work consists of waiting for one server, and a second thread would only add context
+//! switches. It also guarantees that no task ends a link while another task is polling one of that link's requests.
 //!
-//! The losses of locks are reported on another thread, which does nothing else: a worker that is busy must not delay them. That
-//! thread belongs to a second runtime, made for the first lock that is held.
+//! Lost locks are reported on a dedicated thread, so that a busy worker cannot delay the reports. That thread belongs to a
+//! second runtime, which is created when the first lock is granted.
 //!
 //! Threads do not survive `fork()`. The child gets a runtime of its own with its first client; the parent's runtime is never
 //! touched again there, not even to be dropped.
@@ -57,24 +57,24 @@ struct Shared {
     /// The cause of each disconnected client's outage, by client number. Kept here, so that an operation needs no `Arc` of its
     /// client.
     outages: Mutex<BTreeMap<u64, String>>,
-    /// The outage errors of the clients that are running a function, by client number.
+    /// The recent outage errors of each client that is running a user's function, by client number (see `outage_errors.rs`).
     outage_errors: Mutex<BTreeMap<u64, Weak<OutageErrors>>>,
 }
 
 impl Shared {
-    /// Returns the runtime's handle. It is leaked to avoid reference counting, which costs a tenth of the time of handing over a
-    /// lock within the process.
+    /// Returns a handle to the runtime. The `Arc` behind it is leaked once, so that cloning a handle needs no reference
+    /// counting, which would cost a tenth of the time of handing a lock to another thread.
     fn runtime(self: &Arc<Shared>) -> Runtime {
         self.handle.get_or_init(|| Runtime(Box::leak(Box::new(self.clone())), 0)).clone()
     }
 }
 
-/// The runtimes of the process. They are lock-free, so that a fork by one thread cannot leave the child with a lock that another
-/// thread held.
+/// The process's main runtime, and below it the runtime that reports losses. Neither is behind a mutex, because a child of
+/// fork() could inherit the mutex in the locked state.
 static SHARED: ArcSwapOption<Shared> = ArcSwapOption::const_empty();
 static FOR_LOSSES: ArcSwapOption<Shared> = ArcSwapOption::const_empty();
 
-/// A handle to the runtime of this process, with the number of the client that it belongs to, or 0.
+/// A handle to this process's runtime. The second field is the number of the client that owns the handle, or 0 if there is none.
 #[derive(Clone)]
 pub(crate) struct Runtime(&'static Arc<Shared>, u64);
 
@@ -89,7 +89,8 @@ impl Runtime {
         Runtime::of(&FOR_LOSSES, "zkcoord-losses", Builder::new_current_thread().enable_time())
     }
 
-    /// Returns the runtime in `place`, and makes it first if there is none of the current process.
+    /// Returns the runtime stored in `place`. Creates it first if `place` is empty, or holds the runtime of the parent process
+    /// after a fork.
     fn of(place: &ArcSwapOption<Shared>, name: &str, builder: &mut Builder) -> Result<Runtime> {
         let shared = place.load();
         if let Some(shared) = shared.as_ref().filter(|shared| shared.process.is_current()) {

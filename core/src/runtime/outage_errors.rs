@@ -14,7 +14,7 @@ use crate::util::time::Instant;
 /// How many errors to remember. Enough for the writes of thousands of shards that fail together.
 const CAPACITY: usize = 8192;
 
-/// The latest errors of a client's calls that no server answered.
+/// The most recent errors that an outage has caused in a client's calls, newest first.
 #[derive(Debug, Default)]
 pub(crate) struct OutageErrors(Mutex<VecDeque<Entry>>);
 
@@ -22,7 +22,7 @@ pub(crate) struct OutageErrors(Mutex<VecDeque<Entry>>);
 struct Entry {
     time: Instant,
     message: String,
-    /// Alive for as long as the error or a clone of it is.
+    /// Refers to the error's shared message, to detect whether the program still holds the error or a clone of it.
     original: Weak<str>,
 }
 
@@ -34,14 +34,16 @@ impl OutageErrors {
         entries.push_front(Entry { time: Instant::now(), message: message.to_string(), original });
     }
 
-    /// Returns whether the description of a failure quotes one of the errors since `start`, plainly or as `Debug` does.
+    /// Returns whether `description` contains the message of an error recorded since `start`, either verbatim or in its `Debug`
+    /// form.
     pub(crate) fn is_any_quoted(&self, start: Instant, description: &str) -> bool {
         self.any(start, |Entry { message, .. }| {
             description.contains(message) || description.contains(&format!("{message:?}"))
         })
     }
 
-    /// Returns whether the program still owns one of the errors since `start`. Used for failures that cannot be printed.
+    /// Returns whether the program still holds an error that was recorded since `start`. This is the fallback for a user's
+    /// error that cannot be printed, and so cannot be compared by its message.
     pub(crate) fn is_any_alive(&self, start: Instant) -> bool {
         self.any(start, |entry| entry.original.strong_count() > 0)
     }

@@ -37,7 +37,8 @@ pub(super) fn park_until(until: Option<Instant>, poll: PollFn<'_>) {
     let own = OWN.try_with(|own| own.borrow_mut().get_or_insert_default().clone()).unwrap_or_default();
     let waker = Waker::from(own.clone());
     let mut cx = Context::from_waker(&waker);
-    // Disable tokio's cooperative budget, or a tokio task that blocks here would get no more answers after the first 128.
+    // Disable tokio's cooperative budget. If the caller is itself a tokio task, it never yields while it blocks here, so its
+    // budget would run out after 128 operations and every later poll would return `Pending`.
     let mut polling = pin!(unconstrained(poll_fn(poll)));
     while polling.as_mut().poll(&mut cx).is_pending() {
         let mut woken = own.woken.wait_while(own.woken.lock(), until, |woken| !*woken);
@@ -82,7 +83,7 @@ mod tests {
             static LAST: WaitsWhenDropped = const { WaitsWhenDropped };
         }
         let work = || {
-            // Made before the thread-local values of a wait, so it is destroyed after them.
+            // Initialize `LAST` before the thread-locals that `wait` uses, so that its destructor runs after they are gone.
             LAST.with(|_| ());
             wait();
         };

@@ -2,9 +2,9 @@
 
 use crate::error::{Error, Result};
 
-/// Identifies the process that a value belongs to. A check is a load rather than a system call, because a fork handler counts
-/// forks. Children of `_Fork` or a bare `clone` skip that handler, but may only call async-signal-safe functions, and so not this
-/// library.
+/// Identifies the process that created a value, to detect its use after fork(). A fork handler counts the forks, so a check
+/// costs only an atomic load. `_Fork` and a bare `clone` skip the handler, but their children may only call async-signal-safe
+/// functions, which rules out this library.
 #[derive(Clone, Debug)]
 pub(crate) struct Process(forkguard::Guard);
 
@@ -15,7 +15,7 @@ impl Process {
 
     /// Returns whether this is still that process, and not a child of its fork().
     pub(crate) fn is_current(&self) -> bool {
-        // Ask a clone, because a guard reports a fork only once.
+        // Call `detected_fork` on a clone, because the call resets the guard, which would then report the fork only once.
         !self.0.clone().detected_fork()
     }
 

@@ -88,7 +88,7 @@ impl Subscription {
                     let _returned = returned;
                     calls.make(|| function(item));
                 });
-                // The sender is dropped when the call has ended, by a return or a panic.
+                // Wait for the callback to finish. The sender is dropped when the callback returns or panics.
                 let _gone = returns.await;
             }
         });

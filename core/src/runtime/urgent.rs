@@ -29,11 +29,11 @@ struct Pool {
 struct State {
     waiting: VecDeque<Callback>,
     threads: usize,
-    /// The number of threads that wait for a callback. Those that were woken count until they have taken one.
+    /// The number of threads that are waiting for a callback. A thread that has been woken still counts until it takes its callback.
     idle: usize,
 }
 
-/// Lock-free, so that a fork by one thread cannot leave the child with a lock that another thread held.
+/// The process's thread pool. It is not behind a mutex, because a child of fork() could inherit the mutex in the locked state.
 static POOL: ArcSwapOption<Pool> = ArcSwapOption::const_empty();
 
 /// Runs `callback` at once, also while other callbacks run. A panic in it is logged and goes no further.
@@ -127,7 +127,7 @@ mod tests {
         seen.sort_unstable();
         assert_eq!(seen, (0..20).collect::<Vec<_>>());
         assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
-        // More than there are threads.
+        // Dispatch far more callbacks than the pool has threads.
         (0..2000).for_each(|number| {
             let sender = sender.clone();
             dispatch_at_once(move || sender.send(number).unwrap());

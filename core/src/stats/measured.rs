@@ -21,7 +21,7 @@ pub(crate) struct Call {
 
 struct Trace {
     span: Span,
-    /// Passes the position to the span of a binding.
+    /// Reports the queue position to a binding, which records it in its own tracing span.
     on_position: Option<OnPosition>,
 }
 
@@ -99,7 +99,8 @@ impl Wait {
         held
     }
 
-    /// Records that a try got the lock. Tries are left out of the wait statistics, which are used to predict waits.
+    /// Records that a non-waiting acquire got the lock. It is left out of the wait statistics, which are used to predict how
+    /// long waits take.
     pub(crate) fn succeed_try(&mut self, token: u64) -> Held {
         self.note_position(|| 0);
         if let Some(trace) = &self.call.trace {
@@ -145,7 +146,8 @@ impl Held {
         self.is_running = true;
     }
 
-    /// Hands the counting of the run's result to the caller. Returns the instruments to count it in, or `None` if no run is open.
+    /// Makes the caller responsible for counting the result of the running job. Returns the instruments to count it in, or
+    /// `None` if no job is running.
     pub(crate) fn take_run(&mut self) -> Option<Arc<Instruments>> {
         std::mem::take(&mut self.is_running).then(|| self.instruments.clone())
     }

@@ -14,7 +14,7 @@ use crate::metrics::Instruments;
 use estimate::Estimate;
 pub(crate) use measured::{Call, Held, Wait};
 
-/// The number of latest durations that the figures are computed from.
+/// The number of most recent durations from which the statistics are computed.
 const WINDOW: usize = 1024;
 
 /// The wait and hold times of a lock handle and its clones. Kept apart from the metrics, whose buckets are coarse, have no
@@ -251,7 +251,7 @@ mod tests {
         }
     }
 
-    /// The share of `next` that end within the budget, and what is predicted for it.
+    /// Returns the predicted and the actual fraction of the waits in `next` that end within `budget`.
     fn compare(recorder: &Recorder, next: &[Duration], budget: Duration) -> (f64, f64) {
         let seen = next.iter().filter(|wait| **wait <= budget).count() as f64 / next.len() as f64;
         (recorder.stats().success_probability(budget).unwrap(), seen)
@@ -265,7 +265,7 @@ mod tests {
     fn timeouts_count_as_waits_that_are_longer_than_their_budget() {
         let mut rng = fastrand::Rng::with_seed(11);
         let secs = Duration::from_secs_f64;
-        // A logistic distribution, waits for a lock that is held for 0.9 s and free for 0.1 s, and a constant rate.
+        // Test three distributions of wait times: logistic, a lock that is held for 0.9 s of every second, and exponential.
         type Draw = fn(&mut fastrand::Rng) -> Duration;
         let draws: [(&str, Draw, f64); 3] = [
             ("logistic", |rng| logistic(rng, 1.0, 0.2), 1.0),
@@ -286,13 +286,13 @@ mod tests {
                     "{name}, {timed_out}: {predicted:.3}, seen {seen:.3}"
                 );
             }
-            // Callers with different budgets.
+            // Repeat the test with a different budget for each wait.
             let recorder = Recorder::default();
             for _ in 0..WINDOW {
                 let budget = secs(scale * 2.0 * rng.f64());
                 record(&recorder, draw(&mut rng), budget);
             }
-            // The assumed shape is not that of the other two.
+            // Allow a larger error for the other two distributions, because the estimate assumes a logistic one.
             let tolerance = if name == "logistic" { 0.05 } else { 0.15 };
             for budget in [0.5, 1.0, 1.5].map(|share| secs(scale * share)) {
                 let (predicted, seen) = compare(&recorder, &next, budget);

@@ -1,4 +1,5 @@
-//! Prints failures that reach neither the caller nor a handler to stderr, because the log is off by default.
+//! Prints a failure to stderr if neither the caller nor a handler will see it. Logging it is not enough, because the log is off
+//! by default.
 
 use std::io::Write;
 use std::sync::atomic::{AtomicU32, Ordering};

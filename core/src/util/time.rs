@@ -1,8 +1,8 @@
 //! The two clocks of the core. Nothing else in it asks the system for the time.
 //!
-//! [`Instant`] is the standard library's, so any thread may read it, also in a child of fork() or at exit. tokio's would read the clock
-//! of the caller's runtime, which a test may have paused while our own runtime keeps running. Only the builds that run the whole core
-//! on virtual time use tokio's.
+//! [`Instant`] is the standard library's type, which any thread may read, even in a child of fork() or at exit. tokio's
+//! `Instant` would read the clock of the caller's runtime, which a user's test may have paused while our runtime keeps running.
+//! It is used only in builds that run the whole core on virtual time.
 
 use std::time::Duration;
 

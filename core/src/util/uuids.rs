@@ -4,7 +4,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use uuid::Uuid;
 
-/// Returns a uuid from the system's random numbers. The thread's generator would repeat them in a child of fork().
+/// Returns a uuid from the operating system's random source. The thread-local generator is not used, because a child of fork()
+/// would produce the same uuids as its parent.
 #[cfg(not(simulation))]
 pub(crate) fn random() -> Uuid {
     Uuid::new_v4()

@@ -11,7 +11,7 @@ use super::panics::ALONE;
 use crate::client::Client;
 use crate::op::Op;
 
-/// This happens when a call is cancelled while leaving the queue: its background cleanup deletes the node a second time.
+/// A node is deleted twice when a call is cancelled while leaving the queue, because its background cleanup repeats the delete.
 #[test]
 fn the_second_of_two_deletes_waits_until_the_node_is_gone() {
     let _alone = ALONE.lock();

@@ -20,7 +20,7 @@ use crate::session::{Moment, State};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Held by each test, because a panic of all tasks would disturb the others.
+/// Serializes these tests, because `panic_all` would also hit the tasks of any test that runs in parallel.
 pub(super) static ALONE: Mutex<()> = Mutex::new(());
 
 fn client(name: &str, session_timeout: Duration) -> Client {
@@ -107,7 +107,7 @@ fn changes_behind_a_writer_that_panics_fail_and_the_next_one_is_written() {
     let ledger = context.shared::<Ledgers<Fragile>>().ledger(&path, &Fragile);
     let add = |change| ledger.request(&context, Deadline::Never, change, |reply| reply).unwrap();
     assert_eq!(add(1).blocking_recv().unwrap().unwrap(), 1);
-    // The writer takes what is queued when it starts. Later requests fail with it, or are written by the next writer.
+    // The change 0 makes the writer panic. Depending on timing, each later change either fails too or is written by the next writer.
     let answers: Vec<_> = [0, 2, 2].into_iter().map(add).collect();
     let outcomes: Vec<_> = answers
         .into_iter()
@@ -115,7 +115,8 @@ fn changes_behind_a_writer_that_panics_fail_and_the_next_one_is_written() {
         .collect();
     assert!(!outcomes[0]);
     let written = outcomes.iter().filter(|written| **written).count() as u8;
-    // Retry, because the batch's callers are answered before the writer has ended, so the first add may still fail with it.
+    // Retry the add. The callers above get their errors before the panicking writer has fully stopped, so a new request may
+    // still be failed by that writer.
     let next = (0..100).find_map(|_| add(3).blocking_recv().ok()?.ok());
     assert_eq!(next, Some(4 + 2 * written));
 }
