@@ -189,10 +189,10 @@ impl Error {
         value: impl Into<ArgumentValue>,
         problem: impl fmt::Display,
     ) -> Error {
-        Error::about(Argument::new(argument, value.into()), &problem)
+        Error::for_argument(Argument::new(argument, value.into()), &problem)
     }
 
-    fn about(argument: Argument, problem: &dyn fmt::Display) -> Error {
+    fn for_argument(argument: Argument, problem: &dyn fmt::Display) -> Error {
         let value = shorten(&argument.value().to_string());
         let message = format!("{} {value}: {problem}", argument.name());
         Error { argument: Some(Arc::new(argument)), ..Error::new(ErrorCode::InvalidArgument, message) }

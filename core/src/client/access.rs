@@ -49,7 +49,7 @@ const NO_CONTAINERS: &str =
     "the servers have no containers: missing parents are created as persistent nodes, which stay";
 
 /// The sign bit of a sequence number, which a node's Stat does not reveal.
-const OVERFLOWED: u32 = 1 << 31;
+const SEQUENCE_SIGN_BIT: u32 = 1 << 31;
 
 /// Tests the permissions at `path`, and starts over if the connection is lost.
 pub(crate) async fn access(context: &Context, path: &ZnodePath, retry: Retry) -> Result<Access> {
@@ -69,21 +69,21 @@ async fn try_permissions(link: &Link, path: &ZnodePath) -> Result<Access, Fault>
         outcome => outcome.map(Ok),
     };
     let container = match link.has_containers() {
-        true => rehearse(link, vec![create(NodeMode::Container)], &absent).await,
+        true => dry_run(link, vec![create(NodeMode::Container)], &absent).await,
         false => Err(Fault::Refused(Refusal::Other(NO_CONTAINERS.to_owned()))),
     };
-    let rehearse = async |writes: Vec<Write<'_>>| rehearse(link, writes, &absent).await;
-    let overflowed = next_number | OVERFLOWED;
+    let dry_run = async |writes: Vec<Write<'_>>| dry_run(link, writes, &absent).await;
+    let overflowed = next_number | SEQUENCE_SIGN_BIT;
     let negative = format!("{node}{:010}", overflowed.cast_signed());
     let sequence = vec![create(NodeMode::EphemeralSequential), Write::Check { path: &negative }];
-    if rehearse(sequence).await.is_ok() {
+    if dry_run(sequence).await.is_ok() {
         next_number = overflowed;
     }
     Ok(Access {
         nearest: nearest.to_owned(),
         list: verdict("listing", link.children(nearest).await.map(drop))?,
-        create: verdict("creating a node in", rehearse(vec![create(NodeMode::Ephemeral)]).await)?,
-        delete: verdict("deleting a node in", rehearse(vec![create(NodeMode::Persistent), delete]).await)?,
+        create: verdict("creating a node in", dry_run(vec![create(NodeMode::Ephemeral)]).await)?,
+        delete: verdict("deleting a node in", dry_run(vec![create(NodeMode::Persistent), delete]).await)?,
         container: verdict("creating a container in", container)?,
         next_number,
     })
@@ -102,7 +102,7 @@ async fn nearest<'a>(link: &Link, path: &'a ZnodePath) -> Result<(&'a str, u32),
 }
 
 /// Succeeds if the servers would have applied `writes`, without applying them (step 2).
-async fn rehearse(link: &Link, mut writes: Vec<Write<'_>>, absent: &str) -> Result<(), Fault> {
+async fn dry_run(link: &Link, mut writes: Vec<Write<'_>>, absent: &str) -> Result<(), Fault> {
     let last = writes.len();
     writes.push(Write::Check { path: absent });
     match link.uncounted_multi(&writes).await {

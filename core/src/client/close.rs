@@ -30,13 +30,13 @@ use crate::work::running::{Kind, Running};
 /// ```
 #[derive(Clone)]
 pub struct WeakClient {
-    parts: Arc<ProcessBound<Parts>>,
+    parts: Arc<ProcessBound<WeakParts>>,
 }
 
 debug_fields!(WeakClient);
 
 #[derive(Debug)]
-struct Parts {
+struct WeakParts {
     context: Weak<Context>,
     /// The supervisor outlives the context of a dropped client until its session is closed, so this reference can still wait
     /// for that close.
@@ -46,7 +46,7 @@ struct Parts {
 impl WeakClient {
     pub(super) fn new(context: &Arc<Context>) -> WeakClient {
         let supervisor = Arc::downgrade(context.supervisor());
-        let parts = Parts { context: Arc::downgrade(context), supervisor };
+        let parts = WeakParts { context: Arc::downgrade(context), supervisor };
         WeakClient { parts: Arc::new(ProcessBound::new(parts)) }
     }
 
@@ -156,7 +156,7 @@ pub(super) fn closing(
 ) -> BoxFuture<'static, Result<()>> {
     let running = context.shared::<Running>();
     running.begin_drain(&context, |code| matches!(code.kind, Kind::Block(by) if callers.contains(&by)));
-    let finish = finishing(context.clone(), deadline);
+    let finish = finish_close(context.clone(), deadline);
     if !running.includes_function(callers) {
         return Box::pin(finish);
     }
@@ -192,9 +192,9 @@ async fn flush_early(context: &Context, deadline: Deadline) -> Result<()> {
 
 /// Waits for the running code of a client, flushes its striped counters, and ends its session. The close begins at the latest when the
 /// future is dropped.
-fn finishing(context: Arc<Context>, deadline: Deadline) -> impl Future<Output = Result<()>> + Send {
+fn finish_close(context: Arc<Context>, deadline: Deadline) -> impl Future<Output = Result<()>> + Send {
     // Create this outside the future, so that the client closes even if the future is dropped before it runs.
-    let begun = (!context.supervisor().is_closing()).then(|| BeginOnDrop(context.clone()));
+    let begun = (!context.supervisor().is_closing()).then(|| BeginCloseOnDrop(context.clone()));
     async move {
         let deadline = deadline.once_within(ONE_ANSWER);
         // Let the user's running functions use up to three quarters of the time. The rest is for the flush and for closing the
@@ -245,9 +245,9 @@ async fn closed(supervisor: &Supervisor, deadline: Deadline) -> Result<()> {
 
 /// Begins the close when it is dropped, so that the client closes even if the caller stops waiting. Running functions still get
 /// their grace period.
-struct BeginOnDrop(Arc<Context>);
+struct BeginCloseOnDrop(Arc<Context>);
 
-impl Drop for BeginOnDrop {
+impl Drop for BeginCloseOnDrop {
     fn drop(&mut self) {
         let context = self.0.clone();
         if context.shared::<Running>().is_idle() {

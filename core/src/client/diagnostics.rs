@@ -9,7 +9,7 @@ use crate::path::ZnodePath;
 use crate::session::{Fault, Link};
 
 /// How many children to sample for an estimate.
-const SAMPLE: usize = 50;
+const SAMPLE_SIZE: usize = 50;
 
 /// A node with more children is not listed, because the response could be too long.
 const MAX_LISTED: usize = 100_000;
@@ -64,7 +64,7 @@ async fn count_empty(link: &Link, parent: &str, above: usize) -> Result<usize, F
         return Ok(count);
     }
     let (names, parent) = (link.children(parent).await?, parent.trim_end_matches('/'));
-    let sample = names.iter().step_by(count.div_ceil(SAMPLE));
+    let sample = names.iter().step_by(count.div_ceil(SAMPLE_SIZE));
     let sample: Vec<_> = sample.map(|name| is_empty(link, format!("{parent}/{name}"))).collect();
     let found = join_all(sample).await;
     Ok(count * found.iter().filter(|is_empty| matches!(is_empty, Ok(true))).count() / found.len().max(1))

@@ -7,7 +7,7 @@ use crate::op::Op;
 use crate::session::State;
 
 /// How long to wait for the new session. A client reconnects within a second, unless the test has cut it off.
-const PATIENCE: Duration = Duration::from_secs(3);
+const NEW_SESSION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Finds the client of a session that is about to expire. Returns a function that blocks until that client has a new session.
 pub fn before_expiry(session_id: i64) -> Option<Box<dyn FnOnce() + Send>> {
@@ -24,5 +24,5 @@ pub fn before_expiry(session_id: i64) -> Option<Box<dyn FnOnce() + Send>> {
         drop(supervisor.states().wait_for(is_replaced).await);
         Ok(())
     });
-    Some(Box::new(move || drop(replaced.wait_anywhere(PATIENCE))))
+    Some(Box::new(move || drop(replaced.wait_anywhere(NEW_SESSION_TIMEOUT))))
 }

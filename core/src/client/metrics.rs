@@ -20,7 +20,7 @@ impl Client {
     /// ```
     pub fn metrics(&self) -> Result<Metrics> {
         let context = self.context.get()?;
-        Ok(context.registry().collect(&context.supervisor().figures()))
+        Ok(context.registry().collect(&context.supervisor().session_metrics()))
     }
 
     /// Returns the [`metrics`](Client::metrics) in Prometheus's text format. Serve it as `text/plain; version=0.0.4; charset=utf-8`.

@@ -52,7 +52,7 @@ pub(super) fn register(client: WeakClient) {
         let open = clients.filter(|client| client.is_open()).chain([&client]);
         Some(Arc::new(open.cloned().collect::<Vec<_>>()))
     });
-    at_exit(end_process);
+    at_exit(on_process_exit);
     #[cfg(feature = "testing")]
     zkcoord_memory_server::set_expiry_hook(super::expiry::before_expiry);
 }
@@ -91,9 +91,9 @@ pub fn shutdown() -> Op<()> {
 /// zkcoord::close_at_exit(None);
 /// ```
 pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
-    let clients = clients.unwrap_or_else(take_open);
+    let clients = clients.unwrap_or_else(take_open_clients);
     if let Some((mut draining, grace)) =
-        draining(&clients, |function| function.thread == Some(thread_owner()))
+        start_drain(&clients, |function| function.thread == Some(thread_owner()))
     {
         let _bounded = draining.wait_anywhere(grace + EXIT_TIMEOUT);
     }
@@ -122,13 +122,13 @@ pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
 pub fn drain_at_exit(owners: &[u64]) -> Option<Op<()>> {
     let is_blocked =
         |it: &Function| owners.iter().any(|&owner| it.owner == owner || it.thread == Some(owner));
-    let (draining, _) = draining(&CLIENTS.load_full()?, is_blocked)?;
+    let (draining, _) = start_drain(&CLIENTS.load_full()?, is_blocked)?;
     Some(draining)
 }
 
 /// Starts the grace period of each client (step 3). Returns an operation that waits for the running functions, together with
 /// the longest grace period, or `None` if nothing is running.
-fn draining(clients: &[WeakClient], is_blocked: impl Fn(&Function) -> bool) -> Option<(Op<()>, Duration)> {
+fn start_drain(clients: &[WeakClient], is_blocked: impl Fn(&Function) -> bool) -> Option<(Op<()>, Duration)> {
     let mut busy: Vec<_> = clients.iter().filter_map(WeakClient::context).collect();
     // Also skip `Kind::Bare`, a guard that was granted during an earlier close and is not tied to a block. It may belong to the
     // exiting thread, which will never release it.
@@ -142,7 +142,7 @@ fn draining(clients: &[WeakClient], is_blocked: impl Fn(&Function) -> bool) -> O
     Some((draining, grace(&slowest)))
 }
 
-fn take_open() -> Vec<WeakClient> {
+fn take_open_clients() -> Vec<WeakClient> {
     let clients = CLIENTS.swap(None);
     clients.iter().flat_map(|clients| clients.iter()).filter(|client| client.is_open()).cloned().collect()
 }
@@ -164,9 +164,9 @@ pub fn hold_back_at_exit(code: ErrorCode) {
     }
 }
 
-fn end_process() {
+fn on_process_exit() {
     callback::stop();
-    let (clients, mut running, mut longest) = (take_open(), Vec::new(), Duration::ZERO);
+    let (clients, mut running, mut longest) = (take_open_clients(), Vec::new(), Duration::ZERO);
     for context in clients.iter().filter_map(WeakClient::context) {
         let code = context.shared::<Running>();
         code.note_exit();

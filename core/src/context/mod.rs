@@ -72,7 +72,7 @@ pub(crate) struct Context {
     slots: ArcSwap<Vec<(TypeId, Slot)>>,
     /// The writes that must precede the close. `None` once the close has begun.
     flush_hooks: Mutex<Option<Vec<CloseHook<Result<()>>>>>,
-    first_hooks: Mutex<Vec<CloseHook<()>>>,
+    pre_cleanup_hooks: Mutex<Vec<CloseHook<()>>>,
     cleanup_hooks: Mutex<Vec<CleanupHook>>,
 }
 
@@ -88,7 +88,7 @@ impl Context {
             handles: Mutex::default(),
             slots: ArcSwap::default(),
             flush_hooks: Mutex::new(Some(Vec::new())),
-            first_hooks: Mutex::default(),
+            pre_cleanup_hooks: Mutex::default(),
             cleanup_hooks: Mutex::default(),
         }
     }
@@ -136,7 +136,7 @@ impl Context {
     /// Registers a future that a close awaits before its [cleanups](Context::clean_up_at_close). Tasks use it to finish their
     /// last writes, which need the dedupe records that the cleanups delete.
     pub(crate) fn first_at_close(&self, hook: impl Future<Output = ()> + Send + 'static) {
-        self.first_hooks.lock().push(Box::pin(hook));
+        self.pre_cleanup_hooks.lock().push(Box::pin(hook));
     }
 
     /// Registers a best-effort cleanup that runs after the flush. Its failure is not reported, because other clients can do it
@@ -156,7 +156,7 @@ impl Context {
             *flushed = Some(Ok(()));
             return self.closing().await;
         };
-        let first = std::mem::take(&mut *self.first_hooks.lock());
+        let first = std::mem::take(&mut *self.pre_cleanup_hooks.lock());
         join(async { *flushed = Some(join_all(flushes).await.into_iter().collect()) }, join_all(first)).await;
         let cleanups = std::mem::take(&mut *self.cleanup_hooks.lock());
         clean_up(cleanups, self.options(), deadline).await;
@@ -260,7 +260,7 @@ impl Drop for Context {
         let flushes = self.flush_hooks.get_mut().take().unwrap_or_default();
         let cleanups = std::mem::take(self.cleanup_hooks.get_mut());
         // If the client is dropped without a close, run the flushes and cleanups in the background, and then close the session.
-        let closing = Closing(self.supervisor.clone());
+        let closing = CloseOnDrop(self.supervisor.clone());
         if !flushes.is_empty() || !cleanups.is_empty() {
             let limit = self.options().session_timeout;
             let _detached = self.runtime.spawn(async move {
@@ -280,7 +280,7 @@ impl Drop for Context {
     }
 }
 
-/// Runs the cleanup hooks of a close. They get at most a quarter of the session timeout, because the client keeps its locks
+/// Runs the cleanup hooks of a close. Their budget is at most a quarter of the session timeout, because the client keeps its locks
 /// meanwhile, and at most half of the remaining time, because the session still has to be closed.
 async fn clean_up(hooks: Vec<CleanupHook>, options: &ClientOptions, deadline: Deadline) {
     let time = (options.session_timeout / 4).min(deadline.remaining().unwrap_or(Duration::MAX) / 2);
@@ -289,9 +289,9 @@ async fn clean_up(hooks: Vec<CleanupHook>, options: &ClientOptions, deadline: De
 }
 
 /// Closes the session when it is dropped, which also happens if its task never runs.
-struct Closing(Arc<Supervisor>);
+struct CloseOnDrop(Arc<Supervisor>);
 
-impl Drop for Closing {
+impl Drop for CloseOnDrop {
     fn drop(&mut self) {
         self.0.begin_close();
     }

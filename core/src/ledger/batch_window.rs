@@ -7,32 +7,32 @@
 //!    duration. After that limit, the next request ends the wait. If none arrives, a timer ends it, up to two milliseconds late.
 //! 2. The more often the callers miss the limit, the less often the writer waits.
 //! 3. The writer does not wait for a single caller, or for so many that they keep the client busy during a write. Nor does it
-//!    wait before its [third](STEADY) consecutive write, or while other clients are writing too.
+//!    wait before its [third](MIN_CONSECUTIVE_WRITES) consecutive write, or while other clients are writing too.
 
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 /// The writer only waits if the number of callers is in this range.
-const CALLERS: RangeInclusive<usize> = 2..=64;
+const CALLERS_WORTH_WAITING_FOR: RangeInclusive<usize> = 2..=64;
 
 /// After this many consecutive writes, the callers are assumed to be threads that call in a loop.
-const STEADY: u32 = 3;
+const MIN_CONSECUTIVE_WRITES: u32 = 3;
 
 /// The wait is limited to the duration of the last write divided by this number. For comparison, 16 threads on two processors
 /// need a tenth of a write's duration to send their next requests.
-const SHARE: u32 = 4;
+const WAIT_DIVISOR: u32 = 4;
 
 const MAX_WAIT: Duration = Duration::from_millis(5);
 
 /// The cap on the back-off exponent *n*. The writer waits for more requests after only one in 2^*n* writes. A wait that fails
 /// to collect the requests raises *n*, and a successful wait lowers it.
-const MAX_IN_VAIN: u8 = 10;
+const MAX_BACKOFF_EXPONENT: u8 = 10;
 
 /// Decides whether, and for how long, a ledger's writer waits for more requests.
 #[derive(Debug, Default)]
 pub(super) struct BatchWindow {
-    in_vain: AtomicU8,
+    backoff_exponent: AtomicU8,
 }
 
 /// How a wait ended.
@@ -56,19 +56,20 @@ impl BatchWindow {
         took: Duration,
         random: f64,
     ) -> Option<Duration> {
-        let is_drawn = random * f64::from(1 << self.in_vain.load(Ordering::Relaxed)) < 1.0;
-        (writes >= STEADY && CALLERS.contains(&callers) && is_drawn).then(|| (took / SHARE).min(MAX_WAIT))
+        let is_drawn = random * f64::from(1 << self.backoff_exponent.load(Ordering::Relaxed)) < 1.0;
+        (writes >= MIN_CONSECUTIVE_WRITES && CALLERS_WORTH_WAITING_FOR.contains(&callers) && is_drawn)
+            .then(|| (took / WAIT_DIVISOR).min(MAX_WAIT))
     }
 
     /// Records how a wait ended, which adjusts how often the writer waits (step 2).
     pub(super) fn record(&self, end: WindowEnd) {
-        let in_vain = self.in_vain.load(Ordering::Relaxed);
-        let in_vain = match end {
-            WindowEnd::Filled => in_vain.saturating_sub(1),
-            WindowEnd::Late => in_vain + 1,
-            WindowEnd::TimedOut => in_vain + 3,
+        let backoff_exponent = self.backoff_exponent.load(Ordering::Relaxed);
+        let backoff_exponent = match end {
+            WindowEnd::Filled => backoff_exponent.saturating_sub(1),
+            WindowEnd::Late => backoff_exponent + 1,
+            WindowEnd::TimedOut => backoff_exponent + 3,
         };
-        self.in_vain.store(in_vain.min(MAX_IN_VAIN), Ordering::Relaxed);
+        self.backoff_exponent.store(backoff_exponent.min(MAX_BACKOFF_EXPONENT), Ordering::Relaxed);
     }
 }
 

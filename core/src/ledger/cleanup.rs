@@ -4,10 +4,10 @@
 //! 1. When a client creates its own child and finds other children there, it lists them and reads them in pages, in random order.
 //! 2. It removes the expired children of each page, and stops at the first page that has none. So a pass with nothing to do costs
 //!    one page, and about one expired child per page is left for later.
-//! 3. The cleanup runs in the background. Closing the client waits up to [`WAIT`] for it, so that short-lived processes clean up
-//!    too.
-//! 4. If the node has more than [`CROWD`] children, the first write also waits for the cleanup, because a process that is killed
-//!    never closes its client.
+//! 3. The cleanup runs in the background. Closing the client waits up to [`MAX_CLEANUP_WAIT`] for it, so that short-lived
+//!    processes clean up too.
+//! 4. If the node has more than [`MANY_CHILDREN`] children, the first write also waits for the cleanup, because a process that is
+//!    killed never closes its client.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -24,9 +24,9 @@ use crate::path::name_of;
 use crate::session::{Fault, Link, Refusal, Session, Write};
 use crate::util::random;
 
-const WAIT: Duration = Duration::from_secs(1);
+const MAX_CLEANUP_WAIT: Duration = Duration::from_secs(1);
 
-const CROWD: usize = 1000;
+const MANY_CHILDREN: usize = 1000;
 
 /// Tracks the running cleanups of one client. Each cleanup holds a receiver of this channel until it ends.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ impl PerClient for Cleanups {
 impl Cleanups {
     /// Waits for the cleanups of a client that is being closed.
     pub(crate) async fn finish(&self) {
-        let _bounded = timeout(WAIT, self.0.closed()).await;
+        let _bounded = timeout(MAX_CLEANUP_WAIT, self.0.closed()).await;
     }
 }
 
@@ -63,8 +63,8 @@ pub(crate) async fn clean_up(
     children: usize,
     cleanup: impl Future<Output = ()> + Send + 'static,
 ) {
-    if let Some(task) = spawn_cleanup(context, cleanup).filter(|_| children > CROWD) {
-        let _bounded = timeout(WAIT, task).await;
+    if let Some(task) = spawn_cleanup(context, cleanup).filter(|_| children > MANY_CHILDREN) {
+        let _bounded = timeout(MAX_CLEANUP_WAIT, task).await;
     }
 }
 
@@ -91,16 +91,16 @@ pub(crate) async fn shuffled_children(
 
 /// Deletes the expired siblings of a newly created record. Retries once after a lost connection, because ZooKeeper 3.5 drops the
 /// connection at the first multi-read, and a short-lived process gets no other chance.
-pub(super) async fn delete_records_beside_new(session: Arc<Session>, own: Arc<str>) {
+pub(super) async fn delete_expired_siblings_retrying(session: Arc<Session>, own: Arc<str>) {
     for _ in 0..2 {
         let Ok(link) = session.link().await else { return };
-        let Err(Fault::Unknown) = delete_records_beside(&link, &own).await else { return };
+        let Err(Fault::Unknown) = delete_expired_siblings(&link, &own).await else { return };
         session.wait_reconnect(&link).await;
     }
 }
 
 /// Deletes the expired siblings of the record `own`, using its `mtime` as the current time.
-pub(super) async fn delete_records_beside(link: &Link, own: &str) -> Result<(), Fault> {
+pub(super) async fn delete_expired_siblings(link: &Link, own: &str) -> Result<(), Fault> {
     let Some((node, _)) = own.rsplit_once('/') else { return Ok(()) };
     delete_old_records(link, node, link.get(own).await?.mtime.saturating_mul(1000)).await
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join};
 
-use super::cleanup::{clean_up, delete_records_beside_new};
-use super::node::{Memory, Node, conditional_writes};
+use super::cleanup::{clean_up, delete_expired_siblings_retrying};
+use super::node::{Node, WriterMemory, conditional_writes};
 use super::record::Records;
 use super::writer::WriteOutcome;
 use super::{Ledger, Model};
@@ -21,7 +21,7 @@ impl<M: Model> Ledger<M> {
         &self,
         context: &Arc<Context>,
         session: &Arc<Session>,
-        memory: &mut Memory<M>,
+        memory: &mut WriterMemory<M>,
     ) -> Result<()> {
         let (Some(path), Ok(link)) = (memory.dedupe_path(), session.link().await) else { return Ok(()) };
         memory.number += 1;
@@ -30,11 +30,11 @@ impl<M: Model> Ledger<M> {
         let (created, node) = join(created, self.read_stale_node(&link)).await;
         match created {
             Ok(_) => {
-                memory.note_dedupe(Some(0));
+                memory.set_dedupe_version(Some(0));
                 if let Ok(node) = node {
-                    memory.learn(node?);
+                    memory.cache_node(node?);
                 }
-                Self::clean_up_beside(context, session, path, memory).await;
+                Self::clean_up_sibling_records(context, session, path, memory).await;
             }
             // The record exists, but its version was forgotten, so read it again.
             Err(Fault::Refused(Refusal::NodeExists)) => self.reread_dedupe(&link, memory).await?,
@@ -52,25 +52,26 @@ impl<M: Model> Ledger<M> {
     }
 
     /// Looks for records that other clients have left beside this client's new `record`.
-    pub(super) async fn clean_up_beside(
+    pub(super) async fn clean_up_sibling_records(
         context: &Context,
         session: &Arc<Session>,
         record: Arc<str>,
-        memory: &Memory<M>,
+        memory: &WriterMemory<M>,
     ) {
         let children = memory.node.as_ref().and_then(Node::children).map_or(0, |it| it.count);
         if children > 1 {
-            Box::pin(clean_up(context, children, delete_records_beside_new(session.clone(), record))).await;
+            Box::pin(clean_up(context, children, delete_expired_siblings_retrying(session.clone(), record)))
+                .await;
         }
     }
 
     /// Learns the leader's time from the `mtime` of the dedupe record, by writing it. Creates the node itself if it is missing.
-    pub(super) async fn learn_time(
+    pub(super) async fn fetch_leader_time(
         &self,
         context: &Context,
         session: &Arc<Session>,
         node: Node<M>,
-        memory: &mut Memory<M>,
+        memory: &mut WriterMemory<M>,
     ) -> Result<()> {
         let state = self.state_of(&node);
         if let Node::Absent = node {
@@ -108,13 +109,13 @@ impl<M: Model> Ledger<M> {
                 memory.note_written(&written);
                 context.clock().note(&link, &written, sent);
                 if let Some(Ok(node)) = read {
-                    memory.learn(node?);
+                    memory.cache_node(node?);
                 }
             }
             Err(MultiFault { fault: Fault::Unknown, .. }) => {
                 // Forget the record's version, since the write may have been applied. If the record exists, the next attempt
                 // finds it.
-                memory.note_dedupe(None);
+                memory.set_dedupe_version(None);
                 session.wait_reconnect(&link).await;
             }
             Err(MultiFault { fault: Fault::Gone, .. }) => {}
@@ -154,19 +155,19 @@ impl<M: Model> Ledger<M> {
     }
 
     /// Learns the version of the dedupe record.
-    pub(super) async fn reread_dedupe(&self, link: &Link, memory: &mut Memory<M>) -> Result<()> {
+    pub(super) async fn reread_dedupe(&self, link: &Link, memory: &mut WriterMemory<M>) -> Result<()> {
         let Some(path) = memory.dedupe_path() else { return Ok(()) };
         let version = match link.get(&path).await {
             Ok(entry) => Some(entry.version),
             Err(Fault::Refused(Refusal::NoNode) | Fault::Unknown | Fault::Gone) => None,
             Err(fault) => return Err(self.read_error(fault)),
         };
-        memory.note_dedupe(version);
+        memory.set_dedupe_version(version);
         Ok(())
     }
 
     /// Forgets the dedupe record, so that the next one gets another name.
-    pub(super) fn give_up_dedupe(&self, context: &Context, memory: &mut Memory<M>) {
+    pub(super) fn give_up_dedupe(&self, context: &Context, memory: &mut WriterMemory<M>) {
         if let Some(dedupe) = memory.dedupe.take() {
             context.shared::<Records>().release(&dedupe.path);
         }

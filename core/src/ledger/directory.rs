@@ -11,14 +11,14 @@ use crate::session::{Entry, Fault, Link};
 
 /// Identifies a directory by its `czxid`, and counts the children that were deleted from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Deletions {
+pub(super) struct ParentDeletions {
     czxid: i64,
     count: u32,
 }
 
-impl Deletions {
-    pub(super) fn of(directory: Entry) -> Deletions {
-        Deletions { czxid: directory.czxid, count: directory.children.deleted }
+impl ParentDeletions {
+    pub(super) fn of(directory: Entry) -> ParentDeletions {
+        ParentDeletions { czxid: directory.czxid, count: directory.children.deleted }
     }
 }
 
@@ -30,8 +30,8 @@ impl<M: Model> Ledger<M> {
     }
 
     /// Reads how many children have been deleted from the node's parent.
-    pub(super) async fn deletions(&self, link: &Link) -> Result<Deletions, Fault> {
-        link.get(self.directory()).await.map(Deletions::of)
+    pub(super) async fn deletions(&self, link: &Link) -> Result<ParentDeletions, Fault> {
+        link.get(self.directory()).await.map(ParentDeletions::of)
     }
 
     pub(super) fn directory(&self) -> &str {

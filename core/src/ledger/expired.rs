@@ -27,11 +27,11 @@ use crate::session::{BatchedLink, Entry, Fault, Link, Moment, Refusal, Write, ti
 use crate::util::time::{BootInstant, Instant};
 
 /// The number of nodes that are deleted at the same time.
-const PARALLEL: usize = 500;
+const MAX_CONCURRENT_DELETES: usize = 500;
 
 /// A node that this client must delete when it expires, because this client is its last known writer.
 #[derive(Debug)]
-pub(super) struct Expiring {
+pub(super) struct ExpiringNode {
     /// When the node can be deleted, in microseconds since 1970 by the leader's clock.
     expiry: i64,
     path: Arc<str>,
@@ -41,9 +41,9 @@ pub(super) struct Expiring {
     tries: u8,
 }
 
-impl Expiring {
-    pub(super) fn new(path: &str, data: &[u8], expiry: i64) -> Expiring {
-        Expiring { expiry, path: path.into(), hash: hash(data), tries: 0 }
+impl ExpiringNode {
+    pub(super) fn new(path: &str, data: &[u8], expiry: i64) -> ExpiringNode {
+        ExpiringNode { expiry, path: path.into(), hash: hash(data), tries: 0 }
     }
 
     /// Returns whether the node is as this client left it. Rejects version -1, which would make the delete unconditional.
@@ -73,7 +73,7 @@ struct Queue {
 }
 
 impl ExpiringNodes {
-    pub(super) fn add(&self, node: Expiring) {
+    pub(super) fn add(&self, node: ExpiringNode) {
         self.0.lock().push(node);
     }
 
@@ -81,20 +81,20 @@ impl ExpiringNodes {
         self.0.lock().nodes.is_empty()
     }
 
-    /// Deletes the expired nodes. `pause` is the initial delay before retrying a node that has children. Stops early if `goes_on`
-    /// returns `false` after a batch.
+    /// Deletes the expired nodes. `pause` is the initial delay before retrying a node that has children. Stops early if
+    /// `should_continue` returns `false` after a batch.
     pub(super) async fn delete_expired(
         &self,
         context: &Arc<Context>,
         link: &Arc<BatchedLink>,
         pause: Duration,
-        goes_on: impl Fn() -> bool,
+        should_continue: impl Fn() -> bool,
     ) {
         let is_early = |at: Instant| at > Instant::now();
         if self.is_empty() || self.0.lock().next.is_some_and(is_early) {
             return;
         }
-        self.learn_time(context, link, &goes_on).await;
+        self.fetch_leader_time(context, link, &should_continue).await;
         while let Some(now) = context.server_time_now() {
             let expired = self.0.lock().take_expired(now, Instant::now());
             if expired.is_empty() {
@@ -103,14 +103,14 @@ impl ExpiringNodes {
             let deletes = expired.into_iter().map(|node| delete(context, link, node, now, pause));
             let kept = join_all(deletes).await;
             kept.into_iter().flatten().for_each(|node| self.add(node));
-            if link.has_ended() || !goes_on() {
+            if link.has_ended() || !should_continue() {
                 return;
             }
         }
     }
 
     /// Learns the leader's time if it is unknown, by writing a temporary child of the node that expires first.
-    async fn learn_time(&self, context: &Context, link: &Link, goes_on: impl Fn() -> bool) {
+    async fn fetch_leader_time(&self, context: &Context, link: &Link, should_continue: impl Fn() -> bool) {
         while context.server_time_now().is_none() {
             let Some(node) = self.0.lock().nodes.keys().next().map(|(_, path)| path.clone()) else {
                 return;
@@ -120,7 +120,7 @@ impl ExpiringNodes {
             match link.multi(&time_probe(&child)).await.map_err(|fault| fault.fault) {
                 Ok(written) => return context.clock().note(link, &written, sent),
                 // Somebody has deleted the node, so drop it and try the next one.
-                Err(Fault::Refused(Refusal::NoNode)) if goes_on() => drop(self.0.lock().pop()),
+                Err(Fault::Refused(Refusal::NoNode)) if should_continue() => drop(self.0.lock().pop()),
                 Err(_) => return,
             }
         }
@@ -128,7 +128,7 @@ impl ExpiringNodes {
 }
 
 impl Queue {
-    fn push(&mut self, Expiring { expiry, path, hash, tries }: Expiring) {
+    fn push(&mut self, ExpiringNode { expiry, path, hash, tries }: ExpiringNode) {
         if let Some(earlier) = self.expiries.insert(path.clone(), expiry) {
             self.nodes.remove(&(earlier, path.clone()));
         }
@@ -137,10 +137,10 @@ impl Queue {
     }
 
     /// Takes out the node that expires first.
-    fn pop(&mut self) -> Option<Expiring> {
+    fn pop(&mut self) -> Option<ExpiringNode> {
         let ((expiry, path), (hash, tries)) = self.nodes.pop_first()?;
         self.expiries.remove(&path);
-        Some(Expiring { expiry, path, hash, tries })
+        Some(ExpiringNode { expiry, path, hash, tries })
     }
 
     fn first_expiry(&self) -> Option<i64> {
@@ -149,9 +149,11 @@ impl Queue {
 
     /// Removes and returns the next batch of expired nodes. If there are none, records when the next node expires. `now` is the
     /// current time on the leader's clock, and `instant` on the local clock.
-    fn take_expired(&mut self, now: Moment, instant: Instant) -> Vec<Expiring> {
+    fn take_expired(&mut self, now: Moment, instant: Instant) -> Vec<ExpiringNode> {
         let mut expired = Vec::new();
-        while expired.len() < PARALLEL && self.first_expiry().is_some_and(|first| first <= now.earliest) {
+        while expired.len() < MAX_CONCURRENT_DELETES
+            && self.first_expiry().is_some_and(|first| first <= now.earliest)
+        {
             expired.extend(self.pop());
         }
         if expired.is_empty() {
@@ -166,16 +168,16 @@ impl Queue {
 async fn delete(
     context: &Arc<Context>,
     link: &Arc<BatchedLink>,
-    node: Expiring,
+    node: ExpiringNode,
     now: Moment,
     pause: Duration,
-) -> Option<Expiring> {
+) -> Option<ExpiringNode> {
     match delete_unchanged(context, link, &node).await {
         Err(Fault::Unknown | Fault::Gone) => Some(node),
         Err(Fault::Refused(Refusal::NotEmpty | Refusal::Quota)) => {
             let _tried_again = delete_old_records(link, &node.path, now.earliest).await;
             let pause = pause.saturating_mul(1 << node.tries.min(16)).as_micros() as i64;
-            Some(Expiring {
+            Some(ExpiringNode {
                 expiry: now.latest.saturating_add(pause),
                 tries: node.tries.saturating_add(1),
                 ..node
@@ -190,7 +192,7 @@ async fn delete(
 async fn delete_unchanged(
     context: &Arc<Context>,
     link: &Arc<BatchedLink>,
-    node: &Expiring,
+    node: &ExpiringNode,
 ) -> Result<(), Fault> {
     // Check the node before creating the [`NodePin`], to avoid adding a child to a node that other clients still use.
     let entry = link.get(&node.path).await?;
@@ -226,9 +228,9 @@ mod tests {
     fn a_node_that_comes_back_again_and_again_is_remembered_once() {
         let mut queue = Queue::default();
         for expiry in 1..=1000 {
-            queue.push(Expiring::new("/ada", &[expiry as u8], expiry));
+            queue.push(ExpiringNode::new("/ada", &[expiry as u8], expiry));
         }
-        queue.push(Expiring::new("/bob", b"", 500));
+        queue.push(ExpiringNode::new("/bob", b"", 500));
         assert_eq!((queue.nodes.len(), queue.expiries.len()), (2, 2));
         let mut take = |now| {
             let expired = queue.take_expired(Moment { earliest: now, latest: now }, Instant::now());

@@ -7,14 +7,14 @@
 //!    a read right after each write.
 //! 2. A client that was refused recently yields after each successful write: it reads the node once or twice, at random, before
 //!    it writes again. The reads give the other clients time to write, return their results, and let this client's next batch
-//!    grow. A nearby server answers reads too fast for that, so a client that is refused repeatedly [sleeps](Fairness::rest) and
-//!    then reads once. The server then has fewer writes to refuse.
+//!    grow. A nearby server answers reads too fast for that, so a client that is refused repeatedly
+//!    [sleeps](Fairness::sleep_between_writes) and then reads once. The server then has fewer writes to refuse.
 //! 3. After [`UNCONTENDED_AFTER`] successful writes in a row, a client yields only once in that many writes, to notice new
 //!    competitors.
 //! 4. A client yields only if it would otherwise write again within one round trip. After a longer pause the others have already
 //!    had their turn.
 //! 5. If the node had changed before a client's last write, the client reads it before the next one. That saves the ensemble a
-//!    write, since even a refused write is logged and committed. Counters do this only after a pause ([`QUIET`]).
+//!    write, since even a refused write is logged and committed. Counters do this only after a pause ([`REREAD_AFTER_ROUND_TRIPS`]).
 //! 6. After repeated refusals, a client backs off for a random time before it reads the node and retries: up to one round trip
 //!    per competing client. If all retried at once, one would succeed and the servers would be busy refusing the rest. Only rate
 //!    limiters back off. Where clients write continuously, backoff would let the last winner keep winning.
@@ -42,15 +42,15 @@ const UNCONTENDED_AFTER: u64 = 64;
 
 /// If the node has dedupe records of other clients, assume contention for this many writes, even without a conflict. The number
 /// is small because the records may belong to dead clients.
-const TRIAL_WRITES: u64 = 4;
+const ASSUMED_CONTENDED_WRITES: u64 = 4;
 
 /// After two refusals in a row, a client sleeps briefly after each of this many successful writes, to let others write. The
 /// number is the same for all clients: scaling it by a client's own refusals would let some write twice as often as others.
-const RESTS: u8 = 16;
+const SLEEPS_AFTER_CONFLICT: u8 = 16;
 
 /// The longest sleep between two writes, in round trips (step 2). With this value, 4 processes of 4 threads gain about 5%
 /// throughput and send a third fewer requests.
-const MAX_REST: u32 = 2;
+const MAX_SLEEP_ROUND_TRIPS: u32 = 2;
 
 /// A client sleeps between writes only if its round trip is at most this long. With a longer round trip, its extra reads
 /// already leave the other clients enough time.
@@ -58,31 +58,31 @@ const LOW_LATENCY: Duration = Duration::from_millis(4);
 
 /// A contended counter is read before a write only if the client has not seen it for this many round trips (step 5). A busier
 /// client skips the read, because that would give others another chance to write first.
-const QUIET: u32 = 4;
+const REREAD_AFTER_ROUND_TRIPS: u32 = 4;
 
 /// The time by which a timer may be late.
-const TIMER_GRAIN: Duration = Duration::from_millis(1);
+const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
 
 /// A client asks the others to pause (step 7) once the node has been written this many times per competitor since the client's
 /// first refusal.
-const LOST_TURNS: u32 = 4;
+const MIN_WRITES_PER_COMPETITOR: u32 = 4;
 
 /// A client asks the others to pause (step 7) only after this many refusals in a row. A client that was merely short of CPU
 /// time usually succeeds before that.
-const LOSSES: u32 = 3;
+const MIN_REFUSALS_FOR_TURN: u32 = 3;
 
 /// The bounds for the estimated number of competitors. The estimate is the node's child count, which may include unrelated
 /// children.
-const COMPETITORS: (u32, u32) = (4, 16);
+const COMPETITOR_BOUNDS: (u32, u32) = (4, 16);
 
 /// The largest exponent *k* in a request to pause for 2^*k* ms (step 7), which gives about half a second.
-const MAX_DOUBLINGS: u32 = 9;
+const MAX_PAUSE_EXPONENT: u32 = 9;
 
 /// The least time allowed for the other clients to notice a request for a turn and finish their writes.
 const MIN_NOTICE: Duration = Duration::from_millis(2);
 
 /// The longest backoff in step 6 per competitor. `MAX_WAIT` limits the total.
-const MAX_WAIT_FOR_ONE: Duration = Duration::from_millis(20);
+const MAX_WAIT_PER_COMPETITOR: Duration = Duration::from_millis(20);
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// The cap on `Fairness::refused`. The back-off of step 6 assumes up to 2^`refused` competitors.
@@ -90,28 +90,28 @@ const MAX_REFUSED: u32 = 10;
 
 /// If the previous Stat is younger than this, any change in the child counts is assumed to come from a single request for a
 /// turn (step 7).
-const RECENT: Duration = Duration::from_secs(1);
+const RECENT_STAT_AGE: Duration = Duration::from_secs(1);
 
-/// A lower cap on the pause exponent *k*, used if the previous Stat is older than [`RECENT`]. The change in the child counts
-/// may then be the sum of several requests.
-const MAX_OLD_DOUBLINGS: u32 = 7;
+/// A lower cap on the pause exponent *k*, used if the previous Stat is older than [`RECENT_STAT_AGE`]. The change in the child
+/// counts may then be the sum of several requests.
+const MAX_STALE_PAUSE_EXPONENT: u32 = 7;
 
 /// A request that the other clients pause, so that this client gets a turn to write (step 7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Ask {
-    /// The other clients are asked to pause for 2^`doublings` ms.
-    pub(super) doublings: u32,
+pub(super) struct TurnRequest {
+    /// The other clients are asked to pause for 2^`pause_exponent` ms.
+    pub(super) pause_exponent: u32,
     /// How long to wait before reading the node, so that the other clients can notice the request.
     pub(super) notice: Duration,
 }
 
-impl Ask {
+impl TurnRequest {
     /// Creates a request for a pause that covers `notice` plus two of this client's round trips. `notice` estimates how long
     /// the other clients need to see the request and finish their writes.
-    fn new(round_trip: Duration, notice: Duration) -> Ask {
+    fn new(round_trip: Duration, notice: Duration) -> TurnRequest {
         let notice = notice.clamp(round_trip / 4, round_trip).max(MIN_NOTICE);
         let needed = (notice + round_trip * 2).as_millis() as u64;
-        Ask { doublings: (u64::BITS - needed.leading_zeros()).min(MAX_DOUBLINGS), notice }
+        TurnRequest { pause_exponent: (u64::BITS - needed.leading_zeros()).min(MAX_PAUSE_EXPONENT), notice }
     }
 }
 
@@ -126,8 +126,8 @@ pub(super) struct Yield {
     pub(super) pause: Duration,
 }
 
-fn pause_of(doublings: u32) -> Duration {
-    Duration::from_millis(1 << doublings.min(MAX_DOUBLINGS))
+fn pause_of(pause_exponent: u32) -> Duration {
+    Duration::from_millis(1 << pause_exponent.min(MAX_PAUSE_EXPONENT))
 }
 
 /// Tracks the conflicts of this client's recent writes to one node, and decides when to let other clients write first.
@@ -137,7 +137,7 @@ pub(super) struct Fairness {
     /// The number of writes that were refused lately. Each success halves it.
     refused: u32,
     /// Counts down with each successful write. While it is above zero, the client sleeps between writes (step 2).
-    rests: u8,
+    sleeps_left: u8,
     /// Whether another client had changed the node before this client's last write.
     expects_change: bool,
     last_success: Option<BootInstant>,
@@ -148,14 +148,14 @@ pub(super) struct Fairness {
     /// The end of the latest pause that another client has asked for.
     pause_until: Option<BootInstant>,
     /// The refusals since this client last succeeded or asked for a turn.
-    lost: Option<Lost>,
+    refusal_streak: Option<RefusalStreak>,
     /// This client must not ask for a turn before this time.
-    ask_after: Option<BootInstant>,
+    next_turn_request_at: Option<BootInstant>,
 }
 
 /// Refused writes in a row.
 #[derive(Debug)]
-struct Lost {
+struct RefusalStreak {
     /// The time of the first refusal. `version` is the node's version at that time.
     since: BootInstant,
     version: i32,
@@ -167,14 +167,14 @@ impl Default for Fairness {
         Fairness {
             successes_in_a_row: UNCONTENDED_AFTER,
             refused: 0,
-            rests: 0,
+            sleeps_left: 0,
             expects_change: false,
             last_success: None,
             round_trip: Duration::ZERO,
             seen: None,
             pause_until: None,
-            lost: None,
-            ask_after: None,
+            refusal_streak: None,
+            next_turn_request_at: None,
         }
     }
 }
@@ -184,14 +184,14 @@ impl Fairness {
     pub(super) fn write_applied(&mut self, sent: BootInstant, now: BootInstant) {
         self.successes_in_a_row += 1;
         self.refused /= 2;
-        self.rests = self.rests.saturating_sub(1);
-        (self.last_success, self.round_trip, self.lost) = (Some(now), sent.until(now), None);
+        self.sleeps_left = self.sleeps_left.saturating_sub(1);
+        (self.last_success, self.round_trip, self.refusal_streak) = (Some(now), sent.until(now), None);
     }
 
     /// Records that a write, sent at `sent`, was refused because another client wrote first.
     pub(super) fn write_refused(&mut self, sent: BootInstant, now: BootInstant) {
         if self.successes_in_a_row == 0 {
-            self.rests = RESTS;
+            self.sleeps_left = SLEEPS_AFTER_CONFLICT;
         }
         self.successes_in_a_row = 0;
         self.refused = (self.refused + 1).min(MAX_REFUSED);
@@ -200,33 +200,33 @@ impl Fairness {
     }
 
     /// Records the node's child counts, and schedules a pause if they show that another client has asked for a turn.
-    pub(super) fn see(&mut self, children: Children, now: BootInstant) {
+    pub(super) fn observe_children(&mut self, children: Children, now: BootInstant) {
         let before = self.seen.replace((children, now));
         // Ignore the counts unless `pzxid` has changed too. On ClickHouse Keeper, they also change when a child such as a
         // dedupe record is merely written, which would look like a request for a turn.
         let Some((before, at)) = before.filter(|(before, _)| before.pzxid != children.pzxid) else { return };
-        let longest = match at.until(now) < RECENT {
-            true => MAX_DOUBLINGS,
+        let longest = match at.until(now) < RECENT_STAT_AGE {
+            true => MAX_PAUSE_EXPONENT,
             // Don't pause if the node was written since the request, because the client that asked has probably had its turn.
             false if !children.changed_last => return,
-            false => MAX_OLD_DOUBLINGS,
+            false => MAX_STALE_PAUSE_EXPONENT,
         };
         let deleted = children.deleted.wrapping_sub(before.deleted) as usize;
         let created = (deleted + children.count).saturating_sub(before.count);
         // Decode the requested pause: each child that was both created and deleted doubles it (step 7). Ordinary children
         // rarely come and go this quickly.
-        let doublings = (deleted.min(created) as u32).min(longest);
-        if doublings > 0 {
-            let pause = pause_of(doublings);
+        let pause_exponent = (deleted.min(created) as u32).min(longest);
+        if pause_exponent > 0 {
+            let pause = pause_of(pause_exponent);
             self.pause_until = Some(now + pause);
-            self.ask_after = Some(self.ask_after.unwrap_or(now).max(now) + pause * 4);
+            self.next_turn_request_at = Some(self.next_turn_request_at.unwrap_or(now).max(now) + pause * 4);
         }
     }
 
     /// Returns whether to send a read behind the next write, which saves a round trip if the write is refused.
     pub(super) fn may_be_refused(&self) -> bool {
         self.is_contended()
-            || (self.clients() > 1 && self.successes_in_a_row < UNCONTENDED_AFTER + TRIAL_WRITES)
+            || (self.clients() > 1 && self.successes_in_a_row < UNCONTENDED_AFTER + ASSUMED_CONTENDED_WRITES)
     }
 
     /// Returns whether other clients write too.
@@ -244,20 +244,21 @@ impl Fairness {
         let is_recent = |at: BootInstant| at.until(now) < self.round_trip;
         let is_due = self.is_contended() || self.successes_in_a_row.is_multiple_of(UNCONTENDED_AFTER);
         if !is_due || !self.last_success.is_some_and(is_recent) {
-            let quiet = self.round_trip * if backs_off { 1 } else { QUIET };
+            let quiet = self.round_trip * if backs_off { 1 } else { REREAD_AFTER_ROUND_TRIPS };
             let has_changed = self.expects_change && self.seen.is_some_and(|(_, at)| at.until(now) >= quiet);
             return Yield { reads: usize::from(has_changed), ..Yield::default() };
         }
-        let rest = if backs_off { Duration::ZERO } else { self.rest() };
+        let rest = if backs_off { Duration::ZERO } else { self.sleep_between_writes() };
         Yield { rest, reads: if rest.is_zero() && random >= 0.5 { 2 } else { 1 }, pause }
     }
 
     /// Returns how long to sleep when yielding: one round trip per competitor, minus one so that the server stays busy.
-    fn rest(&self) -> Duration {
-        if self.rests == 0 || self.round_trip > LOW_LATENCY {
+    fn sleep_between_writes(&self) -> Duration {
+        if self.sleeps_left == 0 || self.round_trip > LOW_LATENCY {
             return Duration::ZERO;
         }
-        (self.round_trip * self.clients().saturating_sub(2).min(MAX_REST)).saturating_sub(TIMER_GRAIN)
+        (self.round_trip * self.clients().saturating_sub(2).min(MAX_SLEEP_ROUND_TRIPS))
+            .saturating_sub(TIMER_RESOLUTION)
     }
 
     /// Records whether the node had changed when it was read before a write.
@@ -267,8 +268,8 @@ impl Fairness {
 
     /// Returns for how long to wait after a refused write: step 6, or longer if another client has asked for a turn.
     pub(super) fn wait_after_refusal(&self, now: BootInstant, random: f64) -> Duration {
-        let others = self.clients().min(1 << self.refused).saturating_sub(COMPETITORS.0);
-        let longest = (self.round_trip.min(MAX_WAIT_FOR_ONE) * others).min(MAX_WAIT);
+        let others = self.clients().min(1 << self.refused).saturating_sub(COMPETITOR_BOUNDS.0);
+        let longest = (self.round_trip.min(MAX_WAIT_PER_COMPETITOR) * others).min(MAX_WAIT);
         longest.mul_f64(random).max(self.pause_before_write(now))
     }
 
@@ -289,22 +290,26 @@ impl Fairness {
 
     /// Decides after a refused write whether to ask the other clients to pause (step 7). `version` is the node's version as
     /// read after that write.
-    pub(super) fn ask(&mut self, version: i32, now: BootInstant) -> Option<Ask> {
+    pub(super) fn turn_request(&mut self, version: i32, now: BootInstant) -> Option<TurnRequest> {
         if self.successes_in_a_row > 0 {
             return None;
         }
-        let competitors = self.clients().clamp(COMPETITORS.0, COMPETITORS.1);
-        let lost = self.lost.get_or_insert(Lost { since: now, version, times: 0 });
-        lost.times += 1;
-        let is_due = self.ask_after.is_none_or(|after| now.until(after).is_zero());
-        let writes = version.wrapping_sub(lost.version) as u32;
-        if !is_due || lost.times < LOSSES || writes < LOST_TURNS * competitors {
+        let competitors = self.clients().clamp(COMPETITOR_BOUNDS.0, COMPETITOR_BOUNDS.1);
+        let refusal_streak =
+            self.refusal_streak.get_or_insert(RefusalStreak { since: now, version, times: 0 });
+        refusal_streak.times += 1;
+        let is_due = self.next_turn_request_at.is_none_or(|after| now.until(after).is_zero());
+        let writes = version.wrapping_sub(refusal_streak.version) as u32;
+        if !is_due
+            || refusal_streak.times < MIN_REFUSALS_FOR_TURN
+            || writes < MIN_WRITES_PER_COMPETITOR * competitors
+        {
             return None;
         }
-        let ask = Ask::new(self.round_trip, lost.since.until(now) * competitors / writes);
+        let ask = TurnRequest::new(self.round_trip, refusal_streak.since.until(now) * competitors / writes);
         // Reset the state, so that this client neither pauses for its own request nor backs off during its own turn.
-        (self.lost, self.seen, self.refused) = (None, None, 0);
-        self.ask_after = Some(now + pause_of(ask.doublings) * 4);
+        (self.refusal_streak, self.seen, self.refused) = (None, None, 0);
+        self.next_turn_request_at = Some(now + pause_of(ask.pause_exponent) * 4);
         Some(ask)
     }
 }
@@ -329,7 +334,7 @@ mod tests {
     /// milliseconds each.
     fn refused(clients: usize, refusals: u32, round_trip: u64) -> Fairness {
         let mut fairness = Fairness::default();
-        fairness.see(seen(clients, 0), at(0));
+        fairness.observe_children(seen(clients, 0), at(0));
         (0..refusals).for_each(|_| fairness.write_refused(at(0), at(round_trip)));
         fairness
     }
@@ -362,14 +367,14 @@ mod tests {
 
     #[test]
     fn only_a_contended_client_with_low_latency_rests_and_only_for_a_while() {
-        let rests = |clients, refusals, round_trip| {
+        let sleeps_left = |clients, refusals, round_trip| {
             let mut fairness = refused(clients, refusals, round_trip);
             let yields = (0..100).map(|_| succeed(&mut fairness, round_trip, 0.9));
             yields.filter(|it| !it.rest.is_zero()).map(|it| (it.rest, it.reads)).collect::<Vec<_>>()
         };
-        assert_eq!(rests(3, 2, 3), [(ms(2), 1); 15]);
-        assert_eq!(rests(50, 2, 3), [(ms(5), 1); 15]);
-        assert_eq!([rests(2, 9, 3), rests(50, 1, 3), rests(50, 9, 5)].concat(), []);
+        assert_eq!(sleeps_left(3, 2, 3), [(ms(2), 1); 15]);
+        assert_eq!(sleeps_left(50, 2, 3), [(ms(5), 1); 15]);
+        assert_eq!([sleeps_left(2, 9, 3), sleeps_left(50, 1, 3), sleeps_left(50, 9, 5)].concat(), []);
         let mut fairness = refused(50, 2, 3);
         succeed(&mut fairness, 3, 0.9);
         assert_eq!(
@@ -393,7 +398,7 @@ mod tests {
         };
         assert_eq!([wait(50, 0, 10), wait(50, 2, 10), wait(4, 100, 10)], [Duration::ZERO; 3]);
         assert_eq!([wait(50, 4, 10), wait(50, 100, 10)], [ms(60), ms(230)]);
-        assert_eq!([wait(50, 4, 1000), wait(500, 100, 10)], [MAX_WAIT_FOR_ONE * 6, MAX_WAIT / 2]);
+        assert_eq!([wait(50, 4, 1000), wait(500, 100, 10)], [MAX_WAIT_PER_COMPETITOR * 6, MAX_WAIT / 2]);
     }
 
     #[test]
@@ -419,27 +424,31 @@ mod tests {
     #[test]
     fn a_client_asks_for_a_turn_when_others_have_written_many_times_since_it_lost() {
         let mut fairness = Fairness::default();
-        assert_eq!(fairness.ask(1000, at(0)), None, "it has not lost");
+        assert_eq!(fairness.turn_request(1000, at(0)), None, "it has not lost");
         fairness.write_refused(at(0), at(20));
-        let needed = (LOST_TURNS * COMPETITORS.0) as i32;
-        let asks = [i32::MAX, i32::MIN + needed].map(|version| fairness.ask(version, at(20)));
+        let needed = (MIN_WRITES_PER_COMPETITOR * COMPETITOR_BOUNDS.0) as i32;
+        let asks = [i32::MAX, i32::MIN + needed].map(|version| fairness.turn_request(version, at(20)));
         assert_eq!(asks, [None; 2], "it has lost twice");
         succeed(&mut fairness, 20, 0.0);
         fairness.write_refused(at(0), at(20));
-        let asks = [i32::MAX, i32::MIN, i32::MIN + needed - 2].map(|version| fairness.ask(version, at(20)));
+        let asks =
+            [i32::MAX, i32::MIN, i32::MIN + needed - 2].map(|version| fairness.turn_request(version, at(20)));
         assert_eq!(asks, [None; 3]);
         // Each of four others has written every 10 ms.
-        assert_eq!(fairness.ask(i32::MIN + needed - 1, at(60)), Some(Ask { doublings: 6, notice: ms(10) }));
-        let asks = [0, 1000, 2000].map(|version| fairness.ask(version, at(60 + 255)));
+        assert_eq!(
+            fairness.turn_request(i32::MIN + needed - 1, at(60)),
+            Some(TurnRequest { pause_exponent: 6, notice: ms(10) })
+        );
+        let asks = [0, 1000, 2000].map(|version| fairness.turn_request(version, at(60 + 255)));
         assert_eq!(asks, [None; 3], "pauses of 64 ms take a quarter of the time at most");
-        assert!(fairness.ask(3000, at(60 + 256)).is_some());
+        assert!(fairness.turn_request(3000, at(60 + 256)).is_some());
     }
 
     #[test]
     fn a_request_lasts_for_two_writes() {
         for (round_trip, pause) in [(0, 4), (1, 8), (5, 16), (20, 64), (50, 128), (200, 512), (10_000, 512)] {
-            let ask = Ask::new(ms(round_trip), Duration::ZERO);
-            assert_eq!(pause_of(ask.doublings), ms(pause), "{round_trip} ms");
+            let ask = TurnRequest::new(ms(round_trip), Duration::ZERO);
+            assert_eq!(pause_of(ask.pause_exponent), ms(pause), "{round_trip} ms");
         }
     }
 
@@ -448,7 +457,7 @@ mod tests {
         let (mut fairness, mut now) = (Fairness::default(), 0);
         let mut see = |count, deleted| {
             now += 600;
-            fairness.see(seen(count, deleted), at(now));
+            fairness.observe_children(seen(count, deleted), at(now));
             fairness.before_write(false, at(now), 0.0).pause.as_millis()
         };
         assert_eq!(see(3, 100), 0, "before this client came");
@@ -460,10 +469,10 @@ mod tests {
     #[test]
     fn a_client_that_writes_rarely_pauses_if_nobody_has_written_since_another_asked() {
         let pause = |changed_last| {
-            let (mut fairness, now) = (refused(3, 0, 0), at(0) + RECENT);
-            fairness.see(Children { changed_last, ..seen(3, 20) }, now);
+            let (mut fairness, now) = (refused(3, 0, 0), at(0) + RECENT_STAT_AGE);
+            fairness.observe_children(Children { changed_last, ..seen(3, 20) }, now);
             fairness.pause_before_write(now)
         };
-        assert_eq!([pause(false), pause(true)], [Duration::ZERO, pause_of(MAX_OLD_DOUBLINGS)]);
+        assert_eq!([pause(false), pause(true)], [Duration::ZERO, pause_of(MAX_STALE_PAUSE_EXPONENT)]);
     }
 }

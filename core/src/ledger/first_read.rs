@@ -15,9 +15,9 @@ use std::time::Duration;
 
 use futures_util::future::join;
 
-use super::directory::Deletions;
+use super::directory::ParentDeletions;
 use super::known_directories::KnownDirectories;
-use super::node::{Memory, Node};
+use super::node::{Node, WriterMemory};
 use super::record::Records;
 use super::{Ledger, Model};
 use crate::context::Context;
@@ -33,7 +33,7 @@ const RECENT_QUORUM_SYNC: Duration = Duration::from_secs(1);
 pub(super) struct FirstRead {
     /// Whether the read went without a quorum sync.
     pub(super) is_stale: bool,
-    pub(super) deletions: Option<Deletions>,
+    pub(super) deletions: Option<ParentDeletions>,
 }
 
 /// The responses to the reads of the node and, if the write may need it, of its directory.
@@ -46,7 +46,7 @@ impl<M: Model> Ledger<M> {
         &self,
         context: &Context,
         session: &Arc<Session>,
-        memory: &mut Memory<M>,
+        memory: &mut WriterMemory<M>,
     ) -> Result<Option<FirstRead>> {
         let Some(link) = session.linked_now() else { return Ok(None) };
         let paths = [self.path.as_str(), self.directory()];
@@ -54,16 +54,16 @@ impl<M: Model> Ledger<M> {
         let known = context.shared::<KnownDirectories>();
         let lacks_time = M::TIMED && context.server_time(session).is_none();
         let (entries, is_stale) = if known.guess(self.directory()) {
-            (self.read_behind_record(context, &link, paths, lacks_time, memory).await, false)
+            (self.create_record_and_read(context, &link, paths, lacks_time, memory).await, false)
         } else {
-            // Skip the quorum sync only if the leader's time is already known or not needed. Otherwise `learn_time` runs next,
-            // and it needs an up-to-date read.
+            // Skip the quorum sync only if the leader's time is already known or not needed. Otherwise `fetch_leader_time` runs
+            // next, and it needs an up-to-date read.
             let is_stale =
                 M::STARTS_STALE && !lacks_time && link.was_quorum_synced_within(RECENT_QUORUM_SYNC);
             (link.get_grouped(paths, !is_stale).await, is_stale)
         };
         let mut entries = entries.into_iter();
-        let node = entries.next().map_or(Err(Fault::Unknown), |entry| self.node(entry));
+        let node = entries.next().map_or(Err(Fault::Unknown), |entry| self.decode_node(entry));
         let is_ours = matches!(&node, Ok(Ok(Node::Present { state, .. })) if !M::is_foreign(state));
         match &node {
             Ok(Ok(node)) if is_ours && !node.may_be_container() => known.note_found(self.directory()),
@@ -80,8 +80,8 @@ impl<M: Model> Ledger<M> {
         }
         match (node, record) {
             (Ok(Ok(node)), Some(record)) if is_ours => {
-                memory.learn(node);
-                Self::clean_up_beside(context, session, record, memory).await;
+                memory.cache_node(node);
+                Self::clean_up_sibling_records(context, session, record, memory).await;
             }
             (Ok(Ok(node)), _) => memory.node = Some(node),
             // If a record was created and deleted again above, return the error now. Otherwise the caller would start over, and
@@ -94,19 +94,19 @@ impl<M: Model> Ledger<M> {
             }
             _ => return Ok(None),
         }
-        let deletions = entries.next().and_then(Result::ok).map(Deletions::of);
+        let deletions = entries.next().and_then(Result::ok).map(ParentDeletions::of);
         Ok(Some(FirstRead { is_stale, deletions }))
     }
 
     /// Creates the dedupe record and reads `paths` in one round trip (step 2). The create stands in for a quorum sync, so the
     /// entries are returned only if it was committed: it succeeded, or failed with `NoNode`.
-    async fn read_behind_record(
+    async fn create_record_and_read(
         &self,
         context: &Context,
         link: &BatchedLink,
         paths: &[&str],
         learns_time: bool,
-        memory: &mut Memory<M>,
+        memory: &mut WriterMemory<M>,
     ) -> Entries {
         let Some(record) = memory.dedupe_path() else { return Entries::new() };
         memory.number += 1;

@@ -61,12 +61,12 @@ pub(crate) use batch::Reply;
 use batch::Request;
 use batch_window::BatchWindow;
 pub(crate) use cleanup::{Cleanups, clean_up, delete_each, page_size, shuffled_children, spawn_cleanup};
-use expired::Expiring;
+use expired::ExpiringNode;
 use node::Node;
 use pending::{Pending, Writer};
 pub(crate) use pin::NodePin;
 pub(crate) use record::{IDLE_TIMEOUTS, KEEP, STRIPED, is_record, record_expiry};
-use record::{Owner, Records};
+use record::{RecordOwner, Records};
 
 /// The meaning of a node's bytes, and the changes that callers may request.
 pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
@@ -190,19 +190,19 @@ pub(crate) struct Ledger<M: Model> {
     pending: Mutex<Pending<M>>,
 }
 
-impl<M: Model> Owner for Ledger<M> {
+impl<M: Model> RecordOwner for Ledger<M> {
     fn last_number(&self) -> Option<u64> {
         let pending = self.pending.lock();
         (!pending.writer.is_running()).then(|| pending.writer.number())
     }
 
-    fn expiring(&self) -> Option<Expiring> {
+    fn expiring(&self) -> Option<ExpiringNode> {
         let pending = self.pending.lock();
         let Some(Node::Present { state, .. }) = &pending.writer.memory()?.node else {
             return None;
         };
         let expiry = self.model.expiry(state)?;
-        Some(Expiring::new(self.path.as_str(), &self.model.encode(state), expiry))
+        Some(ExpiringNode::new(self.path.as_str(), &self.model.encode(state), expiry))
     }
 
     fn give_up(&self, number: u64) -> bool {

@@ -28,7 +28,7 @@ pub(super) enum Node<M: Model> {
 
 /// The path and the last known version of this client's dedupe record. No other client writes the record.
 #[derive(Debug)]
-pub(super) struct Dedupe {
+pub(super) struct DedupeRecord {
     pub(super) path: Arc<str>,
     /// `None` if the record is not known to exist.
     pub(super) version: Option<i32>,
@@ -36,10 +36,10 @@ pub(super) struct Dedupe {
 
 /// What the writer remembers between writes.
 #[derive(Debug)]
-pub(super) struct Memory<M: Model> {
+pub(super) struct WriterMemory<M: Model> {
     pub(super) node: Option<Node<M>>,
     /// The dedupe record, or `None` if no name has been chosen for it yet.
-    pub(super) dedupe: Option<Dedupe>,
+    pub(super) dedupe: Option<DedupeRecord>,
     /// The sequence number of the latest write. Each write stores its number in the dedupe record.
     pub(super) number: u64,
     pub(super) fairness: Fairness,
@@ -48,17 +48,17 @@ pub(super) struct Memory<M: Model> {
     pub(super) rollbacks: u64,
 }
 
-impl<M: Model> Default for Memory<M> {
-    fn default() -> Memory<M> {
-        Memory { node: None, dedupe: None, number: 0, fairness: Fairness::default(), rollbacks: 0 }
+impl<M: Model> Default for WriterMemory<M> {
+    fn default() -> WriterMemory<M> {
+        WriterMemory { node: None, dedupe: None, number: 0, fairness: Fairness::default(), rollbacks: 0 }
     }
 }
 
-impl<M: Model> Memory<M> {
+impl<M: Model> WriterMemory<M> {
     /// Remembers the node as it was just read or written.
-    pub(super) fn learn(&mut self, node: Node<M>) {
+    pub(super) fn cache_node(&mut self, node: Node<M>) {
         if let Some(children) = node.children() {
-            self.fairness.see(children, BootInstant::now());
+            self.fairness.observe_children(children, BootInstant::now());
         }
         self.node = Some(node);
     }
@@ -73,7 +73,7 @@ impl<M: Model> Memory<M> {
     }
 
     /// Notes the version of the dedupe record; `None` if the record is not known to exist.
-    pub(super) fn note_dedupe(&mut self, version: Option<i32>) {
+    pub(super) fn set_dedupe_version(&mut self, version: Option<i32>) {
         if let Some(dedupe) = &mut self.dedupe {
             dedupe.version = version;
         }
@@ -81,7 +81,7 @@ impl<M: Model> Memory<M> {
 
     /// Updates the version of the dedupe record from the response to a multi, whose last member wrote the record.
     pub(super) fn note_written(&mut self, written: &[Written]) {
-        self.note_dedupe(match written.last() {
+        self.set_dedupe_version(match written.last() {
             Some(Written::Set { version, .. }) => Some(*version),
             Some(Written::Created { .. }) => Some(0),
             Some(Written::Other) | None => None,
@@ -119,7 +119,7 @@ impl<M: Model> Node<M> {
     }
 
     /// Returns whether `entry` is this node, rather than one that has replaced it.
-    pub(super) fn is(&self, entry: &Entry) -> bool {
+    pub(super) fn is_same_node(&self, entry: &Entry) -> bool {
         matches!(self, Node::Present { czxid, .. } if *czxid == Some(entry.czxid))
     }
 
@@ -149,7 +149,7 @@ impl<M: Model> Node<M> {
 
     /// Returns what the node looks like after `state` was successfully written on top of `self`. `written` is the server's
     /// response to that write, and is empty if the response was lost.
-    pub(super) fn after(&self, state: M::State, written: &[Written]) -> Node<M> {
+    pub(super) fn after_write(&self, state: M::State, written: &[Written]) -> Node<M> {
         let answered = written.iter().rev().find_map(|written| match written {
             Written::Set { version, czxid, children, .. } => Some((*version, *czxid, *children)),
             _ => None,
@@ -164,7 +164,7 @@ impl<M: Model> Node<M> {
     }
 
     /// Returns whether it is known that no child of this node has ever been deleted.
-    pub(super) fn lost_no_child(&self) -> bool {
+    pub(super) fn has_no_deleted_children(&self) -> bool {
         self.children().is_some_and(|children| children.deleted == 0)
     }
 

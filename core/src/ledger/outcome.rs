@@ -29,9 +29,9 @@ use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join3};
 
-use super::directory::Deletions;
-use super::node::{Memory, Node};
-use super::record::{Records, number_in};
+use super::directory::ParentDeletions;
+use super::node::{Node, WriterMemory};
+use super::record::{Records, decode_write_number};
 use super::writer::WriteOutcome;
 use super::{Ledger, Model};
 use crate::context::Context;
@@ -41,7 +41,7 @@ use crate::session::parents::{ParentsError, make_parents};
 use crate::session::{Entry, Fault, Link, Refusal, Write};
 
 /// A write that was sent.
-pub(super) struct Sent<M: Model> {
+pub(super) struct SentWrite<M: Model> {
     /// The node that the write was conditional on.
     pub(super) before: Node<M>,
     /// The state to be written, and its bytes.
@@ -54,7 +54,7 @@ pub(super) struct Sent<M: Model> {
     /// The version of the dedupe record that the write was conditional on. `None` if the write created it.
     pub(super) dedupe_version: Option<i32>,
     /// The parent's count of deleted children before the write. Set only if the write creates the node and the parent could be read.
-    pub(super) deletions: Option<Deletions>,
+    pub(super) deletions: Option<ParentDeletions>,
 }
 
 /// The result of the write that invalidates a lost write (step 4 of `writer.rs`), with the dedupe record and the node as read
@@ -82,11 +82,11 @@ impl<M: Model> Ledger<M> {
     ///
     /// # Errors
     /// `INDETERMINATE` if the outcome cannot be known.
-    pub(super) async fn resolve(
+    pub(super) async fn resolve_lost_write(
         &self,
         context: &Context,
-        sent: Sent<M>,
-        memory: &mut Memory<M>,
+        sent: SentWrite<M>,
+        memory: &mut WriterMemory<M>,
     ) -> Result<WriteOutcome<M>> {
         let unchanged = self.model.encode(&self.state_of(&sent.before));
         // The lost write must be kept from being applied later. Rewriting the dedupe record normally does that, so start with
@@ -99,11 +99,12 @@ impl<M: Model> Ledger<M> {
             if sent.dedupe.is_none() && sent.before.version().is_some() {
                 // Read the node first, and rewrite it only if it is unchanged. Without a record, a recreated node with the same
                 // version would be overwritten with the old state.
-                let Ok(entry) = not_lost(link.get(self.path.as_str()).await) else {
+                let Ok(entry) = require_response(link.get(self.path.as_str()).await) else {
                     session.wait_reconnect(&link).await;
                     continue;
                 };
-                writes_node = matches!(self.node(entry), Ok(Ok(now)) if now.is_unchanged_since(&sent.before));
+                writes_node =
+                    matches!(self.decode_node(entry), Ok(Ok(now)) if now.is_unchanged_since(&sent.before));
             }
             memory.number += 1;
             let content = context.shared::<Records>().content(memory.number);
@@ -119,8 +120,8 @@ impl<M: Model> Ledger<M> {
                 OptionFuture::from(Self::may_be_erased(&sent.before).then(|| self.deletions(&link)));
             let marker = matches!(sent.before, Node::Absent).then(|| link.get(self.marker()));
             let (probe, marker, deletions) = join3(probe, OptionFuture::from(marker), deletions).await;
-            let probe = probe.and_then(|probe| Ok((probe, marker.map(not_lost).transpose()?)));
-            let ((probe, marker), deletions) = match (probe, deletions.map(not_lost).transpose()) {
+            let probe = probe.and_then(|probe| Ok((probe, marker.map(require_response).transpose()?)));
+            let ((probe, marker), deletions) = match (probe, deletions.map(require_response).transpose()) {
                 (Ok(probe), Ok(deletions)) => (probe, deletions),
                 (Err(Fault::Unknown), _) | (_, Err(Fault::Unknown)) => {
                     session.wait_reconnect(&link).await;
@@ -136,14 +137,14 @@ impl<M: Model> Ledger<M> {
             };
             let was_directory =
                 matches!((&marker, &probe.node), (Some(Ok(marker)), Ok(node)) if marker.czxid > node.czxid);
-            let now = self.node(probe.node);
+            let now = self.decode_node(probe.node);
             let may_be_deleted = deletions.is_some_and(|now| now.is_err() || now.ok() != sent.deletions);
             // A lost write that creates the record can still be applied for as long as the record does not exist. That is the
             // case if our own create has just failed because the node is missing. Once the record exists, perhaps from an
             // earlier pass of this loop, the lost write must fail.
             let record_exists = is_written || matches!(probe.dedupe, Some(Ok(_)));
-            let may_come = sent.dedupe_version.is_none() && !record_exists;
-            if verdict == Verdict::Missing && may_come && !may_be_deleted {
+            let may_still_apply = sent.dedupe_version.is_none() && !record_exists;
+            if verdict == Verdict::Missing && may_still_apply && !may_be_deleted {
                 let was_absent = matches!(sent.before, Node::Absent);
                 let is_absent = was_absent && matches!(now, Ok(Ok(Node::Absent)));
                 match probe.written {
@@ -168,15 +169,15 @@ impl<M: Model> Ledger<M> {
                     _ => {}
                 }
             }
-            let is_settled = sent.dedupe.is_some() && verdict == Verdict::Missing && !may_come;
+            let is_settled = sent.dedupe.is_some() && verdict == Verdict::Missing && !may_still_apply;
             match probe.dedupe {
                 Some(Ok(dedupe)) if verdict != Verdict::Unreadable => {
-                    memory.note_dedupe(Some(dedupe.version));
+                    memory.set_dedupe_version(Some(dedupe.version));
                 }
                 _ => self.give_up_dedupe(context, memory),
             }
             return match (verdict, now) {
-                (Verdict::Applied, _) => Ok(WriteOutcome::Applied(sent.before.after(sent.state, &[]))),
+                (Verdict::Applied, _) => Ok(WriteOutcome::Applied(sent.before.after_write(sent.state, &[]))),
                 _ if may_be_deleted => Err(self.indeterminate(
                     "the reply to the write that was to create it was lost, and it may have been deleted since",
                 )),
@@ -194,12 +195,19 @@ impl<M: Model> Ledger<M> {
     }
 
     /// Returns whether the node proves that a write was not applied. `is_settled` says that the write cannot be applied any more.
-    fn proves_not_applied(&self, now: &Node<M>, sent: &Sent<M>, verdict: Verdict, is_settled: bool) -> bool {
+    fn proves_not_applied(
+        &self,
+        now: &Node<M>,
+        sent: &SentWrite<M>,
+        verdict: Verdict,
+        is_settled: bool,
+    ) -> bool {
         let before = &sent.before;
         let is_foreign = || self.model.encode(&self.state_of(now)) != sent.data;
         let created_dedupe = sent.dedupe.is_some() && sent.dedupe_version.is_none();
         let is_missing = verdict == Verdict::Missing;
-        let is_created_by_another = || now.lost_no_child() || now.version() == Some(0) && is_foreign();
+        let is_created_by_another =
+            || now.has_no_deleted_children() || now.version() == Some(0) && is_foreign();
         now.is_one_write_after(before) && is_foreign()
             || is_settled && now.is_unchanged_since(before)
             || is_settled && created_dedupe && is_missing && is_created_by_another()
@@ -222,8 +230,8 @@ async fn probe(link: &Link, node: &str, dedupe: Option<&str>, writes: &[Write<'_
     };
     let read_dedupe = OptionFuture::from(dedupe.map(|dedupe| link.get(dedupe)));
     let (written, dedupe, node) = join3(write, read_dedupe, link.get(node)).await;
-    let written = not_lost(written)?;
-    Ok(Probe { written, dedupe: dedupe.map(not_lost).transpose()?, node: not_lost(node)? })
+    let written = require_response(written)?;
+    Ok(Probe { written, dedupe: dedupe.map(require_response).transpose()?, node: require_response(node)? })
 }
 
 /// Decides the outcome of the lost write from the dedupe record, as read after the write of step 4. This works because every
@@ -242,7 +250,7 @@ fn judge(
         Err(Fault::Refused(Refusal::NoNode)) => return Verdict::Missing,
         Err(_) => return Verdict::Unreadable,
     };
-    let Some(number) = number_in(&dedupe.data) else { return Verdict::Unreadable };
+    let Some(number) = decode_write_number(&dedupe.data) else { return Verdict::Unreadable };
     match dedupe_version {
         _ if number == sent_number => Verdict::Applied,
         // The lost write can no longer succeed, because another write changed the record first: an earlier attempt to
@@ -258,7 +266,7 @@ fn judge(
 }
 
 /// Moves a lost connection or session to the outer `Result`. The inner `Result` is the server's response, which may be a refusal.
-fn not_lost<T>(outcome: Result<T, Fault>) -> Result<Result<T, Fault>, Fault> {
+fn require_response<T>(outcome: Result<T, Fault>) -> Result<Result<T, Fault>, Fault> {
     match outcome {
         Err(fault @ (Fault::Unknown | Fault::Gone)) => Err(fault),
         answer => Ok(answer),

@@ -4,7 +4,7 @@ use tokio::sync::oneshot;
 
 use super::Model;
 use super::batch::{Batch, Request};
-use super::node::Memory;
+use super::node::WriterMemory;
 use crate::util::time::Instant;
 
 /// The maximum number of changes that share a write. In a larger batch, computing the changes would dominate the callers' wait.
@@ -20,18 +20,18 @@ pub(super) struct Pending<M: Model> {
 #[derive(Debug)]
 pub(super) enum Writer<M: Model> {
     /// No writer is running. Holds the last writer's memory, until the ledger has been idle for a while.
-    Stopped(Option<Box<Memory<M>>>),
+    Stopped(Option<Box<WriterMemory<M>>>),
     /// A writer is running. `Some` while it waits for more requests.
-    Running(Option<Box<Wanted>>),
+    Running(Option<Box<WakeCondition>>),
 }
 
 /// The condition that ends a writer's wait for more requests: the queue has `requests` entries, or a request arrives after `until`.
 #[derive(Debug)]
-pub(super) struct Wanted {
+pub(super) struct WakeCondition {
     requests: usize,
     until: Instant,
     /// Dropping this sender wakes the writer.
-    _waits: oneshot::Sender<()>,
+    _wake_on_drop: oneshot::Sender<()>,
 }
 
 impl<M: Model> Default for Pending<M> {
@@ -41,15 +41,15 @@ impl<M: Model> Default for Pending<M> {
 }
 
 impl<M: Model> Pending<M> {
-    /// Queues a request. If no writer is running, marks one as running and returns its [`Memory`]; the caller must then spawn
+    /// Queues a request. If no writer is running, marks one as running and returns its [`WriterMemory`]; the caller must then spawn
     /// the writer. `now` is called only if the writer is waiting for more requests.
     pub(super) fn push(
         &mut self,
         request: Request<M>,
         now: impl FnOnce() -> Instant,
-    ) -> Option<Box<Memory<M>>> {
+    ) -> Option<Box<WriterMemory<M>>> {
         self.queue.push(request);
-        self.writer.notice(self.queue.len(), now)
+        self.writer.on_request_queued(self.queue.len(), now)
     }
 
     /// Returns a receiver that completes once the queue has `requests` entries, or at the first request after `until`. Returns
@@ -57,7 +57,8 @@ impl<M: Model> Pending<M> {
     pub(super) fn wait_for(&mut self, requests: usize, until: Instant) -> Option<oneshot::Receiver<()>> {
         (self.queue.len() < requests).then(|| {
             let (waits, complete) = oneshot::channel();
-            self.writer = Writer::Running(Some(Box::new(Wanted { requests, until, _waits: waits })));
+            self.writer =
+                Writer::Running(Some(Box::new(WakeCondition { requests, until, _wake_on_drop: waits })));
             complete
         })
     }
@@ -75,7 +76,7 @@ impl<M: Model> Writer<M> {
     }
 
     /// Returns the memory that the last writer has left.
-    pub(super) fn memory(&self) -> Option<&Memory<M>> {
+    pub(super) fn memory(&self) -> Option<&WriterMemory<M>> {
         match self {
             Writer::Stopped(memory) => memory.as_deref(),
             Writer::Running(_) => None,
@@ -88,7 +89,7 @@ impl<M: Model> Writer<M> {
     }
 
     /// Marks the writer as stopped, and saves its cached state for the next writer.
-    pub(super) fn stop(&mut self, mut memory: Box<Memory<M>>) {
+    pub(super) fn stop(&mut self, mut memory: Box<WriterMemory<M>>) {
         // Keep the cached node only if a dedupe record exists. If the node is deleted and recreated, the record is gone, so the
         // next write fails safely. Without a record, the new node's version could match the cached version by chance.
         if memory.dedupe_version().is_none() {
@@ -98,8 +99,12 @@ impl<M: Model> Writer<M> {
     }
 
     /// Handles a new request, with which the queue has `queued` entries. Wakes a waiting writer if its condition is met. If no
-    /// writer is running, returns the [`Memory`] with which to start one.
-    fn notice(&mut self, queued: usize, now: impl FnOnce() -> Instant) -> Option<Box<Memory<M>>> {
+    /// writer is running, returns the [`WriterMemory`] with which to start one.
+    fn on_request_queued(
+        &mut self,
+        queued: usize,
+        now: impl FnOnce() -> Instant,
+    ) -> Option<Box<WriterMemory<M>>> {
         match self {
             Writer::Stopped(memory) => {
                 let memory = memory.take().unwrap_or_default();

@@ -15,17 +15,17 @@ pub(crate) fn check<M: Model>(model: &M, data: &[u8], changes: &[M::Change]) -> 
         let mut state = decoded.clone();
         let now = Moment { earliest: NOW.earliest + later, latest: NOW.latest + later };
         for change in changes {
-            decodes_alike(model, &state, data.len());
+            assert_round_trip(model, &state, data.len());
             if let Err(error) = model.apply(&mut state, change, now) {
                 assert_ne!(error.code(), ErrorCode::Internal, "{error}");
             }
         }
-        decodes_alike(model, &state, data.len());
+        assert_round_trip(model, &state, data.len());
     }
     Ok(())
 }
 
-fn decodes_alike<M: Model>(model: &M, state: &M::State, first_length: usize) {
+fn assert_round_trip<M: Model>(model: &M, state: &M::State, first_length: usize) {
     let bytes = model.encode(state);
     assert!(bytes.len() < 4 * first_length + 1000, "{first_length} bytes have become {}", bytes.len());
     let again = model.decode("/a", &bytes).unwrap_or_else(|_| panic!("cannot read {}", bytes.escape_ascii()));

@@ -40,12 +40,12 @@ impl<M: Model> Ledger<M> {
     /// Reads the node after a quorum sync, so that the result is up to date. The inner result is an error if the model cannot
     /// decode the data.
     pub(super) async fn read_latest_node(&self, link: &Arc<Link>) -> Result<Result<Node<M>>, Fault> {
-        self.node(link.get_quorum_synced(self.path.as_str()).await)
+        self.decode_node(link.get_quorum_synced(self.path.as_str()).await)
     }
 
     /// Like `read_latest_node`, but without the quorum sync, so the result is stale if the connected server lags.
     pub(super) async fn read_stale_node(&self, link: &Link) -> Result<Result<Node<M>>, Fault> {
-        self.node(link.get(self.path.as_str()).await)
+        self.decode_node(link.get(self.path.as_str()).await)
     }
 
     pub(super) fn state_of(&self, node: &Node<M>) -> M::State {
@@ -57,7 +57,7 @@ impl<M: Model> Ledger<M> {
 
     /// Decodes the response to a read, where `NoNode` becomes [`Node::Absent`]. The outer error is a failed request, and the
     /// inner error is data that the model cannot decode.
-    pub(super) fn node(&self, entry: Result<Entry, Fault>) -> Result<Result<Node<M>>, Fault> {
+    pub(super) fn decode_node(&self, entry: Result<Entry, Fault>) -> Result<Result<Node<M>>, Fault> {
         match entry {
             Ok(entry) => {
                 Ok(self.model.decode_entry(self.path.as_str(), &entry).map(|state| Node::read(state, &entry)))

@@ -28,8 +28,8 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::cleanup::{Cleanups, delete_records_beside};
-use super::expired::{Expiring, ExpiringNodes};
+use super::cleanup::{Cleanups, delete_expired_siblings};
+use super::expired::{ExpiringNode, ExpiringNodes};
 use crate::context::{Context, PerClient};
 use crate::session::{BatchedLink, Entry, Fault, Supervisor};
 use crate::util::time::Instant;
@@ -54,12 +54,12 @@ const PREFIX: &str = "_zkcoord-";
 pub(crate) const STRIPED: &str = "_zkcoord-00000000000000000000000000000001-0";
 
 /// The ledger that a record belongs to.
-pub(super) trait Owner: Debug + Send + Sync {
+pub(super) trait RecordOwner: Debug + Send + Sync {
     /// Returns the number of the last write, or `None` while writes are under way.
     fn last_number(&self) -> Option<u64>;
 
     /// Returns what is needed to delete the ledger's node when it expires, or `None` if its state is unknown or never expires.
-    fn expiring(&self) -> Option<Expiring>;
+    fn expiring(&self) -> Option<ExpiringNode>;
 
     /// Gives up the record if no write was made since the one with `number`. Returns whether it did.
     fn give_up(&self, number: u64) -> bool;
@@ -67,47 +67,47 @@ pub(super) trait Owner: Debug + Send + Sync {
 
 /// The bookkeeping for one dedupe record that this client may have created.
 #[derive(Debug)]
-struct Tracked {
+struct TrackedRecord {
     /// The ledger that uses the record, or `None` if the record is unused and waiting to be deleted.
-    owner: Option<Arc<dyn Owner>>,
+    owner: Option<Arc<dyn RecordOwner>>,
     /// The number of the ledger's last write at the previous periodic check. If the next check finds the same number, the
     /// ledger is idle.
     number: Option<u64>,
     /// When this client last looked for expired records beside this one.
-    swept: Instant,
+    last_sibling_cleanup: Instant,
 }
 
 /// The records that one client may have created, and the nodes that it will delete when they expire.
 pub(super) struct Records {
     client: Uuid,
-    named: AtomicU64,
+    next_name_number: AtomicU64,
     /// How many seconds other clients must keep a record. Stored in each record, after its number.
-    keep: u32,
+    keep_seconds: u32,
     /// The records by path. The map is ordered, so that a simulation sends their requests in the same order in each run.
-    tracked: Mutex<BTreeMap<Arc<str>, Tracked>>,
-    /// `true` while [`tidy`] runs.
-    is_tidied: AtomicBool,
+    tracked: Mutex<BTreeMap<Arc<str>, TrackedRecord>>,
+    /// `true` while [`clean_up_periodically`] runs.
+    is_cleanup_running: AtomicBool,
     expiring: ExpiringNodes,
     /// Held while expired nodes are being deleted. A close waits for it, because ending the session midway would leave pins
     /// behind.
     deleting: tokio::sync::Mutex<()>,
     is_closing: AtomicBool,
     cleanups: Arc<Cleanups>,
-    forget: Mutex<Vec<Forget>>,
+    forget: Mutex<Vec<IdleCallback>>,
 }
 
 /// A callback that drops idle state.
-pub(super) type Forget = Box<dyn Fn() + Send + Sync>;
+pub(super) type IdleCallback = Box<dyn Fn() + Send + Sync>;
 
 impl PerClient for Records {
     fn for_client(context: &Context) -> Records {
-        let keep = KEEP.max(context.options().session_timeout * 10).as_secs();
+        let keep_seconds = KEEP.max(context.options().session_timeout * 10).as_secs();
         Records {
             client: uuids::random(),
-            named: AtomicU64::new(0),
-            keep: u32::try_from(keep).unwrap_or(u32::MAX),
+            next_name_number: AtomicU64::new(0),
+            keep_seconds: u32::try_from(keep_seconds).unwrap_or(u32::MAX),
             tracked: Mutex::default(),
-            is_tidied: AtomicBool::new(false),
+            is_cleanup_running: AtomicBool::new(false),
             expiring: ExpiringNodes::default(),
             deleting: tokio::sync::Mutex::default(),
             is_closing: AtomicBool::new(false),
@@ -119,7 +119,7 @@ impl PerClient for Records {
 
 impl Records {
     /// Registers a callback that drops idle state; see [`when_idle`](super::when_idle).
-    pub(super) fn when_idle(&self, forget: Forget) {
+    pub(super) fn when_idle(&self, forget: IdleCallback) {
         self.forget.lock().push(forget);
     }
 
@@ -129,9 +129,9 @@ impl Records {
         self: &Arc<Self>,
         context: &Arc<Context>,
         node: &str,
-        owner: Option<Arc<dyn Owner>>,
+        owner: Option<Arc<dyn RecordOwner>>,
     ) -> Arc<str> {
-        let number = self.named.fetch_add(1, Ordering::Relaxed);
+        let number = self.next_name_number.fetch_add(1, Ordering::Relaxed);
         let path: Arc<str> = format!("{node}/{PREFIX}{}-{number}", self.client.simple()).into();
         if number == 0 {
             let (records, supervisor, weak) =
@@ -139,11 +139,15 @@ impl Records {
             context.clean_up_at_close(move |end| delete_all(records, supervisor, weak, end));
         }
         let mut tracked = self.tracked.lock();
-        tracked.insert(path.clone(), Tracked { owner, number: None, swept: Instant::now() });
+        tracked.insert(
+            path.clone(),
+            TrackedRecord { owner, number: None, last_sibling_cleanup: Instant::now() },
+        );
         drop(tracked);
-        if !self.is_tidied.swap(true, Ordering::AcqRel) {
+        if !self.is_cleanup_running.swap(true, Ordering::AcqRel) {
             let period = context.options().session_timeout * IDLE_TIMEOUTS / 2;
-            let _detached = context.spawn(tidy(self.clone(), Arc::downgrade(context), period));
+            let _detached =
+                context.spawn(clean_up_periodically(self.clone(), Arc::downgrade(context), period));
         }
         path
     }
@@ -152,7 +156,7 @@ impl Records {
     pub(super) fn content(&self, number: u64) -> [u8; 12] {
         let mut content = [0; 12];
         content[..8].copy_from_slice(&number.to_be_bytes());
-        content[8..].copy_from_slice(&self.keep.to_be_bytes());
+        content[8..].copy_from_slice(&self.keep_seconds.to_be_bytes());
         content
     }
 
@@ -170,7 +174,7 @@ impl Records {
 
     /// Makes idle ledgers give up their records. Returns the paths of the records to delete, and of those whose siblings are due
     /// for a cleanup.
-    fn inspect(&self, now: Instant) -> (Vec<Arc<str>>, Vec<Arc<str>>) {
+    fn release_idle_records(&self, now: Instant) -> (Vec<Arc<str>>, Vec<Arc<str>>) {
         let (mut unused, mut unswept) = (Vec::new(), Vec::new());
         for (path, tracked) in &mut *self.tracked.lock() {
             if let Some(owner) = &tracked.owner {
@@ -185,21 +189,21 @@ impl Records {
             }
             if tracked.owner.is_none() {
                 unused.push(path.clone());
-            } else if now >= tracked.swept + KEEP {
-                tracked.swept = now;
+            } else if now >= tracked.last_sibling_cleanup + KEEP {
+                tracked.last_sibling_cleanup = now;
                 unswept.push(path.clone());
             }
         }
         (unused, unswept)
     }
 
-    /// Returns whether the [`tidy`] task should exit because no records or expiring nodes are left. If so, the next new record
-    /// restarts it.
+    /// Returns whether the [`clean_up_periodically`] task should exit because no records or expiring nodes are left. If so, the
+    /// next new record restarts it.
     fn stop_if_empty(&self) -> bool {
         let tracked = self.tracked.lock();
         let is_empty = tracked.is_empty() && self.expiring.is_empty();
         if is_empty {
-            self.is_tidied.store(false, Ordering::Release);
+            self.is_cleanup_running.store(false, Ordering::Release);
         }
         is_empty
     }
@@ -219,26 +223,26 @@ impl Records {
 }
 
 /// Decodes the sequence number of the last write from a record's data.
-pub(super) fn number_in(content: &[u8]) -> Option<u64> {
+pub(super) fn decode_write_number(content: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(*content.first_chunk()?))
 }
 
 /// Periodically deletes idle records (step 2) and expired nodes, until none are left. Does not keep the client open.
-async fn tidy(records: Arc<Records>, context: Weak<Context>, period: Duration) {
+async fn clean_up_periodically(records: Arc<Records>, context: Weak<Context>, period: Duration) {
     loop {
         tokio::time::sleep(period).await;
         let Some(context) = context.upgrade() else { return };
         let link = context.connected_now().ok().and_then(|session| session.linked_now());
         if let Some(link) = link {
-            let (unused, unswept) = records.inspect(Instant::now());
+            let (unused, unswept) = records.release_idle_records(Instant::now());
             records.delete(&link, &unused).await;
             for path in unswept {
-                let _left_to_others = delete_records_beside(&link, &path).await;
+                let _left_to_others = delete_expired_siblings(&link, &path).await;
             }
             let _alone = records.deleting.lock().await;
-            let goes_on = || !records.is_closing.load(Ordering::Acquire);
-            if goes_on() {
-                records.expiring.delete_expired(&context, &link, period * 2, goes_on).await;
+            let should_continue = || !records.is_closing.load(Ordering::Acquire);
+            if should_continue() {
+                records.expiring.delete_expired(&context, &link, period * 2, should_continue).await;
             }
         } else if context.check_open().is_err() {
             return;
@@ -261,7 +265,7 @@ async fn delete_all(
     records.is_closing.store(true, Ordering::Release);
     let (paths, expiring): (Vec<_>, Vec<_>) = {
         let tracked = records.tracked.lock();
-        let expiring = |tracked: &Tracked| tracked.owner.as_ref().and_then(|owner| owner.expiring());
+        let expiring = |tracked: &TrackedRecord| tracked.owner.as_ref().and_then(|owner| owner.expiring());
         tracked.iter().map(|(path, tracked)| (path.clone(), expiring(tracked))).unzip()
     };
     // Wait for the running cleanups before choosing the link. ZooKeeper 3.5 closes the connection when a cleanup tries a multi-read.
@@ -291,7 +295,7 @@ pub(crate) fn is_record(name: &str) -> bool {
 /// Returns `None` for other formats, which differ in length: records of 8 bytes are ephemeral, and longer ones belong to a newer
 /// zkcoord. Also returns `None` at version -1, which would make the delete unconditional.
 pub(crate) fn record_expiry(name: &str, record: &Entry) -> Option<i64> {
-    let keep = u32::from_be_bytes(record.data.get(8..)?.try_into().ok()?);
-    let expiry = record.mtime.saturating_add(i64::from(keep) * 1000).saturating_mul(1000);
+    let keep_seconds = u32::from_be_bytes(record.data.get(8..)?.try_into().ok()?);
+    let expiry = record.mtime.saturating_add(i64::from(keep_seconds) * 1000).saturating_mul(1000);
     (is_record(name) && record.owner == 0 && record.version != -1).then_some(expiry)
 }

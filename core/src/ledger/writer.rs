@@ -38,10 +38,10 @@ use tokio::time::{sleep, timeout};
 
 use super::batch::Batch;
 use super::batch_window::WindowEnd;
-use super::directory::Deletions;
-use super::fairness::{Ask, Fairness, Yield};
-use super::node::{Dedupe, Memory, Node, conditional_writes};
-use super::outcome::Sent;
+use super::directory::ParentDeletions;
+use super::fairness::{Fairness, TurnRequest, Yield};
+use super::node::{DedupeRecord, Node, WriterMemory, conditional_writes};
+use super::outcome::SentWrite;
 use super::record::Records;
 use super::{Ledger, Model};
 use crate::context::Context;
@@ -64,17 +64,17 @@ pub(super) enum WriteOutcome<M: Model> {
 
 /// A guard held by the running writer task. If the task panics, dropping the guard fails the queued requests, and lets the next
 /// request start a new writer.
-struct Writing<'a, M: Model> {
+struct WriterGuard<'a, M: Model> {
     ledger: &'a Ledger<M>,
     /// The writer's cached state, or `None` once the writer has stopped and handed it back. A new writer may already be running
     /// then.
-    memory: Option<Box<Memory<M>>>,
+    memory: Option<Box<WriterMemory<M>>>,
 }
 
-impl<M: Model> Writing<'_, M> {
+impl<M: Model> WriterGuard<'_, M> {
     /// Returns the writer's cached state if more requests are queued. Otherwise marks the writer as stopped, saves the state
     /// for the next writer, and returns `None`.
-    fn go_on(&mut self) -> Option<&mut Memory<M>> {
+    fn continue_or_stop(&mut self) -> Option<&mut WriterMemory<M>> {
         let mut pending = self.ledger.pending.lock();
         if pending.queue.is_empty() {
             pending.writer.stop(self.memory.take()?);
@@ -83,12 +83,12 @@ impl<M: Model> Writing<'_, M> {
     }
 }
 
-impl<M: Model> Drop for Writing<'_, M> {
+impl<M: Model> Drop for WriterGuard<'_, M> {
     fn drop(&mut self) {
         let Some(mut memory) = self.memory.take() else { return };
         // After a panic, distrust the cached node and the dedupe record's version. Keep the record's path, and keep
         // `memory.number`, because a write number must never be reused.
-        memory.note_dedupe(None);
+        memory.set_dedupe_version(None);
         (memory.node, memory.fairness) = (None, Fairness::default());
         let mut pending = self.ledger.pending.lock();
         pending.writer.stop(memory);
@@ -100,13 +100,13 @@ impl<M: Model> Drop for Writing<'_, M> {
 
 /// Asks the other clients for a turn, gives them time to notice, and reads the node. Ignores a failure of the request, since the
 /// writer retries either way.
-async fn ask_and_read(link: &Link, node: &ZnodePath, ask: Ask) -> Result<Entry, Fault> {
+async fn request_turn_and_read(link: &Link, node: &ZnodePath, ask: TurnRequest) -> Result<Entry, Fault> {
     let path = node.child("_zkcoord-turn");
     let once = [
         Write::Create { path: &path, data: b"", mode: NodeMode::Persistent },
         Write::Delete { path: &path, version: None },
     ];
-    let writes: Vec<_> = (0..ask.doublings).flat_map(|_| once.clone()).collect();
+    let writes: Vec<_> = (0..ask.pause_exponent).flat_map(|_| once.clone()).collect();
     let read = async {
         sleep(ask.notice).await;
         link.get(node.as_str()).await
@@ -116,10 +116,10 @@ async fn ask_and_read(link: &Link, node: &ZnodePath, ask: Ask) -> Result<Entry, 
 
 impl<M: Model> Ledger<M> {
     /// Runs the writer: writes batch after batch until no request is queued.
-    pub(super) async fn write_all(self: Arc<Self>, context: Arc<Context>, memory: Box<Memory<M>>) {
-        let mut writing = Writing { ledger: &self, memory: Some(memory) };
+    pub(super) async fn write_all(self: Arc<Self>, context: Arc<Context>, memory: Box<WriterMemory<M>>) {
+        let mut writing = WriterGuard { ledger: &self, memory: Some(memory) };
         let mut written: u32 = 0;
-        while let Some(memory) = writing.go_on() {
+        while let Some(memory) = writing.continue_or_stop() {
             self.yield_to_others(&context, memory).await;
             let mut batch = Batch::new(Vec::new());
             if let Err(error) = self.write(&context, &mut batch, memory).await {
@@ -149,7 +149,7 @@ impl<M: Model> Ledger<M> {
     }
 
     /// Lets other clients write first if it is their turn: see `fairness.rs`.
-    async fn yield_to_others(&self, context: &Context, memory: &mut Memory<M>) {
+    async fn yield_to_others(&self, context: &Context, memory: &mut WriterMemory<M>) {
         let Yield { rest, reads, pause } =
             memory.fairness.before_write(M::BACKS_OFF, BootInstant::now(), random::fraction());
         if !rest.is_zero() {
@@ -168,7 +168,7 @@ impl<M: Model> Ledger<M> {
     }
 
     /// Sleeps for `wait` and reads the node. Repeats that for as long as the read shows that another client has asked for a pause.
-    async fn wait_and_read(&self, session: &Session, memory: &mut Memory<M>, mut wait: Duration) {
+    async fn wait_and_read(&self, session: &Session, memory: &mut WriterMemory<M>, mut wait: Duration) {
         while !wait.is_zero() {
             sleep(wait).await;
             self.read_again(session, memory).await;
@@ -177,19 +177,20 @@ impl<M: Model> Ledger<M> {
     }
 
     /// Reads the node if there is a connection.
-    async fn read_again(&self, session: &Session, memory: &mut Memory<M>) {
+    async fn read_again(&self, session: &Session, memory: &mut WriterMemory<M>) {
         if let Some(link) = session.linked_now()
             && let Ok(Ok(node)) = self.read_stale_node(&link).await
         {
-            memory.learn(node);
+            memory.cache_node(node);
         }
     }
 
     /// Prepares the retry of a refused write. If this client has been refused too often, it asks the other clients to pause and
     /// reads the node again (step 7 of `fairness.rs`). Otherwise it backs off, if its model uses back-off (step 6).
-    async fn prepare_retry(&self, session: &Session, memory: &mut Memory<M>) {
+    async fn prepare_retry(&self, session: &Session, memory: &mut WriterMemory<M>) {
         let version = memory.node.as_ref().and_then(Node::version).filter(|_| self.is_deduped);
-        let Some(ask) = version.and_then(|version| memory.fairness.ask(version, BootInstant::now())) else {
+        let Some(ask) = version.and_then(|version| memory.fairness.turn_request(version, BootInstant::now()))
+        else {
             if M::BACKS_OFF {
                 let wait = memory.fairness.wait_after_refusal(BootInstant::now(), random::fraction());
                 self.wait_and_read(session, memory, wait).await;
@@ -197,10 +198,10 @@ impl<M: Model> Ledger<M> {
             return;
         };
         let Some(link) = session.linked_now() else { return };
-        let entry = Box::pin(ask_and_read(&link, &self.path, ask)).await;
+        let entry = Box::pin(request_turn_and_read(&link, &self.path, ask)).await;
         memory.node = None;
-        if let Ok(Ok(node)) = self.node(entry) {
-            memory.learn(node);
+        if let Ok(Ok(node)) = self.decode_node(entry) {
+            memory.cache_node(node);
         }
     }
 
@@ -209,7 +210,7 @@ impl<M: Model> Ledger<M> {
         self: &Arc<Self>,
         context: &Arc<Context>,
         batch: &mut Batch<M>,
-        memory: &mut Memory<M>,
+        memory: &mut WriterMemory<M>,
     ) -> Result<()> {
         loop {
             // This is the only safe place to add new requests to the batch. No write has an unknown outcome here, and any read
@@ -227,7 +228,7 @@ impl<M: Model> Ledger<M> {
             let mut first_read = None;
             if self.is_deduped && memory.dedupe.is_none() {
                 let path = context.shared::<Records>().begin(context, self.path.as_str(), Some(self.clone()));
-                memory.dedupe = Some(Dedupe { path, version: None });
+                memory.dedupe = Some(DedupeRecord { path, version: None });
                 if memory.node.is_none() {
                     first_read = Box::pin(self.read_first(context, &session, memory)).await?;
                     if memory.dedupe.is_none() {
@@ -254,7 +255,7 @@ impl<M: Model> Ledger<M> {
             }
             let now = match context.server_time(&session) {
                 None if M::TIMED => {
-                    self.learn_time(context, &session, node, memory).await?;
+                    self.fetch_leader_time(context, &session, node, memory).await?;
                     continue;
                 }
                 now => now.unwrap_or(Moment::UNKNOWN),
@@ -279,7 +280,7 @@ impl<M: Model> Ledger<M> {
                 self.create_dedupe(context, &session, memory).await?;
                 continue;
             }
-            if !self.keep(&session, &node).await? {
+            if !self.ensure_marker(&session, &node).await? {
                 batch.requeue();
                 continue;
             }
@@ -296,14 +297,14 @@ impl<M: Model> Ledger<M> {
             };
             match outcome {
                 WriteOutcome::Applied(node) => {
-                    memory.learn(node);
+                    memory.cache_node(node);
                     self.clients.store(memory.fairness.clients(), Ordering::Relaxed);
                     return Ok(());
                 }
                 WriteOutcome::NotApplied(node) => {
                     batch.requeue();
                     if let Some(node) = node {
-                        memory.learn(node);
+                        memory.cache_node(node);
                         self.prepare_retry(&session, memory).await;
                     }
                 }
@@ -312,7 +313,7 @@ impl<M: Model> Ledger<M> {
     }
 
     /// Adds the marker child if the node may be a container (step 7). Returns whether the node can be written now.
-    async fn keep(&self, session: &Arc<Session>, node: &Node<M>) -> Result<bool> {
+    async fn ensure_marker(&self, session: &Arc<Session>, node: &Node<M>) -> Result<bool> {
         if !node.may_be_container() {
             return Ok(true);
         }
@@ -323,7 +324,7 @@ impl<M: Model> Ledger<M> {
         // Without a dedupe record, nothing has kept the node from being deleted, so check that it is still the node that was
         // read. The servers may have deleted the container, and a new counter at its path could have the same version.
         let is_same = async {
-            self.is_deduped || link.get(self.path.as_str()).await.is_ok_and(|entry| node.is(&entry))
+            self.is_deduped || link.get(self.path.as_str()).await.is_ok_and(|entry| node.is_same_node(&entry))
         };
         let (created, is_same) = join(link.create(self.marker(), b"", NodeMode::Persistent), is_same).await;
         match created {
@@ -363,8 +364,8 @@ impl<M: Model> Ledger<M> {
         session: &Arc<Session>,
         node: Node<M>,
         state: M::State,
-        mut deletions: Option<Deletions>,
-        memory: &mut Memory<M>,
+        mut deletions: Option<ParentDeletions>,
+        memory: &mut WriterMemory<M>,
     ) -> Result<WriteOutcome<M>> {
         let Ok(link) = session.link().await else {
             return Ok(WriteOutcome::NotApplied(Some(node)));
@@ -405,11 +406,11 @@ impl<M: Model> Ledger<M> {
                 memory.fairness.write_applied(sent, BootInstant::now());
                 memory.note_written(&written);
                 context.clock().note(&link, &written, sent);
-                Ok(WriteOutcome::Applied(node.after(state, &written[..node_writes.min(written.len())])))
+                Ok(WriteOutcome::Applied(node.after_write(state, &written[..node_writes.min(written.len())])))
             }
             Err(MultiFault { fault: Fault::Unknown, .. }) => {
                 session.wait_reconnect(&link).await;
-                let sent = Sent {
+                let sent = SentWrite {
                     before: node,
                     state,
                     data,
@@ -419,7 +420,7 @@ impl<M: Model> Ledger<M> {
                     deletions,
                 };
                 // Box this rare path to keep the writer's future small, since one is allocated for each burst of requests.
-                Box::pin(self.resolve(context, sent, memory)).await
+                Box::pin(self.resolve_lost_write(context, sent, memory)).await
             }
             // The session had ended before the write, so it was not applied.
             Err(MultiFault { fault: Fault::Gone, .. }) => Ok(WriteOutcome::NotApplied(Some(node))),
@@ -473,7 +474,7 @@ impl<M: Model> Ledger<M> {
         fault: MultiFault,
         node_writes: usize,
         read_after: Option<Result<Entry, Fault>>,
-        memory: &mut Memory<M>,
+        memory: &mut WriterMemory<M>,
     ) -> Result<WriteOutcome<M>> {
         let Some((refusal, member)) = fault.refusal() else {
             return Ok(WriteOutcome::NotApplied(None));
@@ -490,7 +491,7 @@ impl<M: Model> Ledger<M> {
             Refusal::NodeExists | Refusal::BadVersion => {}
             refusal => return Err(self.write_error(refusal, on_dedupe)),
         }
-        let node = match read_after.map(|entry| self.node(entry)) {
+        let node = match read_after.map(|entry| self.decode_node(entry)) {
             Some(Ok(node)) => Some(node?),
             _ => None,
         };

@@ -10,7 +10,7 @@ use super::snapshot::MetricType::{Counter, Gauge, Histogram as Durations};
 use super::snapshot::{Metric, MetricType, Metrics, Series};
 
 /// The values that the session layer contributes to the metrics.
-pub(crate) struct SessionFigures<'a> {
+pub(crate) struct SessionMetrics<'a> {
     /// The name of each state, and whether the client is in it.
     pub(crate) states: [(&'static str, bool); 4],
     pub(crate) expirations: u64,
@@ -18,11 +18,11 @@ pub(crate) struct SessionFigures<'a> {
 }
 
 /// The names in OpenTelemetry and in Prometheus, the type, the unit and the description of a metric.
-type Heading = (&'static str, &'static str, MetricType, &'static str, &'static str);
+type MetricDescriptor = (&'static str, &'static str, MetricType, &'static str, &'static str);
 
 /// The metrics, in the order of the series in [`Registry::collect`].
 #[rustfmt::skip]
-const HEADINGS: [Heading; 14] = [
+const DESCRIPTORS: [MetricDescriptor; 14] = [
     ("zkcoord.lock.acquire.duration", "zkcoord_lock_acquire_duration_seconds", Durations, "s",
         "Time to acquire a lock, or to fail at it."),
     ("zkcoord.lock.hold.duration", "zkcoord_lock_hold_duration_seconds", Durations, "s",
@@ -57,16 +57,17 @@ type Labels = Vec<(&'static str, String)>;
 
 impl Registry {
     /// Returns a snapshot of all metrics.
-    pub(crate) fn collect(&self, session: &SessionFigures<'_>) -> Metrics {
-        let mut series: [Vec<Series>; HEADINGS.len()] = Default::default();
+    pub(crate) fn collect(&self, session: &SessionMetrics<'_>) -> Metrics {
+        let mut series: [Vec<Series>; DESCRIPTORS.len()] = Default::default();
         let [of_handles @ .., states, expirations, requests] = &mut series;
         self.all().iter().for_each(|instruments| add_series(instruments, of_handles));
-        let state = |(state, is_present): (_, bool)| number(with(&[], "state", state), is_present.into());
+        let state =
+            |(state, is_present): (_, bool)| number(with_label(&[], "state", state), is_present.into());
         states.extend(session.states.map(state));
         expirations.push(number(Labels::new(), session.expirations));
-        requests.push(durations(with(&[], "kind", "read"), &session.requests.reads));
-        requests.push(durations(with(&[], "kind", "write"), &session.requests.writes));
-        Metrics { metrics: HEADINGS.into_iter().zip(series).map(metric).collect() }
+        requests.push(durations(with_label(&[], "kind", "read"), &session.requests.reads));
+        requests.push(durations(with_label(&[], "kind", "write"), &session.requests.writes));
+        Metrics { metrics: DESCRIPTORS.into_iter().zip(series).map(metric).collect() }
     }
 }
 
@@ -74,15 +75,15 @@ impl Registry {
 fn add_series(instruments: &Instruments, series: &mut [Vec<Series>; 11]) {
     let [acquires, holds, held, waiting, losses, leader, shards, changes, decisions, degraded, runs] = series;
     let Instruments { kind, name, counts, .. } = instruments;
-    let name_only = with(&[], "name", name);
-    let labels = with(&with(&[], "kind", kind.text()), "name", name);
+    let name_only = with_label(&[], "name", name);
+    let labels = with_label(&with_label(&[], "kind", kind.text()), "name", name);
     // Builds one series for each value of a label, from the matching element of the array.
     macro_rules! by {
         ($read:ident, $labels:ident, $label:literal, $values:ident, $array:expr) => {
             $values::ALL
                 .iter()
                 .zip(&$array)
-                .map(|(value, it)| $read(with(&$labels, $label, value.text()), it))
+                .map(|(value, it)| $read(with_label(&$labels, $label, value.text()), it))
         };
     }
     if kind.is_lock() {
@@ -107,12 +108,12 @@ fn add_series(instruments: &Instruments, series: &mut [Vec<Series>; 11]) {
     }
 }
 
-fn metric((heading, series): (Heading, Vec<Series>)) -> Metric {
+fn metric((heading, series): (MetricDescriptor, Vec<Series>)) -> Metric {
     let (name, prometheus_name, r#type, unit, description) = heading;
     Metric { name, prometheus_name, r#type, unit, description, series }
 }
 
-fn with(labels: &[(&'static str, String)], label: &'static str, value: &str) -> Labels {
+fn with_label(labels: &[(&'static str, String)], label: &'static str, value: &str) -> Labels {
     labels.iter().cloned().chain([(label, value.to_owned())]).collect()
 }
 

@@ -18,7 +18,7 @@ mod registry;
 mod snapshot;
 mod text;
 
-pub(crate) use collect::SessionFigures;
+pub(crate) use collect::SessionMetrics;
 pub(crate) use histogram::RequestDurations;
 pub(crate) use instruments::Instruments;
 pub(crate) use labels::Kind;

@@ -27,16 +27,16 @@ debug_fields!(Canceller);
 
 #[derive(Debug, Default)]
 pub(super) struct CancelState {
-    asked: AtomicBool,
+    is_cancelled: AtomicBool,
     /// Wakes the task of each operation that was started with this canceller.
     tasks: Notify,
 }
 
 impl CancelState {
-    pub(super) async fn asked(&self) {
+    pub(super) async fn cancelled(&self) {
         // Register before checking the flag, so that a cancel in between is not missed.
         let woken = self.tasks.notified();
-        if !self.asked.load(Ordering::Acquire) {
+        if !self.is_cancelled.load(Ordering::Acquire) {
             woken.await;
         }
     }
@@ -90,7 +90,7 @@ impl Canceller {
     pub fn cancel(&self) {
         // Do nothing in a child of fork(), where tasks must not be woken.
         if let Ok(cancel) = self.cancel.get() {
-            cancel.asked.store(true, Ordering::Release);
+            cancel.is_cancelled.store(true, Ordering::Release);
             cancel.tasks.notify_waiters();
         }
     }

@@ -75,7 +75,7 @@ enum PollSite {
     /// In a task of its own.
     OwnTask,
     /// Inline, when the `Op` itself is polled. This is used if the `Op` will be polled by a task of our runtime anyway.
-    Here,
+    Inline,
 }
 
 /// The work that an operation waits for.
@@ -129,7 +129,7 @@ impl<T: Send + 'static> Op<T> {
         Op::new(runtime, move |deadline| async move {
             deadline.run(event).await;
             let answer = start(deadline)?;
-            answer.await.unwrap_or_else(|_| Err(lost_task()))
+            answer.await.unwrap_or_else(|_| Err(lost_task_error()))
         })
     }
 
@@ -212,8 +212,10 @@ impl<T: Send + 'static> Op<T> {
                 if let Some(observer) = &mut self.observer {
                     observer.started = Some(Instant::now());
                 }
-                match begin(self.runtime.as_ref(), self.timeout).and_then(|deadline| start(deadline, None)) {
-                    Ok(work) => Stage::Running(ProcessBound::new(self.placed(work, site))),
+                match start_deadline(self.runtime.as_ref(), self.timeout)
+                    .and_then(|deadline| start(deadline, None))
+                {
+                    Ok(work) => Stage::Running(ProcessBound::new(self.spawn_if_needed(work, site))),
                     Err(error) => Stage::Failed(error),
                 }
             }
@@ -222,7 +224,7 @@ impl<T: Send + 'static> Op<T> {
     }
 
     /// Spawns a recipe if it is to run in its own task.
-    fn placed(&self, work: Work<T>, site: PollSite) -> Work<T> {
+    fn spawn_if_needed(&self, work: Work<T>, site: PollSite) -> Work<T> {
         match (work, site, &self.runtime) {
             (Work::Recipe(recipe), PollSite::OwnTask, Some(runtime)) => {
                 Work::Answer(spawned_boxed(runtime, recipe))
@@ -231,7 +233,7 @@ impl<T: Send + 'static> Op<T> {
         }
     }
 
-    fn poll_taken(&mut self, cx: &mut Context<'_>) -> Poll<Result<T>> {
+    fn poll_result(&mut self, cx: &mut Context<'_>) -> Poll<Result<T>> {
         self.poll_outcome(cx).map(Outcome::take)
     }
 
@@ -241,21 +243,21 @@ impl<T: Send + 'static> Op<T> {
             let outcome = match work.get_mut() {
                 Ok(Work::Recipe(recipe)) => ready!(recipe.as_mut().poll(cx)),
                 Ok(Work::Answer(answer)) => {
-                    ready!(answer.poll_unpin(cx)).unwrap_or_else(|_| Err(lost_task()))
+                    ready!(answer.poll_unpin(cx)).unwrap_or_else(|_| Err(lost_task_error()))
                 }
                 Err(forked) => Err(forked),
             };
             self.stage = Stage::Done;
-            return Poll::Ready(self.ended(outcome));
+            return Poll::Ready(self.finish(outcome));
         }
         let outcome = match std::mem::replace(&mut self.stage, Stage::Done) {
             Stage::Failed(error) => Err(error),
-            _ => Err(used_again()),
+            _ => Err(reused_error()),
         };
-        Poll::Ready(self.ended(outcome))
+        Poll::Ready(self.finish(outcome))
     }
 
-    fn ended(&mut self, outcome: Result<T>) -> Outcome<T> {
+    fn finish(&mut self, outcome: Result<T>) -> Outcome<T> {
         let outcome = outcome.map_err(|error| error.during(self.runtime.as_ref().and_then(Runtime::outage)));
         if let (Err(error), Some(runtime)) = (&outcome, &self.runtime)
             && error.is_outage()
@@ -284,7 +286,7 @@ impl<T: Send + 'static> Op<T> {
     /// ```
     pub fn wait(mut self) -> Result<T> {
         callback::check_may_wait()?;
-        self.wait_until(None).unwrap_or_else(|| Err(lost_task()))
+        self.wait_until(None).unwrap_or_else(|| Err(lost_task_error()))
     }
 
     /// Blocks the current thread for at most `slice`. Returns `None` if the operation is still pending. It is meant for
@@ -318,12 +320,12 @@ impl<T: Send + 'static> Op<T> {
 
     fn wait_until(&mut self, until: Option<Instant>) -> Option<Result<T>> {
         // Poll once before blocking, because many operations complete at once.
-        if let Poll::Ready(outcome) = self.poll_taken(&mut Context::from_waker(Waker::noop())) {
+        if let Poll::Ready(outcome) = self.poll_result(&mut Context::from_waker(Waker::noop())) {
             return Some(outcome);
         }
         let runtime = self.runtime.clone()?;
         let mut outcome = None;
-        runtime.wait_until(until, &mut |cx| self.poll_taken(cx).map(|taken| outcome = Some(taken)));
+        runtime.wait_until(until, &mut |cx| self.poll_result(cx).map(|taken| outcome = Some(taken)));
         outcome
     }
 
@@ -342,7 +344,7 @@ impl<T: Send + 'static> Op<T> {
     pub fn checked(self) -> Result<Op<T>> {
         match &self.stage {
             Stage::Failed(error) => Err(error.clone()),
-            _ => begin(self.runtime.as_ref(), None).map(|_deadline| self),
+            _ => start_deadline(self.runtime.as_ref(), None).map(|_deadline| self),
         }
     }
 
@@ -350,7 +352,7 @@ impl<T: Send + 'static> Op<T> {
     /// operation or pass it a callback. Event loops use it to avoid a detour through the runtime's thread.
     #[doc(hidden)]
     pub fn known_outcome(&mut self) -> Option<Outcome<T>> {
-        self.start(PollSite::Here);
+        self.start(PollSite::Inline);
         if matches!(&self.stage, Stage::Running(work) if matches!(work.get(), Ok(Work::Recipe(_)))) {
             return None;
         }
@@ -404,7 +406,7 @@ impl<T: Send + 'static> Op<T> {
     }
 
     fn on_outcome_unless(mut self, canceller: &Canceller, done: impl FnOnce(Outcome<T>) + Send + 'static) {
-        self.start(PollSite::Here);
+        self.start(PollSite::Inline);
         report(self, canceller, done);
     }
 }
@@ -413,7 +415,7 @@ impl<T: Send + 'static> Future for Op<T> {
     type Output = Result<T>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<T>> {
-        self.poll_taken(cx)
+        self.poll_result(cx)
     }
 }
 
@@ -432,7 +434,7 @@ impl<T> fmt::Debug for Op<T> {
 }
 
 /// Returns the deadline of an operation that starts now, or an error in a child of fork().
-fn begin(runtime: Option<&Runtime>, timeout: Option<Duration>) -> Result<Deadline> {
+fn start_deadline(runtime: Option<&Runtime>, timeout: Option<Duration>) -> Result<Deadline> {
     if let Some(runtime) = runtime {
         runtime.process().check()?;
     }
@@ -440,12 +442,12 @@ fn begin(runtime: Option<&Runtime>, timeout: Option<Duration>) -> Result<Deadlin
 }
 
 #[cold]
-fn used_again() -> Error {
+fn reused_error() -> Error {
     Error::internal("an operation was used again after its end")
 }
 
 #[cold]
-fn lost_task() -> Error {
+fn lost_task_error() -> Error {
     Error::internal("the operation's task ended without an answer")
 }
 

@@ -5,7 +5,7 @@ use std::panic::AssertUnwindSafe;
 
 use futures_util::FutureExt;
 
-use super::{Canceller, Op, Outcome, Stage, lost_task};
+use super::{Canceller, Op, Outcome, Stage, lost_task_error};
 use crate::error::{Error, ErrorCode};
 use crate::runtime::callback;
 
@@ -30,7 +30,7 @@ pub(super) fn report<T: Send + 'static>(
             match cancel.get() {
                 Ok(cancel) => tokio::select! {
                     biased;
-                    () = cancel.asked() => Outcome::failed(Error::new(ErrorCode::Cancelled, "cancelled by the caller")),
+                    () = cancel.cancelled() => Outcome::failed(Error::new(ErrorCode::Cancelled, "cancelled by the caller")),
                     outcome = poll_fn(|cx| op.poll_outcome(cx)) => outcome,
                 },
                 Err(forked) => Outcome::failed(forked),
@@ -38,6 +38,6 @@ pub(super) fn report<T: Send + 'static>(
         };
         let outcome = AssertUnwindSafe(working).catch_unwind().await;
         drop(op);
-        done(outcome.unwrap_or_else(|_| Outcome::failed(lost_task())));
+        done(outcome.unwrap_or_else(|_| Outcome::failed(lost_task_error())));
     });
 }

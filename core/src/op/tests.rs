@@ -12,7 +12,7 @@ fn runtime() -> Runtime {
 #[test]
 fn an_operation_can_be_waited_for_in_slices() {
     let (go, gone) = oneshot::channel();
-    let mut op = Op::new(&runtime(), |_| async move { gone.await.map_err(|_| lost_task()) });
+    let mut op = Op::new(&runtime(), |_| async move { gone.await.map_err(|_| lost_task_error()) });
     assert!(op.wait_for(Duration::from_millis(1)).is_none());
     go.send(7).unwrap();
     assert_eq!(op.wait().unwrap(), 7);

@@ -41,9 +41,9 @@ pub(crate) fn damaged(samples: &[Vec<u8>], random: &mut Rng) -> Vec<u8> {
             2 => (up_to(1), vec![random.u8(..)]),
             3 => (at..at, WORDS[random.usize(..WORDS.len())].into()),
             4 => (at..at, piece(&samples[random.usize(..samples.len())], random)),
-            5 => (up_to(4), (extreme(random) as i32).to_be_bytes().into()),
-            6 => (up_to(8), extreme(random).to_be_bytes().into()),
-            _ => (next_number(&bytes, at), extreme(random).to_string().into()),
+            5 => (up_to(4), (boundary_value(random) as i32).to_be_bytes().into()),
+            6 => (up_to(8), boundary_value(random).to_be_bytes().into()),
+            _ => (next_number(&bytes, at), boundary_value(random).to_string().into()),
         };
         bytes.splice(place, new);
     }
@@ -51,7 +51,7 @@ pub(crate) fn damaged(samples: &[Vec<u8>], random: &mut Rng) -> Vec<u8> {
 }
 
 /// Returns a boundary value: a number near 0 or near a power of two, often at the limit of an integer type.
-fn extreme(random: &mut Rng) -> i64 {
+fn boundary_value(random: &mut Rng) -> i64 {
     let power = [0, 31, 32, 63, 63, random.u32(..64)][random.usize(..6)];
     let number = (1_i64 << power).wrapping_add(random.i64(-2..=1));
     if random.u8(..4) == 0 { number.wrapping_neg() } else { number }

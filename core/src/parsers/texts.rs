@@ -16,11 +16,11 @@ pub(super) mod connect_string {
         if let Err(error) = ConnectString::parse(&format!("user:{PASSWORD}@{hosts}"), false) {
             assert!(hosts.contains(PASSWORD) || !error.message().contains(PASSWORD), "{error}");
         }
-        ConnectString::parse(&hosts, true).iter().for_each(parses_alike);
-        ConnectString::parse(&hosts, false).map(|parsed| parses_alike(&parsed))
+        ConnectString::parse(&hosts, true).iter().for_each(assert_round_trip);
+        ConnectString::parse(&hosts, false).map(|parsed| assert_round_trip(&parsed))
     }
 
-    fn parses_alike(parsed: &ConnectString) {
+    fn assert_round_trip(parsed: &ConnectString) {
         // Skip the round trip if a host name has unusual characters. The parser accepts that name, but it can never be reached,
         // so its exact spelling does not matter.
         let is_of_host = |c: char| c.is_ascii_alphanumeric() || ".-_:".contains(c);

@@ -18,21 +18,21 @@ const RESTART_PAUSE: Duration = Duration::from_millis(20);
 
 /// Runs a task that others wait for. If it panics, `on_panic` unblocks them, by ending a connection or failing their calls.
 pub(crate) async fn guarded(task: Task, on_panic: Box<dyn FnOnce() + Send>) {
-    if panics(task).await {
+    if run_catching_panic(task).await {
         on_panic();
     }
 }
 
 /// Runs the task that `make` returns, and replaces it with a new one whenever it panics.
 pub(crate) async fn restarted(mut make: Box<dyn FnMut() -> Task + Send>) {
-    while panics(make()).await {
+    while run_catching_panic(make()).await {
         // Box the timer, so that it takes no space in this future while the task runs.
         Box::pin(tokio::time::sleep(RESTART_PAUSE)).await;
     }
 }
 
 /// Runs a task, and returns whether it panicked.
-async fn panics(task: Task) -> bool {
+async fn run_catching_panic(task: Task) -> bool {
     #[cfg(test)]
     let task = panicking_on_demand(task);
     let panicked = AssertUnwindSafe(task).catch_unwind().await.is_err();
@@ -43,13 +43,13 @@ async fn panics(task: Task) -> bool {
 }
 
 #[cfg(test)]
-static DEMAND: std::sync::LazyLock<tokio::sync::watch::Sender<()>> =
+static PANIC_TRIGGER: std::sync::LazyLock<tokio::sync::watch::Sender<()>> =
     std::sync::LazyLock::new(Default::default);
 
 /// Makes every guarded or restarted task on the private runtime panic. For tests.
 #[cfg(test)]
 pub(crate) fn panic_all() {
-    DEMAND.send_replace(());
+    PANIC_TRIGGER.send_replace(());
 }
 
 #[cfg(test)]
@@ -58,7 +58,7 @@ fn panicking_on_demand(task: Task) -> Task {
     if super::callback::check_may_wait().is_ok() {
         return task;
     }
-    let mut demand = DEMAND.subscribe();
+    let mut demand = PANIC_TRIGGER.subscribe();
     Box::pin(async move {
         tokio::select! {
             biased;

@@ -68,7 +68,7 @@ struct Sink {
     process: Process,
     level: Level,
     waiting: AtomicUsize,
-    left_out: AtomicUsize,
+    dropped_lines: AtomicUsize,
     callback: SinkFn,
 }
 
@@ -90,13 +90,19 @@ static SINK: ArcSwapOption<Sink> = ArcSwapOption::const_empty();
 /// ```
 pub fn set(level: Level, callback: impl Fn(Level, &str) + Send + Sync + 'static) -> Result<()> {
     static INSTALLED: OnceLock<bool> = OnceLock::new();
-    if !INSTALLED.get_or_init(|| set_global_default(ToSink).is_ok()) {
+    if !INSTALLED.get_or_init(|| set_global_default(SinkSubscriber).is_ok()) {
         let message = "this program already has a subscriber of the crate tracing, which gets the log";
         return Err(Error::new(ErrorCode::Unsupported, message));
     }
     callback::start()?;
-    let (waiting, left_out) = Default::default();
-    put(Some(Sink { process: Process::current(), level, waiting, left_out, callback: Box::new(callback) }));
+    let (waiting, dropped_lines) = Default::default();
+    replace_sink(Some(Sink {
+        process: Process::current(),
+        level,
+        waiting,
+        dropped_lines,
+        callback: Box::new(callback),
+    }));
     Ok(())
 }
 
@@ -107,10 +113,10 @@ pub fn set(level: Level, callback: impl Fn(Level, &str) + Send + Sync + 'static)
 /// zkcoord::log::unset();
 /// ```
 pub fn unset() {
-    put(None);
+    replace_sink(None);
 }
 
-fn put(sink: Option<Sink>) {
+fn replace_sink(sink: Option<Sink>) {
     let before = SINK.swap(sink.map(Arc::new));
     if before.as_ref().is_some_and(|before| !before.process.is_current()) {
         // Leak the parent's sink, which must not be dropped in a child of fork().
@@ -118,9 +124,9 @@ fn put(sink: Option<Sink>) {
     }
 }
 
-struct ToSink;
+struct SinkSubscriber;
 
-impl Subscriber for ToSink {
+impl Subscriber for SinkSubscriber {
     /// Stops tracing from caching the decision for zkcoord's events, because the level may change. Other callsites are never
     /// enabled.
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
@@ -141,7 +147,7 @@ impl Subscriber for ToSink {
         if let (Some(sink), Some(level)) = (SINK.load_full(), Level::of(*event.metadata().level())) {
             let mut line = Line::default();
             event.record(&mut line);
-            sink.pass_on(level, escaped(&(line.message + &line.fields)));
+            sink.deliver(level, escaped(&(line.message + &line.fields)));
         }
     }
 
@@ -156,19 +162,19 @@ impl Subscriber for ToSink {
 }
 
 impl Sink {
-    fn pass_on(self: Arc<Sink>, level: Level, line: String) {
+    fn deliver(self: Arc<Sink>, level: Level, line: String) {
         if self.waiting.fetch_add(1, Ordering::Relaxed) >= MAX_WAITING {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
-            self.left_out.fetch_add(1, Ordering::Relaxed);
+            self.dropped_lines.fetch_add(1, Ordering::Relaxed);
             return;
         }
-        let left_out = self.left_out.swap(0, Ordering::Relaxed);
+        let dropped_lines = self.dropped_lines.swap(0, Ordering::Relaxed);
         let _taken = callback::try_dispatch(move || {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
-            if left_out > 0 {
+            if dropped_lines > 0 {
                 (self.callback)(
                     Level::Warn,
-                    &format!("{left_out} lines are left out here: callbacks are slow"),
+                    &format!("{dropped_lines} lines are left out here: callbacks are slow"),
                 );
             }
             (self.callback)(level, &line);

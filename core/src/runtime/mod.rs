@@ -71,8 +71,8 @@ impl Shared {
 
 /// The process's main runtime, and below it the runtime that reports losses. Neither is behind a mutex, because a child of
 /// fork() could inherit the mutex in the locked state.
-static SHARED: ArcSwapOption<Shared> = ArcSwapOption::const_empty();
-static FOR_LOSSES: ArcSwapOption<Shared> = ArcSwapOption::const_empty();
+static MAIN_RUNTIME: ArcSwapOption<Shared> = ArcSwapOption::const_empty();
+static LOSS_RUNTIME: ArcSwapOption<Shared> = ArcSwapOption::const_empty();
 
 /// A handle to this process's runtime. The second field is the number of the client that owns the handle, or 0 if there is none.
 #[derive(Clone)]
@@ -81,17 +81,17 @@ pub(crate) struct Runtime(&'static Arc<Shared>, u64);
 impl Runtime {
     /// Returns the runtime of the current process, and makes it first if necessary.
     pub(crate) fn get() -> Result<Runtime> {
-        Runtime::of(&SHARED, "zkcoord", Builder::new_current_thread().enable_all())
+        Runtime::get_or_start(&MAIN_RUNTIME, "zkcoord", Builder::new_current_thread().enable_all())
     }
 
     /// Returns the runtime whose thread reports losses. Nothing else may run there.
     pub(crate) fn for_losses() -> Result<Runtime> {
-        Runtime::of(&FOR_LOSSES, "zkcoord-losses", Builder::new_current_thread().enable_time())
+        Runtime::get_or_start(&LOSS_RUNTIME, "zkcoord-losses", Builder::new_current_thread().enable_time())
     }
 
     /// Returns the runtime stored in `place`. Creates it first if `place` is empty, or holds the runtime of the parent process
     /// after a fork.
-    fn of(place: &ArcSwapOption<Shared>, name: &str, builder: &mut Builder) -> Result<Runtime> {
+    fn get_or_start(place: &ArcSwapOption<Shared>, name: &str, builder: &mut Builder) -> Result<Runtime> {
         let shared = place.load();
         if let Some(shared) = shared.as_ref().filter(|shared| shared.process.is_current()) {
             return Ok(shared.runtime());

@@ -14,11 +14,11 @@ use crate::util::time::Instant;
 /// Parks and wakes one thread. `std::thread::park` is not used, because it panics in static destructors, which run after the main
 /// thread has lost its `std::thread::current`.
 #[derive(Default)]
-struct Parked {
+struct Parker {
     woken: Monitor<bool>,
 }
 
-impl Wake for Parked {
+impl Wake for Parker {
     fn wake(self: Arc<Self>) {
         *self.woken.lock() = true;
         self.woken.notify_one();
@@ -26,7 +26,7 @@ impl Wake for Parked {
 }
 
 thread_local! {
-    static OWN: RefCell<Option<Arc<Parked>>> = const { RefCell::new(None) };
+    static THREAD_PARKER: RefCell<Option<Arc<Parker>>> = const { RefCell::new(None) };
 }
 
 /// Polls whatever a thread is waiting for. The closure stores the outcome itself.
@@ -34,7 +34,8 @@ pub(super) type PollFn<'a> = &'a mut dyn FnMut(&mut Context<'_>) -> Poll<()>;
 
 /// Polls on the current thread, parked in between, until `poll` is ready or `until` has passed.
 pub(super) fn park_until(until: Option<Instant>, poll: PollFn<'_>) {
-    let own = OWN.try_with(|own| own.borrow_mut().get_or_insert_default().clone()).unwrap_or_default();
+    let own =
+        THREAD_PARKER.try_with(|own| own.borrow_mut().get_or_insert_default().clone()).unwrap_or_default();
     let waker = Waker::from(own.clone());
     let mut cx = Context::from_waker(&waker);
     // Disable tokio's cooperative budget. If the caller is itself a tokio task, it never yields while it blocks here, so its

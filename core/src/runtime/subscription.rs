@@ -47,7 +47,7 @@ struct CallState {
 
 impl Calls {
     /// Makes a call, unless the subscription has ended.
-    fn make(&self, call: impl FnOnce()) {
+    fn call_unless_ended(&self, call: impl FnOnce()) {
         let mut state = self.state.lock();
         if !state.has_ended {
             state.is_running = true;
@@ -86,7 +86,7 @@ impl Subscription {
                 let (returned, returns) = oneshot::channel::<()>();
                 callback::dispatch(move || {
                     let _returned = returned;
-                    calls.make(|| function(item));
+                    calls.call_unless_ended(|| function(item));
                 });
                 // Wait for the callback to finish. The sender is dropped when the callback returns or panics.
                 let _gone = returns.await;

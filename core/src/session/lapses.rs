@@ -13,16 +13,16 @@ use crate::path::ZnodePath;
 use crate::util::time::Instant;
 
 #[derive(Debug, Default)]
-pub(super) struct Lapses(Mutex<Record>);
+pub(super) struct Lapses(Mutex<LapseRecord>);
 
 #[derive(Debug, Default)]
-struct Record {
+struct LapseRecord {
     /// The nodes that were held during a lapse, by their paths.
     nodes: BTreeMap<Arc<str>, Weak<dyn TrackedNode>>,
     /// The threads and tasks that acquired those nodes, each with the time at which it last saw a loss.
     requesters: BTreeMap<u64, Option<Instant>>,
     /// The last time at which any code saw a loss.
-    seen: Option<Instant>,
+    last_loss_seen: Option<Instant>,
 }
 
 impl Session {
@@ -53,9 +53,9 @@ impl Session {
     /// Records that code with these owner ids has seen a loss that a lapse has caused.
     pub(crate) fn note_loss_seen(&self, owners: &[u64]) {
         let (mut record, now) = (self.lapses.0.lock(), Some(Instant::now()));
-        record.seen = now;
+        record.last_loss_seen = now;
         for owner in owners {
-            record.requesters.entry(*owner).and_modify(|seen| *seen = now);
+            record.requesters.entry(*owner).and_modify(|last_loss_seen| *last_loss_seen = now);
         }
     }
 
@@ -63,7 +63,8 @@ impl Session {
     /// whether anyone has.
     pub(crate) fn is_loss_seen_since(&self, requester: Option<u64>, time: Instant) -> bool {
         let record = self.lapses.0.lock();
-        requester.map_or(record.seen, |requester| record.requesters.get(&requester).copied().flatten())
+        requester
+            .map_or(record.last_loss_seen, |requester| record.requesters.get(&requester).copied().flatten())
             >= Some(time)
     }
 

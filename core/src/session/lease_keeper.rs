@@ -98,23 +98,23 @@ pub(crate) struct LeaseKeeper {
     /// Wakes the keeper when it is no longer idle.
     wake: Notify,
     /// Wakes the task that reports losses when a node is held.
-    held_again: Notify,
-    reports_losses: AtomicBool,
+    wake_loss_reporter: Notify,
+    has_loss_reporter: AtomicBool,
 }
 
 /// The held nodes, by their [`key`].
 #[derive(Debug, Default)]
 struct TrackedNodes {
-    leased: FastMap<usize, Numbered>,
-    provisional: FastMap<usize, Numbered>,
+    leased: FastMap<usize, NumberedNode>,
+    provisional: FastMap<usize, NumberedNode>,
     last_number: u64,
 }
 
 /// A held node with its place in the order in which the nodes were granted.
-type Numbered = (u64, Arc<dyn TrackedNode>);
+type NumberedNode = (u64, Arc<dyn TrackedNode>);
 
 /// Sorts nodes in the order of their grants. The maps are keyed by memory address, whose order would differ from run to run.
-fn in_order(nodes: impl Iterator<Item = Numbered>) -> Vec<Arc<dyn TrackedNode>> {
+fn in_grant_order(nodes: impl Iterator<Item = NumberedNode>) -> Vec<Arc<dyn TrackedNode>> {
     let mut nodes: Vec<_> = nodes.collect();
     nodes.sort_unstable_by_key(|(number, _)| *number);
     nodes.into_iter().map(|(_, tracked)| tracked).collect()
@@ -132,11 +132,11 @@ impl LeaseKeeper {
         };
         if first {
             self.wake.notify_one();
-            self.start_to_report(tracked.session());
+            self.start_loss_reporter(tracked.session());
         }
         // Wake `report_losses` for every new node, not only for the first, because during a lapse it is idle even though nodes
         // are held.
-        self.held_again.notify_one();
+        self.wake_loss_reporter.notify_one();
         // Report the loss here if the session has ended, because the loss task may have exited already.
         if tracked.session().is_gone() {
             self.lose_all();
@@ -157,24 +157,26 @@ impl LeaseKeeper {
         let (from, to) = if is_provisional { (leased, provisional) } else { (provisional, leased) };
         to.extend(from.remove_entry(&key(tracked)));
         if !is_provisional {
-            self.held_again.notify_one();
+            self.wake_loss_reporter.notify_one();
         }
     }
 
     /// Declares all provisional nodes lost, which makes the acquires that hold them start over.
     pub(super) fn give_up_provisional(&self) {
         let provisional = std::mem::take(&mut self.held.lock().provisional);
-        in_order(provisional.into_values()).into_iter().for_each(|tracked| tracked.lose(Loss::Resigned));
+        in_grant_order(provisional.into_values())
+            .into_iter()
+            .for_each(|tracked| tracked.lose(Loss::Resigned));
     }
 
     /// Returns all held nodes.
     pub(super) fn tracked_nodes(&self) -> Vec<Arc<dyn TrackedNode>> {
         let held = self.held.lock();
-        in_order(held.leased.values().chain(held.provisional.values()).cloned())
+        in_grant_order(held.leased.values().chain(held.provisional.values()).cloned())
     }
 
-    fn start_to_report(&self, session: &Arc<Session>) {
-        if self.reports_losses.swap(true, Ordering::AcqRel) {
+    fn start_loss_reporter(&self, session: &Arc<Session>) {
+        if self.has_loss_reporter.swap(true, Ordering::AcqRel) {
             return;
         }
         // If the thread cannot be started, fall back to the worker, which reports losses late when it is busy.
@@ -201,7 +203,7 @@ impl LeaseKeeper {
 
     /// Returns the held nodes that depend on the lease.
     pub(super) fn leased(&self) -> Vec<Arc<dyn TrackedNode>> {
-        in_order(self.held.lock().leased.values().cloned())
+        in_grant_order(self.held.lock().leased.values().cloned())
     }
 
     /// Declares all held nodes lost, because the session has ended.
@@ -211,12 +213,12 @@ impl LeaseKeeper {
 
     /// Returns the nodes to be watched from now on, and notes them as watched.
     fn begin_watches(&self) -> Vec<Arc<dyn TrackedNode>> {
-        let needs_watch = |(_, tracked): &&Numbered| {
+        let needs_watch = |(_, tracked): &&NumberedNode| {
             let after = if tracked.has_listener() { WATCH_AFTER_WITH_LISTENER } else { WATCH_AFTER };
             tracked.age() >= after && tracked.begin_watch()
         };
         let held = self.held.lock();
-        in_order(held.leased.values().chain(held.provisional.values()).filter(needs_watch).cloned())
+        in_grant_order(held.leased.values().chain(held.provisional.values()).filter(needs_watch).cloned())
     }
 }
 
@@ -269,7 +271,7 @@ async fn report_losses(session: Arc<Session>) {
         let pause = lease.remaining().min(MAX_CHECK_INTERVAL);
         tokio::select! {
             () = &mut gone => break,
-            () = lease_keeper.held_again.notified(), if is_idle => {}
+            () = lease_keeper.wake_loss_reporter.notified(), if is_idle => {}
             () = lease.changed() => {}
             () = tokio::time::sleep(pause), if !is_idle => {}
         }
@@ -422,7 +424,7 @@ impl Session {
             first_link: 0,
             confirming: Default::default(),
             listings: Default::default(),
-            setting_watches: tokio::sync::Semaphore::new(1),
+            watch_permits: tokio::sync::Semaphore::new(1),
         })
     }
 

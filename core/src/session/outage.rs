@@ -12,7 +12,7 @@ use crate::util::time::{Instant, timeout_at};
 
 /// How long an outage lasts before its cause is diagnosed and logged. Most elections and restarts are over sooner, and need no
 /// warning.
-const FIRST_DIAGNOSIS: Duration = Duration::from_secs(2);
+const FIRST_DIAGNOSIS_DELAY: Duration = Duration::from_secs(2);
 
 /// The pause between two diagnoses doubles up to this.
 const MAX_PAUSE: Duration = Duration::from_secs(16);
@@ -41,7 +41,7 @@ impl Outage {
     }
 
     /// Waits until there has been no connection for `time`.
-    pub(super) async fn lasted(&self, time: Duration) {
+    pub(super) async fn wait_until_lasted(&self, time: Duration) {
         let mut changes = self.since.subscribe();
         loop {
             let since = changes.wait_for(Option::is_some).await.ok().and_then(|since| *since);
@@ -60,15 +60,15 @@ impl Outage {
         connecting: impl Future<Output = T>,
     ) -> T {
         let explaining = Box::pin(async {
-            let mut pause = FIRST_DIAGNOSIS.min(connector.options.connect_timeout);
+            let mut pause = FIRST_DIAGNOSIS_DELAY.min(connector.options.connect_timeout);
             loop {
                 sleep(pause).await;
-                let why = Diagnosis::new(connector).once(pause).await;
+                let why = Diagnosis::new(connector).diagnose_once(pause).await;
                 if self.runtime.outage().as_ref() != Some(&why) {
                     tracing::warn!(why, "{warning}; trying again");
                     self.runtime.set_outage(Some(why));
                 }
-                pause = (2 * pause).clamp(FIRST_DIAGNOSIS, MAX_PAUSE);
+                pause = (2 * pause).clamp(FIRST_DIAGNOSIS_DELAY, MAX_PAUSE);
             }
         });
         tokio::select! {

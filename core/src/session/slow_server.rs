@@ -14,7 +14,7 @@ use super::Session;
 use crate::util::time::Instant;
 
 /// A slow period ends after this many session timeouts without a slow heartbeat.
-const LONGEST_GAP: u32 = 2;
+const MAX_GAP_TIMEOUTS: u32 = 2;
 
 /// The current period in which heartbeats are committed too late to confirm the session.
 #[derive(Debug, Default)]
@@ -27,7 +27,8 @@ impl Session {
     /// Notes a heartbeat that was committed too late to confirm the session.
     pub(super) fn note_slow_heartbeat(&self, sent: Instant) {
         let (mut period, now) = (self.slow_period.time.lock(), Instant::now());
-        period.take_if(|period| sent.saturating_duration_since(period.end) > self.timeout() * LONGEST_GAP);
+        period
+            .take_if(|period| sent.saturating_duration_since(period.end) > self.timeout() * MAX_GAP_TIMEOUTS);
         let start = period.as_ref().map_or(now, |period| period.start);
         *period = Some(start..now);
         drop(period);

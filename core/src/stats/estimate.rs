@@ -13,21 +13,21 @@ pub(super) struct Estimate {
 }
 
 impl Estimate {
-    /// Fits a logistic distribution by maximum likelihood. `ended` has the durations of completed waits. `given_up`, which must
+    /// Fits a logistic distribution by maximum likelihood. `ended` has the durations of completed waits. `timed_out`, which must
     /// not be empty, has those of waits that timed out (right-censored samples).
     ///
     /// With *z = a x + b*, the logarithm of the likelihood is the sum of *ln a - z - 2 ln(1 + e^-z)* over the former and of
     /// *-ln(1 + e^z)* over the latter. It is concave in a and b, so Newton's method finds its maximum.
-    pub(super) fn of(ended: &[f64], given_up: &[f64]) -> Estimate {
+    pub(super) fn of(ended: &[f64], timed_out: &[f64]) -> Estimate {
         let n = ended.len() as f64;
-        let total: f64 = ended.iter().chain(given_up).sum();
+        let total: f64 = ended.iter().chain(timed_out).sum();
         if ended.len() < 2 {
             // With too few samples for a fit, assume that waits end at a constant rate. The extra half avoids dividing by zero.
             let mean = total / (n + 0.5);
             return Estimate { mean, stddev: mean / 2.0 };
         }
-        let mean = total / (n + given_up.len() as f64);
-        let variance = ended.iter().chain(given_up).map(|time| (time - mean).powi(2)).sum::<f64>() / n;
+        let mean = total / (n + timed_out.len() as f64);
+        let variance = ended.iter().chain(timed_out).map(|time| (time - mean).powi(2)).sum::<f64>() / n;
         // Bound `a` by the microsecond resolution of the durations, because equal samples would make it infinite.
         let largest = 1e6;
         let mut a = (DEVIATION_PER_SCALE / variance.sqrt()).min(largest);
@@ -43,7 +43,7 @@ impl Estimate {
             };
             let below = |x: f64| 1.0 / (1.0 + (-a * x - b).exp());
             ended.iter().for_each(|x| add(*x, 1.0 - 2.0 * below(*x), 2.0 * below(*x) * (1.0 - below(*x))));
-            given_up.iter().for_each(|x| add(*x, -below(*x), below(*x) * (1.0 - below(*x))));
+            timed_out.iter().for_each(|x| add(*x, -below(*x), below(*x) * (1.0 - below(*x))));
             let determinant = curve[0] * curve[2] - curve[1] * curve[1];
             if determinant.is_nan() || determinant <= 0.0 {
                 break;

@@ -54,16 +54,16 @@ struct Recorded {
 struct Sample(u64);
 
 impl Sample {
-    fn new(time: Duration, is_given_up: bool) -> Sample {
+    fn new(time: Duration, is_timeout: bool) -> Sample {
         let nanoseconds = time.as_nanos().min((u64::MAX >> 1).into()) as u64;
-        Sample(nanoseconds << 1 | u64::from(is_given_up))
+        Sample(nanoseconds << 1 | u64::from(is_timeout))
     }
 
     fn time(self) -> Duration {
         Duration::from_nanos(self.0 >> 1)
     }
 
-    fn is_given_up(self) -> bool {
+    fn is_timeout(self) -> bool {
         self.0 & 1 == 1
     }
 }
@@ -103,11 +103,11 @@ impl Recorder {
     pub(crate) fn stats(&self) -> WaitStats {
         let Some(seen) = self.0.lock().clone() else { return WaitStats::default() };
         let (count, timeouts) = (seen.count, seen.timeouts);
-        let (mut times, mut given_up) = (Vec::new(), Vec::new());
+        let (mut times, mut timed_out) = (Vec::new(), Vec::new());
         for sample in seen.latest {
-            match sample.is_given_up() {
+            match sample.is_timeout() {
                 false => times.push(sample.time().as_secs_f64()),
-                true => given_up.push(sample.time().as_secs_f64()),
+                true => timed_out.push(sample.time().as_secs_f64()),
             }
         }
         times.sort_unstable_by(f64::total_cmp);
@@ -119,9 +119,9 @@ impl Recorder {
             |q: f64| times.get(((n * q) as usize).min(times.len().saturating_sub(1))).copied().unwrap_or(0.0);
         let [mean, stddev, p50, p99] =
             [mean, variance.sqrt(), quantile(0.5), quantile(0.99)].map(Duration::from_secs_f64);
-        let estimate = match given_up.is_empty() {
+        let estimate = match timed_out.is_empty() {
             true => Estimate { mean: mean.as_secs_f64(), stddev: stddev.as_secs_f64() },
-            false => Estimate::of(&times, &given_up),
+            false => Estimate::of(&times, &timed_out),
         };
         WaitStats { count, timeouts, mean, stddev, p50, p99, holds: HoldStats::default(), estimate }
     }

@@ -23,18 +23,18 @@ pub(crate) fn random() -> Uuid {
 #[derive(Debug)]
 pub(crate) struct Uuids {
     first: u128,
-    given: AtomicU64,
+    issued: AtomicU64,
 }
 
 impl Default for Uuids {
     fn default() -> Uuids {
-        Uuids { first: random().as_u128(), given: AtomicU64::new(0) }
+        Uuids { first: random().as_u128(), issued: AtomicU64::new(0) }
     }
 }
 
 impl Uuids {
     pub(crate) fn next(&self) -> Uuid {
-        let number = self.first.wrapping_add(self.given.fetch_add(1, Ordering::Relaxed).into());
+        let number = self.first.wrapping_add(self.issued.fetch_add(1, Ordering::Relaxed).into());
         uuid::Builder::from_custom_bytes(number.to_be_bytes()).into_uuid()
     }
 }
@@ -48,10 +48,10 @@ mod tests {
     #[test]
     fn uuids_are_not_repeated() {
         for first in [0, 1, u64::MAX.into(), u128::MAX, random().as_u128()] {
-            let uuids = Uuids { first, given: AtomicU64::new(0) };
-            let given: HashSet<_> = (0..1000).map(|_| uuids.next()).collect();
-            assert_eq!(given.len(), 1000);
-            assert!(given.iter().all(|uuid| uuid.get_version_num() == 8));
+            let uuids = Uuids { first, issued: AtomicU64::new(0) };
+            let issued: HashSet<_> = (0..1000).map(|_| uuids.next()).collect();
+            assert_eq!(issued.len(), 1000);
+            assert!(issued.iter().all(|uuid| uuid.get_version_num() == 8));
         }
     }
 }

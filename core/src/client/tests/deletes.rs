@@ -7,14 +7,14 @@ use std::time::Duration;
 use futures_util::poll;
 use zkcoord_testkit::{Observer, Op as Request, Proxy, shared};
 
-use super::panics::ALONE;
+use super::panics::SERIAL_TESTS;
 use crate::client::Client;
 use crate::op::Op;
 
 /// A node is deleted twice when a call is cancelled while leaving the queue, because its background cleanup repeats the delete.
 #[test]
 fn the_second_of_two_deletes_waits_until_the_node_is_gone() {
-    let _alone = ALONE.lock();
+    let _alone = SERIAL_TESTS.lock();
     let proxy = Proxy::start(&shared().host(0)).unwrap();
     let root = format!("/deletes-{}", std::process::id());
     let hosts = format!("{}{root}", proxy.address());

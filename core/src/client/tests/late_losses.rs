@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use zkcoord_testkit::{Proxy, shared};
 
-use super::panics::ALONE;
+use super::panics::SERIAL_TESTS;
 use crate::client::Client;
 use crate::runtime::Runtime;
 use crate::session::Loss;
@@ -37,7 +37,7 @@ fn end_lease(client: &Client, proxy: &Proxy) {
 
 #[test]
 fn a_guard_names_its_loss_as_soon_as_its_lease_has_ended() {
-    let _alone = ALONE.lock();
+    let _alone = SERIAL_TESTS.lock();
     let proxy = Proxy::start(&shared().host(0)).unwrap();
     let client = connect(&proxy);
     let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
@@ -48,7 +48,7 @@ fn a_guard_names_its_loss_as_soon_as_its_lease_has_ended() {
 
 #[test]
 fn a_leader_whose_lease_has_just_ended_resigns_for_good() {
-    let _alone = ALONE.lock();
+    let _alone = SERIAL_TESTS.lock();
     let proxy = Proxy::start(&shared().host(0)).unwrap();
     let client = connect(&proxy);
     let election = client.election("/leader");

@@ -21,7 +21,7 @@ use crate::session::{Moment, State};
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Serializes these tests, because `panic_all` would also hit the tasks of any test that runs in parallel.
-pub(super) static ALONE: Mutex<()> = Mutex::new(());
+pub(super) static SERIAL_TESTS: Mutex<()> = Mutex::new(());
 
 fn client(name: &str, session_timeout: Duration) -> Client {
     let hosts = format!("{}/{name}-{}", shared().hosts(), std::process::id());
@@ -34,7 +34,7 @@ fn context(client: &Client) -> Arc<Context> {
 
 #[test]
 fn a_link_whose_task_panics_is_replaced_and_keeps_its_locks() {
-    let _alone = ALONE.lock();
+    let _alone = SERIAL_TESTS.lock();
     let client = client("link", TIMEOUT);
     let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
     let session = context(&client).supervisor().session_now().unwrap();
@@ -51,7 +51,7 @@ fn a_link_whose_task_panics_is_replaced_and_keeps_its_locks() {
 
 #[test]
 fn a_client_whose_inner_tasks_all_panic_reports_its_losses_and_works_again() {
-    let _alone = ALONE.lock();
+    let _alone = SERIAL_TESTS.lock();
     // Use a short session timeout, because the second acquire may have to wait for the first session to expire.
     let client = client("all", TIMEOUT / 4);
     let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
@@ -69,9 +69,9 @@ fn a_client_whose_inner_tasks_all_panic_reports_its_losses_and_works_again() {
 
 /// A sum whose computation panics at a change of 0.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Fragile;
+struct PanickingSum;
 
-impl Model for Fragile {
+impl Model for PanickingSum {
     type State = u8;
     type Change = u8;
     type Outcome = u8;
@@ -100,11 +100,11 @@ impl Model for Fragile {
 
 #[test]
 fn changes_behind_a_writer_that_panics_fail_and_the_next_one_is_written() {
-    let _alone = ALONE.lock();
+    let _alone = SERIAL_TESTS.lock();
     let client = client("ledger", TIMEOUT);
     let context = context(&client);
     let path = ZnodePath::parse("path", "/sum").unwrap();
-    let ledger = context.shared::<Ledgers<Fragile>>().ledger(&path, &Fragile);
+    let ledger = context.shared::<Ledgers<PanickingSum>>().ledger(&path, &PanickingSum);
     let add = |change| ledger.request(&context, Deadline::Never, change, |reply| reply).unwrap();
     assert_eq!(add(1).blocking_recv().unwrap().unwrap(), 1);
     // The change 0 makes the writer panic. Depending on timing, each later change either fails too or is written by the next writer.

@@ -27,8 +27,11 @@ impl ClientOptions {
         if Acl::Open.is_as_open_as(acl) {
             return true;
         }
-        let others: Vec<_> =
-            acl.entries.iter().filter(|entry| entry.scheme != "world" && !acl.is_label(entry)).collect();
+        let others: Vec<_> = acl
+            .entries
+            .iter()
+            .filter(|entry| entry.scheme != "world" && !acl.is_legacy_container_label(entry))
+            .collect();
         let is_like_own = self.acl.is_as_open_as(acl);
         let mut found: Vec<_> =
             others.iter().map(|entry| identity(&entry.scheme, entry.id.as_bytes())).collect();

@@ -4,7 +4,8 @@
 //! this number alone (`CommitProcessor`). So at a server that lags, an applied write could count as refused, and a refused one as
 //! applied. Our transport gives each connection other numbers (`transport/async-net/src/numbers.rs`). Without it:
 //!
-//! 1. Every connection begins with [`RESERVED`] reads, in one burst. So no other request ever has one of their numbers.
+//! 1. Every connection begins with [`RESERVED_REQUEST_NUMBERS`] reads, in one burst. So no other request ever has one of their
+//!    numbers.
 //! 2. A connection that resumes a session replaces one of these reads with a quorum sync, at a different position each time. No
 //!    other write has that number, so only its own commit answers it. A `sync` would not do: a follower matches it like a write.
 //! 3. The link is made after that answer. By then its server has applied all that the leader had accepted before the handshake.
@@ -25,7 +26,7 @@ use crate::session::wire::{self, Client, ErrorKind};
 
 /// How many request numbers are reserved for quorum syncs. Connections use them in rotation, so a server could confuse two
 /// quorum syncs only if it lagged by this many connections.
-const RESERVED: usize = 32;
+const RESERVED_REQUEST_NUMBERS: usize = 32;
 
 /// The barrier that the connections of one client pass before they become links.
 #[derive(Debug, Default)]
@@ -42,8 +43,10 @@ impl Barrier {
         if wire::has_our_sockets() {
             return Ok(());
         }
-        let quorum_sync = resumes.then(|| self.quorum_syncs.fetch_add(1, Ordering::Relaxed) % RESERVED);
-        let requests = (0..RESERVED).map(|number| request(client, quorum_sync == Some(number)));
+        let quorum_sync =
+            resumes.then(|| self.quorum_syncs.fetch_add(1, Ordering::Relaxed) % RESERVED_REQUEST_NUMBERS);
+        let requests =
+            (0..RESERVED_REQUEST_NUMBERS).map(|number| request(client, quorum_sync == Some(number)));
         join_all(requests).await.into_iter().collect()
     }
 }

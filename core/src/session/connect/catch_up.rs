@@ -20,7 +20,7 @@ use crate::session::protocol::limits::MISSING_PATH;
 use crate::session::wire::{Client, Error, ErrorKind};
 
 /// The node that lists the members of an ensemble. Everyone may read it, and it is empty on a standalone server.
-const MEMBERS: &str = "/zookeeper/config";
+const ENSEMBLE_CONFIG_PATH: &str = "/zookeeper/config";
 
 /// The range of zxids that identifies `zkcoord dev` and the in-memory server, whose first zxid is the Unix time in
 /// microseconds. A real ensemble would need 400,000 elections to reach this range.
@@ -38,7 +38,7 @@ pub(in crate::session) enum Behind {
 }
 
 /// Checks that the server of a new connection has every change that this client has seen.
-pub(super) struct CatchUp<'a> {
+pub(super) struct CatchUpCheck<'a> {
     pub(super) high_water: &'a HighWater,
     /// The connection, without its chroot.
     pub(super) client: &'a Client,
@@ -50,22 +50,24 @@ pub(super) struct CatchUp<'a> {
     pub(super) is_keeper: bool,
 }
 
-impl CatchUp<'_> {
+impl CatchUpCheck<'_> {
     /// Returns whether the server has every change that this client has seen. A server that lags gets one quorum sync to catch up.
     pub(super) async fn wait(&self) -> Result<bool, Error> {
         let last_zxid = || self.last_zxid.load(Ordering::Relaxed);
-        if self.has_witness().await? && last_zxid() >= self.high_water.last_zxid() {
+        if self.has_newest_seen_change().await? && last_zxid() >= self.high_water.last_zxid() {
             return Ok(true);
         }
-        match join(self.client.delete(MISSING_PATH), self.has_witness()).await {
+        match join(self.client.delete(MISSING_PATH), self.has_newest_seen_change()).await {
             (Err(error), _) if error.kind() != ErrorKind::NoNode => Err(error),
-            (_, has_witness) => Ok(has_witness? && last_zxid() >= self.high_water.last_zxid()),
+            (_, has_newest_seen_change) => {
+                Ok(has_newest_seen_change? && last_zxid() >= self.high_water.last_zxid())
+            }
         }
     }
 
     /// Returns whether the server is standalone, or the only member of its ensemble.
-    pub(super) async fn is_alone(&self) -> Result<bool, Error> {
-        match self.client.get(MEMBERS).await {
+    pub(super) async fn is_standalone(&self) -> Result<bool, Error> {
+        match self.client.get(ENSEMBLE_CONFIG_PATH).await {
             Ok(members) => Ok(count_members(&members.data) < 2),
             Err(error) if matches!(Fault::from(error.clone()), Fault::Refused(_)) => Ok(false),
             Err(error) => Err(error),
@@ -73,20 +75,20 @@ impl CatchUp<'_> {
     }
 
     /// Returns the most likely reason why the server lacks changes that this client has seen.
-    pub(super) fn explain(&self, is_alone: bool) -> Behind {
+    pub(super) fn explain(&self, is_standalone: bool) -> Behind {
         let high_water = self.high_water.last_zxid().max(self.high_water.witness().zxid);
         // Exclude 0, which means that the server's zxid is unknown, as it always is without our transport.
         let is_older = (1..high_water).contains(&self.last_zxid.load(Ordering::Relaxed));
         // The upper 32 bits of a zxid are the leader's epoch. A nonzero epoch suggests that the client was connected to an
         // ensemble before.
-        match is_alone && high_water >> 32 > 0 {
+        match is_standalone && high_water >> 32 > 0 {
             true if DEV_SERVER_ZXIDS.contains(&high_water) && !is_older => Behind::DevServer,
             true => Behind::Standalone,
             false => Behind::Restored,
         }
     }
 
-    async fn has_witness(&self) -> Result<bool, Error> {
+    async fn has_newest_seen_change(&self) -> Result<bool, Error> {
         let witness = self.high_water.witness();
         if witness.zxid == 0 || self.is_keeper {
             return Ok(true);

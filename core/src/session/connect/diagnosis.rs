@@ -35,7 +35,7 @@ const TLS_ALERT: u8 = 21;
 const CLOSED_HINT: &str =
     "check whether this client's address has reached the server's limit of connections (maxClientCnxns)";
 
-const SLOW: &str = "answers, but opened no session in time; try a longer connect_timeout";
+const SLOW_SERVER_HINT: &str = "answers, but opened no session in time; try a longer connect_timeout";
 
 /// The kinds of servers that lack operations.
 pub(super) enum ServerKind {
@@ -48,7 +48,7 @@ pub(super) enum ServerKind {
 }
 
 /// Finds out whether any of the servers is known to lack operations, within `limit`.
-pub(super) async fn find_kind(options: &ClientOptions, limit: Duration) -> ServerKind {
+pub(super) async fn detect_server_kind(options: &ClientOptions, limit: Duration) -> ServerKind {
     let servers = &options.hosts.servers;
     let statuses = servers.iter().map(|server| timeout(limit, status(server, options)));
     for (server, status) in servers.iter().zip(join_all(statuses).await) {
@@ -89,7 +89,7 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Sends one `srvr` to each server that could not be connected to, and returns a summary of the problems found within `limit`.
-    pub(crate) async fn once(self, limit: Duration) -> String {
+    pub(crate) async fn diagnose_once(self, limit: Duration) -> String {
         let servers = 0..self.connector.options.hosts.servers.len();
         let servers = servers.filter(|index| self.connector.addresses.lock().has_error(*index));
         let _complete = timeout(limit, join_all(servers.map(|index| self.ask(index)))).await;
@@ -106,7 +106,7 @@ impl<'a> Diagnosis<'a> {
             let addresses = addresses.lock();
             let is_slow = addresses.has_responded(index) && !addresses.has_error(index);
             let found = addresses.problem(index).or_else(|| self.findings.lock()[index].clone());
-            found.or_else(|| is_slow.then(|| format!("leads to a server that {SLOW}")))
+            found.or_else(|| is_slow.then(|| format!("leads to a server that {SLOW_SERVER_HINT}")))
         };
         let findings: Vec<_> = (0..options.hosts.servers.len()).map(finding).collect();
         if findings.iter().all(Option::is_none) {
@@ -187,7 +187,7 @@ fn explain_status(status: &str) -> String {
         return "is read-only, because it has lost its quorum; check the other servers of its ensemble"
             .into();
     }
-    SLOW.into()
+    SLOW_SERVER_HINT.into()
 }
 
 /// Returns advice to upgrade if the response to `srvr` shows a ZooKeeper version that is too old.
@@ -195,7 +195,7 @@ fn explain_old_version(status: &str) -> Option<String> {
     /// The oldest version that has what locks and counters need: containers, and creates that return a stat.
     const OLDEST: (u32, u32) = (3, 5);
     let version = version(status)?;
-    let is_old = release(version).is_some_and(|release| release < OLDEST);
+    let is_old = major_minor(version).is_some_and(|release| release < OLDEST);
     is_old.then(|| format!("runs ZooKeeper {version}, which is too old; upgrade it to 3.5 or later"))
 }
 
@@ -207,7 +207,7 @@ fn version(status: &str) -> Option<&str> {
 }
 
 /// Returns the first two numbers of a version.
-fn release(version: &str) -> Option<(u32, u32)> {
+fn major_minor(version: &str) -> Option<(u32, u32)> {
     let mut numbers = version.split('.').map(str::parse);
     Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
 }

@@ -27,7 +27,7 @@ const TICKET_REFRESH_WAIT: Duration = Duration::from_millis(100);
 #[derive(Debug, Default)]
 pub(super) struct Logins {
     /// One permit for each principal, so that only one thread at a time asks for its ticket.
-    turns: Mutex<BTreeMap<(String, Tickets), Arc<Semaphore>>>,
+    ticket_permits: Mutex<BTreeMap<(String, Tickets), Arc<Semaphore>>>,
     kdc_problem: Mutex<Option<String>>,
 }
 
@@ -80,7 +80,7 @@ impl Logins {
     async fn kerberos(&self, service: &str, host: &str, tickets: Tickets) -> Result<Login, KerberosError> {
         let (service, host) = (service.to_owned(), host.to_owned());
         let turn = self
-            .turns
+            .ticket_permits
             .lock()
             .entry((host.clone(), tickets))
             .or_insert_with(|| Arc::new(Semaphore::new(1)))

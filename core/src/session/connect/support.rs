@@ -9,11 +9,11 @@
 //! 2. A server is *like Keeper* if its handshake response lacks the read-only flag (our transport reports that), if its response to
 //!    `srvr` names Keeper, or if it lacks an operation. These servers may support any subset of the operations, and may differ from
 //!    each other. So every new connection tests each operation in turn, except those already known to be lacking.
-//! 3. An operation counts as lacking after [`MAX_CLOSED`] consecutive connections have ended at its test request. For a server
-//!    like Keeper one is enough, except for the multi-read. A lacking operation is never sent again: parents are persistent
-//!    nodes, creates go out with the probe that reports their `czxid` (`group_commit/write.rs`), reads go out one by one, and the
-//!    transport replaces what zookeeper-client sends by itself (`transport/async-net/src/dialect.rs`). Without our transport, the
-//!    client does not connect.
+//! 3. An operation counts as lacking after [`MAX_CLOSED_CONNECTIONS`] consecutive connections have ended at its test request. For
+//!    a server like Keeper one is enough, except for the multi-read. A lacking operation is never sent again: parents are
+//!    persistent nodes, creates go out with the probe that reports their `czxid` (`group_commit/write.rs`), reads go out one by
+//!    one, and the transport replaces what zookeeper-client sends by itself (`transport/async-net/src/dialect.rs`). Without our
+//!    transport, the client does not connect.
 //! 4. A server like Keeper is asked once to resume a session, by a second handshake. Keeper opens a new one (`KeeperTCPHandler`). Then a
 //!    session ends for the client with its connection (`leftovers.rs`).
 
@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use super::ConnectFault;
-use super::diagnosis::{ServerKind, find_kind};
+use super::diagnosis::{ServerKind, detect_server_kind};
 use crate::session::config::ClientOptions;
 use crate::session::link::Features;
 use crate::session::protocol::limits::MISSING_PATH;
@@ -33,18 +33,18 @@ use crate::session::protocol::{Fault, NodeMode, Operation, Operations, Read, Ref
 use crate::session::wire::{self, Client, ErrorKind};
 
 /// How many consecutive connections must end at the test request for an operation before the operation counts as lacking.
-const MAX_CLOSED: u8 = 3;
+const MAX_CLOSED_CONNECTIONS: u8 = 3;
 
 /// The knowledge of one client about its servers. The connections of the client share it.
 #[derive(Debug, Default)]
-pub(super) struct Support {
+pub(super) struct ServerSupport {
     /// True if the servers behave like ClickHouse Keeper (step 2). The flag is shared with the transport.
     pub(super) is_keeper: Arc<AtomicBool>,
-    known: Mutex<Known>,
+    known: Mutex<KnownSupport>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Known {
+struct KnownSupport {
     /// The operations that any server has answered.
     answered: Operations,
     lacking: Operations,
@@ -54,9 +54,9 @@ struct Known {
 }
 
 /// The error with which a connection ended at the test request for this operation.
-pub(super) struct Unanswered(pub(super) Operation, pub(super) wire::Error);
+pub(super) struct UnansweredTest(pub(super) Operation, pub(super) wire::Error);
 
-impl Support {
+impl ServerSupport {
     pub(super) fn lacking(&self) -> Operations {
         self.known.lock().lacking
     }
@@ -78,7 +78,11 @@ impl Support {
 
     /// Sends the test requests that are due on a new connection. If the server does not answer one within `limit`, the rest are
     /// skipped.
-    pub(super) async fn ask(&self, client: &Client, limit: Duration) -> Result<Features, Unanswered> {
+    pub(super) async fn detect_features(
+        &self,
+        client: &Client,
+        limit: Duration,
+    ) -> Result<Features, UnansweredTest> {
         let known = *self.known.lock();
         let mut features = Features {
             lacking: known.lacking,
@@ -94,7 +98,8 @@ impl Support {
             let Ok(answer) = timeout(limit, send_test_request(client, operation)).await else {
                 return Ok(features);
             };
-            if refusal(answer).map_err(|error| Unanswered(operation, error))? == Some(Refusal::Throttled) {
+            if refusal(answer).map_err(|error| UnansweredTest(operation, error))? == Some(Refusal::Throttled)
+            {
                 continue;
             }
             let mut known = self.known.lock();
@@ -121,7 +126,7 @@ impl Support {
         let known = *self.known.lock();
         let closed = known.closed[operation as usize] + 1;
         if is_too_old || (closed == 1 && !self.is_keeper()) {
-            match find_kind(options, limit).await {
+            match detect_server_kind(options, limit).await {
                 ServerKind::TooOld(server) => return ConnectFault::Unsupported(server),
                 _ if is_too_old => {
                     let advice = "use ZooKeeper 3.5 or later";
@@ -138,7 +143,7 @@ impl Support {
         // because few Keepers lack it and a wrong conclusion is costly: striped counters cannot be summed without it.
         let is_likely =
             self.is_keeper() && operation != Operation::MultiRead && !known.answered.contains(operation);
-        if !(is_unknown || is_likely || closed >= MAX_CLOSED) {
+        if !(is_unknown || is_likely || closed >= MAX_CLOSED_CONNECTIONS) {
             self.known.lock().closed[operation as usize] = closed;
         } else if wire::has_our_sockets() {
             self.note_lacking(operation);

@@ -9,9 +9,9 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::new_directories::DirectoryPredictor;
-use super::pending_create::{PendingCreate, Progress};
+use super::pending_create::{CreateProgress, PendingCreate};
 use super::transaction::Transaction;
-use super::write::{Grouping, Member};
+use super::write::{GroupedWrite, Grouping};
 use super::{GroupCommit, PendingRead, Search, sender};
 use crate::path::{ZnodePath, directory_of};
 use crate::session::link::Link;
@@ -73,8 +73,9 @@ impl BatchedLink {
             _ => self.directories.lock().predict(directory_of(&prefix)) as u8,
         };
         let (reply, answer) = oneshot::channel();
-        let progress = Arc::<Progress>::default();
-        let create = Member::Create { prefix, data, grouping, search, progress: progress.clone(), reply };
+        let progress = Arc::<CreateProgress>::default();
+        let create =
+            GroupedWrite::Create { prefix, data, grouping, search, progress: progress.clone(), reply };
         match grouping {
             Grouping::Deferred => self.group_commit.defer(create, Instant::now()),
             Grouping::Separate | Grouping::Shared => self.group_commit.create(create),
@@ -134,7 +135,7 @@ impl BatchedLink {
     /// Queues a delete like [`delete_grouped`](BatchedLink::delete_grouped). It is sent even if the receiver is dropped.
     pub(crate) fn queue_delete(&self, path: Arc<str>) -> oneshot::Receiver<Result<(), Fault>> {
         let (reply, answer) = oneshot::channel();
-        self.group_commit.write(Member::Delete { path, reply });
+        self.group_commit.write(GroupedWrite::Delete { path, reply });
         answer
     }
 

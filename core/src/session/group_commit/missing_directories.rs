@@ -20,7 +20,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use super::batched_link::BatchedLink;
-use super::write::{FollowUp, Group, Member, chain_to, groups};
+use super::write::{FollowUp, GroupedWrite, WriteGroup, ancestors_and_self, groups};
 use crate::path::directory_of;
 use crate::session::link::parents::make_chroot;
 use crate::session::protocol::limits::MAX_BYTES;
@@ -37,7 +37,7 @@ const MAX_GUESSES: u8 = 3;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Search {
     /// The number of ancestors that belong to the recipe itself. They are usually all missing or all present.
-    own: u8,
+    recipe_levels: u8,
     /// The number of ancestors that are assumed to be missing, and are therefore created together with the node.
     pub(super) guess: u8,
     guesses: u8,
@@ -46,17 +46,17 @@ pub(crate) struct Search {
 
 impl Search {
     pub(crate) fn new(own_levels: u8) -> Search {
-        Search { own: own_levels, guess: 0, guesses: 0, lookups: 0 }
+        Search { recipe_levels: own_levels, guess: 0, guesses: 0, lookups: 0 }
     }
 
     /// Makes the next create assume that the recipe's directories are missing, because the caller has just seen that.
     pub(crate) fn expect_missing(&mut self) {
-        self.guess = self.own;
+        self.guess = self.recipe_levels;
     }
 
     /// Returns the search for the next create, and resets this one, so that a guess is used only once.
     pub(crate) fn take(&mut self) -> Search {
-        std::mem::replace(self, Search::new(self.own))
+        std::mem::replace(self, Search::new(self.recipe_levels))
     }
 
     /// Adjusts the number of ancestors that are assumed to be missing after a refusal. Returns whether to retry with the new guess.
@@ -66,7 +66,7 @@ impl Search {
         }
         self.guesses += 1;
         self.guess = match refusal {
-            Refusal::NoNode => self.own.max(self.guess + 1),
+            Refusal::NoNode => self.recipe_levels.max(self.guess + 1),
             Refusal::NodeExists => self.guess.saturating_sub(1),
             _ => return false,
         };
@@ -75,20 +75,21 @@ impl Search {
 }
 
 /// Returns the next step for a single create that was refused because of its directories.
-pub(super) fn guess_again(mut create: Member, refusal: &Refusal) -> FollowUp {
-    if let Member::Create { search, .. } = &mut create
+pub(super) fn guess_again(mut create: GroupedWrite, refusal: &Refusal) -> FollowUp {
+    if let GroupedWrite::Create { search, .. } = &mut create
         && search.guess_again(refusal)
     {
-        let missing = create.guessed().map(str::to_owned).collect();
+        let missing = create.guessed_directories().map(str::to_owned).collect();
         return FollowUp { parent_missing: vec![create], missing, ..FollowUp::default() };
     }
     FollowUp { parent_unknown: vec![create], ..FollowUp::default() }
 }
 
 /// Looks up which directories of these refused creates are missing, and regroups the creates (steps 1 and 2).
-pub(super) async fn find_missing(link: Arc<BatchedLink>, parent_unknown: Vec<Member>) -> FollowUp {
-    let parent_unknown: Vec<_> = parent_unknown.into_iter().filter_map(Member::count_lookup).collect();
-    let paths: BTreeSet<_> = parent_unknown.iter().filter_map(Member::directory).flat_map(chain_to).collect();
+pub(super) async fn find_missing(link: Arc<BatchedLink>, parent_unknown: Vec<GroupedWrite>) -> FollowUp {
+    let parent_unknown: Vec<_> = parent_unknown.into_iter().filter_map(GroupedWrite::count_lookup).collect();
+    let paths: BTreeSet<_> =
+        parent_unknown.iter().filter_map(GroupedWrite::directory).flat_map(ancestors_and_self).collect();
     let missing = match link.missing(&Vec::from_iter(paths)).await {
         Ok(missing) => missing,
         Err(fault) => {
@@ -96,15 +97,15 @@ pub(super) async fn find_missing(link: Arc<BatchedLink>, parent_unknown: Vec<Mem
             return FollowUp::default();
         }
     };
-    let is_missing = |member: &Member| member.directory().is_some_and(|path| missing.contains(path));
+    let is_missing = |member: &GroupedWrite| member.directory().is_some_and(|path| missing.contains(path));
     let (parent_missing, with) = parent_unknown.into_iter().partition(is_missing);
     FollowUp { groups: groups(with, HashSet::new()), parent_missing, missing, ..FollowUp::default() }
 }
 
 /// Decides how to retry a group after the server refused to create its directory `group.containers[index]` (steps 3 and 4).
-pub(super) async fn without_container(
+pub(super) async fn retry_after_refused_container(
     link: &BatchedLink,
-    group: Group,
+    group: WriteGroup,
     index: usize,
     refusal: &Refusal,
 ) -> FollowUp {
@@ -120,7 +121,7 @@ pub(super) async fn without_container(
         }
         // Fail all creates below the same parent, which would be refused in the same way. Retry the rest.
         _ => {
-            let is_below = |member: &Member| {
+            let is_below = |member: &GroupedWrite| {
                 let rest = member.directory().and_then(|path| path.strip_prefix(parent));
                 rest.is_some_and(|rest| rest.starts_with('/'))
             };
@@ -134,26 +135,32 @@ pub(super) async fn without_container(
 
 /// Decides how to retry a refused group that also tried to create directories which were only guessed to be missing. No caller
 /// gets an error, because a wrong guess may have caused the refusal.
-pub(super) fn without_guesses(mut group: Group, index: Option<usize>, refusal: &Refusal) -> FollowUp {
+pub(super) fn retry_after_wrong_guess(
+    mut group: WriteGroup,
+    index: Option<usize>,
+    refusal: &Refusal,
+) -> FollowUp {
     if group.members.len() == 1 {
         return guess_again(group.members.remove(0), refusal);
     }
     let refused = index.and_then(|index| group.containers.get(index));
     let existing = refused.filter(|_| *refusal == Refusal::NodeExists).map(String::as_str);
-    let needs_lookup = |member: &Member| member.guessed().next().is_some_and(|path| Some(path) != existing);
+    let needs_lookup = |member: &GroupedWrite| {
+        member.guessed_directories().next().is_some_and(|path| Some(path) != existing)
+    };
     let (parent_unknown, others) = group.members.into_iter().partition(needs_lookup);
-    FollowUp { groups: vec![Group::of(others)], parent_unknown, ..FollowUp::default() }
+    FollowUp { groups: vec![WriteGroup::of(others)], parent_unknown, ..FollowUp::default() }
 }
 
-impl Member {
+impl GroupedWrite {
     /// Counts another lookup of the create's directory. Returns `None` if the create is dropped instead: nobody waits for it, it
     /// has had too many lookups, or its directories would not fit in a request.
-    fn count_lookup(mut self) -> Option<Member> {
-        if self.is_unwanted() {
+    fn count_lookup(mut self) -> Option<GroupedWrite> {
+        if self.is_cancelled() {
             return None;
         }
         let levels = self.directory().map_or(0, |path| path.len() * path.matches('/').count());
-        if let Member::Create { search: Search { lookups, .. }, .. } = &mut self {
+        if let GroupedWrite::Create { search: Search { lookups, .. }, .. } = &mut self {
             *lookups += 1;
             if *lookups > MAX_LOOKUPS || levels > MAX_BYTES / 4 {
                 self.fail(Fault::Refused(Refusal::NoNode));

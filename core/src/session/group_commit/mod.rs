@@ -7,10 +7,11 @@
 //!    deferred create (step 7). Two or more other writes are sent as one `multi`, whose operations are called its *members*.
 //!    The listings follow as one multi-read, in which each directory occurs once.
 //! 2. New requests wait while more than `MAX_IN_FLIGHT` members are in flight, or fewer if the latency is low. They are sent anyway
-//!    once one request is waiting for every `SHARE` members in flight, unless more than `MAX_PIPELINED` requests are in flight. This
-//!    keeps the server busy while the client handles responses, yet a thousand tasks need only a few requests. Creates in the same
-//!    directory cannot be combined, except those of readers, so there may still be thousands of requests. At most `MAX_REQUESTS` are
-//!    in flight at once. Otherwise heartbeats would wait behind them, and the connection would look stuck.
+//!    once one request is waiting for every `IN_FLIGHT_PER_WAITING` members in flight, unless more than `MAX_PIPELINED` requests
+//!    are in flight. This keeps the server busy while the client handles responses, yet a thousand tasks need only a few
+//!    requests. Creates in the same directory cannot be combined, except those of readers, so there may still be thousands of
+//!    requests. At most `MAX_REQUESTS` are in flight at once. Otherwise heartbeats would wait behind them, and the connection
+//!    would look stuck.
 //! 3. If the server refuses one member, it applies nothing of the `multi`. That member's caller gets the refusal, and the other
 //!    members are sent again. The earlier members go in one request, because the server found nothing wrong with them. The
 //!    later members are split into two requests, so that the number of round trips stays logarithmic however many of them are
@@ -50,7 +51,7 @@ use super::protocol::{Entry, Fault, Names};
 use crate::path::ZnodePath;
 use crate::util::time::{Instant, sleep_until};
 use transaction::Transaction;
-use write::Member;
+use write::GroupedWrite;
 
 pub(crate) use batched_link::BatchedLink;
 pub(crate) use missing_directories::Search;
@@ -81,17 +82,17 @@ struct PendingRead {
 /// The requests that wait to go out over one link.
 #[derive(Debug, Default)]
 struct GroupCommit {
-    waiting: Mutex<Waiting>,
-    arrived: Notify,
+    waiting: Mutex<QueuedRequests>,
+    request_queued: Notify,
     /// `true` while the sender has combined writes that it holds back, because `MAX_REQUESTS` are in flight.
     has_backlog: AtomicBool,
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
-    writes: Vec<Member>,
+struct QueuedRequests {
+    writes: Vec<GroupedWrite>,
     /// The creates that are deferred, and since when.
-    deferred: Vec<(Instant, Member)>,
+    deferred: Vec<(Instant, GroupedWrite)>,
     /// `true` while the sender has a timer set for the oldest deferred create. Deferring another create then need not wake the
     /// sender, because the new create is due later.
     has_timer: bool,
@@ -102,7 +103,7 @@ struct Waiting {
     closed: bool,
 }
 
-impl Waiting {
+impl QueuedRequests {
     fn len(&self) -> usize {
         self.writes.len() + self.listings.len() + self.transactions.len() + self.reads.len()
     }
@@ -115,14 +116,14 @@ impl Waiting {
 
     /// Moves the deferred creates of this directory to the writes that are sent next, so that later creates cannot overtake them.
     fn flush_deferred(&mut self, directory: &str) {
-        let is_flushed = |(_, create): &mut (Instant, Member)| create.directory() == Some(directory);
+        let is_flushed = |(_, create): &mut (Instant, GroupedWrite)| create.directory() == Some(directory);
         self.writes.extend(self.deferred.extract_if(.., is_flushed).map(|(_, create)| create));
     }
 }
 
 impl GroupCommit {
     /// Queues a create. Any deferred creates in the same directory are queued first, to preserve their order.
-    fn create(&self, create: Member) {
+    fn create(&self, create: GroupedWrite) {
         self.add(|waiting| {
             create.directory().inspect(|directory| waiting.flush_deferred(directory));
             waiting.writes.push(create);
@@ -130,12 +131,12 @@ impl GroupCommit {
     }
 
     /// Defers a create until [`MAX_DEFERRAL`] after `now`, unless a release or another create sends it earlier (step 7).
-    fn defer(&self, create: Member, now: Instant) {
+    fn defer(&self, create: GroupedWrite, now: Instant) {
         self.add(|waiting| waiting.deferred.push((now, create)));
     }
 
     /// Adds a write that goes out without further delay.
-    fn write(&self, member: Member) {
+    fn write(&self, member: GroupedWrite) {
         self.add(|waiting| waiting.writes.push(member));
     }
 
@@ -144,7 +145,7 @@ impl GroupCommit {
         let mut waiting = self.waiting.lock();
         if !waiting.deferred.is_empty() {
             waiting.flush_deferred(directory);
-            self.arrived.notify_one();
+            self.request_queued.notify_one();
         }
     }
 
@@ -154,13 +155,13 @@ impl GroupCommit {
         answer
     }
 
-    fn add(&self, add: impl FnOnce(&mut Waiting)) {
+    fn add(&self, add: impl FnOnce(&mut QueuedRequests)) {
         let mut waiting = self.waiting.lock();
         // After the close, drop the request. Its caller then sees a closed channel.
         if !waiting.closed {
             add(&mut waiting);
             if !waiting.has_timer || waiting.len() > 0 {
-                self.arrived.notify_one();
+                self.request_queued.notify_one();
             }
         }
     }
@@ -171,23 +172,25 @@ impl GroupCommit {
     }
 
     /// Returns the requests that are to go out at this time.
-    fn take(&self, now: Instant) -> Waiting {
+    fn take(&self, now: Instant) -> QueuedRequests {
         let mut waiting = self.waiting.lock();
         let due = waiting.deferred.partition_point(|(since, _)| *since + MAX_DEFERRAL <= now);
         let deferred = waiting.deferred.split_off(due);
         // Allocate as much room as the last batch needed, because the same tasks usually come back together.
         let writes = Vec::with_capacity(waiting.writes.len().min(MAX_PREALLOCATED));
         let listings = Vec::with_capacity(waiting.listings.len().min(MAX_PREALLOCATED));
-        let mut taken =
-            std::mem::replace(&mut *waiting, Waiting { writes, deferred, listings, ..Waiting::default() });
+        let mut taken = std::mem::replace(
+            &mut *waiting,
+            QueuedRequests { writes, deferred, listings, ..QueuedRequests::default() },
+        );
         taken.writes.extend(taken.deferred.drain(..).map(|(_, create)| create));
         taken
     }
 
     /// Removes and returns a deferred create in this directory, unless sending it would overtake an unsent one.
-    fn take_deferred(&self, directory: &str) -> Option<Member> {
+    fn take_deferred(&self, directory: &str) -> Option<GroupedWrite> {
         let mut waiting = self.waiting.lock();
-        let fits = |create: &Member| create.directory() == Some(directory) && !create.is_unwanted();
+        let fits = |create: &GroupedWrite| create.directory() == Some(directory) && !create.is_cancelled();
         let index = waiting.deferred.iter().position(|(_, create)| fits(create))?;
         let overtakes = self.has_backlog.load(Ordering::Relaxed) || waiting.writes.iter().any(fits);
         (!overtakes).then(|| waiting.deferred.remove(index).1)
@@ -203,7 +206,7 @@ impl GroupCommit {
     }
 
     fn close(&self) {
-        *self.waiting.lock() = Waiting { closed: true, ..Waiting::default() };
+        *self.waiting.lock() = QueuedRequests { closed: true, ..QueuedRequests::default() };
     }
 }
 
@@ -217,16 +220,16 @@ mod tests {
     struct Callers(Vec<oneshot::Receiver<Result<Created, Fault>>>);
 
     impl Callers {
-        fn create(&mut self, prefix: &str, grouping: Grouping) -> Member {
+        fn create(&mut self, prefix: &str, grouping: Grouping) -> GroupedWrite {
             let (reply, answer) = oneshot::channel();
             self.0.push(answer);
             let (prefix, data, progress) = (prefix.to_owned(), "".into(), Default::default());
-            Member::Create { prefix, data, grouping, search: Search::new(1), progress, reply }
+            GroupedWrite::Create { prefix, data, grouping, search: Search::new(1), progress, reply }
         }
     }
 
-    fn prefix(member: Member) -> String {
-        let Member::Create { prefix, .. } = member else { panic!("{member:?}") };
+    fn prefix(member: GroupedWrite) -> String {
+        let GroupedWrite::Create { prefix, .. } = member else { panic!("{member:?}") };
         prefix
     }
 

@@ -11,13 +11,13 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 const MAX_LEVELS: usize = 3;
 
 /// The `Trend::score` at or above which the next directory is predicted to be missing. Scores are capped at twice this value.
-const PREDICTION_SCORE: u8 = 4;
+const MIN_SCORE_TO_PREDICT: u8 = 4;
 
 /// The maximum number of nodes with a score. When it is reached, all scores are dropped and learned again.
 const MAX_TRENDS: usize = 128;
 
 /// The number of slots in `DirectoryPredictor::used`.
-const MAX_USED: u16 = 1 << 14;
+const USED_DIRECTORY_SLOTS: u16 = 1 << 14;
 
 /// Predicts which lock directories are missing, from the creates of one link.
 #[derive(Debug, Default)]
@@ -52,7 +52,7 @@ impl DirectoryPredictor {
 
 fn slot_and_tag(directory: &str) -> (u16, u16) {
     let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(directory);
-    (hash as u16 % MAX_USED, (hash >> 16) as u16)
+    (hash as u16 % USED_DIRECTORY_SLOTS, (hash >> 16) as u16)
 }
 
 /// The nodes below which directories were recently created.
@@ -71,16 +71,18 @@ impl Trends {
     /// Returns how many levels at the end of `directory` are probably missing.
     fn predict(&self, directory: &str) -> usize {
         let is_likely = |(levels, base): &(usize, &str)| {
-            self.0.get(*base).is_some_and(|trend| trend.levels == *levels && trend.score >= PREDICTION_SCORE)
+            self.0
+                .get(*base)
+                .is_some_and(|trend| trend.levels == *levels && trend.score >= MIN_SCORE_TO_PREDICT)
         };
-        bases(directory).find(is_likely).map_or(0, |(levels, _)| levels)
+        nearest_ancestors(directory).find(is_likely).map_or(0, |(levels, _)| levels)
     }
 
     /// Learns how many levels of `directory` were in fact `missing`.
     fn learn(&mut self, directory: &str, missing: usize) {
-        for (levels, base) in bases(directory) {
+        for (levels, base) in nearest_ancestors(directory) {
             match (self.0.get_mut(base).filter(|trend| trend.levels == levels), levels == missing) {
-                (Some(trend), true) => trend.score = (trend.score + 1).min(2 * PREDICTION_SCORE),
+                (Some(trend), true) => trend.score = (trend.score + 1).min(2 * MIN_SCORE_TO_PREDICT),
                 (Some(trend), false) => trend.score = trend.score.saturating_sub(2),
                 (None, true) => {
                     if self.0.len() == MAX_TRENDS {
@@ -95,7 +97,7 @@ impl Trends {
 }
 
 /// Returns the nearest ancestors of a directory, each with its distance.
-fn bases(directory: &str) -> impl Iterator<Item = (usize, &str)> {
+fn nearest_ancestors(directory: &str) -> impl Iterator<Item = (usize, &str)> {
     (1..=MAX_LEVELS).zip(directory.rmatch_indices('/').map(|(end, _)| &directory[..end]))
 }
 
@@ -109,7 +111,7 @@ mod tests {
         (0..100).for_each(|order| trends.learn(&format!("/orders/{order}/lock"), 2));
         let paths = ["/orders/x/lock", "/orders/x", "/users/x/lock"];
         assert_eq!(paths.map(|path| trends.predict(path)), [2, 0, 0]);
-        (0..=PREDICTION_SCORE).for_each(|order| trends.learn(&format!("/orders/{order}/lock"), 0));
+        (0..=MIN_SCORE_TO_PREDICT).for_each(|order| trends.learn(&format!("/orders/{order}/lock"), 0));
         assert_eq!(trends.predict("/orders/x/lock"), 0);
     }
 }

@@ -11,14 +11,14 @@ use crate::session::protocol::{Created, Fault};
 
 /// The state of a create that its caller and the group commit share.
 #[derive(Debug, Default)]
-pub(super) struct Progress {
+pub(super) struct CreateProgress {
     given_up: AtomicBool,
     sent: AtomicBool,
     on_sent: Notify,
     made_levels: AtomicUsize,
 }
 
-impl Progress {
+impl CreateProgress {
     /// Returns whether the caller has cancelled the create, so that it must not be sent or retried.
     pub(super) fn is_given_up(&self) -> bool {
         self.given_up.load(Ordering::Relaxed)
@@ -43,7 +43,7 @@ impl Progress {
 /// A create that waits to be sent, or for its answer.
 pub(crate) struct PendingCreate {
     link: Arc<Link>,
-    progress: Arc<Progress>,
+    progress: Arc<CreateProgress>,
     answer: oneshot::Receiver<Result<Created, Fault>>,
     expects_new_directory: bool,
 }
@@ -51,7 +51,7 @@ pub(crate) struct PendingCreate {
 impl PendingCreate {
     pub(super) fn new(
         link: Arc<Link>,
-        progress: Arc<Progress>,
+        progress: Arc<CreateProgress>,
         answer: oneshot::Receiver<Result<Created, Fault>>,
         expects_new_directory: bool,
     ) -> PendingCreate {

@@ -14,7 +14,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use super::batched_link::BatchedLink;
 use super::missing_directories::find_missing;
 use super::transaction::{Transaction, batches, commit};
-use super::write::{FollowUp, Group, Member, groups, write};
+use super::write::{FollowUp, GroupedWrite, WriteGroup, groups, write};
 use super::{PendingListing, PendingRead};
 use crate::session::protocol::Listing;
 use crate::session::protocol::limits::MAX_MEMBERS;
@@ -32,10 +32,10 @@ const MAX_IN_FLIGHT_LOW_LATENCY: usize = 4;
 
 /// Waiting requests are sent despite [`MAX_IN_FLIGHT`] once at most this many operations are in flight for each of them
 /// (step 2). With a value of 8, a thousand tasks that each use their own lock are about 20% slower.
-const SHARE: usize = 2;
+const IN_FLIGHT_PER_WAITING: usize = 2;
 
-/// [`SHARE`] applies only while at most this many requests are in flight: two multis, each followed by a multi-read (step 2). A
-/// deeper pipeline would make other requests wait longer.
+/// [`IN_FLIGHT_PER_WAITING`] applies only while at most this many requests are in flight: two multis, each followed by a
+/// multi-read (step 2). A deeper pipeline would make other requests wait longer.
 const MAX_PIPELINED: usize = 4;
 
 /// No more groups of writes are sent while this many requests are in flight. A server answers them all within a fraction of a
@@ -51,7 +51,7 @@ pub(super) async fn run(link: Arc<BatchedLink>) {
     let mut sender = Sender::new(&link);
     // Declare this guard after `sender`, so that it is dropped first, even in a panic. A caller whose request is dropped then
     // always finds that the link has ended.
-    let _end = End(&link);
+    let _end = EndLinkOnDrop(&link);
     let ended = link.ended();
     tokio::pin!(ended);
     loop {
@@ -60,9 +60,9 @@ pub(super) async fn run(link: Arc<BatchedLink>) {
             // response.
             biased;
             Some(answered) = sender.in_flight.next(), if !sender.in_flight.is_empty() => {
-                sender.settle(answered).await;
+                sender.handle_response(answered).await;
                 while let Some(Some(answered)) = sender.in_flight.next().now_or_never() {
-                    sender.settle(answered).await;
+                    sender.handle_response(answered).await;
                 }
                 sender.find_directories().await;
                 sender.send_next().await;
@@ -72,7 +72,7 @@ pub(super) async fn run(link: Arc<BatchedLink>) {
                 sender.combine_waiting();
                 sender.send_next().await;
             }
-            () = link.group_commit.arrived.notified() => {}
+            () = link.group_commit.request_queued.notified() => {}
         }
         let waiting = link.group_commit.len();
         if waiting > 0 && sender.is_ready(waiting) {
@@ -84,9 +84,9 @@ pub(super) async fn run(link: Arc<BatchedLink>) {
 }
 
 /// Ends the link and its group commit when it is dropped.
-struct End<'a>(&'a BatchedLink);
+struct EndLinkOnDrop<'a>(&'a BatchedLink);
 
-impl Drop for End<'_> {
+impl Drop for EndLinkOnDrop<'_> {
     fn drop(&mut self) {
         self.0.cut();
         self.0.group_commit.close();
@@ -97,12 +97,12 @@ impl Drop for End<'_> {
 ///
 /// This future and the others in an acquire and release are kept below 1 KB, because `malloc` is several times slower for
 /// larger blocks. That is why rare steps are boxed.
-type GroupRequest = Pin<Box<dyn Future<Output = Answered> + Send>>;
+type GroupRequest = Pin<Box<dyn Future<Output = AnsweredRequest> + Send>>;
 
 /// An answered request.
-struct Answered {
-    /// The number of operations that this request added to `Sender::under_way`.
-    counted: usize,
+struct AnsweredRequest {
+    /// The number of operations that this request added to `Sender::members_in_flight`.
+    counted_members: usize,
     /// The directories that it created, or tried to.
     containers: Vec<String>,
     follow_up: FollowUp,
@@ -118,7 +118,7 @@ struct Load {
 impl Load {
     /// Returns whether a batch of `waiting` requests may be sent under this load (step 2).
     fn admits(&self, waiting: usize) -> bool {
-        let joins = self.requests <= MAX_PIPELINED && self.members <= waiting * SHARE;
+        let joins = self.requests <= MAX_PIPELINED && self.members <= waiting * IN_FLIGHT_PER_WAITING;
         let is_low = self.latency.is_some_and(|latency| latency < LOW_LATENCY);
         joins || self.members <= if is_low { MAX_IN_FLIGHT_LOW_LATENCY } else { MAX_IN_FLIGHT }
     }
@@ -129,13 +129,13 @@ struct Sender<'a> {
     link: &'a Arc<BatchedLink>,
     in_flight: FuturesUnordered<GroupRequest>,
     /// The number of operations in flight, not counting retries (step 2).
-    under_way: usize,
+    members_in_flight: usize,
     /// The directories that are being created by requests in flight.
     containers: HashSet<String>,
     /// The creates whose directories may be missing.
-    parent_unknown: Vec<Member>,
+    parent_unknown: Vec<GroupedWrite>,
     /// The groups of writes to send next. `listings`, which is sorted by directory, is sent after them.
-    writes: VecDeque<Group>,
+    writes: VecDeque<WriteGroup>,
     listings: Vec<PendingListing>,
     /// The ledgers' transactions to send next (step 9).
     transactions: Vec<Transaction>,
@@ -147,7 +147,7 @@ impl<'a> Sender<'a> {
         Sender {
             link,
             in_flight: FuturesUnordered::new(),
-            under_way: 0,
+            members_in_flight: 0,
             containers: HashSet::new(),
             parent_unknown: Vec::new(),
             writes: VecDeque::new(),
@@ -161,7 +161,7 @@ impl<'a> Sender<'a> {
     fn is_ready(&self, waiting: usize) -> bool {
         let load = Load {
             requests: self.in_flight.len(),
-            members: self.under_way,
+            members: self.members_in_flight,
             latency: self.link.write_latency(),
         };
         load.admits(waiting) && self.writes.is_empty()
@@ -171,8 +171,9 @@ impl<'a> Sender<'a> {
     fn combine_waiting(&mut self) {
         let waiting = self.link.group_commit.take(Instant::now());
         (self.transactions, self.reads) = (waiting.transactions, waiting.reads);
-        let guessed = waiting.writes.iter().flat_map(Member::guessed);
-        let missing = guessed.filter(|path| !self.containers.contains(*path)).map(str::to_owned).collect();
+        let guessed_directories = waiting.writes.iter().flat_map(GroupedWrite::guessed_directories);
+        let missing =
+            guessed_directories.filter(|path| !self.containers.contains(*path)).map(str::to_owned).collect();
         for mut group in groups(waiting.writes, missing) {
             let alone = group.take_deferred_create(self.link);
             if group.len() > 0 {
@@ -215,8 +216,11 @@ impl<'a> Sender<'a> {
     }
 
     /// Removes an answered request from the counts, and resends those of its members that need a retry (steps 3 and 4).
-    async fn settle(&mut self, Answered { counted, containers, mut follow_up }: Answered) {
-        self.under_way -= counted;
+    async fn handle_response(
+        &mut self,
+        AnsweredRequest { counted_members, containers, mut follow_up }: AnsweredRequest,
+    ) {
+        self.members_in_flight -= counted_members;
         for path in &containers {
             self.containers.remove(path);
         }
@@ -231,10 +235,10 @@ impl<'a> Sender<'a> {
         self.parent_unknown.extend(follow_up.parent_unknown);
     }
 
-    async fn send_group(&mut self, counted: usize, group: Group) {
+    async fn send_group(&mut self, counted_members: usize, group: WriteGroup) {
         let containers = group.containers.clone();
         self.containers.extend(containers.iter().cloned());
-        self.send(counted, containers, write(self.link.clone(), group)).await;
+        self.send(counted_members, containers, write(self.link.clone(), group)).await;
     }
 
     /// Starts a lookup of the missing directories for the creates in `parent_unknown`.
@@ -248,13 +252,16 @@ impl<'a> Sender<'a> {
     /// Starts a request. Its first poll sends it, and happens here, so that requests are sent in order.
     async fn send(
         &mut self,
-        counted: usize,
+        counted_members: usize,
         containers: Vec<String>,
         request: impl Future<Output = FollowUp> + Send + 'static,
     ) {
-        self.under_way += counted;
-        let mut request: GroupRequest =
-            Box::pin(request.map(move |follow_up| Answered { counted, containers, follow_up }));
+        self.members_in_flight += counted_members;
+        let mut request: GroupRequest = Box::pin(request.map(move |follow_up| AnsweredRequest {
+            counted_members,
+            containers,
+            follow_up,
+        }));
         let request = match poll_fn(|cx| Poll::Ready(request.as_mut().poll(cx))).await {
             Poll::Pending => request,
             Poll::Ready(answered) => Box::pin(std::future::ready(answered)),
@@ -322,7 +329,7 @@ mod tests {
         let fewest_waiting = |requests| {
             (0..1000).find(|&waiting| Load { requests, members: 400, latency: None }.admits(waiting))
         };
-        assert_eq!(fewest_waiting(MAX_PIPELINED), Some(400 / SHARE));
+        assert_eq!(fewest_waiting(MAX_PIPELINED), Some(400 / IN_FLIGHT_PER_WAITING));
         assert_eq!(fewest_waiting(MAX_PIPELINED + 1), None);
     }
 }

@@ -11,8 +11,10 @@ use std::sync::Arc;
 
 use super::Reply;
 use super::batched_link::BatchedLink;
-use super::missing_directories::{Search, guess_again, without_container, without_guesses};
-use super::pending_create::Progress;
+use super::missing_directories::{
+    Search, guess_again, retry_after_refused_container, retry_after_wrong_guess,
+};
+use super::pending_create::CreateProgress;
 use super::transaction::Transaction;
 use crate::path::directory_of;
 use crate::session::protocol::limits::{MAX_BYTES, MAX_MEMBERS};
@@ -20,7 +22,7 @@ use crate::session::protocol::{Created, Fault, NodeMode, Refusal, Write, Written
 use crate::util::uuids;
 
 /// The size of a create in a `multi` without its path and its data.
-const OVERHEAD: usize = 64;
+const CREATE_OVERHEAD_BYTES: usize = 64;
 
 /// Whether a create may share a transaction with other creates in the same directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,16 +35,16 @@ pub(crate) enum Grouping {
     Shared,
 }
 
-/// A write that may go out together with others.
+/// A create or delete that may be sent as one *member* of a `multi`, with the channel for its result.
 #[derive(Debug)]
-pub(super) enum Member {
+pub(super) enum GroupedWrite {
     /// Creates an ephemeral sequential node.
     Create {
         prefix: String,
         data: Arc<str>,
         grouping: Grouping,
         search: Search,
-        progress: Arc<Progress>,
+        progress: Arc<CreateProgress>,
         reply: Reply<Created>,
     },
     Delete {
@@ -53,55 +55,55 @@ pub(super) enum Member {
 
 /// Writes that go out in one request.
 #[derive(Debug, Default)]
-pub(super) struct Group {
+pub(super) struct WriteGroup {
     /// Directories that are created first, parents before their children. They are missing, as far as is known.
     pub(super) containers: Vec<String>,
-    pub(super) members: Vec<Member>,
+    pub(super) members: Vec<GroupedWrite>,
 }
 
 /// The work that remains when a request is answered.
 #[derive(Debug, Default)]
 pub(super) struct FollowUp {
     /// The writes that go out again at once.
-    pub(super) groups: Vec<Group>,
+    pub(super) groups: Vec<WriteGroup>,
     /// The batches of transactions that go out at once.
     pub(super) transactions: Vec<Vec<Transaction>>,
     /// The creates whose directories may be missing.
-    pub(super) parent_unknown: Vec<Member>,
+    pub(super) parent_unknown: Vec<GroupedWrite>,
     /// The creates whose directories are missing, or assumed to be.
-    pub(super) parent_missing: Vec<Member>,
+    pub(super) parent_missing: Vec<GroupedWrite>,
     /// The missing directories of `parent_missing`.
     pub(super) missing: HashSet<String>,
 }
 
 /// Divides writes into groups with at most one create per directory each, or several [shared](Grouping::Shared) ones. The
 /// `missing` directories above a create are created in its group, or in one that goes out before.
-pub(super) fn groups(writes: Vec<Member>, mut missing: HashSet<String>) -> Vec<Group> {
+pub(super) fn groups(writes: Vec<GroupedWrite>, mut missing: HashSet<String>) -> Vec<WriteGroup> {
     if writes.len() == 1 && missing.is_empty() {
-        return vec![Group::of(writes)];
+        return vec![WriteGroup::of(writes)];
     }
     let mut directories = HashMap::with_capacity(writes.len());
     let repeats = writes.iter().map(|member| {
         let Some(directory) = member.directory() else { return false };
         let (is_known, are_shared) = directories.entry(directory).or_insert((false, true));
         // Once a create is split off, split off all later ones of its directory too, to keep their order.
-        *are_shared &= matches!(member, Member::Create { grouping: Grouping::Shared, .. });
+        *are_shared &= matches!(member, GroupedWrite::Create { grouping: Grouping::Shared, .. });
         std::mem::replace(is_known, true) && !*are_shared
     });
     let repeats: Vec<bool> = repeats.collect();
     let mut groups = Vec::new();
     let members = Vec::with_capacity(writes.len().min(MAX_MEMBERS));
-    let (mut group, mut alone, mut bytes) = (Group::of(members), Vec::new(), 0);
+    let (mut group, mut alone, mut bytes) = (WriteGroup::of(members), Vec::new(), 0);
     for (member, repeats) in writes.into_iter().zip(repeats) {
         if repeats {
-            alone.push(Group::of(vec![member]));
+            alone.push(WriteGroup::of(vec![member]));
             continue;
         }
         if !missing.is_empty()
             && let Some(directory) = member.directory()
         {
-            for container in chain_to(directory).filter_map(|container| missing.take(container)) {
-                bytes += container.len() + OVERHEAD;
+            for container in ancestors_and_self(directory).filter_map(|container| missing.take(container)) {
+                bytes += container.len() + CREATE_OVERHEAD_BYTES;
                 group.containers.push(container);
             }
         }
@@ -119,13 +121,13 @@ pub(super) fn groups(writes: Vec<Member>, mut missing: HashSet<String>) -> Vec<G
 }
 
 /// Sends one group of writes.
-pub(super) async fn write(link: Arc<BatchedLink>, mut group: Group) -> FollowUp {
-    group.drop_unwanted();
+pub(super) async fn write(link: Arc<BatchedLink>, mut group: WriteGroup) -> FollowUp {
+    group.drop_cancelled();
     if group.members.is_empty() {
         return FollowUp::default();
     }
-    group.members.iter().for_each(Member::note_sent);
-    let is_guess = group.is_guess();
+    group.members.iter().for_each(GroupedWrite::note_sent);
+    let has_guessed_directories = group.has_guessed_directories();
     if group.len() == 1 && !group.members[0].needs_probe(&link) {
         return write_alone(&link, group.members.remove(0)).await;
     }
@@ -137,14 +139,16 @@ pub(super) async fn write(link: Arc<BatchedLink>, mut group: Group) -> FollowUp 
             FollowUp::default()
         }
         Err(fault) => match (fault.fault, fault.member) {
-            (Fault::Refused(refusal), index) if is_guess => without_guesses(group, index, &refusal),
+            (Fault::Refused(refusal), index) if has_guessed_directories => {
+                retry_after_wrong_guess(group, index, &refusal)
+            }
             (Fault::Refused(refusal), Some(index)) => match index.checked_sub(group.containers.len()) {
-                Some(index) => without_member(group, probe.member_at(index), refusal),
-                None => Box::pin(without_container(&link, group, index, &refusal)).await,
+                Some(index) => retry_after_refused_member(group, probe.member_at(index), refusal),
+                None => Box::pin(retry_after_refused_container(&link, group, index, &refusal)).await,
             },
             // The server did not say which member it refused, so retry the group in halves.
             (Fault::Refused(_), None) if group.members.len() > 1 => {
-                FollowUp { groups: halves(group.members), ..FollowUp::default() }
+                FollowUp { groups: split_in_half(group.members), ..FollowUp::default() }
             }
             (fault, _) => {
                 group.members.into_iter().for_each(|member| member.fail(fault.clone()));
@@ -155,7 +159,7 @@ pub(super) async fn write(link: Arc<BatchedLink>, mut group: Group) -> FollowUp 
 }
 
 /// Sends a member in a request of its own.
-async fn write_alone(link: &BatchedLink, member: Member) -> FollowUp {
+async fn write_alone(link: &BatchedLink, member: GroupedWrite) -> FollowUp {
     let written = member.send_alone(link).await;
     if written.is_ok() {
         member.note_directory(link, 0);
@@ -166,15 +170,15 @@ async fn write_alone(link: &BatchedLink, member: Member) -> FollowUp {
 }
 
 /// Handles the refusal of the member at `index`, and decides how to retry the rest of the group.
-fn without_member(group: Group, index: usize, refusal: Refusal) -> FollowUp {
+fn retry_after_refused_member(group: WriteGroup, index: usize, refusal: Refusal) -> FollowUp {
     let mut before = group.members;
     let mut behind = before.split_off(index.min(before.len() - 1));
     let refused = behind.remove(0);
     let (mut parent_unknown, mut repeated) = (Vec::new(), Vec::new());
     match (&refused, &refusal) {
-        (Member::Create { .. }, Refusal::NoNode) => parent_unknown.push(refused),
+        (GroupedWrite::Create { .. }, Refusal::NoNode) => parent_unknown.push(refused),
         // Retry this delete. The node was missing only because of an earlier delete in the same `multi`, which was not applied.
-        (Member::Delete { path, .. }, Refusal::NoNode)
+        (GroupedWrite::Delete { path, .. }, Refusal::NoNode)
             if before.iter().any(|member| member.deletes(path)) =>
         {
             repeated.push(refused);
@@ -192,17 +196,17 @@ fn without_member(group: Group, index: usize, refusal: Refusal) -> FollowUp {
             behind.into_iter().partition(|member| member.directory().is_some());
         parent_unknown.extend(creates);
         before.extend(deletes);
-        return FollowUp { groups: vec![Group::of(before)], parent_unknown, ..FollowUp::default() };
+        return FollowUp { groups: vec![WriteGroup::of(before)], parent_unknown, ..FollowUp::default() };
     }
-    let mut groups = halves(behind);
-    groups.extend([Group::of(before), Group::of(repeated)]);
+    let mut groups = split_in_half(behind);
+    groups.extend([WriteGroup::of(before), WriteGroup::of(repeated)]);
     FollowUp { groups, ..FollowUp::default() }
 }
 
 /// Returns two groups, each with half of the members.
-fn halves(mut members: Vec<Member>) -> Vec<Group> {
+fn split_in_half(mut members: Vec<GroupedWrite>) -> Vec<WriteGroup> {
     let half = members.split_off(members.len() / 2);
-    vec![Group::of(members), Group::of(half)]
+    vec![WriteGroup::of(members), WriteGroup::of(half)]
 }
 
 /// A temporary node that a `multi` creates, writes and deletes. The response to the write reveals the transaction's zxid, which
@@ -217,7 +221,7 @@ impl ZxidProbe {
     /// The number of the probe's own writes.
     const WRITES: usize = 3;
 
-    fn for_group(link: &BatchedLink, group: &Group) -> ZxidProbe {
+    fn for_group(link: &BatchedLink, group: &WriteGroup) -> ZxidProbe {
         // A group with a container needs no probe, because every server reports the `czxid` of a container.
         let has_container = !group.containers.is_empty() && link.has_containers();
         let mut creates = group.members.iter().enumerate();
@@ -232,7 +236,7 @@ impl ZxidProbe {
         }
     }
 
-    fn writes<'a>(&'a self, group: &'a Group) -> Vec<Write<'a>> {
+    fn writes<'a>(&'a self, group: &'a WriteGroup) -> Vec<Write<'a>> {
         let mut writes = Vec::with_capacity(group.len() + ZxidProbe::WRITES);
         writes.extend(group.container_writes());
         for (index, member) in group.members.iter().enumerate() {
@@ -257,7 +261,7 @@ impl ZxidProbe {
     }
 
     /// Answers the members of a group that was applied.
-    fn answer(&self, link: &BatchedLink, group: Group, mut written: Vec<Written>) {
+    fn answer(&self, link: &BatchedLink, group: WriteGroup, mut written: Vec<Written>) {
         let of_container = match written.drain(..group.containers.len().min(written.len())).next() {
             Some(Written::Created { czxid: czxid @ 1.., .. }) => Some(czxid),
             _ => None,
@@ -266,15 +270,15 @@ impl ZxidProbe {
         let zxid = written.drain(own).find_map(|written| written.mzxid()).or(of_container);
         let mut containers = set_of(&group.containers);
         for (member, written) in group.members.into_iter().zip(written) {
-            let levels = member.take_levels(&mut containers);
+            let levels = member.take_created_directories(&mut containers);
             member.answer(link, written, zxid, levels);
         }
     }
 }
 
-impl Group {
-    pub(super) fn of(members: Vec<Member>) -> Group {
-        Group { containers: Vec::new(), members }
+impl WriteGroup {
+    pub(super) fn of(members: Vec<GroupedWrite>) -> WriteGroup {
+        WriteGroup { containers: Vec::new(), members }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -282,19 +286,23 @@ impl Group {
     }
 
     /// Returns whether the group creates directories that were only guessed to be missing, rather than looked up.
-    fn is_guess(&self) -> bool {
+    fn has_guessed_directories(&self) -> bool {
         let is_first_try =
-            |member: &Member| matches!(member, Member::Create { search, .. } if search.lookups == 0);
+            |it: &GroupedWrite| matches!(it, GroupedWrite::Create { search, .. } if search.lookups == 0);
         !self.containers.is_empty() && self.members.iter().any(is_first_try)
     }
 
     /// Drops the cancelled creates, and the directories that only they needed. Those directories would leak, because most
     /// servers never delete a container that has had no child.
-    fn drop_unwanted(&mut self) {
-        self.members.retain(|member| !member.is_unwanted());
+    fn drop_cancelled(&mut self) {
+        self.members.retain(|member| !member.is_cancelled());
         if !self.containers.is_empty() {
-            let needed: HashSet<_> =
-                self.members.iter().filter_map(Member::directory).flat_map(chain_to).collect();
+            let needed: HashSet<_> = self
+                .members
+                .iter()
+                .filter_map(GroupedWrite::directory)
+                .flat_map(ancestors_and_self)
+                .collect();
             self.containers.retain(|path| needed.contains(path.as_str()));
         }
     }
@@ -302,11 +310,12 @@ impl Group {
     /// Splits off a deferred create, to be sent alone. In a group it would need a [`ZxidProbe`], whose node uses up a sequence
     /// number. That gap would keep the lock from passing directly between this client's nodes (`locks/succession.rs`), which
     /// needs consecutive numbers.
-    pub(super) fn take_deferred_create(&mut self, link: &BatchedLink) -> Option<Group> {
-        let is_deferred =
-            |member: &Member| matches!(member, Member::Create { grouping: Grouping::Deferred, .. });
+    pub(super) fn take_deferred_create(&mut self, link: &BatchedLink) -> Option<WriteGroup> {
+        let is_deferred = |member: &GroupedWrite| {
+            matches!(member, GroupedWrite::Create { grouping: Grouping::Deferred, .. })
+        };
         let index = self.members.iter().position(is_deferred).filter(|_| link.has_create2())?;
-        Some(Group::of(vec![self.members.remove(index)]))
+        Some(WriteGroup::of(vec![self.members.remove(index)]))
     }
 
     fn container_writes(&self) -> impl Iterator<Item = Write<'_>> {
@@ -314,30 +323,31 @@ impl Group {
     }
 }
 
-impl Member {
+impl GroupedWrite {
     /// Returns the directory of the node that it creates. `None` if it deletes a node.
     pub(super) fn directory(&self) -> Option<&str> {
         match self {
-            Member::Create { prefix, .. } => Some(directory_of(prefix)),
-            Member::Delete { .. } => None,
+            GroupedWrite::Create { prefix, .. } => Some(directory_of(prefix)),
+            GroupedWrite::Delete { .. } => None,
         }
     }
 
     /// Returns the directories that are assumed to be missing.
-    pub(super) fn guessed(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn guessed_directories(&self) -> impl Iterator<Item = &str> {
         match self {
-            Member::Create { prefix, search, .. } if search.guess > 0 => {
-                upwards_from(directory_of(prefix)).take(search.guess.into())
+            GroupedWrite::Create { prefix, search, .. } if search.guess > 0 => {
+                self_and_ancestors(directory_of(prefix)).take(search.guess.into())
             }
-            _ => upwards_from("").take(0),
+            _ => self_and_ancestors("").take(0),
         }
     }
 
     /// Removes the member's directory and its ancestors from the containers that were `created`, and returns how many there were.
-    fn take_levels(&self, created: &mut HashSet<&str>) -> usize {
+    fn take_created_directories(&self, created: &mut HashSet<&str>) -> usize {
         let directory = if created.is_empty() { None } else { self.directory() };
-        directory
-            .map_or(0, |directory| upwards_from(directory).take_while(|path| created.remove(*path)).count())
+        directory.map_or(0, |directory| {
+            self_and_ancestors(directory).take_while(|path| created.remove(*path)).count()
+        })
     }
 
     fn note_directory(&self, link: &BatchedLink, missing: usize) {
@@ -347,35 +357,35 @@ impl Member {
     }
 
     fn deletes(&self, node: &str) -> bool {
-        matches!(self, Member::Delete { path, .. } if **path == *node)
+        matches!(self, GroupedWrite::Delete { path, .. } if **path == *node)
     }
 
     pub(super) fn write(&self) -> Write<'_> {
         match self {
-            Member::Create { prefix, data, .. } => {
+            GroupedWrite::Create { prefix, data, .. } => {
                 Write::Create { path: prefix, data: data.as_bytes(), mode: NodeMode::EphemeralSequential }
             }
-            Member::Delete { path, .. } => Write::Delete { path, version: None },
+            GroupedWrite::Delete { path, .. } => Write::Delete { path, version: None },
         }
     }
 
     fn bytes(&self) -> usize {
         match self {
-            Member::Create { prefix, data, .. } => prefix.len() + data.len() + OVERHEAD,
-            Member::Delete { path, .. } => path.len() + 16,
+            GroupedWrite::Create { prefix, data, .. } => prefix.len() + data.len() + CREATE_OVERHEAD_BYTES,
+            GroupedWrite::Delete { path, .. } => path.len() + 16,
         }
     }
 
-    pub(super) fn is_unwanted(&self) -> bool {
+    pub(super) fn is_cancelled(&self) -> bool {
         match self {
-            Member::Create { progress, reply, .. } => progress.is_given_up() || reply.is_closed(),
+            GroupedWrite::Create { progress, reply, .. } => progress.is_given_up() || reply.is_closed(),
             // A delete must be sent even if its caller no longer waits.
-            Member::Delete { .. } => false,
+            GroupedWrite::Delete { .. } => false,
         }
     }
 
     pub(super) fn note_sent(&self) {
-        if let Member::Create { progress, .. } = self {
+        if let GroupedWrite::Create { progress, .. } = self {
             progress.note_sent();
         }
     }
@@ -383,26 +393,28 @@ impl Member {
     /// Returns whether this is a create that needs a [`ZxidProbe`] even when sent alone, because the server lacks `create2` and
     /// so does not report the `czxid`.
     fn needs_probe(&self, link: &BatchedLink) -> bool {
-        matches!(self, Member::Create { .. }) && !link.has_create2()
+        matches!(self, GroupedWrite::Create { .. }) && !link.has_create2()
     }
 
     /// Sends the member in a request of its own. Returns the node that it created.
     async fn send_alone(&self, link: &BatchedLink) -> Result<Option<Created>, Fault> {
         match self {
-            Member::Create { prefix, data, .. } => {
+            GroupedWrite::Create { prefix, data, .. } => {
                 link.create(prefix, data.as_bytes(), NodeMode::EphemeralSequential).await.map(Some)
             }
-            Member::Delete { path, .. } => link.delete(path).await.map(|()| None),
+            GroupedWrite::Delete { path, .. } => link.delete(path).await.map(|()| None),
         }
     }
 
     /// Sends the outcome of `send_alone` to the member's caller. A create whose directory is missing is returned for a retry
     /// instead.
-    fn answer_alone(self, written: Result<Option<Created>, Fault>) -> Option<Member> {
+    fn answer_alone(self, written: Result<Option<Created>, Fault>) -> Option<GroupedWrite> {
         match (self, written) {
-            (create @ Member::Create { .. }, Err(Fault::Refused(Refusal::NoNode))) => return Some(create),
-            (Member::Create { reply, .. }, Ok(Some(created))) => drop(reply.send(Ok(created))),
-            (Member::Delete { reply, .. }, Ok(_)) => drop(reply.send(Ok(()))),
+            (create @ GroupedWrite::Create { .. }, Err(Fault::Refused(Refusal::NoNode))) => {
+                return Some(create);
+            }
+            (GroupedWrite::Create { reply, .. }, Ok(Some(created))) => drop(reply.send(Ok(created))),
+            (GroupedWrite::Delete { reply, .. }, Ok(_)) => drop(reply.send(Ok(()))),
             (member, written) => member.fail(written.err().unwrap_or(Fault::Unknown)),
         }
         None
@@ -417,11 +429,11 @@ impl Member {
         };
         self.note_directory(link, levels);
         match (self, created) {
-            (Member::Create { progress, reply, .. }, Some(created)) => {
+            (GroupedWrite::Create { progress, reply, .. }, Some(created)) => {
                 progress.note_made_levels(levels);
                 drop(reply.send(Ok(created)));
             }
-            (Member::Delete { reply, .. }, _) => drop(reply.send(Ok(()))),
+            (GroupedWrite::Delete { reply, .. }, _) => drop(reply.send(Ok(()))),
             // The response does not match the request. Report an unknown outcome, so that the caller checks whether its node exists.
             (create, _) => create.fail(Fault::Unknown),
         }
@@ -429,20 +441,20 @@ impl Member {
 
     pub(super) fn fail(self, fault: Fault) {
         match self {
-            Member::Create { reply, .. } => drop(reply.send(Err(fault))),
-            Member::Delete { reply, .. } => drop(reply.send(Err(fault))),
+            GroupedWrite::Create { reply, .. } => drop(reply.send(Err(fault))),
+            GroupedWrite::Delete { reply, .. } => drop(reply.send(Err(fault))),
         }
     }
 }
 
 /// Returns the paths of a directory's ancestors from the top down, and then its own.
-pub(super) fn chain_to(directory: &str) -> impl Iterator<Item = &str> {
+pub(super) fn ancestors_and_self(directory: &str) -> impl Iterator<Item = &str> {
     let ancestors = directory.match_indices('/').skip(1).map(|(end, _)| &directory[..end]);
     ancestors.chain([directory])
 }
 
 /// Returns the path of a directory, and then those of its ancestors from the bottom up.
-fn upwards_from(directory: &str) -> impl Iterator<Item = &str> {
+fn self_and_ancestors(directory: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(directory), |path| Some(directory_of(path)))
         .take_while(|path| !path.is_empty())
 }

@@ -10,7 +10,7 @@ use crate::util::time::BootInstant;
 const RETENTION: Duration = Duration::from_secs(600);
 
 /// The maximum number of paths in each of the two maps of [`DeletedPaths`]. Together, the full maps take about 2 MB.
-const GENERATION: usize = 50_000;
+const PATHS_PER_GENERATION: usize = 50_000;
 
 /// Maps the hash of each path to its expiry. A collision only causes a needless marker.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub(super) struct DeletedPaths {
 
 impl DeletedPaths {
     pub(super) fn insert(&mut self, path: &str, now: BootInstant) {
-        if self.newer.len() == GENERATION {
+        if self.newer.len() == PATHS_PER_GENERATION {
             self.older = std::mem::take(&mut self.newer);
         }
         self.newer.insert(hash_of(path), now + RETENTION);
@@ -50,8 +50,8 @@ mod tests {
     #[test]
     fn only_the_newest_paths_are_kept() {
         let (mut paths, now) = (DeletedPaths::default(), BootInstant::BOOT);
-        let all = Vec::from_iter((0..=2 * GENERATION).map(|number| format!("/{number}")));
+        let all = Vec::from_iter((0..=2 * PATHS_PER_GENERATION).map(|number| format!("/{number}")));
         all.iter().for_each(|path| paths.insert(path, now));
-        assert!(all.iter().filter(|path| paths.contains(path, now)).eq(&all[GENERATION..]));
+        assert!(all.iter().filter(|path| paths.contains(path, now)).eq(&all[PATHS_PER_GENERATION..]));
     }
 }

@@ -32,10 +32,10 @@ use crate::session::protocol::{Fault, MultiFault, NodeMode, Refusal, Write, Writ
 use crate::util::hash::{FastMap, FastSet, hash_of};
 
 /// The bytes of the length that precedes each path in the transaction.
-const LENGTH: usize = 4;
+const LENGTH_PREFIX_BYTES: usize = 4;
 
 /// The bytes that a server appends to the name of a sequential node.
-const SEQUENCE: usize = 10;
+const SEQUENCE_SUFFIX_BYTES: usize = 10;
 
 /// The hash tables are never shrunk below this capacity.
 const MIN_CAPACITY: usize = 64;
@@ -60,7 +60,7 @@ struct Nodes {
     existing: FastSet<Key>,
     /// The nodes whose creates are planned or unanswered, keyed by path without the sequence number. Semaphore permits that are
     /// created together share an entry.
-    expected: FastMap<Key, Expected>,
+    expected: FastMap<Key, ExpectedNode>,
     /// The paths of the existing nodes, and of the expected ones whose creates were sent.
     known: FastMap<Key, KnownNode>,
 }
@@ -70,41 +70,42 @@ struct Nodes {
 pub(crate) struct KnownNode {
     pub(crate) path: Box<str>,
     /// True if `path` is only a prefix, because the node is sequential and its sequence number is not known yet.
-    pub(crate) lacks_number: bool,
+    pub(crate) lacks_sequence_number: bool,
 }
 
 #[derive(Debug)]
-struct Expected {
+struct ExpectedNode {
     bytes: usize,
     /// The number of [`Claim`]s and unanswered creates that refer to this entry. The entry is removed when this drops to zero.
-    reasons: usize,
+    references: usize,
 }
 
 /// The number of bytes that the creates of one path count towards the session's limit.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Need {
+pub(super) struct RequiredBytes {
     key: Key,
     bytes: usize,
 }
 
 /// Reserves part of the session's byte limit for a node that is about to be created. Dropping it cancels the reservation.
 #[derive(Debug)]
-pub(crate) struct Claim<'a>(&'a Ephemerals, Need);
+pub(crate) struct Claim<'a>(&'a Ephemerals, RequiredBytes);
 
 /// Returns how much of `max_ephemeral_bytes` the sequential node `name_prefix` in `directory` takes.
 pub(crate) fn sequential_bytes(options: &ClientOptions, directory: &ZnodePath, name_prefix: &str) -> usize {
-    overhead(options) + directory.as_str().len() + 1 + name_prefix.len() + SEQUENCE
+    overhead(options) + directory.as_str().len() + 1 + name_prefix.len() + SEQUENCE_SUFFIX_BYTES
 }
 
 fn overhead(options: &ClientOptions) -> usize {
-    LENGTH + options.hosts.chroot.as_ref().map_or(0, |chroot| chroot.as_str().len())
+    LENGTH_PREFIX_BYTES + options.hosts.chroot.as_ref().map_or(0, |chroot| chroot.as_str().len())
 }
 
 impl Link {
     /// Reserves bytes for the sequential node `name_prefix` in `directory`, until the returned guard is dropped (step 1).
     pub(crate) fn claim(&self, directory: &ZnodePath, name_prefix: &str) -> Result<Claim<'_>, Refusal> {
-        let need = self.ephemerals.need(directory.as_str(), name_prefix, NodeMode::EphemeralSequential);
-        self.ephemerals.nodes.lock().expect(&[need], self.ephemerals.max_bytes)?;
+        let need =
+            self.ephemerals.required_bytes(directory.as_str(), name_prefix, NodeMode::EphemeralSequential);
+        self.ephemerals.nodes.lock().reserve(&[need], self.ephemerals.max_bytes)?;
         Ok(Claim(&self.ephemerals, need))
     }
 }
@@ -126,24 +127,25 @@ impl Ephemerals {
 
     /// Reserves bytes for the ephemeral nodes that `writes` is about to create. Fails without reserving any if they do not all
     /// fit (step 1).
-    pub(super) fn expect(&self, writes: &[Write<'_>]) -> Result<Vec<Need>, Fault> {
-        let mut needs: Vec<Need> = Vec::new();
-        for (path, mode) in lasting_creates(writes) {
+    pub(super) fn reserve(&self, writes: &[Write<'_>]) -> Result<Vec<RequiredBytes>, Fault> {
+        let mut needs: Vec<RequiredBytes> = Vec::new();
+        for (path, mode) in surviving_ephemeral_creates(writes) {
             let (directory, name) = split(path);
-            let need = self.need(directory, name, mode);
+            let need = self.required_bytes(directory, name, mode);
             match needs.last_mut() {
                 Some(last) if last.key == need.key => last.bytes += need.bytes,
                 _ => needs.push(need),
             }
         }
         let mut nodes = self.nodes.lock();
-        nodes.expect(&needs, self.max_bytes).map_err(Fault::Refused)?;
-        for (path, mode) in lasting_creates(writes) {
+        nodes.reserve(&needs, self.max_bytes).map_err(Fault::Refused)?;
+        for (path, mode) in surviving_ephemeral_creates(writes) {
             let (directory, name) = split(path);
-            let node = KnownNode { path: path.into(), lacks_number: mode.is_sequential() };
+            let node = KnownNode { path: path.into(), lacks_sequence_number: mode.is_sequential() };
             // Key a non-sequential node by its whole path. Its name may end in digits that are not a sequence number, as a
             // group member's can.
-            let key = if node.lacks_number { key_without_number(directory, name) } else { hash_of(path) };
+            let key =
+                if node.lacks_sequence_number { key_without_number(directory, name) } else { hash_of(path) };
             nodes.known.insert(key, node);
         }
         Ok(needs)
@@ -156,11 +158,11 @@ impl Ephemerals {
         known
     }
 
-    /// Updates the counts from the outcome of a transaction (steps 2 and 4). `needs` is what [`expect`](Self::expect) returned.
+    /// Updates the counts from the outcome of a transaction (steps 2 and 4). `needs` is what [`reserve`](Self::reserve) returned.
     pub(super) fn note_multi(
         &self,
         writes: &[Write<'_>],
-        needs: &[Need],
+        needs: &[RequiredBytes],
         outcome: &Result<Vec<Written>, MultiFault>,
     ) {
         let written = match outcome {
@@ -192,7 +194,7 @@ impl Ephemerals {
 
     /// Frees the bytes reserved for a request if the server refused it (step 2). If the outcome is unknown, the nodes may
     /// exist, so the bytes stay reserved (step 3).
-    pub(super) fn note_failed(&self, needs: &[Need], fault: &Fault) {
+    pub(super) fn note_failed(&self, needs: &[RequiredBytes], fault: &Fault) {
         if let Fault::Refused(_) = fault {
             let mut nodes = self.nodes.lock();
             needs.iter().for_each(|need| nodes.withdraw(*need));
@@ -207,7 +209,7 @@ impl Ephemerals {
     /// Notes that the creates of `name_prefix` in `directory` have made the nodes with these names, and no others (step 3).
     pub(crate) fn note_found(&self, directory: &ZnodePath, name_prefix: &str, names: &[String]) {
         let mut nodes = self.nodes.lock();
-        nodes.settle(key_without_number(directory.as_str(), name_prefix));
+        nodes.remove_expected(key_without_number(directory.as_str(), name_prefix));
         names.iter().for_each(|name| self.add(&mut nodes, &directory.child(name)));
     }
 
@@ -224,17 +226,17 @@ impl Ephemerals {
 
     fn add(&self, nodes: &mut Nodes, path: &str) {
         let (directory, name) = split(path);
-        nodes.settle(key_without_number(directory, name));
+        nodes.remove_expected(key_without_number(directory, name));
         if nodes.existing.insert(hash_of(path)) {
             nodes.bytes += self.bytes_of(path);
-            nodes.known.insert(hash_of(path), KnownNode { path: path.into(), lacks_number: false });
+            nodes.known.insert(hash_of(path), KnownNode { path: path.into(), lacks_sequence_number: false });
         }
     }
 
     fn remove(&self, nodes: &mut Nodes, path: &str) {
         if !nodes.expected.is_empty() {
             let (directory, name) = split(path);
-            nodes.settle(key_without_number(directory, name));
+            nodes.remove_expected(key_without_number(directory, name));
         }
         let key = hash_of(path);
         nodes.forget_path(key);
@@ -246,10 +248,10 @@ impl Ephemerals {
         }
     }
 
-    fn need(&self, directory: &str, name: &str, mode: NodeMode) -> Need {
-        let number = if mode.is_sequential() { SEQUENCE } else { 0 };
+    fn required_bytes(&self, directory: &str, name: &str, mode: NodeMode) -> RequiredBytes {
+        let number = if mode.is_sequential() { SEQUENCE_SUFFIX_BYTES } else { 0 };
         let bytes = self.bytes_of(directory) + "/".len() + name.len() + number;
-        Need { key: key_without_number(directory, name), bytes }
+        RequiredBytes { key: key_without_number(directory, name), bytes }
     }
 }
 
@@ -261,28 +263,28 @@ fn key_without_number(directory: &str, name: &str) -> Key {
 
 impl Nodes {
     /// Adds a reference to the reservation of each node. Fails if the nodes that have no reservation yet would exceed `max_bytes`.
-    fn expect(&mut self, needs: &[Need], max_bytes: usize) -> Result<(), Refusal> {
+    fn reserve(&mut self, needs: &[RequiredBytes], max_bytes: usize) -> Result<(), Refusal> {
         let new = needs.iter().filter(|need| !self.expected.contains_key(&need.key));
         let more: usize = new.map(|need| need.bytes).sum();
         if more > max_bytes.saturating_sub(self.bytes) {
             return Err(Refusal::SessionFull(max_bytes));
         }
-        for &Need { key, bytes } in needs {
+        for &RequiredBytes { key, bytes } in needs {
             let expected = self.expected.entry(key).or_insert_with(|| {
                 self.bytes += bytes;
-                Expected { bytes, reasons: 0 }
+                ExpectedNode { bytes, references: 0 }
             });
-            expected.reasons += 1;
+            expected.references += 1;
         }
         Ok(())
     }
 
     /// Drops one reference to a node's reservation, and removes the reservation if that was the last reference.
-    fn withdraw(&mut self, need: Need) {
+    fn withdraw(&mut self, need: RequiredBytes) {
         let Some(expected) = self.expected.get_mut(&need.key) else { return };
-        expected.reasons -= 1;
-        if expected.reasons == 0 {
-            self.settle(need.key);
+        expected.references -= 1;
+        if expected.references == 0 {
+            self.remove_expected(need.key);
         }
     }
 
@@ -294,7 +296,7 @@ impl Nodes {
     }
 
     /// Removes a node's reservation, because it is now known whether the node exists.
-    fn settle(&mut self, key: Key) {
+    fn remove_expected(&mut self, key: Key) {
         let Some(expected) = self.expected.remove(&key) else { return };
         self.bytes -= expected.bytes;
         self.forget_path(key);
@@ -311,7 +313,7 @@ fn smaller_capacity(len: usize, capacity: usize) -> Option<usize> {
 }
 
 /// Returns the ephemeral nodes that a transaction creates, except those that it also deletes.
-fn lasting_creates<'a>(writes: &'a [Write<'a>]) -> impl Iterator<Item = (&'a str, NodeMode)> {
+fn surviving_ephemeral_creates<'a>(writes: &'a [Write<'a>]) -> impl Iterator<Item = (&'a str, NodeMode)> {
     writes.iter().filter_map(|write| {
         let Write::Create { path, mode, .. } = *write else { return None };
         (mode.is_ephemeral() && (mode.is_sequential() || !deletes(writes, path))).then_some((path, mode))

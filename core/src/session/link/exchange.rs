@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::Link;
 use super::lease::{Sent, proves_commit};
 use super::multi_read::RequestPermit;
-use super::throttling::Repeat;
+use super::throttling::RetryGuard;
 use super::traffic::PendingRequest;
 use crate::session::protocol::{Fault, Refusal};
 use crate::session::wire::Client;
@@ -22,7 +22,7 @@ pub(super) enum Kind {
     /// A read, which the connected server answers locally, even if it has no leader. It can safely be retried.
     Read,
     /// A link's first multi-read, which is sent while all other requests wait.
-    Alone,
+    FirstMultiRead,
 }
 
 /// One request, including its retries after throttling.
@@ -30,7 +30,7 @@ pub(super) struct Exchange<'a> {
     link: &'a Link,
     kind: Kind,
     in_flight: Option<InFlight<'a>>,
-    repeat: Option<Repeat<'a>>,
+    repeat: Option<RetryGuard<'a>>,
 }
 
 /// A request that was sent.
@@ -51,15 +51,15 @@ impl<'a> Exchange<'a> {
     /// while the link's first multi-read is in flight. A read also waits while a throttled request is being retried.
     pub(super) async fn begin(&mut self) -> Result<Arc<Client>, Fault> {
         let link = self.link;
-        if self.kind == Kind::Read && self.repeat.is_none() && link.throttling.is_repeating() {
+        if self.kind == Kind::Read && self.repeat.is_none() && link.throttling.is_retrying() {
             // Don't let this read overtake the throttled request. That request may be a quorum sync on which the read depends.
             link.throttling.pause(false, &mut None).await;
         }
         let permit = match link.multi_read.try_permit() {
-            Err(busy) if self.kind != Kind::Alone => busy.wait().await,
+            Err(busy) if self.kind != Kind::FirstMultiRead => busy.wait().await,
             permit => permit.ok().flatten(),
         };
-        let throttled_before = link.throttling.answers();
+        let throttled_before = link.throttling.throttled_responses();
         let client = link.client.load_full().ok_or_else(|| link.unsent_fault())?;
         let pending = link.traffic.begin();
         let sent = link.lease.note_request();
@@ -92,7 +92,7 @@ impl<'a> Exchange<'a> {
                 self.link.traffic.note_write(took);
             }
         }
-        let is_outdated = self.kind == Kind::Read && throttling.answers() != throttled_before;
+        let is_outdated = self.kind == Kind::Read && throttling.throttled_responses() != throttled_before;
         if !throttled {
             // This request is no longer throttled, so drop its retry guard before waiting for other retries. Otherwise two
             // reads could wait for each other forever.

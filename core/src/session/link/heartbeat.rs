@@ -17,9 +17,9 @@ const HEARTBEAT_PATH: &str = "/zkcoord-fence/none/heartbeat";
 impl Link {
     /// Extends the lease by a write that changes nothing.
     pub(crate) async fn heartbeat(&self) -> Result<(), Fault> {
-        if self.has_quiet_heartbeats.load(Ordering::Relaxed) {
+        if self.uses_check_heartbeats.load(Ordering::Relaxed) {
             match self.uncounted_multi(&[Write::Check { path: "/" }]).await.map_err(|failed| failed.fault) {
-                Err(Fault::Refused(_)) => self.has_quiet_heartbeats.store(false, Ordering::Relaxed),
+                Err(Fault::Refused(_)) => self.uses_check_heartbeats.store(false, Ordering::Relaxed),
                 outcome => return outcome.map(drop),
             }
         }

@@ -27,16 +27,16 @@ const MAX_UNBATCHED_READS: usize = 12;
 
 /// The id of the session in which a server refused a multi-read, or 0. All links of a client share this value.
 #[derive(Clone, Debug, Default)]
-pub(super) struct RefusedIn(Arc<AtomicI64>);
+pub(super) struct UnsupportedInSession(Arc<AtomicI64>);
 
 /// Tracks whether the server of one link supports multi-reads.
 #[derive(Debug)]
 pub(super) struct MultiRead {
     /// Whether the server supports multi-reads. Empty until that is known.
-    works: OnceLock<bool>,
+    is_supported: OnceLock<bool>,
     permits: RwLock<()>,
     session_id: i64,
-    refused_in: RefusedIn,
+    unsupported_in_session: UnsupportedInSession,
     /// The number of reads that could have been batched while support for multi-reads was still unknown.
     unbatched_reads: AtomicUsize,
 }
@@ -57,43 +57,48 @@ impl<'a> Busy<'a> {
 }
 
 impl MultiRead {
-    pub(super) fn new(session_id: i64, known: Option<bool>, refused_in: RefusedIn) -> MultiRead {
-        let known = known.or((refused_in.0.load(Ordering::Relaxed) == session_id).then_some(false));
-        let works = known.map_or_else(OnceLock::new, OnceLock::from);
+    pub(super) fn new(
+        session_id: i64,
+        known: Option<bool>,
+        unsupported_in_session: UnsupportedInSession,
+    ) -> MultiRead {
+        let known =
+            known.or((unsupported_in_session.0.load(Ordering::Relaxed) == session_id).then_some(false));
+        let is_supported = known.map_or_else(OnceLock::new, OnceLock::from);
         MultiRead {
-            works,
+            is_supported,
             permits: RwLock::new(()),
             session_id,
-            refused_in,
+            unsupported_in_session,
             unbatched_reads: AtomicUsize::new(0),
         }
     }
 
     /// Returns whether the server answers multi-reads, or `None` if that is not known yet.
-    pub(super) fn works(&self) -> Option<bool> {
-        self.works.get().copied()
+    pub(super) fn is_supported(&self) -> Option<bool> {
+        self.is_supported.get().copied()
     }
 
     /// Returns whether to send this many reads as one multi-read, although they could be sent one by one (step 5).
     pub(super) fn should_batch(&self, reads: usize) -> bool {
-        self.works().unwrap_or_else(|| {
+        self.is_supported().unwrap_or_else(|| {
             self.unbatched_reads.fetch_add(reads, Ordering::Relaxed) + reads > MAX_UNBATCHED_READS
         })
     }
 
     /// Stores that the server answered a multi-read.
-    pub(super) fn set_present(&self) {
-        let _was_empty = self.works.set(true);
+    pub(super) fn mark_supported(&self) {
+        let _was_empty = self.is_supported.set(true);
     }
 
     /// Stores that the server refused a multi-read as unknown. Returns whether this was not known yet.
-    pub(super) fn set_missing(&self) -> bool {
-        let is_new = self.works.set(false).is_ok();
+    pub(super) fn mark_unsupported(&self) -> bool {
+        let is_new = self.is_supported.set(false).is_ok();
         if is_new {
             tracing::info!(
                 "the server has no multi-reads (ZooKeeper before 3.6): directories are listed one by one"
             );
-            self.refused_in.0.store(self.session_id, Ordering::Relaxed);
+            self.unsupported_in_session.0.store(self.session_id, Ordering::Relaxed);
         }
         is_new
     }
@@ -101,7 +106,7 @@ impl MultiRead {
     /// Returns the permit that a request holds while it is under way (step 1), or `None` if it needs none. Fails while the first
     /// multi-read is under way.
     pub(super) fn try_permit(&self) -> Result<Option<RequestPermit<'_>>, Busy<'_>> {
-        match self.works() {
+        match self.is_supported() {
             Some(_) => Ok(None),
             None => self.permits.try_read().map(Some).map_err(|_| Busy(self)),
         }
@@ -111,12 +116,12 @@ impl MultiRead {
     ///
     /// Returns `None` at once if it is already known whether multi-reads work. Also returns `None` after `limit`, because a
     /// request keeps its permit until its task polls it again, which may take arbitrarily long.
-    pub(super) async fn alone(&self, limit: Duration) -> Option<RwLockWriteGuard<'_, ()>> {
-        if self.works().is_some() {
+    pub(super) async fn lock_exclusive(&self, limit: Duration) -> Option<RwLockWriteGuard<'_, ()>> {
+        if self.is_supported().is_some() {
             return None;
         }
         let alone = Box::pin(tokio::time::timeout(limit, self.permits.write())).await.ok();
         // Release the lock again if another multi-read has found out during the wait whether they are supported.
-        alone.filter(|_| self.works().is_none())
+        alone.filter(|_| self.is_supported().is_none())
     }
 }

@@ -37,19 +37,19 @@ impl ParentsError {
 /// caller's own create may never succeed. Existing nodes are left unchanged. A deleted chroot is created again.
 pub(crate) async fn make_directory(link: &Link, path: &ZnodePath) -> Result<(), ParentsError> {
     let chain: Vec<&str> = path.ancestors().chain([path.as_str()]).collect();
-    make_chain(link, &chain, NodeMode::Container).await
+    create_path_chain(link, &chain, NodeMode::Container).await
 }
 
 /// Creates every missing node above `path` as a persistent node, and writes it once (step 4 of `values/write.rs`).
 pub(crate) async fn make_persistent_parents(link: &Link, path: &ZnodePath) -> Result<(), ParentsError> {
     match &path.ancestors().collect::<Vec<_>>()[..] {
         [] => make_chroot(link).await,
-        chain => make_chain(link, chain, NodeMode::Persistent).await,
+        chain => create_path_chain(link, chain, NodeMode::Persistent).await,
     }
 }
 
 /// Creates the missing nodes of `chain`, in which each path is the parent of the next.
-async fn make_chain(link: &Link, chain: &[&str], mode: NodeMode) -> Result<(), ParentsError> {
+async fn create_path_chain(link: &Link, chain: &[&str], mode: NodeMode) -> Result<(), ParentsError> {
     // Start at the bottom, because an ACL further up may refuse the create of a node even though it exists.
     let mut depth = chain.len() - 1;
     while depth < chain.len() {
@@ -84,10 +84,11 @@ pub(crate) async fn make_parents(link: &Link, path: &ZnodePath) -> Result<(), Pa
 
 /// Recreates the chroot of a running client, after a request failed because the chroot was deleted.
 pub(crate) async fn make_chroot(link: &Link) -> Result<(), ParentsError> {
-    let created = link.compound(async |client: Arc<Client>| match Client::clone(&client).with_chroot("/") {
-        Some(unrooted) if client.chroot() != "/" => create_chroot(&unrooted, client.chroot()).await,
-        _ => Ok(false),
-    });
+    let created =
+        link.compound_request(async |client: Arc<Client>| match Client::clone(&client).with_chroot("/") {
+            Some(unrooted) if client.chroot() != "/" => create_chroot(&unrooted, client.chroot()).await,
+            _ => Ok(false),
+        });
     match created.await {
         Ok(true) => tracing::warn!("the chroot was deleted; created it again"),
         Ok(false) => tokio::time::sleep(CHROOT_PAUSE).await,

@@ -28,7 +28,7 @@ fn check_size(bytes: impl Iterator<Item = usize>) -> Result<(), Fault> {
 impl Link {
     /// Runs a closure that sends several requests, and tracks them as a single request. Success never extends the lease,
     /// because the closure may have swallowed an error and so does not prove that a write was committed.
-    pub(super) async fn compound<T, F, R>(&self, request: R) -> Result<T, Fault>
+    pub(super) async fn compound_request<T, F, R>(&self, request: R) -> Result<T, Fault>
     where
         F: Future<Output = Result<T, wire::Error>>,
         R: Fn(Arc<Client>) -> F,
@@ -58,7 +58,7 @@ impl Link {
     /// Creates a node. For a sequential node, `path` is the prefix of its path. The returned `czxid` is invalid if the servers
     /// lack `create2`.
     pub(crate) async fn create(&self, path: &str, data: &[u8], mode: NodeMode) -> Result<Created, Fault> {
-        let needs = self.ephemerals.expect(&[Write::Create { path, data, mode }])?;
+        let needs = self.ephemerals.reserve(&[Write::Create { path, data, mode }])?;
         let request =
             self.request(Kind::Write, async |client: Arc<Client>| client.create(path, data, mode).await);
         let created = request.await.inspect_err(|fault| self.ephemerals.note_failed(&needs, fault))?;
@@ -97,10 +97,10 @@ impl Link {
         path: &str,
         reads: impl Future<Output = T>,
     ) -> (Result<Vec<String>, Fault>, Option<T>) {
-        let is_delayed = self.failed_listings.failures(path) > 0 || self.throttling.is_repeating();
-        let throttled = self.throttling.answers();
+        let is_delayed = self.failed_listings.failures(path) > 0 || self.throttling.is_retrying();
+        let throttled = self.throttling.throttled_responses();
         let (names, read) = join(self.children(path), reads).await;
-        (names, (!is_delayed && self.throttling.answers() == throttled).then_some(read))
+        (names, (!is_delayed && self.throttling.throttled_responses() == throttled).then_some(read))
     }
 
     /// Fails if the node has too many children to list. Called after a listing lost its connection, which an oversized response
@@ -158,9 +158,9 @@ impl Link {
 
     /// Returns which of several nodes are missing.
     pub(crate) async fn missing(&self, paths: &[&str]) -> Result<HashSet<String>, Fault> {
-        let found = join_all(parts(paths).map(|paths| self.get_all(paths))).await;
+        let found = join_all(request_sized_chunks(paths).map(|paths| self.get_all(paths))).await;
         let mut missing = HashSet::new();
-        for (paths, found) in parts(paths).zip(found) {
+        for (paths, found) in request_sized_chunks(paths).zip(found) {
             for (path, found) in paths.iter().zip(found?) {
                 match found {
                     Err(Fault::Refused(Refusal::NoNode)) => drop(missing.insert((*path).to_owned())),
@@ -180,18 +180,18 @@ impl Link {
         let request = async |client: Arc<Client>| client.multi_read(reads).await;
         // Send a link's first multi-read while nothing else is in flight, because an old server would close the connection
         // (`multi_read.rs`).
-        let alone = self.multi_read.alone(self.session_timeout / 8).await;
-        let kind = match self.multi_read.works() {
+        let alone = self.multi_read.lock_exclusive(self.session_timeout / 8).await;
+        let kind = match self.multi_read.is_supported() {
             Some(true) => Kind::Read,
             Some(false) => return Err(Fault::Refused(Refusal::Unimplemented)),
-            None => Kind::Alone,
+            None => Kind::FirstMultiRead,
         };
         let results = self.request(kind, request).await;
         drop(alone);
         match &results {
-            Ok(_) => self.multi_read.set_present(),
+            Ok(_) => self.multi_read.mark_supported(),
             // End the link now, because the server closes the connection after an unknown operation.
-            Err(Fault::Refused(Refusal::Unimplemented)) if self.multi_read.set_missing() => self.cut(),
+            Err(Fault::Refused(Refusal::Unimplemented)) if self.multi_read.mark_unsupported() => self.cut(),
             Err(_) => {}
         }
         results
@@ -296,7 +296,7 @@ impl Link {
         if writes.is_empty() {
             return Ok(Vec::new());
         }
-        let needs = self.ephemerals.expect(writes).map_err(MultiFault::whole)?;
+        let needs = self.ephemerals.reserve(writes).map_err(MultiFault::whole)?;
         let zxid = self.high_water.next_zxid();
         let outcome = self.uncounted_multi(writes).await;
         self.ephemerals.note_multi(writes, &needs, &outcome);
@@ -326,7 +326,7 @@ impl Link {
     /// It reports the real cause only for a single create, so this sends one (`QuorumZooKeeperServer.checkUpgradeSession`).
     async fn explain_session_refusal(&self) -> Fault {
         let create = async |client: Arc<Client>| client.create_open(MISSING_PATH, NodeMode::Ephemeral).await;
-        match self.compound(create).await {
+        match self.compound_request(create).await {
             Err(fault @ Fault::Refused(Refusal::Other(_))) => fault,
             _ => Fault::Gone,
         }
@@ -334,7 +334,7 @@ impl Link {
 }
 
 /// Divides paths into parts that fit in one request each.
-fn parts<'a>(mut paths: &'a [&'a str]) -> impl Iterator<Item = &'a [&'a str]> {
+fn request_sized_chunks<'a>(mut paths: &'a [&'a str]) -> impl Iterator<Item = &'a [&'a str]> {
     std::iter::from_fn(move || {
         let mut bytes = 0;
         let fits = |path: &&&str| {

@@ -48,7 +48,7 @@ struct Offset {
 const MAX_AGE: Duration = Duration::from_secs(60);
 
 /// The drift between two clocks, in microseconds per second: the fastest that ntpd slews a clock.
-const DRIFT: u64 = 500;
+const MAX_DRIFT_PPM: u64 = 500;
 
 /// This client's estimate of the leader's clock.
 #[derive(Debug, Default)]
@@ -103,7 +103,7 @@ impl Offset {
 
     /// Returns the range widened by the drift since the observation.
     fn widened(self, now: BootInstant) -> Offset {
-        let drift = (self.observed.until(now).as_secs() * DRIFT) as i64;
+        let drift = (self.observed.until(now).as_secs() * MAX_DRIFT_PPM) as i64;
         Offset { low: self.low - drift, high: self.high + drift, ..self }
     }
 }

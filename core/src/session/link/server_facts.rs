@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 use super::deleted_paths::DeletedPaths;
 use super::high_water::HighWater;
-use super::multi_read::RefusedIn;
+use super::multi_read::UnsupportedInSession;
 use super::unlistable::FailedListings;
 use crate::metrics::RequestDurations;
 use crate::session::protocol::Operations;
@@ -14,7 +14,7 @@ use crate::session::protocol::Operations;
 /// What a client has learned about its servers, kept from one link to the next. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ServerFacts {
-    pub(super) multi_read_refused: RefusedIn,
+    pub(super) multi_read_refused: UnsupportedInSession,
     pub(super) failed_listings: FailedListings,
     pub(super) deleted_paths: Arc<Mutex<DeletedPaths>>,
     pub(crate) durations: Arc<RequestDurations>,

@@ -16,20 +16,20 @@ const PAUSE: Duration = Duration::from_millis(50);
 #[derive(Debug, Default)]
 pub(super) struct Throttling {
     /// The number of answers so far that said "throttled".
-    answers: AtomicU64,
+    throttled_responses: AtomicU64,
     /// The number of requests that are being repeated.
-    repeating: AtomicUsize,
+    retries_in_progress: AtomicUsize,
 }
 
 impl Throttling {
     /// Returns the number of answers so far that said "throttled".
-    pub(super) fn answers(&self) -> u64 {
-        self.answers.load(Ordering::Acquire)
+    pub(super) fn throttled_responses(&self) -> u64 {
+        self.throttled_responses.load(Ordering::Acquire)
     }
 
     /// Returns whether a request is being repeated. A read that is sent now would overtake it.
-    pub(super) fn is_repeating(&self) -> bool {
-        self.repeating.load(Ordering::Acquire) != 0
+    pub(super) fn is_retrying(&self) -> bool {
+        self.retries_in_progress.load(Ordering::Acquire) != 0
     }
 
     /// Returns the wait before a request is sent again. A `throttled` request waits for [`PAUSE`], and gets a guard in `repeat`
@@ -37,16 +37,16 @@ impl Throttling {
     pub(super) fn pause<'a>(
         &'a self,
         throttled: bool,
-        repeat: &mut Option<Repeat<'a>>,
+        repeat: &mut Option<RetryGuard<'a>>,
     ) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
         if throttled {
-            repeat.get_or_insert_with(|| Repeat::begin(self));
-            self.answers.fetch_add(1, Ordering::AcqRel);
+            repeat.get_or_insert_with(|| RetryGuard::begin(self));
+            self.throttled_responses.fetch_add(1, Ordering::AcqRel);
         }
         Box::pin(async move {
             loop {
                 tokio::time::sleep(PAUSE).await;
-                if throttled || !self.is_repeating() {
+                if throttled || !self.is_retrying() {
                     return;
                 }
             }
@@ -55,17 +55,17 @@ impl Throttling {
 }
 
 /// A guard that counts one throttled request as being retried, until it is dropped.
-pub(super) struct Repeat<'a>(&'a Throttling);
+pub(super) struct RetryGuard<'a>(&'a Throttling);
 
-impl<'a> Repeat<'a> {
-    fn begin(throttling: &'a Throttling) -> Repeat<'a> {
-        throttling.repeating.fetch_add(1, Ordering::AcqRel);
-        Repeat(throttling)
+impl<'a> RetryGuard<'a> {
+    fn begin(throttling: &'a Throttling) -> RetryGuard<'a> {
+        throttling.retries_in_progress.fetch_add(1, Ordering::AcqRel);
+        RetryGuard(throttling)
     }
 }
 
-impl Drop for Repeat<'_> {
+impl Drop for RetryGuard<'_> {
     fn drop(&mut self) {
-        self.0.repeating.fetch_sub(1, Ordering::AcqRel);
+        self.0.retries_in_progress.fetch_sub(1, Ordering::AcqRel);
     }
 }

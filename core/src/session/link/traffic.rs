@@ -33,11 +33,11 @@ pub(super) struct Traffic {
 
 /// The value of `Traffic::sent` at each of the last few checks, oldest first.
 #[derive(Debug, Default)]
-pub(super) struct Checks([u64; MAX_CHECKS]);
+pub(super) struct CheckHistory([u64; MAX_CHECKS]);
 
 /// The result of a check of a link's traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Flow {
+pub(super) enum TrafficStatus {
     Normal,
     /// A cancelled request may still be unanswered. The link has to send another request to find out.
     Unknown,
@@ -67,7 +67,7 @@ impl Traffic {
     }
 
     /// Looks for requests that are overdue. To be called at regular intervals.
-    pub(super) fn check(&self, checks: &mut Checks) -> Flow {
+    pub(super) fn check(&self, checks: &mut CheckHistory) -> TrafficStatus {
         let sent = self.sent.load(Ordering::Acquire);
         let due = checks.0[0];
         checks.0.rotate_left(1);
@@ -78,9 +78,9 @@ impl Traffic {
         // unanswered request.
         let is_stuck = answered < due || (sent == due && self.waiting.load(Ordering::Acquire) > 0);
         match is_stuck {
-            true => Flow::Stuck,
-            false if answered < self.abandoned.load(Ordering::Acquire) => Flow::Unknown,
-            false => Flow::Normal,
+            true => TrafficStatus::Stuck,
+            false if answered < self.abandoned.load(Ordering::Acquire) => TrafficStatus::Unknown,
+            false => TrafficStatus::Normal,
         }
     }
 }
@@ -109,39 +109,51 @@ impl Drop for PendingRequest<'_> {
 mod tests {
     use super::*;
 
-    fn flows(traffic: &Traffic, checks: &mut Checks, count: usize) -> Vec<Flow> {
+    fn flows(traffic: &Traffic, checks: &mut CheckHistory, count: usize) -> Vec<TrafficStatus> {
         (0..count).map(|_| traffic.check(checks)).collect()
     }
 
     #[test]
     fn a_request_is_overdue_after_four_checks_although_later_ones_are_abandoned() {
-        let (traffic, mut checks) = (Traffic::default(), Checks::default());
-        assert_eq!(traffic.check(&mut checks), Flow::Normal);
+        let (traffic, mut checks) = (Traffic::default(), CheckHistory::default());
+        assert_eq!(traffic.check(&mut checks), TrafficStatus::Normal);
         let first = traffic.begin();
         let mut high_water = Vec::new();
         for _ in 0..5 {
             drop(traffic.begin());
             high_water.push(traffic.check(&mut checks));
         }
-        assert_eq!(high_water, [Flow::Unknown, Flow::Unknown, Flow::Unknown, Flow::Unknown, Flow::Stuck]);
+        assert_eq!(
+            high_water,
+            [
+                TrafficStatus::Unknown,
+                TrafficStatus::Unknown,
+                TrafficStatus::Unknown,
+                TrafficStatus::Unknown,
+                TrafficStatus::Stuck
+            ]
+        );
         drop(first);
     }
 
     #[test]
     fn an_answer_proves_that_earlier_requests_were_answered() {
-        let (traffic, mut checks) = (Traffic::default(), Checks::default());
+        let (traffic, mut checks) = (Traffic::default(), CheckHistory::default());
         drop(traffic.begin());
-        assert_eq!(flows(&traffic, &mut checks, 2), [Flow::Unknown; 2]);
+        assert_eq!(flows(&traffic, &mut checks, 2), [TrafficStatus::Unknown; 2]);
         traffic.begin().answered();
-        assert_eq!(flows(&traffic, &mut checks, 8), [Flow::Normal; 8]);
+        assert_eq!(flows(&traffic, &mut checks, 8), [TrafficStatus::Normal; 8]);
     }
 
     #[test]
     fn an_overdue_request_is_noticed_behind_one_with_a_higher_number() {
-        let (traffic, mut checks) = (Traffic::default(), Checks::default());
+        let (traffic, mut checks) = (Traffic::default(), CheckHistory::default());
         let last = traffic.begin();
         traffic.begin().answered();
-        assert_eq!(flows(&traffic, &mut checks, 5), [[Flow::Normal; 4].as_slice(), &[Flow::Stuck]].concat());
+        assert_eq!(
+            flows(&traffic, &mut checks, 5),
+            [[TrafficStatus::Normal; 4].as_slice(), &[TrafficStatus::Stuck]].concat()
+        );
         drop(last);
     }
 }

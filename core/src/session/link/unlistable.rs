@@ -11,8 +11,9 @@ use parking_lot::Mutex;
 
 use crate::session::protocol::limits::MAX_NAMES;
 
-/// A directory with more than `MANY` children counts as too large to list after `MAX_FAILURES` consecutive failed listings.
-const MANY: usize = 10_000;
+/// A directory with more than `LARGE_DIRECTORY_CHILDREN` children counts as too large to list after `MAX_FAILURES` consecutive
+/// failed listings.
+const LARGE_DIRECTORY_CHILDREN: usize = 10_000;
 const MAX_FAILURES: u32 = 3;
 
 /// The number of directories that are remembered.
@@ -48,5 +49,5 @@ impl FailedListings {
 
 /// Returns whether to give up listing a directory, given its number of `children` and of consecutive `failures`.
 pub(super) fn is_unlistable(children: usize, failures: u32) -> bool {
-    children > MAX_NAMES || (children > MANY && failures >= MAX_FAILURES)
+    children > MAX_NAMES || (children > LARGE_DIRECTORY_CHILDREN && failures >= MAX_FAILURES)
 }

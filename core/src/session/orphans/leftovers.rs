@@ -29,7 +29,7 @@ use crate::util::hash::FastMap;
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The number of nodes that are deleted at the same time, so that heartbeats do not wait behind thousands.
-const MAX_AT_ONCE: usize = 128;
+const MAX_CONCURRENT_DELETES: usize = 128;
 
 /// The nodes of a client's earlier sessions that may still exist.
 #[derive(Debug, Default)]
@@ -93,11 +93,11 @@ impl Leftovers {
     /// Deletes the nodes that `may_be_deleted` selects. Fails if the link ends, and leaves the remaining nodes to the next link.
     async fn delete(&self, link: &Link, may_be_deleted: fn(&Leftover) -> bool) -> Result<(), Fault> {
         let _pass = self.pass.lock().await;
-        unless_refused(link.quorum_sync_once().await)?;
+        ignore_refusal(link.quorum_sync_once().await)?;
         let due: Vec<_> =
             self.nodes.lock().iter().filter(|leftover| may_be_deleted(leftover)).cloned().collect();
         let mut listings = BTreeMap::new();
-        for leftovers in due.chunks(MAX_AT_ONCE) {
+        for leftovers in due.chunks(MAX_CONCURRENT_DELETES) {
             let mut nodes = Vec::new();
             for leftover in leftovers {
                 let paths = find(link, &leftover.node, &mut listings).await?;
@@ -118,13 +118,13 @@ async fn find<'a>(
     node: &'a KnownNode,
     listings: &mut BTreeMap<&'a str, Vec<String>>,
 ) -> Result<Vec<String>, Fault> {
-    if !node.lacks_number {
+    if !node.lacks_sequence_number {
         return Ok(vec![node.path.to_string()]);
     }
     let (directory, name_prefix) = split(&node.path);
     if !listings.contains_key(directory) {
         let listed = link.children(if directory.is_empty() { "/" } else { directory }).await;
-        let mut names = unless_refused(listed)?.unwrap_or_default();
+        let mut names = ignore_refusal(listed)?.unwrap_or_default();
         names.sort_unstable();
         listings.insert(directory, names);
     }
@@ -138,15 +138,15 @@ async fn find<'a>(
 
 /// Deletes a node if it belongs to this session.
 async fn delete_owned(link: &Link, path: String, session_id: i64) -> Result<(), Fault> {
-    if unless_refused(link.get(&path).await)?.is_some_and(|entry| entry.owner == session_id) {
-        unless_refused(link.delete(&path).await)?;
+    if ignore_refusal(link.get(&path).await)?.is_some_and(|entry| entry.owner == session_id) {
+        ignore_refusal(link.delete(&path).await)?;
     }
     Ok(())
 }
 
 /// Turns a refusal into `Ok(None)`. Refusals can be ignored here: the node is either gone already, or will go when its session
 /// expires.
-fn unless_refused<T>(outcome: Result<T, Fault>) -> Result<Option<T>, Fault> {
+fn ignore_refusal<T>(outcome: Result<T, Fault>) -> Result<Option<T>, Fault> {
     match outcome {
         Err(Fault::Refused(_)) => Ok(None),
         outcome => outcome.map(Some),

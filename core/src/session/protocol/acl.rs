@@ -60,7 +60,7 @@ pub(crate) struct NodeAcl {
 
 impl NodeAcl {
     /// Returns whether an entry duplicates another one, but without permissions. Release 0.1.3 labelled its containers that way.
-    pub(crate) fn is_label(&self, entry: &AclEntry) -> bool {
+    pub(crate) fn is_legacy_container_label(&self, entry: &AclEntry) -> bool {
         let is_original =
             |it: &AclEntry| it.permissions != 0 && it.scheme == entry.scheme && it.id == entry.id;
         entry.permissions == 0 && self.entries.iter().any(is_original)

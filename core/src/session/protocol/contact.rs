@@ -29,11 +29,11 @@ pub(crate) struct Contact {
 #[derive(Debug)]
 struct Times {
     session_timeout: Duration,
-    sent: Instant,
+    last_sent: Instant,
     has_sent: bool,
-    heard: Instant,
+    last_received: Instant,
     /// For each unanswered ping, the time at which the preceding message was sent.
-    pings: VecDeque<Instant>,
+    unanswered_pings: VecDeque<Instant>,
 }
 
 impl Contact {
@@ -41,10 +41,10 @@ impl Contact {
         let now = Instant::now();
         let times = Mutex::new(Times {
             session_timeout,
-            sent: now,
+            last_sent: now,
             has_sent: false,
-            heard: now,
-            pings: VecDeque::new(),
+            last_received: now,
+            unanswered_pings: VecDeque::new(),
         });
         Contact { times, silence_ended: Notify::new(), on_ping_answer: OnceLock::new() }
     }
@@ -66,7 +66,7 @@ impl Contact {
 
     pub(crate) fn next_ping(&self) -> Instant {
         let interval = self.ping_interval();
-        self.times.lock().sent + interval
+        self.times.lock().last_sent + interval
     }
 
     /// Returns whether the server has accepted the connection, so that a first message could be sent.
@@ -75,8 +75,8 @@ impl Contact {
     }
 
     /// Returns when the server last sent anything, or else when the connection began.
-    pub(crate) fn heard(&self) -> Instant {
-        self.times.lock().heard
+    pub(crate) fn last_received(&self) -> Instant {
+        self.times.lock().last_received
     }
 
     /// Waits until the server sends something after a silence of over 3/16 of the session timeout. It supports one waiter, and
@@ -87,16 +87,17 @@ impl Contact {
 
     pub(crate) fn note_sent(&self, is_ping: bool) {
         let mut times = self.times.lock();
-        let previous = std::mem::replace(&mut times.sent, Instant::now());
+        let previous = std::mem::replace(&mut times.last_sent, Instant::now());
         times.has_sent = true;
-        times.pings.extend(is_ping.then_some(previous));
+        times.unanswered_pings.extend(is_ping.then_some(previous));
     }
 
     pub(crate) fn note_received(&self, answered_pings: usize) {
         let (mut times, now) = (self.times.lock(), Instant::now());
-        let is_unusual = std::mem::replace(&mut times.heard, now) + times.session_timeout * 3 / 16 < now;
-        let answered = answered_pings.min(times.pings.len());
-        let oldest = times.pings.drain(..answered).next();
+        let is_unusual =
+            std::mem::replace(&mut times.last_received, now) + times.session_timeout * 3 / 16 < now;
+        let answered = answered_pings.min(times.unanswered_pings.len());
+        let oldest = times.unanswered_pings.drain(..answered).next();
         drop(times);
         if let Some((previous, listener)) = oldest.zip(self.on_ping_answer.get()) {
             listener(now - previous);

@@ -154,13 +154,13 @@ impl Write<'_> {
     /// Returns an upper bound for the encoded size of this write.
     pub(crate) fn bytes(&self) -> usize {
         // An upper bound for everything but the path and the data. A create with an open or a creator ACL needs 53 bytes.
-        const REST: usize = 64;
+        const OVERHEAD_BYTES: usize = 64;
         match self {
             Write::Create { path, data, .. } | Write::Set { path, data, .. } => {
-                path.len() + data.len() + REST
+                path.len() + data.len() + OVERHEAD_BYTES
             }
             Write::Delete { path, .. } | Write::Check { path } | Write::CheckVersion { path, .. } => {
-                path.len() + REST
+                path.len() + OVERHEAD_BYTES
             }
         }
     }

@@ -96,7 +96,7 @@ impl Supervisor {
                     if !leftovers.is_empty()
                         && let Ok(link) = tokio::time::timeout(CLOSE_TIMEOUT, opening).await
                     {
-                        close_last(&link, &leftovers).await;
+                        close_last_session(&link, &leftovers).await;
                     }
                     break;
                 }
@@ -160,7 +160,7 @@ impl Supervisor {
                     // Mark the session as closed before sending the request. The close deletes this session's nodes, and a
                     // waiter of this client must not mistake that for a grant.
                     session.set_closed();
-                    close_last(&link, leftovers).await;
+                    close_last_session(&link, leftovers).await;
                     return SessionEnd::Closed;
                 }
                 never = searching => never,
@@ -223,7 +223,7 @@ impl Supervisor {
     async fn reconnect(&self, last: &Link, backoff: &mut Backoff) -> Option<Arc<Link>> {
         let (mut linked_at, mut refused_since) = (Some(Instant::now()), None);
         loop {
-            last.wait_for(|health| *health != Health::Prompt).await;
+            last.wait_for(|health| *health != Health::Responsive).await;
             if !last.resumes_sessions() {
                 last.cut();
             } else if !last.has_ended() && !self.connector.should_replace(last).await {
@@ -295,7 +295,7 @@ impl Supervisor {
 }
 
 /// Deletes the nodes that earlier sessions have left behind, and then closes the client's last session.
-async fn close_last(link: &Link, leftovers: &Leftovers) {
+async fn close_last_session(link: &Link, leftovers: &Leftovers) {
     if !leftovers.is_empty() {
         let _bounded = tokio::time::timeout(CLOSE_TIMEOUT, leftovers.delete_all(link)).await;
     }

@@ -4,7 +4,7 @@ use std::future::poll_fn;
 use std::pin::{Pin, pin};
 
 #[allow(unused_imports, reason = "unused if the transport is ours")]
-use super::transport::Original;
+use super::transport::UnpatchedFallback;
 use crate::session::protocol::Contact;
 use crate::util::time::{Instant, sleep_until};
 

@@ -60,14 +60,14 @@ impl fmt::Debug for TlsOptions {
 /// precedence.
 #[cfg(feature = "tls")]
 #[allow(dead_code, reason = "unused if the crate is ours")]
-trait Original {
+trait UnpatchedFallback {
     fn with_config<T>(_config: &Arc<ClientConfig>, step: impl FnOnce() -> T) -> T {
         step()
     }
 }
 
 #[cfg(feature = "tls")]
-impl Original for futures_rustls::TlsConnector {}
+impl UnpatchedFallback for futures_rustls::TlsConnector {}
 
 /// An uninhabited stand-in for builds without TLS.
 #[cfg(not(feature = "tls"))]

@@ -25,7 +25,7 @@ const HAS_OUR_TLS: bool = false;
 
 /// No-op fallbacks for the original crates. Our transport's types have inherent items of these names, which take precedence.
 #[allow(dead_code, reason = "unused if all three crates are ours")]
-pub(super) trait Original {
+pub(super) trait UnpatchedFallback {
     const IS_ZKCOORD: bool = false;
 
     fn with_ping<T>(_: bool, poll: impl FnOnce() -> T) -> (T, (bool, bool, bool, usize)) {
@@ -48,7 +48,7 @@ pub(super) trait Original {
     }
 }
 
-impl<T> Original for T {}
+impl<T> UnpatchedFallback for T {}
 
 /// Checks that the transport can make a connection in this process. The error says why not, and what to do.
 pub(crate) fn check_transport(uses_tls: bool) -> Result<(), String> {

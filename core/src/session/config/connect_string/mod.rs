@@ -12,14 +12,14 @@ use std::fmt;
 use super::tls::is_host_name;
 use crate::error::{Error, Result, shorten};
 use crate::path::{self, ZnodePath};
-use pasted::stray_in_server;
-use spelling::misspelling;
+use pasted::describe_stray_characters;
+use spelling::explain_chroot_typo;
 
 pub(crate) use secrets::without_credentials;
 
 /// A suffix that a user appends to `hosts` to confirm that a chroot which looks like a typo is intended. No valid path ends
 /// with it, so it cannot be part of the chroot.
-const LITERAL: &str = "/.";
+const LITERAL_CHROOT_SUFFIX: &str = "/.";
 
 /// The longest `hosts`: room for the longest chroot and hundreds of servers.
 const MAX_BYTES: usize = 16_384;
@@ -61,9 +61,9 @@ impl ConnectString {
             let problem = "is XML; write the hosts and ports in it as in \"zk1:2181,zk2:2181/app\"";
             return Err(Error::invalid_argument("hosts", "<...", problem));
         }
-        let hosts = &pasted::tidy(hosts);
+        let hosts = &pasted::normalize(hosts);
         let refuse = |problem: &str| Error::invalid_argument("hosts", without_credentials(hosts), problem);
-        let literal = hosts.strip_suffix(LITERAL);
+        let literal = hosts.strip_suffix(LITERAL_CHROOT_SUFFIX);
         let (listed, chroot) = split_chroot(literal.unwrap_or(hosts));
         // Limit the length first, because the searches for secrets and misspellings take quadratic time.
         if chroot.is_some_and(|chroot| chroot.trim_end_matches('/').len() > path::MAX_BYTES) {
@@ -72,13 +72,13 @@ impl ConnectString {
         }
         let parsed = ConnectString::parse_parts(listed, chroot, tls, &refuse);
         let doubtful = chroot.filter(|_| literal.is_none());
-        if (parsed.is_err() && hosts.contains('@')) || doubtful.is_some_and(names_server) {
+        if (parsed.is_err() && hosts.contains('@')) || doubtful.is_some_and(contains_credentials) {
             return Err(refuse("must not contain credentials like user:password@; pass them as auth"));
         }
         // Give advice about the chroot only if the list of servers is valid, because the advice quotes that list as the correct
         // spelling.
         let are_valid = || ConnectString::parse_parts(listed, None, tls, &refuse).is_ok();
-        match doubtful.and_then(|chroot| misspelling(listed, chroot)) {
+        match doubtful.and_then(|chroot| explain_chroot_typo(listed, chroot)) {
             Some(advice) if are_valid() => Err(refuse(&advice)),
             _ => parsed,
         }
@@ -98,13 +98,13 @@ impl ConnectString {
         let any_encrypted = tls || listed.iter().any(|(scheme, _)| is_encrypted(scheme));
         // Reject stray characters, such as an unexpanded variable, only if every server has some. Otherwise the client can
         // still connect to the remaining servers.
-        let are_all_stray = listed.iter().all(|(_, server)| stray_in_server(server).is_some());
+        let are_all_stray = listed.iter().all(|(_, server)| describe_stray_characters(server).is_some());
         let servers = listed.iter().map(|(scheme, server)| {
             let problem = match parse_server(server, any_encrypted) {
-                Ok(_) if are_all_stray => stray_in_server(server).unwrap_or_default(),
+                Ok(_) if are_all_stray => describe_stray_characters(server).unwrap_or_default(),
                 Ok(_) if is_encrypted(scheme) != any_encrypted => NOT_ENCRYPTED,
                 Ok(server) => return Ok(server),
-                Err(problem) => stray_in_server(server).unwrap_or(problem),
+                Err(problem) => describe_stray_characters(server).unwrap_or(problem),
             };
             Err(refuse(&format!("server {} {problem}", shorten(&without_credentials(server)))))
         });
@@ -170,7 +170,7 @@ impl Scheme {
 
 /// Returns whether the supposed chroot contains `@` followed by a server. That happens when a password contains a slash:
 /// `user:12/34@zk1:2181` parses as the chroot `/34@zk1:2181`. An `@` alone is not enough, because it is valid in node names.
-fn names_server(chroot: &str) -> bool {
+fn contains_credentials(chroot: &str) -> bool {
     let host = chroot.rsplit_once('@').and_then(|(_, rest)| rest.split('/').next());
     host.is_some_and(|host| host.contains([':', ',']))
 }

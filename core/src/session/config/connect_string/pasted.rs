@@ -6,8 +6,8 @@ use super::spelling::{QUOTES, SEPARATORS, is_invisible};
 use super::{Scheme, split_chroot, split_server};
 
 /// Rewrites `hosts` into the form `host:port,host:port/chroot`. Ambiguous parts are left unchanged.
-pub(super) fn tidy(hosts: &str) -> String {
-    let line = without_line_end(without_setting(hosts.trim_start_matches(is_blank)));
+pub(super) fn normalize(hosts: &str) -> String {
+    let line = without_line_end(strip_setting_name(hosts.trim_start_matches(is_blank)));
     // Keep the quotes around a string with several servers and a chroot, because removing them would change the chroot. In
     // `"a,b/app"` the opening quote only breaks the name `a`, so a client could connect to `b` and use the chroot `/app"`.
     let keeps_root = |inner: &&str| {
@@ -18,15 +18,15 @@ pub(super) fn tidy(hosts: &str) -> String {
     let (listed, chroot) = line.split_at(split_chroot(line).0.len());
     let listed = listed.replace("\\:", ":").replace('\u{ff1a}', ":");
     let listed = without_brackets(listed.trim_matches(is_blank));
-    if let Some(servers) = cluster_key(listed).filter(|_| !chroot.is_empty()) {
+    if let Some(servers) = expand_hbase_cluster_key(listed).filter(|_| !chroot.is_empty()) {
         return servers + chroot;
     }
     let listed = listed.strip_suffix(|c| SEPARATORS.contains(c)).unwrap_or(listed);
-    listed.split(',').flat_map(servers_in).collect::<Vec<_>>().join(",") + chroot
+    listed.split(',').flat_map(split_servers).collect::<Vec<_>>().join(",") + chroot
 }
 
 /// Describes the characters in `server` that do not belong in an address, if any. The text follows the server's name in a message.
-pub(super) fn stray_in_server(server: &str) -> Option<&'static str> {
+pub(super) fn describe_stray_characters(server: &str) -> Option<&'static str> {
     if server.starts_with("server.") && server.contains('=') {
         Some("is a line of zoo.cfg; write the host with its clientPort, as in \"zk1:2181\"")
     } else if server.contains('=') {
@@ -49,7 +49,7 @@ fn is_blank(c: char) -> bool {
 }
 
 /// Removes the name of a setting, such as Kafka's `zookeeper.connect=`, Solr's `ZK_HOST=` or `hbase.zookeeper.quorum=`.
-fn without_setting(text: &str) -> &str {
+fn strip_setting_name(text: &str) -> &str {
     let Some((name, value)) = text.split_once('=') else { return text };
     let name = name.trim_end().to_ascii_lowercase();
     let is_setting = name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
@@ -79,7 +79,7 @@ fn without_brackets(listed: &str) -> &str {
 }
 
 /// Expands an HBase cluster key such as `zk1,zk2:2181:/hbase` into a list of servers. The final port is the default for all of them.
-fn cluster_key(listed: &str) -> Option<String> {
+fn expand_hbase_cluster_key(listed: &str) -> Option<String> {
     let (servers, port) = listed.strip_suffix(':')?.rsplit_once(':')?;
     port.parse::<u16>().ok()?;
     let with_port =
@@ -89,7 +89,7 @@ fn cluster_key(listed: &str) -> Option<String> {
 
 /// Splits one comma-separated item further, at spaces and other separators. The item is split only if every part has a port, so
 /// that `zk1 2181` is not read as two servers.
-fn servers_in(text: &str) -> Vec<&str> {
+fn split_servers(text: &str) -> Vec<&str> {
     let text = text.trim_matches(is_blank);
     let text = unquoted(text).unwrap_or(text);
     let words = text.split(|c| is_blank(c) || SEPARATORS.contains(c)).filter(|word| !word.is_empty());
@@ -99,7 +99,7 @@ fn servers_in(text: &str) -> Vec<&str> {
 
 fn has_port(server: &str) -> bool {
     let (_, server) = Scheme::split_off(server);
-    let is_server = split_server(server).is_ok() && stray_in_server(server).is_none();
+    let is_server = split_server(server).is_ok() && describe_stray_characters(server).is_none();
     is_server && server.contains(':') && !server.ends_with(']')
 }
 

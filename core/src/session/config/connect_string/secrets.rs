@@ -7,11 +7,11 @@ const HIDDEN: &str = "...";
 /// Everything after that is hidden too, because a password may contain any separator, so its end cannot be found.
 pub(crate) fn without_credentials(hosts: &str) -> String {
     let (user, rest) = hosts.rsplit_once('@').unwrap_or(("", hosts));
-    if secret_setting(user).is_some() {
+    if find_secret_setting(user).is_some() {
         // Hide everything. The "@" may be inside the secret setting's value, and the text after it would then be secret too.
         return HIDDEN.to_owned();
     }
-    match secret_setting(rest).into_iter().chain(secret_behind_colon(rest)).min() {
+    match find_secret_setting(rest).into_iter().chain(find_password_after_colon(rest)).min() {
         Some(secret) => [&rest[..secret], HIDDEN].concat(),
         None => rest.to_owned(),
     }
@@ -19,7 +19,7 @@ pub(crate) fn without_credentials(hosts: &str) -> String {
 
 /// Returns the offset of the first setting value that may be a secret, as in `?password=...` or `#token`. Timeouts, booleans
 /// and node names like `/env=prod` are not treated as secrets.
-fn secret_setting(text: &str) -> Option<usize> {
+fn find_secret_setting(text: &str) -> Option<usize> {
     let is_secret = |&(at, sign): &(usize, &str)| {
         let word = first_word(&text[at + 1..]);
         match sign {
@@ -39,7 +39,7 @@ fn secret_setting(text: &str) -> Option<usize> {
 
 /// Returns the offset of a possible password, as in `zk1/app user:password`. After the first server, any text that follows a
 /// colon and is not a port is treated as a password.
-fn secret_behind_colon(text: &str) -> Option<usize> {
+fn find_password_after_colon(text: &str) -> Option<usize> {
     let is_of_scheme =
         |at: usize| text[..at].ends_with(":/") || text[..at].ends_with(':') && text[at..].starts_with("//");
     let ends_server = |c: char| c == '/' || c.is_whitespace() || super::spelling::SEPARATORS.contains(c);

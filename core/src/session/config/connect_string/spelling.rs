@@ -7,7 +7,7 @@
 //! correction would let an old and a new process hold the same lock during an upgrade.
 
 use super::secrets::without_credentials;
-use super::{LITERAL, split_server};
+use super::{LITERAL_CHROOT_SUFFIX, split_server};
 use crate::path::ZnodePath;
 
 /// The characters that people and other programs put between servers. The last three are Chinese and Japanese.
@@ -19,7 +19,7 @@ const BRACKETS: [(char, char); 4] = [('(', ')'), ('[', ']'), ('{', '}'), ('<', '
 
 /// A kind of text in a chroot that was probably not meant as part of a node name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stray {
+enum ChrootTypo {
     Separator,
     Blank,
     Quote,
@@ -29,33 +29,35 @@ enum Stray {
     Port,
 }
 
-impl Stray {
+impl ChrootTypo {
     const fn description(self) -> &'static str {
         match self {
-            Stray::Separator => "a comma or another separator",
-            Stray::Blank => "white space or an invisible character",
-            Stray::Quote => "a quote",
-            Stray::Punctuation => "stray punctuation",
-            Stray::Settings => "settings or a comment, which hosts cannot have",
-            Stray::Variable => "a variable that was not expanded",
-            Stray::Port => "a port",
+            ChrootTypo::Separator => "a comma or another separator",
+            ChrootTypo::Blank => "white space or an invisible character",
+            ChrootTypo::Quote => "a quote",
+            ChrootTypo::Punctuation => "stray punctuation",
+            ChrootTypo::Settings => "settings or a comment, which hosts cannot have",
+            ChrootTypo::Variable => "a variable that was not expanded",
+            ChrootTypo::Port => "a port",
         }
     }
 }
 
 /// Returns a message that explains the likely typo in `chroot` and how to fix it, or `None` if the chroot looks intentional.
 /// `listed` is the list of servers that precedes the chroot.
-pub(super) fn misspelling(listed: &str, chroot: &str) -> Option<String> {
+pub(super) fn explain_chroot_typo(listed: &str, chroot: &str) -> Option<String> {
     let has_port = listed.rsplit_once(':').is_some_and(|(_, port)| port.trim().parse::<u16>().is_ok());
     let (at, stray) = chroot.char_indices().find_map(|(at, c)| {
-        let stray = stray(&chroot[..at], c, &chroot[at + c.len_utf8()..], has_port)?;
+        let stray = classify_character(&chroot[..at], c, &chroot[at + c.len_utf8()..], has_port)?;
         Some((at, stray))
     })?;
     // Show a generic example instead of the user's text if that text may contain a password (it has an "@"), or is so long that
     // it would bury the advice.
     let (right, root) = match chroot.contains('@') || listed.len() + chroot.len() > 500 {
         true => ("zk1:2181,zk2:2181/app".to_owned(), "/...".to_owned()),
-        false => (right_spelling(listed, &chroot[..at], &chroot[at..], stray), without_credentials(chroot)),
+        false => {
+            (suggest_connect_string(listed, &chroot[..at], &chroot[at..], stray), without_credentials(chroot))
+        }
     };
     let mut advice = format!(
         "the chroot has {}; write one chroot after the last server and nothing after it, as in {right:?}",
@@ -66,7 +68,7 @@ pub(super) fn misspelling(listed: &str, chroot: &str) -> Option<String> {
     if ZnodePath::parse("chroot", chroot).is_ok() {
         advice += &format!(
             ". Earlier versions took all from the first \"/\" on as the root, so their locks and data are below {root:?}: stop \
-             them before the spelling changes, or append {LITERAL:?} to hosts to stay in that root"
+             them before the spelling changes, or append {LITERAL_CHROOT_SUFFIX:?} to hosts to stay in that root"
         );
     }
     Some(advice)
@@ -74,27 +76,27 @@ pub(super) fn misspelling(listed: &str, chroot: &str) -> Option<String> {
 
 /// Classifies the character `c` of a chroot, given the text around it. Returns `None` if `c` is plausible in a node name.
 /// `has_port` is true if the last server before the chroot has a port.
-fn stray(before: &str, c: char, behind: &str, has_port: bool) -> Option<Stray> {
+fn classify_character(before: &str, c: char, behind: &str, has_port: bool) -> Option<ChrootTypo> {
     let follows_word = before.ends_with(char::is_alphanumeric);
     let word = behind.split(char::is_whitespace).next().unwrap_or_default();
     let is_unopened = |&(open, close): &(char, char)| c == close && !before.contains(open);
     match c {
         ' ' if follows_word && continues_name(before, word, has_port) => None,
         '\'' | '\u{2019}' if follows_word && behind.starts_with(char::is_alphanumeric) => None,
-        _ if SEPARATORS.contains(c) => Some(Stray::Separator),
-        _ if c.is_whitespace() || is_invisible(c) => Some(Stray::Blank),
-        _ if QUOTES.contains(c) => Some(Stray::Quote),
-        '?' | '#' => Some(Stray::Settings),
-        '&' if word.contains('=') => Some(Stray::Settings),
+        _ if SEPARATORS.contains(c) => Some(ChrootTypo::Separator),
+        _ if c.is_whitespace() || is_invisible(c) => Some(ChrootTypo::Blank),
+        _ if QUOTES.contains(c) => Some(ChrootTypo::Quote),
+        '?' | '#' => Some(ChrootTypo::Settings),
+        '&' if word.contains('=') => Some(ChrootTypo::Settings),
         '$' if behind.starts_with(|c: char| c.is_ascii_alphabetic() || "{(".contains(c)) => {
-            Some(Stray::Variable)
+            Some(ChrootTypo::Variable)
         }
-        '{' if behind.starts_with('{') => Some(Stray::Variable),
-        '{' | '<' | '%' if before.ends_with('/') && is_placeholder(c, behind) => Some(Stray::Variable),
-        ':' | '+' | '&' if is_server_with_root(behind, before) => Some(Stray::Separator),
-        ':' if !has_port && leading_port(behind).is_some() => Some(Stray::Port),
-        '.' | ':' if follows_word && behind.is_empty() => Some(Stray::Punctuation),
-        _ if c == '\\' || BRACKETS.iter().any(is_unopened) => Some(Stray::Punctuation),
+        '{' if behind.starts_with('{') => Some(ChrootTypo::Variable),
+        '{' | '<' | '%' if before.ends_with('/') && is_placeholder(c, behind) => Some(ChrootTypo::Variable),
+        ':' | '+' | '&' if is_server_with_root(behind, before) => Some(ChrootTypo::Separator),
+        ':' if !has_port && leading_port(behind).is_some() => Some(ChrootTypo::Port),
+        '.' | ':' if follows_word && behind.is_empty() => Some(ChrootTypo::Punctuation),
+        _ if c == '\\' || BRACKETS.iter().any(is_unopened) => Some(ChrootTypo::Punctuation),
         _ => None,
     }
 }
@@ -137,26 +139,28 @@ fn leading_port(text: &str) -> Option<&str> {
 
 /// Returns the connect string that the user probably meant. `root` is the chroot up to the stray character, and `rest` is the
 /// remainder, which may name more servers.
-fn right_spelling(listed: &str, root: &str, rest: &str, stray: Stray) -> String {
+fn suggest_connect_string(listed: &str, root: &str, rest: &str, stray: ChrootTypo) -> String {
     let root = root.trim_end_matches('/');
     let more = match stray {
-        Stray::Separator => {
+        ChrootTypo::Separator => {
             without_credentials(&[root, ",", rest.trim_start_matches([':', '+', '&'])].concat())
         }
-        Stray::Blank | Stray::Quote | Stray::Port => without_credentials(&[root, rest].concat()),
-        Stray::Punctuation | Stray::Settings | Stray::Variable => String::new(),
+        ChrootTypo::Blank | ChrootTypo::Quote | ChrootTypo::Port => {
+            without_credentials(&[root, rest].concat())
+        }
+        ChrootTypo::Punctuation | ChrootTypo::Settings | ChrootTypo::Variable => String::new(),
     };
     // Remove the repeated chroot to recover the servers: `zk1/app:2181,zk2/app:2181` becomes `zk1:2181,zk2:2181`.
     let more = more.strip_prefix(root).unwrap_or_default().split(['?', '#', '\\']).next().unwrap_or_default();
     let all = without_credentials(listed) + &more.replace(&format!("{root}:"), ":");
     let is_gap =
         |c: char| c.is_whitespace() || is_invisible(c) || SEPARATORS.contains(c) || QUOTES.contains(c);
-    let servers: Vec<_> = all.split(is_gap).filter_map(server_in).collect();
-    servers.join(",") + if stray == Stray::Variable { "/app" } else { root }
+    let servers: Vec<_> = all.split(is_gap).filter_map(leading_server).collect();
+    servers.join(",") + if stray == ChrootTypo::Variable { "/app" } else { root }
 }
 
 /// Returns the server that a word begins with, with its scheme.
-fn server_in(word: &str) -> Option<&str> {
+fn leading_server(word: &str) -> Option<&str> {
     let word = word.trim_matches(['(', ')', '{', '}', '<', '>']);
     let host = word.find("://").map_or(0, |scheme| scheme + "://".len());
     let server = word[host..].split('/').next()?;

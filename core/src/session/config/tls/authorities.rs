@@ -55,7 +55,7 @@ impl Authorities {
             }
         }
         match (certificates.is_empty(), skipped.first()) {
-            (true, None) => Err(file.lacks("certificate")),
+            (true, None) => Err(file.missing_item_error("certificate")),
             (true, Some(why)) => {
                 Err(file.refuse(format!("holds no certificate of an authority that can be used: {why}")))
             }

@@ -19,7 +19,7 @@ use super::authorities::Authorities;
 use super::file::{File, refuse};
 use super::identity::Identity;
 use super::verifier::Verifier;
-use super::{Tls, is_contents, system};
+use super::{Tls, looks_like_file_contents, system};
 use crate::error::{Error, ErrorCode, Result};
 use crate::runtime::try_compute;
 use crate::session::wire::{ADD_THE_PATCH, TlsOptions};
@@ -42,7 +42,7 @@ impl TlsCredentials {
     /// `INVALID_ARGUMENT` for a text that is not a path, a certificate without its key, or a key without its certificate.
     pub(crate) fn new(mut tls: Tls) -> Result<TlsCredentials> {
         for (argument, file) in [(CA, tls.ca_file()), (CERT, tls.cert_file()), (KEY, tls.key_file())] {
-            if file.is_some_and(is_contents) {
+            if file.is_some_and(looks_like_file_contents) {
                 let message =
                     format!("{argument}: must be the path of a PEM file, not the contents of the file");
                 return Err(Error::new(ErrorCode::InvalidArgument, message));
@@ -50,7 +50,7 @@ impl TlsCredentials {
         }
         // Make the paths absolute, because the files are read again for each connection, perhaps after a change of directory.
         // Don't resolve symbolic links, which Kubernetes replaces to rotate a secret. Leave a value that names no file as it is:
-        // it may be a secret, and must not look like a path to `shown`.
+        // it may be a secret, and must not look like a path to `redacted_path`.
         for file in [&mut tls.ca, &mut tls.cert, &mut tls.key].into_iter().flatten() {
             if let Some(absolute) = std::path::absolute(&*file).ok().filter(|absolute| absolute.exists()) {
                 *file = absolute;
@@ -229,8 +229,8 @@ fn verifier(
     // Let a server present a trusted CA certificate as its own, except in two cases. If there are revocation lists, the
     // certificate would bypass them. Without our transport, zookeeper-client's own verifier rejects the certificate, and the
     // diagnostic handshake must reproduce that failure.
-    let may_be_shown = authorities.revocation_lists.is_empty() && TlsOptions::USES_CONFIG;
-    let trusted = if may_be_shown { authorities.certificates.clone() } else { Vec::new() };
+    let accepts_ca_as_leaf = authorities.revocation_lists.is_empty() && TlsOptions::USES_CONFIG;
+    let trusted = if accepts_ca_as_leaf { authorities.certificates.clone() } else { Vec::new() };
     Ok(Verifier {
         standard,
         trusted,

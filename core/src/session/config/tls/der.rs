@@ -27,15 +27,15 @@ pub(super) fn members(element: &[u8]) -> Option<Vec<&[u8]>> {
     elements(AnyRef::from_der(element).ok()?.value())
 }
 
-fn tagged<'a>(elements: &[&'a [u8]], tag: u8) -> Option<&'a [u8]> {
+fn find_by_tag<'a>(elements: &[&'a [u8]], tag: u8) -> Option<&'a [u8]> {
     elements.iter().copied().find(|element| element.first() == Some(&tag))
 }
 
 /// Returns whether a certificate may be that of a server: it has no extended key usage, or one with `serverAuth`.
-pub(super) fn is_for_servers(certificate: &[u8]) -> Option<bool> {
+pub(super) fn allows_server_auth(certificate: &[u8]) -> Option<bool> {
     const EXTENSIONS: u8 = 0xa3;
     let fields = members(members(certificate)?.first()?)?;
-    let Some(extensions) = tagged(&fields, EXTENSIONS) else { return Some(true) };
+    let Some(extensions) = find_by_tag(&fields, EXTENSIONS) else { return Some(true) };
     for extension in members(members(extensions)?.first()?)? {
         if let [EXTENDED_KEY_USAGE, .., value] = members(extension)?[..] {
             return Some(members(members(value)?.first()?)?.contains(&SERVER_USAGE));
@@ -53,7 +53,7 @@ pub(super) fn split_trusted(bytes: &[u8]) -> Option<(&[u8], bool)> {
         [certificate, settings] => (certificate, members(settings)?),
         _ => return None,
     };
-    let names_servers = |tag, without_list| match tagged(&settings, tag) {
+    let names_servers = |tag, without_list| match find_by_tag(&settings, tag) {
         Some(list) => Some(members(list)?.iter().any(|usage| [SERVER_USAGE, ANY_USAGE].contains(usage))),
         None => Some(without_list),
     };

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fmt, fs};
 
 use super::pem::{self, Block};
-use super::shown;
+use super::redacted_path;
 use crate::error::{Error, ErrorCode, Result};
 
 /// A file that an argument names, with its contents.
@@ -21,7 +21,7 @@ impl File {
 
     pub(super) fn read(argument: &'static str, path: &Path) -> Result<File> {
         let unreadable = |error| {
-            let what = format!("{argument} {}: cannot be read", shown(path));
+            let what = format!("{argument} {}: cannot be read", redacted_path(path));
             Error::of_system(ErrorCode::InvalidArgument, what, &error)
         };
         let metadata = fs::metadata(path).map_err(unreadable)?;
@@ -49,8 +49,8 @@ impl File {
 
     /// Returns the error for a file that does not contain the `wanted` item. If possible, the message says what the file
     /// contains instead.
-    pub(super) fn lacks(&self, wanted: &str) -> Error {
-        match pem::identify(&self.bytes) {
+    pub(super) fn missing_item_error(&self, wanted: &str) -> Error {
+        match pem::describe_wrong_file(&self.bytes) {
             Some(found) => self.refuse(format!("holds no {wanted}: {found}")),
             None => self.refuse(format!("holds no {wanted} in PEM or DER")),
         }
@@ -74,5 +74,5 @@ impl fmt::Debug for File {
 /// Returns an error that says which file cannot be used and why. It has the whole path, because files often differ only in the
 /// end of their paths.
 pub(super) fn refuse(argument: &str, path: &Path, problem: impl fmt::Display) -> Error {
-    Error::new(ErrorCode::InvalidArgument, format!("{argument} {}: {problem}", shown(path)))
+    Error::new(ErrorCode::InvalidArgument, format!("{argument} {}: {problem}", redacted_path(path)))
 }

@@ -7,7 +7,7 @@ use rustls::pki_types::ServerName;
 use rustls::{AlertDescription, CertificateError, ClientConnection};
 
 use super::credentials::{LoadedCredentials, TlsCredentials};
-use super::verifier::is_of_webpki;
+use super::verifier::is_webpki_error;
 use crate::session::wire::{ADD_THE_PATCH, Socket, TlsOptions};
 
 impl TlsCredentials {
@@ -58,7 +58,7 @@ impl HandshakeError {
                      check tls.ca{skipped}"
                 )
             }
-            HandshakeError::Tls(error) if is_of_webpki(&error, "CaUsedAsEndEntity") => {
+            HandshakeError::Tls(error) if is_webpki_error(&error, "CaUsedAsEndEntity") => {
                 let or = match TlsOptions::USES_CONFIG {
                     true => format!(
                         "give that certificate as tls.ca, without revocation lists; tls.ca is {trusted:?}{skipped}"
@@ -70,7 +70,7 @@ impl HandshakeError {
                      {REISSUE}, or {or}"
                 )
             }
-            HandshakeError::Tls(error) if is_of_webpki(&error, "UnsupportedCertVersion") => {
+            HandshakeError::Tls(error) if is_webpki_error(&error, "UnsupportedCertVersion") => {
                 format!(
                     "failed the TLS handshake: its certificate is of version 1, which names no host; {REISSUE}"
                 )

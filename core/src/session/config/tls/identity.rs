@@ -29,7 +29,8 @@ impl Identity {
         let mut chain = certificates(cert)?;
         let is_key =
             |block: &pem::Block| !block.is_commented_out && private_key::LABELS.contains(&&*block.label);
-        let block = key.blocks().into_iter().find(is_key).ok_or_else(|| key.lacks("private key"))?;
+        let block =
+            key.blocks().into_iter().find(is_key).ok_or_else(|| key.missing_item_error("private key"))?;
         let der = private_key::read(&block, password).map_err(|problem| key.refuse(problem))?;
         let signer = provider.key_provider.load_private_key(der.clone_key());
         let signer = signer.map_err(|_| key.refuse(UNUSABLE_KEY))?;
@@ -69,7 +70,7 @@ fn certificates(file: &File) -> Result<Vec<CertificateDer<'static>>> {
         };
         found.push(certificate.to_vec().into());
     }
-    if found.is_empty() { Err(file.lacks("certificate")) } else { Ok(found) }
+    if found.is_empty() { Err(file.missing_item_error("certificate")) } else { Ok(found) }
 }
 
 /// Returns the contents of a certificate's `SubjectPublicKeyInfo`. The certificate is parsed as a trust anchor, because that is

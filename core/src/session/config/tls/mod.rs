@@ -143,13 +143,13 @@ impl Tls {
 }
 
 /// Returns whether a text that was given as a path is the contents of a file.
-fn is_contents(path: &Path) -> bool {
+fn looks_like_file_contents(path: &Path) -> bool {
     let text = path.to_string_lossy();
     text.contains(['\n', '\r']) || text.contains("-----BEGIN")
 }
 
 /// Returns a path for a message, unless it may be a key or a password that was given in its place.
-fn shown(path: &Path) -> String {
+fn redacted_path(path: &Path) -> String {
     const EXTENSIONS: [&str; 9] = ["pem", "key", "crt", "cer", "cert", "der", "p12", "pfx", "jks"];
     let has_extension = path.extension().is_some_and(|found| EXTENSIONS.iter().any(|known| found == *known));
     let is_in_folder = || path.parent().is_some_and(|folder| folder.file_name().is_some() && folder.is_dir());
@@ -157,7 +157,8 @@ fn shown(path: &Path) -> String {
     // slash too, but nearly all of them contain a capital letter.
     let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "/._-".contains(c);
     let is_absolute = path.is_absolute() && path.to_string_lossy().chars().all(is_plain);
-    match !is_contents(path) && (has_extension || is_absolute || path.exists() || is_in_folder()) {
+    match !looks_like_file_contents(path) && (has_extension || is_absolute || path.exists() || is_in_folder())
+    {
         true => format!("{path:?}"),
         false => "(not shown, because it may be a secret in place of a path)".to_owned(),
     }
@@ -167,8 +168,8 @@ fn shown(path: &Path) -> String {
 impl fmt::Debug for Tls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Tls")
-            .field("ca", &format_args!("{}", self.ca.as_deref().map_or("None".into(), shown)))
-            .field("cert", &format_args!("{}", self.cert.as_deref().map_or("None".into(), shown)))
+            .field("ca", &format_args!("{}", self.ca.as_deref().map_or("None".into(), redacted_path)))
+            .field("cert", &format_args!("{}", self.cert.as_deref().map_or("None".into(), redacted_path)))
             .field("verify_hostname", &self.verify_hostname)
             .finish_non_exhaustive()
     }

@@ -72,7 +72,7 @@ pub(super) fn encode(label: &str, der: &[u8]) -> String {
 }
 
 /// Guesses what kind of file the user has supplied by mistake, and returns a description with advice for the error message.
-pub(super) fn identify(bytes: &[u8]) -> Option<&'static str> {
+pub(super) fn describe_wrong_file(bytes: &[u8]) -> Option<&'static str> {
     let blocks = blocks(bytes);
     let has = |part: &str| blocks.iter().any(|block| block.label.contains(part));
     // Recognize PKCS12 by its first bytes: the version number 3, followed by a `SEQUENCE`. `der::members` cannot be used,

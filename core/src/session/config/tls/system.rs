@@ -12,15 +12,17 @@ use crate::error::{Error, ErrorCode, Result};
 /// Reads the system's trusted authorities, or the file in `SSL_CERT_FILE`. `argument` is the option that error messages name.
 pub(super) fn authorities(argument: &'static str) -> Result<File> {
     let named = env::var_os("SSL_CERT_FILE").map(PathBuf::from).filter(|path| path.exists());
-    named.map(|path| File::read(argument, &path)).or_else(|| installed(argument)).unwrap_or_else(|| {
-        let message =
-            format!("{argument}: must be set, because no trusted authorities were found on this system");
-        Err(Error::new(ErrorCode::InvalidArgument, message))
-    })
+    named.map(|path| File::read(argument, &path)).or_else(|| read_system_bundle(argument)).unwrap_or_else(
+        || {
+            let message =
+                format!("{argument}: must be set, because no trusted authorities were found on this system");
+            Err(Error::new(ErrorCode::InvalidArgument, message))
+        },
+    )
 }
 
 #[cfg(not(windows))]
-fn installed(argument: &'static str) -> Option<Result<File>> {
+fn read_system_bundle(argument: &'static str) -> Option<Result<File>> {
     // On macOS, use the system's PEM bundle, because reading the keychain would need Apple's SDK at link time.
     let path = if cfg!(target_os = "macos") {
         "/etc/ssl/cert.pem".into()
@@ -31,7 +33,7 @@ fn installed(argument: &'static str) -> Option<Result<File>> {
 }
 
 #[cfg(windows)]
-fn installed(argument: &'static str) -> Option<Result<File>> {
+fn read_system_bundle(argument: &'static str) -> Option<Result<File>> {
     use super::pem;
 
     let certificates = rustls_native_certs::load_native_certs().certs;

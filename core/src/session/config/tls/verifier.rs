@@ -22,7 +22,7 @@ pub(super) struct Verifier {
 }
 
 /// Returns whether `error` wraps the webpki error called `name`.
-pub(super) fn is_of_webpki(error: &Error, name: &str) -> bool {
+pub(super) fn is_webpki_error(error: &Error, name: &str) -> bool {
     matches!(error, Error::InvalidCertificate(CertificateError::Other(cause)) if format!("{cause:?}").contains(name))
 }
 
@@ -50,8 +50,10 @@ impl ServerCertVerifier for Verifier {
         ) {
             // Accept a trusted CA certificate as the server's own, but check its purpose and host name here. When webpki
             // returns this error, it has checked only the validity period.
-            Err(error) if is_of_webpki(&error, "CaUsedAsEndEntity") && self.trusted.contains(end_entity) => {
-                if der::is_for_servers(end_entity) != Some(true) {
+            Err(error)
+                if is_webpki_error(&error, "CaUsedAsEndEntity") && self.trusted.contains(end_entity) =>
+            {
+                if der::allows_server_auth(end_entity) != Some(true) {
                     return Err(InvalidPurpose.into());
                 }
                 verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)
